@@ -1,5 +1,5 @@
 // What a gateway is given: ports to act through, and limits on what clients may ask of it.
-import type { Archive } from './archive/archive.ts'
+import type { Archive } from './bucket/archive.ts'
 import type { Guard } from './auth/guard.ts'
 import type { Clock } from '../src/ports/clock.ts'
 import type { Compression } from '../src/ports/compression.ts'

@@ -6,7 +6,7 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
-import { standingApart } from '../apart.ts'
+import { standingApart } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
 

@@ -1,8 +1,8 @@
 // The routes for those who want years of records at once: an export through the gateway, and a plan
 // for reading the bucket without it.
 import type { GatewayDeps } from '../deps.ts'
-import { Exports, FORMAT_NAMES } from '../history/exports.ts'
-import { answerPlan } from '../history/plans.ts'
+import { Exports, FORMAT_NAMES } from '../archive/exports.ts'
+import { answerPlan } from '../archive/plans.ts'
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
 import type { Parameter, Route } from '../route.ts'
 import { PLAN, PLAN_REQUEST } from '../schemas.ts'

@@ -7,7 +7,7 @@ import type { NewTopicInfo, TopicInfo, Upstream } from '../../src/ports/upstream
 import { mayKnow } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { callOf } from '../due.ts'
+import { callOf } from '../deadline.ts'
 import { JsonReader } from '../json/json-reader.ts'
 import { jsonText } from '../json/json-text.ts'
 import { JSON_TYPE } from '../media-types.ts'

@@ -5,7 +5,7 @@
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
-import { isUnanswered } from '../archive/seam-upstream.ts'
+import { isUnanswered } from '../bucket/seam-upstream.ts'
 import { answerBehind, notGateway, type Answer } from './answers.ts'
 import type { Brokers, Question } from './brokers.ts'
 

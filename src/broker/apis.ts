@@ -67,12 +67,12 @@ import { offsetDeleteHandler } from './handlers/47-offset-delete.ts'
 import { describeCluster } from './handlers/60-describe-cluster.ts'
 import { listConfigResources } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitions } from './handlers/75-describe-topic-partitions.ts'
-import type { TopicLookup } from './handlers/group-topics.ts'
-import { leaderLookup } from './leader-lookup.ts'
-import type { Partitions } from './partitions.ts'
-import type { ProducerIds } from './producer-ids.ts'
-import type { TopicCreator } from './topic-creator.ts'
-import { GROUP_OPERATIONS } from './topic-view.ts'
+import type { TopicLookup } from './handlers/shared/group-topics.ts'
+import { leaderLookup } from './partitions/leader-lookup.ts'
+import type { Partitions } from './partitions/partitions.ts'
+import type { ProducerIds } from './metadata/producer-ids.ts'
+import type { TopicCreator } from './metadata/topic-creator.ts'
+import { GROUP_OPERATIONS } from './metadata/topic-view.ts'
 
 /** What the handlers are made of. */
 export interface ApiDeps {

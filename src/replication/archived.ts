@@ -2,7 +2,7 @@
 // what is on disk, so that nobody who fetches notices the seam.
 import { ErrorCode } from '../base/error-codes.ts'
 import type { Offset } from '../base/units.ts'
-import type { PartitionLog } from '../log/partition-log.ts'
+import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import type { ColdLimits } from '../tier/read/cold-reader.ts'
 import type { Isolation, ReadOutcome, TimestampHit } from './partition.ts'

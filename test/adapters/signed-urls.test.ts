@@ -6,7 +6,7 @@ import { Delegation } from '../../adapters/object-store/azure/delegation.ts'
 import { openFetchS3Store } from '../../adapters/object-store/fetch-s3.ts'
 import { signedSeconds } from '../../adapters/object-store/gcs/sign.ts'
 import { openS3Store } from '../../adapters/object-store/s3.ts'
-import { endOf } from '../../edge/history/plans.ts'
+import { endOf } from '../../edge/archive/plans.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 
 const HOUR = 3_600_000

@@ -1,7 +1,7 @@
 // The log of group state where a full disk keeps appends waiting.
 import { expect, test } from 'vitest'
-import { offsetsLog } from '../../src/broker/offsets-log.ts'
-import type { Partitions } from '../../src/broker/partitions.ts'
+import { offsetsLog } from '../../src/broker/groups/offsets-log.ts'
+import type { Partitions } from '../../src/broker/partitions/partitions.ts'
 import { Leader } from '../../src/replication/leader.ts'
 import { leaderEpoch } from '../../src/base/units.ts'
 import { Harness } from '../log/store-harness.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
-import { orRefusal } from '../../src/broker/refusal.ts'
+import { orRefusal } from '../../src/broker/handlers/shared/request-error.ts'
 
 describe('orRefusal()', () => {
   const codeOf = async (error: Error) => {

@@ -1,6 +1,6 @@
 // Settings that earlier versions took stay in their data directories: a broker starts with them.
 import { afterEach, expect, test, vi } from 'vitest'
-import { tellOldSettings } from '../../src/broker/config-view.ts'
+import { tellOldSettings } from '../../src/broker/metadata/config-view.ts'
 import { Settings } from '../../src/config/settings.ts'
 import * as m19 from '../../src/wire/messages/19-create-topics.ts'
 import * as m32 from '../../src/wire/messages/32-describe-configs.ts'

@@ -1,7 +1,7 @@
 // docs/limits.md tells the settings and numbers by which clients are refused.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { groupLimits } from '../../src/broker/group-limits.ts'
+import { groupLimits } from '../../src/broker/groups/group-limits.ts'
 import { DECODED_ELEMENTS_MAX } from '../../src/broker/kafka/connection.ts'
 import { NAMED_MAX } from '../../src/broker/kafka/produce-path.ts'
 import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide-topics.ts'

@@ -3,7 +3,7 @@
 // sentence that names who does not answer.
 import type { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { standingApart } from '../../edge/apart.ts'
+import { standingApart } from '../../edge/standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import { must } from '../../src/base/assert.ts'
 import { createClock } from '../../src/platform/clock.ts'

@@ -2,13 +2,13 @@
 // lets one request do: whatever clients ask for comes at once and whole.
 import { describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
-import { standingApart } from '../../edge/apart.ts'
+import { standingApart } from '../../edge/standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { openBroker } from '../broker/harness.ts'
-import { watched } from './archive/watched.ts'
+import { watched } from './bucket/watched.ts'
 import { JSON_BODY, jsonOf, openGateway, RECORDS, type TestGateway } from './support.ts'
 import { WorkerPlan } from './worker-plan.ts'
 

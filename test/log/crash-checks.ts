@@ -2,8 +2,8 @@
 // disk may be left in, and what must hold of every store that is opened on one of them.
 import type { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
-import type { PartitionLog } from '../../src/log/partition-log.ts'
-import type { LogStoreOptions } from '../../src/log/log-store-options.ts'
+import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
+import type { LogStoreOptions } from '../../src/log/store/options.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'

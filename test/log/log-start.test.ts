@@ -1,8 +1,13 @@
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
-import { LogBounds, decodeLogStart, loadLogStart, saveLogStart } from '../../src/log/log-start.ts'
-import type { LogStarts } from '../../src/log/log-start.ts'
+import {
+  LogBounds,
+  decodeLogStart,
+  loadLogStart,
+  saveLogStart,
+} from '../../src/log/partition/log-start.ts'
+import type { LogStarts } from '../../src/log/partition/log-start.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { flipped } from './batches.ts'

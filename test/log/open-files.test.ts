@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { OpenFiles } from '../../src/log/cache/open-files.ts'
-import { Directories } from '../../src/log/directories.ts'
-import { SegmentFile } from '../../src/log/segment-file.ts'
+import { Directories } from '../../src/log/store/directories.ts'
+import { SegmentFile } from '../../src/log/segment/segment-file.ts'
 import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import type { Disk, DiskFile } from '../../src/ports/disk.ts'
 

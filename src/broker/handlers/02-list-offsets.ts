@@ -13,9 +13,9 @@ import type {
   ListOffsetsResponse,
 } from '../../wire/messages/02-list-offsets.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { LeaderLookup } from '../leader-lookup.ts'
-import { distinctPartitions } from './named-partitions.ts'
+import type { Handler } from './shared/handler.ts'
+import type { LeaderLookup } from '../partitions/leader-lookup.ts'
+import { distinctPartitions } from './shared/named-partitions.ts'
 
 const LATEST = -1
 const EARLIEST = -2

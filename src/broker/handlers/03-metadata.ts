@@ -14,14 +14,14 @@ import type {
 } from '../../wire/messages/03-metadata.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { TopicCreator } from '../topic-creator.ts'
+import type { Handler } from './shared/handler.ts'
+import type { TopicCreator } from '../metadata/topic-creator.ts'
 import {
   CLUSTER_OPERATIONS,
   ListenerView,
   OPERATIONS_UNKNOWN,
   TOPIC_OPERATIONS,
-} from '../topic-view.ts'
+} from '../metadata/topic-view.ts'
 
 /** What the handler needs. */
 export interface MetadataDeps {

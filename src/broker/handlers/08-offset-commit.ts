@@ -10,9 +10,9 @@ import type {
   OffsetCommitRequestTopic,
   OffsetCommitResponse,
 } from '../../wire/messages/08-offset-commit.ts'
-import type { Handler } from '../handler.ts'
-import { hasPartition, TOPIC_IDS_FROM } from './group-topics.ts'
-import type { KnownTopic, TopicLookup } from './group-topics.ts'
+import type { Handler } from './shared/handler.ts'
+import { hasPartition, TOPIC_IDS_FROM } from './shared/group-topics.ts'
+import type { KnownTopic, TopicLookup } from './shared/group-topics.ts'
 
 const GROUP_ID_NOT_FOUND_FROM = 9
 

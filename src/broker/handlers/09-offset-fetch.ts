@@ -14,9 +14,9 @@ import type {
   OffsetFetchResponsePartitions,
 } from '../../wire/messages/09-offset-fetch.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { TOPIC_IDS_FROM } from './group-topics.ts'
-import type { TopicLookup } from './group-topics.ts'
+import type { Handler } from './shared/handler.ts'
+import { TOPIC_IDS_FROM } from './shared/group-topics.ts'
+import type { TopicLookup } from './shared/group-topics.ts'
 
 const WHOLE_CODE_FROM = 2
 const SEVERAL_GROUPS_FROM = 8

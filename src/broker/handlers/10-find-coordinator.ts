@@ -13,10 +13,10 @@ import type {
   FindCoordinatorResponse,
 } from '../../wire/messages/10-find-coordinator.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { TopicCreator } from '../topic-creator.ts'
-import { OFFSETS_TOPIC } from '../topic-creator.ts'
-import { ListenerView } from '../topic-view.ts'
+import type { Handler } from './shared/handler.ts'
+import type { TopicCreator } from '../metadata/topic-creator.ts'
+import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
+import { ListenerView } from '../metadata/topic-view.ts'
 
 /** What the handler needs. */
 export interface FindCoordinatorDeps {

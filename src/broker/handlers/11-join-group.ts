@@ -3,7 +3,7 @@
 // for no protocol, 8 a reason (for logs only), 9 skip_assignment (KIP-814).
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { JoinGroupRequest, JoinGroupResponse } from '../../wire/messages/11-join-group.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const MEMBER_ID_REQUIRED_FROM = 4
 const NULL_PROTOCOL_FROM = 7

@@ -2,7 +2,7 @@
 // group: answered at once, without a promise.
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { HeartbeatRequest, HeartbeatResponse } from '../../wire/messages/12-heartbeat.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** The handler over a coordinator. */
 export const heartbeatHandler =

@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { LeaveGroupRequest, LeaveGroupResponse } from '../../wire/messages/13-leave-group.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const BATCH_FROM = 3
 

@@ -2,7 +2,7 @@
 // name, which must then be the group's (KIP-559).
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { SyncGroupRequest, SyncGroupResponse } from '../../wire/messages/14-sync-group.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** The handler over a coordinator. */
 export const syncGroupHandler =

@@ -9,7 +9,7 @@ import type {
   DescribeGroupsRequest,
   DescribeGroupsResponse,
 } from '../../wire/messages/15-describe-groups.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const NOT_FOUND_FROM = 6
 

@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { ListGroupsRequest, ListGroupsResponse } from '../../wire/messages/16-list-groups.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const GROUP_TYPE = 'classic'
 

@@ -10,7 +10,7 @@ import type {
   ApiVersionsResponse,
 } from '../../wire/messages/18-api-versions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const KEY = 18
 

@@ -14,9 +14,9 @@ import type {
 } from '../../wire/messages/19-create-topics.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
-import { describedSetting } from '../config-view.ts'
-import type { Handler } from '../handler.ts'
-import { orRefusal } from '../refusal.ts'
+import { describedSetting } from '../metadata/config-view.ts'
+import type { Handler } from './shared/handler.ts'
+import { orRefusal } from './shared/request-error.ts'
 
 /** What the handler needs. */
 export interface CreateTopicsDeps {

@@ -12,8 +12,8 @@ import type {
 } from '../../wire/messages/20-delete-topics.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { orRefusal } from '../refusal.ts'
+import type { Handler } from './shared/handler.ts'
+import { orRefusal } from './shared/request-error.ts'
 
 /** What the handler needs. */
 export interface DeleteTopicsDeps {

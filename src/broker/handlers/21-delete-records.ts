@@ -8,9 +8,9 @@ import type {
   DeleteRecordsResponse,
 } from '../../wire/messages/21-delete-records.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { LeaderLookup } from '../leader-lookup.ts'
-import { distinctPartitions } from './named-partitions.ts'
+import type { Handler } from './shared/handler.ts'
+import type { LeaderLookup } from '../partitions/leader-lookup.ts'
+import { distinctPartitions } from './shared/named-partitions.ts'
 
 /** Stands for the high watermark. */
 const HIGH_WATERMARK = -1

@@ -9,9 +9,9 @@ import type {
   InitProducerIdResponse,
 } from '../../wire/messages/22-init-producer-id.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { ProducerIds } from '../producer-ids.ts'
-import { orRefusal } from '../refusal.ts'
+import type { Handler } from './shared/handler.ts'
+import type { ProducerIds } from '../metadata/producer-ids.ts'
+import { orRefusal } from './shared/request-error.ts'
 
 const refused = (errorCode: number): Input<InitProducerIdResponse> => ({
   errorCode,

@@ -8,8 +8,8 @@ import type {
   OffsetForLeaderEpochResponse,
 } from '../../wire/messages/23-offset-for-leader-epoch.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { LeaderLookup } from '../leader-lookup.ts'
+import type { Handler } from './shared/handler.ts'
+import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 
 /** Answers OffsetForLeaderEpoch. */
 export const offsetForLeaderEpoch =

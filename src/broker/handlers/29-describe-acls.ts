@@ -7,7 +7,7 @@ import type {
   DescribeAclsResponse,
 } from '../../wire/messages/29-describe-acls.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Why all three ACL APIs refuse. */
 export const NO_AUTHORIZER = {

@@ -2,7 +2,7 @@
 // itself.
 import type { DeleteAclsRequest, DeleteAclsResponse } from '../../wire/messages/31-delete-acls.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 import { NO_AUTHORIZER } from './29-describe-acls.ts'
 
 /** Answers DeleteAcls. */

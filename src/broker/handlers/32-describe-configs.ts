@@ -17,9 +17,9 @@ import type {
   DescribeConfigsResponse,
 } from '../../wire/messages/32-describe-configs.ts'
 import type { Input } from '../../wire/schema.ts'
-import { brokerView, topicView } from './config-sources.ts'
-import { describedSetting } from '../config-view.ts'
-import type { Handler } from '../handler.ts'
+import { brokerView, topicView } from './shared/config-sources.ts'
+import { describedSetting } from '../metadata/config-view.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** What the handler needs. */
 export interface DescribeConfigsDeps {

@@ -9,8 +9,8 @@ import type {
   AlterConfigsResponse,
 } from '../../wire/messages/33-alter-configs.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { orRefusal } from '../refusal.ts'
+import type { Handler } from './shared/handler.ts'
+import { orRefusal } from './shared/request-error.ts'
 
 /** What the handler needs. */
 export interface AlterConfigsDeps {

@@ -8,8 +8,8 @@ import type {
   AlterReplicaLogDirsResponse,
 } from '../../wire/messages/34-alter-replica-log-dirs.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { distinctPartitions } from './named-partitions.ts'
+import type { Handler } from './shared/handler.ts'
+import { distinctPartitions } from './shared/named-partitions.ts'
 
 /** What the handler needs. */
 export interface AlterReplicaLogDirsDeps {

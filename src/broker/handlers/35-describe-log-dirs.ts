@@ -9,8 +9,8 @@ import type {
   DescribeLogDirsResponse,
 } from '../../wire/messages/35-describe-log-dirs.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { distinctPartitions } from './named-partitions.ts'
+import type { Handler } from './shared/handler.ts'
+import { distinctPartitions } from './shared/named-partitions.ts'
 
 /** What the handler needs. */
 export interface DescribeLogDirsDeps {

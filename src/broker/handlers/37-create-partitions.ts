@@ -6,8 +6,8 @@ import type {
   CreatePartitionsResponse,
 } from '../../wire/messages/37-create-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { orRefusal } from '../refusal.ts'
+import type { Handler } from './shared/handler.ts'
+import { orRefusal } from './shared/request-error.ts'
 
 /** Answers CreatePartitions. */
 export const createPartitions =

@@ -6,7 +6,7 @@ import type {
   CreateDelegationTokenResponse,
 } from '../../wire/messages/38-create-delegation-token.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** The principal of every client that has not authenticated, as Kafka names it. */
 const ANONYMOUS = { type: 'User', name: 'ANONYMOUS' }

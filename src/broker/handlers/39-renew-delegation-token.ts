@@ -5,7 +5,7 @@ import type {
   RenewDelegationTokenResponse,
 } from '../../wire/messages/39-renew-delegation-token.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers RenewDelegationToken. */
 export const renewDelegationToken: Handler<

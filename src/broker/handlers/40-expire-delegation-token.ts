@@ -5,7 +5,7 @@ import type {
   ExpireDelegationTokenResponse,
 } from '../../wire/messages/40-expire-delegation-token.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers ExpireDelegationToken. */
 export const expireDelegationToken: Handler<

@@ -5,7 +5,7 @@ import type {
   DescribeDelegationTokenResponse,
 } from '../../wire/messages/41-describe-delegation-token.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers DescribeDelegationToken. */
 export const describeDelegationToken: Handler<

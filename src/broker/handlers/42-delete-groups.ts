@@ -5,7 +5,7 @@ import type {
   DeleteGroupsRequest,
   DeleteGroupsResponse,
 } from '../../wire/messages/42-delete-groups.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** The handler over a coordinator. */
 export const deleteGroupsHandler =

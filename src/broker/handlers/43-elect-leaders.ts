@@ -8,7 +8,7 @@ import type {
   PartitionResult,
 } from '../../wire/messages/43-elect-leaders.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const PREFERRED = 0
 const UNCLEAN = 1

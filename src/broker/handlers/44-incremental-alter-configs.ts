@@ -5,7 +5,7 @@ import type {
   IncrementalAlterConfigsResponse,
 } from '../../wire/messages/44-incremental-alter-configs.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 import type { AlterConfigsDeps } from './33-alter-configs.ts'
 import { alter } from './33-alter-configs.ts'
 

@@ -11,7 +11,7 @@ import type {
   AlterPartitionReassignmentsResponse,
 } from '../../wire/messages/45-alter-partition-reassignments.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const outcomeOf = (
   image: ClusterImage,

@@ -5,7 +5,7 @@ import type {
   ListPartitionReassignmentsResponse,
 } from '../../wire/messages/46-list-partition-reassignments.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers ListPartitionReassignments. */
 export const listPartitionReassignments: Handler<

@@ -8,9 +8,9 @@ import type {
   OffsetDeleteRequest,
   OffsetDeleteResponse,
 } from '../../wire/messages/47-offset-delete.ts'
-import type { Handler } from '../handler.ts'
-import { hasPartition } from './group-topics.ts'
-import type { TopicLookup } from './group-topics.ts'
+import type { Handler } from './shared/handler.ts'
+import { hasPartition } from './shared/group-topics.ts'
+import type { TopicLookup } from './shared/group-topics.ts'
 
 /** The handler over a coordinator and the cluster's topics. */
 export const offsetDeleteHandler =

@@ -9,7 +9,7 @@ import type {
   DescribeClientQuotasResponse,
 } from '../../wire/messages/48-describe-client-quotas.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const EXACT = 0
 const DEFAULT = 1

@@ -11,7 +11,7 @@ import type {
   AlterClientQuotasRequestEntryData as EntryData,
 } from '../../wire/messages/49-alter-client-quotas.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 import { QUOTA_ENTITIES } from './48-describe-client-quotas.ts'
 
 const entityFault = (entity: readonly EntityData[]): string | null => {

@@ -7,7 +7,7 @@ import type {
   DescribeUserScramCredentialsResponse,
 } from '../../wire/messages/50-describe-user-scram-credentials.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers DescribeUserScramCredentials. */
 export const describeUserScramCredentials: Handler<

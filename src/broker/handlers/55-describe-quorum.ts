@@ -11,7 +11,7 @@ import type {
   DescribeQuorumResponsePartitionData,
 } from '../../wire/messages/55-describe-quorum.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** What the handler needs. */
 export interface DescribeQuorumDeps {

@@ -8,7 +8,7 @@ import type {
   UpdateFeaturesResponse,
 } from '../../wire/messages/57-update-features.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers UpdateFeatures. */
 export const updateFeatures: Handler<UpdateFeaturesRequest, Input<UpdateFeaturesResponse>> = ({

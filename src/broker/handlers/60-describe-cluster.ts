@@ -8,8 +8,8 @@ import type {
   DescribeClusterResponse,
 } from '../../wire/messages/60-describe-cluster.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { CLUSTER_OPERATIONS, ListenerView, OPERATIONS_UNKNOWN } from '../topic-view.ts'
+import type { Handler } from './shared/handler.ts'
+import { CLUSTER_OPERATIONS, ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
 
 const BROKERS = 1
 const CONTROLLERS = 2

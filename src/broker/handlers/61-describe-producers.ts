@@ -7,8 +7,8 @@ import type {
   PartitionResponse,
 } from '../../wire/messages/61-describe-producers.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import type { LeaderLookup } from '../leader-lookup.ts'
+import type { Handler } from './shared/handler.ts'
+import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 
 /** Answers DescribeProducers. */
 export const describeProducers =

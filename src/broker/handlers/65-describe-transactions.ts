@@ -6,7 +6,7 @@ import type {
   DescribeTransactionsResponse,
 } from '../../wire/messages/65-describe-transactions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 /** Answers DescribeTransactions. */
 export const describeTransactions: Handler<

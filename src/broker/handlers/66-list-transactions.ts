@@ -6,7 +6,7 @@ import type {
   ListTransactionsResponse,
 } from '../../wire/messages/66-list-transactions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const STATES: ReadonlySet<string> = new Set([
   'Empty',

@@ -9,7 +9,7 @@ import type {
   ListConfigResourcesResponse,
 } from '../../wire/messages/74-list-config-resources.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
+import type { Handler } from './shared/handler.ts'
 
 const KNOWN: readonly number[] = Object.values(ResourceType)
 

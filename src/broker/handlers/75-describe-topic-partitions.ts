@@ -13,8 +13,8 @@ import type {
   DescribeTopicPartitionsResponseTopic,
 } from '../../wire/messages/75-describe-topic-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { Handler } from '../handler.ts'
-import { ListenerView, TOPIC_OPERATIONS } from '../topic-view.ts'
+import type { Handler } from './shared/handler.ts'
+import { ListenerView, TOPIC_OPERATIONS } from '../metadata/topic-view.ts'
 
 /** What the handler needs. */
 export interface DescribeTopicPartitionsDeps {

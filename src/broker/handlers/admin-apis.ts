@@ -42,7 +42,7 @@ import { describeTransactions } from './65-describe-transactions.ts'
 import { listTransactions } from './66-list-transactions.ts'
 import type { ServedApi } from '../kafka/dispatch.ts'
 import { apiRange, serve } from '../kafka/dispatch.ts'
-import type { LeaderLookup } from '../leader-lookup.ts'
+import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 
 /** What the handlers are made of. */
 export interface AdminApiDeps extends DescribeQuorumDeps {

@@ -3,7 +3,7 @@ import type { Reader } from '../../base/reader.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
 import type { FrameMemory } from './frame-memory.ts'
-import type { RequestContext } from '../handler.ts'
+import type { RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseMemory } from './response-memory.ts'
 import type { ResponseQueue, ResponseSlot } from './response-queue.ts'
 

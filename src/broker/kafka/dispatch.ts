@@ -11,7 +11,7 @@ import { decode, isLong } from '../../wire/codec.ts'
 import { writeLongResponseFrame, writeResponseFrame } from '../../wire/frame.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
 import type { Input, Schema } from '../../wire/schema.ts'
-import type { RequestContext } from '../handler.ts'
+import type { RequestContext } from '../handlers/shared/handler.ts'
 
 /** One served API. */
 export interface ServedApi {

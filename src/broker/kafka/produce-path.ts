@@ -11,7 +11,7 @@ import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
-import type { Partitions, TopicEntry } from '../partitions.ts'
+import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
 
 const FIRST_TOPIC_ID = 13

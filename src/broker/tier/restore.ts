@@ -17,7 +17,7 @@ import { packBatch } from '../../group/batches.ts'
 import { partitionFor } from '../../group/hash.ts'
 import { decodeRecord, encodeRecord, type KeyValue } from '../../group/records.ts'
 import { Shard } from '../../group/shard.ts'
-import { LogStore } from '../../log/log-store.ts'
+import { LogStore } from '../../log/store/log-store.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -33,10 +33,10 @@ import {
 import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
 import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import { DataDirectory } from '../data-directory.ts'
-import { groupLimits } from '../group-limits.ts'
-import { Partitions } from '../partitions.ts'
+import { groupLimits } from '../groups/group-limits.ts'
+import { Partitions } from '../partitions/partitions.ts'
 import { saveLife } from './tiering.ts'
-import { OFFSETS_TOPIC } from '../topic-creator.ts'
+import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 
 /** What a restore acts through. */
 export interface RestorePorts {

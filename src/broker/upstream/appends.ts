@@ -11,7 +11,7 @@ import { HEADER_BYTES, producerId } from '../../record/header.ts'
 import { hasNamedBefore } from '../../record/named-producers.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { AppendOutcome } from '../../replication/partition.ts'
-import type { Partitions, TopicEntry } from '../partitions.ts'
+import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import { leaderOf } from './places.ts'
 import type { Waits } from './waits.ts'
 

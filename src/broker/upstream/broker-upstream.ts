@@ -21,7 +21,7 @@ import type {
   TopicInfo,
   Upstream,
 } from '../../ports/upstream.ts'
-import type { TopicCreator } from '../topic-creator.ts'
+import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { Appends } from './appends.ts'
 import type { AppendOptions, AppendsDeps } from './appends.ts'
 import { Groups } from './groups.ts'

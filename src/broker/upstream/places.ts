@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Leader } from '../../replication/leader.ts'
-import type { Partitions, TopicEntry } from '../partitions.ts'
+import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 
 /** The refusal of a topic that is not there. */
 export const unknownTopic = (): KafkaError =>

@@ -2,7 +2,7 @@
 // partition whose first records were deleted. One row each.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
-import { decodeLogStart } from '../../log/log-start.ts'
+import { decodeLogStart } from '../../log/partition/log-start.ts'
 import { int32At } from '../../record/header.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'

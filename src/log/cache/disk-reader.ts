@@ -19,7 +19,7 @@ import {
   lastOffsetDeltaOf,
 } from '../segment/batch-view.ts'
 import type { LogRead, ReadLimits } from './log-read.ts'
-import type { Segment } from '../segment.ts'
+import type { Segment } from '../segment/segment.ts'
 
 /** Bytes read at once. */
 const WINDOW_BYTES = MiB

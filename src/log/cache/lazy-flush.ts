@@ -1,7 +1,7 @@
 // When the appends of `memory` topics reach their segment files: `flush.ms` after the first that
 // has not, or with `flush.bytes` of them, whichever is first.
 import type { Cancel, Clock } from '../../ports/clock.ts'
-import type { DirtyLog } from '../log-host.ts'
+import type { DirtyLog } from '../store/log-host.ts'
 
 /** The flushes that are due. */
 export class LazyFlush {

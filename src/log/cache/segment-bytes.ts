@@ -10,9 +10,9 @@ import { OperatingError } from '../../base/errors.ts'
 import { KiB, alignDown } from '../../base/units.ts'
 import { DIRECT_ALIGNMENT, pageAlignedPiece } from '../../ports/disk.ts'
 import type { Arena, Chunk, ChunkOwner } from './arena.ts'
-import { SegmentFile } from '../segment-file.ts'
+import { SegmentFile } from '../segment/segment-file.ts'
 import type { SmallWrites } from './small-writes.ts'
-import type { SegmentFileHost, SegmentPlace } from '../segment-file.ts'
+import type { SegmentFileHost, SegmentPlace } from '../segment/segment-file.ts'
 
 /** Writes of one segment that run at the same time. */
 const WRITES_IN_FLIGHT_MAX = 4

@@ -1,7 +1,7 @@
 // A round over one partition while it is going on: stepped by the compactor, and ended by whoever
 // closes the log, which waits for it, so that no file is made in a directory that is going away.
 import { assert } from '../../base/assert.ts'
-import type { PartitionLog } from '../partition-log.ts'
+import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Cleaner } from './cleaner.ts'
 import type { CleanStats } from './cleaner.ts'
 import { noStats } from './cleaner.ts'

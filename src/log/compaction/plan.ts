@@ -5,7 +5,7 @@
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
-import type { CompactionSettings } from '../log-host.ts'
+import type { CompactionSettings } from '../store/log-host.ts'
 import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
 
 /** What compaction looks at in a segment; ascending and gapless, the last one is active. */

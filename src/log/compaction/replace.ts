@@ -7,8 +7,8 @@
 //
 // Readers in the middle of the old file keep its handle; it is never opened by name again.
 import { must } from '../../base/assert.ts'
-import type { PartitionLog } from '../partition-log.ts'
-import type { Segment } from '../segment.ts'
+import type { PartitionLog } from '../partition/partition-log.ts'
+import type { Segment } from '../segment/segment.ts'
 import type { CleanedFile } from './cleaned-file.ts'
 
 /**

@@ -7,7 +7,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { KiB, alignDown, alignUp, leaderEpoch, offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
-import type { Segment } from '../segment.ts'
+import type { Segment } from '../segment/segment.ts'
 import { BATCH_BYTES_MAX, BatchFault, batchFaultName, checkBatch } from '../segment/batch-check.ts'
 import type { Continuity } from '../segment/batch-check.ts'
 import {

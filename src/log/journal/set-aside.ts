@@ -9,7 +9,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
-import type { Directories } from '../directories.ts'
+import type { Directories } from '../store/directories.ts'
 import type { Frame } from './journal-format.ts'
 import {
   FILE_HEADER_BYTES,

@@ -2,8 +2,8 @@
 // A million retained segments, or ten thousand quiet partitions, must cost no more than the few
 // that are in use. In bounded slices, like retention; the file of a segment opens again by itself.
 import type { Clock } from '../../ports/clock.ts'
-import type { PartitionLog } from '../partition-log.ts'
-import type { Segment } from '../segment.ts'
+import type { PartitionLog } from '../partition/partition-log.ts'
+import type { Segment } from '../segment/segment.ts'
 import { Rounds } from './rounds.ts'
 
 /** What an idle sweeper acts through. */

@@ -4,7 +4,7 @@
 // what time it is: whoever asks says which time may be acted upon.
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
-import type { LogSettings } from '../log-host.ts'
+import type { LogSettings } from '../store/log-host.ts'
 
 /** What retention looks at in a segment; ascending and gapless, the last one is active. */
 export interface RetentionSegment {

@@ -1,7 +1,7 @@
 // The copy of a partition's manifest beside its segments. It may be old, torn or missing: the store
 // has the original, and nothing is let go on the word of a copy.
 import { OperatingError } from '../../base/errors.ts'
-import { partitionDirectory } from '../../log/log-host.ts'
+import { partitionDirectory } from '../../log/store/log-host.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ArchiveIdentity } from '../keys.ts'

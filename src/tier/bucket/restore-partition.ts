@@ -9,10 +9,10 @@ import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
-import { Directories } from '../../log/directories.ts'
-import { partitionDirectory } from '../../log/log-host.ts'
-import { saveLogStart } from '../../log/log-start.ts'
-import { segmentPath } from '../../log/segment.ts'
+import { Directories } from '../../log/store/directories.ts'
+import { partitionDirectory } from '../../log/store/log-host.ts'
+import { saveLogStart } from '../../log/partition/log-start.ts'
+import { segmentPath } from '../../log/segment/segment.ts'
 import {
   FOOTER_BYTES,
   SectionKind,

@@ -11,7 +11,7 @@ import { FormatError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { META_PREFIX } from '../keys.ts'
-import { seal, unseal, type SealedFormat } from '../sealed.ts'
+import { seal, unseal, type SealedFormat } from '../object-envelope.ts'
 
 /** A record of the topic that holds the groups' offsets. */
 export interface GroupState {

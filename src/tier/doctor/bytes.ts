@@ -2,7 +2,7 @@
 // order and up to date; what the store's clock says; and two things that only some stores have.
 import { OperatingError } from '../../base/errors.ts'
 import type { Verdict } from './finding.ts'
-import { keysBelow, patiently, pause, type Probed } from './patient.ts'
+import { keysBelow, patiently, pause, type Probed } from './probed-store.ts'
 
 const CALL_MS = 30_000
 const SIZE = 10_000

@@ -3,7 +3,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { PutCondition, PutResult } from '../../ports/object-store.ts'
 import type { Verdict } from './finding.ts'
-import { patiently, timely, type Probed } from './patient.ts'
+import { patiently, timely, type Probed } from './probed-store.ts'
 
 const CALL_MS = 30_000
 const RACERS = 10

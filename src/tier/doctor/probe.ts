@@ -8,7 +8,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { checkList, checkRead, checkStamp, checkUrl, checkUploads } from './bytes.ts'
 import { checkCreates, checkSwaps, checkTokens } from './conditions.ts'
 import type { Finding, Verdict } from './finding.ts'
-import { keysBelow, patiently, type Probed } from './patient.ts'
+import { keysBelow, patiently, type Probed } from './probed-store.ts'
 import { checkLarge, checkLatency } from './speed.ts'
 
 /** One promise put to the test; what it throws is a `no`. */

@@ -3,7 +3,7 @@
 import { MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Verdict } from './finding.ts'
-import { patiently, type Probed } from './patient.ts'
+import { patiently, type Probed } from './probed-store.ts'
 
 const LARGE_MS = 300_000
 const CALL_MS = 30_000

@@ -7,7 +7,7 @@
 //   · requests { batches { partition · length · bytes }… }…     Counts and lengths are uvarints.
 import { FormatError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import { seal, unseal, type SealedFormat } from '../sealed.ts'
+import { seal, unseal, type SealedFormat } from '../object-envelope.ts'
 
 /** A record batch and the partition that it is for. */
 export interface IntakeBatch {

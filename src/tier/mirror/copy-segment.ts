@@ -3,7 +3,7 @@
 // Every block is compared with the manifest before the other store sees it; an object that is there
 // already, from a copy that was cut short, is read and compared instead.
 import { OperatingError } from '../../base/errors.ts'
-import type { PartitionLog } from '../../log/partition-log.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { SegmentSource } from '../../log/segment/sealed-segment.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { ObjectSource, PutCondition } from '../../ports/object-store.ts'

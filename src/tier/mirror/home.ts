@@ -3,7 +3,7 @@
 // then the fullest is made the original, and the move goes on from there.
 import { OperatingError } from '../../base/errors.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
-import type { Site } from '../site.ts'
+import type { Site } from '../archive-replica.ts'
 
 /** What a site has. */
 interface Found {

@@ -6,7 +6,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { pageKey, parseKey } from '../keys.ts'
 import { pageHash, type PageRef } from '../manifest/page.ts'
 import { locateKey } from '../read/locate.ts'
-import type { Site } from '../site.ts'
+import type { Site } from '../archive-replica.ts'
 import type { MirrorParts } from '../tier-parts.ts'
 import { copySegment, type LocalSegments } from './copy-segment.ts'
 

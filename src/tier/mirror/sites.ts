@@ -6,10 +6,10 @@
 //   ──mirror marked the original──▶ moved; the store that was left is swept, or follows
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
-import type { PartitionLog } from '../../log/partition-log.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import type { LoadPage } from '../read/locate.ts'
-import { Site } from '../site.ts'
+import { Site } from '../archive-replica.ts'
 import { FailoverStore, type Replica } from '../store/failover.ts'
 import type { TierParts, TierStore } from '../tier-parts.ts'
 import type { ArchiveOwner } from '../upload/partition-archive.ts'

@@ -6,7 +6,7 @@ import { listAll } from '../audit/listing.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { headKey, partitionPrefix } from '../keys.ts'
-import type { Site } from '../site.ts'
+import type { Site } from '../archive-replica.ts'
 import type { SiteParts } from '../tier-parts.ts'
 
 const KEYS_AT_ONCE = 1_000

@@ -2,7 +2,7 @@
 // segment, and in it the first block, whose largest time so far reaches the wanted one; from there
 // batch by batch. That is one request more than a read by offset needs, and often none.
 import { offset, type Offset } from '../../base/units.ts'
-import { DECOMPRESSED_MAX, scan, type FoundRecord } from '../../log/timestamp-search.ts'
+import { DECOMPRESSED_MAX, scan, type FoundRecord } from '../../log/partition/timestamp-search.ts'
 import * as header from '../../record/header.ts'
 import { findTimestampInBatch } from '../../record/reader.ts'
 import type { RecordTools } from '../../record/section.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { metadata } from '../../../src/broker/handlers/03-metadata.ts'
-import { OPERATIONS_UNKNOWN } from '../../../src/broker/topic-view.ts'
+import { OPERATIONS_UNKNOWN } from '../../../src/broker/metadata/topic-view.ts'
 import { openEpochs } from '../../../src/cluster/decide-brokers.ts'
 import { metadataRequest, metadataResponse } from '../../../src/wire/messages/03-metadata.ts'
 import { ZERO_UUID } from '../../../src/wire/schema.ts'

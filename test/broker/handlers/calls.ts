@@ -1,6 +1,6 @@
 // Calls a handler the way a connection does: the request is written and read in its version before
 // the handler sees it, and so is its answer before the test does.
-import type { Handler } from '../../../src/broker/handler.ts'
+import type { Handler } from '../../../src/broker/handlers/shared/handler.ts'
 import { decodeBytes, encodeBytes } from '../../../src/wire/codec.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
 import type { ManualClock } from '../../group/fakes.ts'

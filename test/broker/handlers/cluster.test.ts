@@ -5,8 +5,12 @@ import { initProducerId } from '../../../src/broker/handlers/22-init-producer-id
 import { describeLogDirs } from '../../../src/broker/handlers/35-describe-log-dirs.ts'
 import { describeCluster } from '../../../src/broker/handlers/60-describe-cluster.ts'
 import * as h75 from '../../../src/broker/handlers/75-describe-topic-partitions.ts'
-import { ProducerIds } from '../../../src/broker/producer-ids.ts'
-import { CREATIONS_MAX, OFFSETS_TOPIC, TopicCreator } from '../../../src/broker/topic-creator.ts'
+import { ProducerIds } from '../../../src/broker/metadata/producer-ids.ts'
+import {
+  CREATIONS_MAX,
+  OFFSETS_TOPIC,
+  TopicCreator,
+} from '../../../src/broker/metadata/topic-creator.ts'
 import { partitionFor } from '../../../src/group/hash.ts'
 import type { Partition } from '../../../src/replication/partition.ts'
 import * as m10 from '../../../src/wire/messages/10-find-coordinator.ts'

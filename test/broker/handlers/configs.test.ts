@@ -4,7 +4,7 @@ import { describeConfigs } from '../../../src/broker/handlers/32-describe-config
 import { alterConfigs } from '../../../src/broker/handlers/33-alter-configs.ts'
 import * as h44 from '../../../src/broker/handlers/44-incremental-alter-configs.ts'
 import { listConfigResources } from '../../../src/broker/handlers/74-list-config-resources.ts'
-import { describedSetting } from '../../../src/broker/config-view.ts'
+import { describedSetting } from '../../../src/broker/metadata/config-view.ts'
 import { BROKER_SETTINGS } from '../../../src/config/broker-settings.ts'
 import { rowsOf } from '../../../src/config/setting.ts'
 import { TOPIC_SETTINGS } from '../../../src/config/topic-settings.ts'

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offsetCommitHandler } from '../../../src/broker/handlers/08-offset-commit.ts'
 import { offsetFetchHandler } from '../../../src/broker/handlers/09-offset-fetch.ts'
 import { offsetDeleteHandler } from '../../../src/broker/handlers/47-offset-delete.ts'
-import type { KnownTopic, TopicLookup } from '../../../src/broker/handlers/group-topics.ts'
+import type { KnownTopic, TopicLookup } from '../../../src/broker/handlers/shared/group-topics.ts'
 import {
   offsetCommitRequest,
   offsetCommitResponse,

@@ -1,7 +1,7 @@
 // Asks a handler as a client would: the request is encoded and decoded in its version, and so is
 // the answer, so that a handler that says what a version cannot carry is found out.
-import type { Handler, RequestContext } from '../../../src/broker/handler.ts'
-import { controllerPolicy } from '../../../src/broker/config-view.ts'
+import type { Handler, RequestContext } from '../../../src/broker/handlers/shared/handler.ts'
+import { controllerPolicy } from '../../../src/broker/metadata/config-view.ts'
 import { Controller } from '../../../src/cluster/controller.ts'
 import type { NewTopic } from '../../../src/cluster/decide-topics.ts'
 import { Settings } from '../../../src/config/settings.ts'

@@ -2,8 +2,8 @@
 // byte, and new records are taken. `fillArchive` makes what the cases look for.
 import { expect, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
-import { ArchiveUpstream } from '../../../edge/archive/archive-upstream.ts'
-import { blockMemory } from '../../../edge/archive/block-memory.ts'
+import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
+import { blockMemory } from '../../../edge/bucket/block-memory.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { CODECS } from '../../../src/ports/compression.ts'
 import { build, plainRecords } from '../../record/support.ts'

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
-import { archiveTopic } from '../../edge/archive/stage.ts'
+import { archiveTopic } from '../../edge/bucket/stage.ts'
 import { startFakeS3, type FakeS3 } from '../../fakes/s3-server.ts'
 import { startRedis, type RedisServer } from './server.ts'
 

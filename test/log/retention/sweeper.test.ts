@@ -2,9 +2,9 @@
 // time: what is gone from the disk, from the log and from memory, and when.
 import { afterEach, describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
-import type { LogSettings } from '../../../src/log/log-host.ts'
-import { LogStore } from '../../../src/log/log-store.ts'
-import type { PartitionLog } from '../../../src/log/partition-log.ts'
+import type { LogSettings } from '../../../src/log/store/log-host.ts'
+import { LogStore } from '../../../src/log/store/log-store.ts'
+import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
 import { IdleSweeper } from '../../../src/log/retention/idle-sweeper.ts'
 import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import type { SweptArchive, SweptPartition } from '../../../src/log/retention/sweeper.ts'

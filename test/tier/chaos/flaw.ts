@@ -1,7 +1,7 @@
 // What a planted mistake is: the conditions under which it would do harm, and where it is put
 // around the production code. The mistakes themselves are in `flaws.ts`; lives that are to be sound
 // carry none.
-import type { PartitionLog } from '../../../src/log/partition-log.ts'
+import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
 import type { SweptArchive } from '../../../src/log/retention/sweeper.ts'
 import type { Crypto } from '../../../src/ports/crypto.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'

@@ -3,7 +3,7 @@
 // time of one life. Each comes with the conditions under which it would do harm.
 import { must } from '../../../src/base/assert.ts'
 import { leaderEpoch, offset, type Offset } from '../../../src/base/units.ts'
-import type { PartitionLog } from '../../../src/log/partition-log.ts'
+import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
 import type { Crypto } from '../../../src/ports/crypto.ts'
 import type {
   ObjectSource,

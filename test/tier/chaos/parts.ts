@@ -1,7 +1,7 @@
 // What the life, its world and its mistakes speak of together: a partition with the truth about it,
 // whoever leads it, and what such a process has to tell the world. Shapes only, so that none of the
 // three has to know another.
-import type { LogSettings } from '../../../src/log/log-host.ts'
+import type { LogSettings } from '../../../src/log/store/log-host.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Leader } from '../../../src/replication/leader.ts'
 import type { ArchiveIdentity } from '../../../src/tier/keys.ts'

@@ -2,7 +2,7 @@
 // life can be told in a line and a flaw can be given the conditions under which it shows.
 import type { Prng } from '../../../src/base/prng.ts'
 import { MiB } from '../../../src/base/units.ts'
-import type { LogSettings } from '../../../src/log/log-host.ts'
+import type { LogSettings } from '../../../src/log/store/log-host.ts'
 import type { StoreTraits } from '../../../src/ports/object-store.ts'
 import type { StoreRates } from '../../sim/store-faults.ts'
 import { settings } from '../../log/store-harness.ts'

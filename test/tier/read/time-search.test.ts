@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
-import { stampBatch } from '../../../src/log/partition-log.ts'
+import { stampBatch } from '../../../src/log/partition/partition-log.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { findArchivedTime, newestArchivedMs } from '../../../src/tier/read/time-search.ts'
 import { crypto } from '../../log/batches.ts'

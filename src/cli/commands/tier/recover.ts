@@ -2,8 +2,8 @@
 // version of them has come back, or they are missing or damaged.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
-import { rangeText } from '../../../tier/mend/skip.ts'
-import { Recoveries, type Recovery } from '../../../tier/mend/recover.ts'
+import { rangeText } from '../../../tier/repair/skip.ts'
+import { Recoveries, type Recovery } from '../../../tier/repair/recover.ts'
 import { archiveBase, archiveEnd } from '../../../tier/manifest/manifest.ts'
 import { allInTurn } from '../../../tier/troubles.ts'
 import type { Io } from '../../io.ts'

@@ -4,8 +4,13 @@
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
 import { offset } from '../../../base/units.ts'
-import { LostRecords, checkAsked, rangeText, type DamagedSegment } from '../../../tier/mend/skip.ts'
-import type { OffsetRange } from '../../../tier/mend/survey.ts'
+import {
+  LostRecords,
+  checkAsked,
+  rangeText,
+  type DamagedSegment,
+} from '../../../tier/repair/skip.ts'
+import type { OffsetRange } from '../../../tier/repair/survey.ts'
 import type { Io } from '../../io.ts'
 import { printRows, say, startProgress } from '../../output.ts'
 import type { Services } from '../../services.ts'

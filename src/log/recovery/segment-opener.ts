@@ -1,0 +1,251 @@
+// Opens the segments of one partition in ascending order, each from its own file: a sealed one by
+// the footer at its end, a growing one from its last checkpoint and a scan of what follows. The
+// state of the partition is carried along: epochs from every segment that brings new ones,
+// producers from the last snapshot before whatever comes next. Bytes behind the last valid batch
+// are reported, not cut: whoever opens the partition knows whether records are missing there.
+import { must } from '../../base/assert.ts'
+import { FormatError } from '../../base/errors.ts'
+import type { Offset } from '../../base/units.ts'
+import type { DiskFile } from '../../ports/disk.ts'
+import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
+import { SegmentBytes } from '../cache/segment-bytes.ts'
+import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
+import { partitionDirectory } from '../store/log-host.ts'
+import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
+import { scanFile } from '../segment/batch-scan.ts'
+import { SealedSegment } from '../segment/sealed-segment.ts'
+import { SegmentBuilder } from '../segment/segment-builder.ts'
+import { readEnd, readStub, soundFooter } from '../segment/segment-ends.ts'
+import type { SegmentFooter } from '../segment/segment-format.ts'
+import { SectionKind, sectionOf } from '../segment/segment-format.ts'
+import { SegmentTail } from '../segment/segment-tail.ts'
+import { AbortedList } from '../state/aborted.ts'
+import type { Lineage } from '../state/lineage.ts'
+import type { PartitionState } from '../state/partition-state.ts'
+import { PRODUCERS_MAX } from '../state/partition-state.ts'
+
+/** Bytes of the section that holds an empty list of aborted transactions. */
+const EMPTY_ABORTED_BYTES = 4
+
+/** Offsets without valid batches between the segment's valid ones and others behind them. */
+export interface Hole {
+  readonly from: Offset
+  readonly to: Offset
+  /** Exclusive end of the valid batches behind it; infinite when it is not known. */
+  readonly end: number
+}
+
+/** A segment that was opened. */
+export interface OpenedSegment {
+  readonly segment: Segment
+  /** Other bytes follow the valid batches: they must be cut before new batches are appended. */
+  readonly hasExcess: boolean
+  /** What is damaged or was never written, before batches that are whole; null when nothing is. */
+  readonly hole: Hole | null
+}
+
+/** How a segment's file ends. */
+interface SegmentEnd {
+  readonly size: number
+  /** Null when it was not sealed. */
+  readonly footer: SegmentFooter | null
+}
+
+/** Ends read ahead of the segment that is opened, so that a start does not wait for each file. */
+const ENDS_AHEAD = 32
+
+/** Opens one partition's segments. */
+export class SegmentOpener {
+  readonly #host: LogHost
+  readonly #identity: PartitionIdentity
+  readonly #state: PartitionState
+  /** Names in the partition's directory when it was listed. */
+  readonly #names: ReadonlySet<string>
+  /** Ends of segments that were asked for ahead of their turn, by base offset. */
+  readonly #ends = new Map<Offset, Promise<SegmentEnd>>()
+  #first = true
+  /** The last sealed segment, while its producers were not asked for yet. */
+  #snapshot: SealedSegment | null = null
+
+  constructor(
+    host: LogHost,
+    identity: PartitionIdentity,
+    state: PartitionState,
+    names: readonly string[],
+  ) {
+    this.#host = host
+    this.#identity = identity
+    this.#state = state
+    this.#names = new Set(names)
+  }
+
+  /**
+   * Opens the segment that begins at `base`, the first of `pending`, which are all that are not
+   * open yet. Whoever asks has opened those before it.
+   */
+  async open(base: Offset, pending: readonly Offset[]): Promise<OpenedSegment> {
+    for (let i = 0; i < pending.length && i < ENDS_AHEAD; i++)
+      void this.#end(must(pending[i], 'a base'))
+    const { size, footer } = await this.#end(base)
+    this.#ends.delete(base)
+    if (footer === null) return this.#openGrowing(base, size)
+    return { segment: await this.#openSealed(base, size, footer), hasExcess: false, hole: null }
+  }
+
+  /** Exclusive end of the sealed segment that begins at `base`; null when it is not sealed. */
+  async endOf(base: Offset): Promise<Offset | null> {
+    const { footer } = await this.#end(base)
+    this.#ends.delete(base)
+    return footer?.endOffset ?? null
+  }
+
+  #end(base: Offset): Promise<SegmentEnd> {
+    let end = this.#ends.get(base)
+    if (end === undefined) {
+      end = this.#readEnd(base)
+      // Told to whoever opens the segment; nobody may come to it.
+      end.catch(() => undefined)
+      this.#ends.set(base, end)
+    }
+    return end
+  }
+
+  async #readEnd(base: Offset): Promise<SegmentEnd> {
+    const { disk, crypto, openFiles } = this.#host
+    const path = segmentPath(this.#identity, base)
+    const open = (): Promise<DiskFile> => disk.open(path, { mode: 'read', direct: true })
+    return openFiles.lend(open, async (file) => {
+      const size = await file.size()
+      if (size === 0) return { size, footer: null }
+      return { size, footer: soundFooter(crypto, await readEnd(file, size), size) }
+    })
+  }
+
+  /** Takes the producers from the last sealed segment, if a later snapshot has not come since. */
+  async settle(): Promise<void> {
+    const sealed = this.#snapshot
+    if (sealed === null) return
+    this.#snapshot = null
+    this.#state.producers = await sealed.producers(this.#limits())
+  }
+
+  async #openSealed(base: Offset, size: number, footer: SegmentFooter): Promise<Segment> {
+    const host = this.#host
+    const path = segmentPath(this.#identity, base)
+    const bytes = new SegmentBytes(
+      host,
+      { directory: partitionDirectory(this.#identity), path },
+      { length: footer.dataLength, synced: footer.dataLength, exists: true, stub: null },
+    )
+    const sealed = new SealedSegment(host.crypto, bytes.source(size), host.indexes, footer)
+    let aborted = new AbortedList()
+    const list = sectionOf(footer, SectionKind.aborted)
+    if (list !== null && list.length > EMPTY_ABORTED_BYTES) aborted = (await sealed.load()).aborted
+    if (this.#first || footer.maxEpoch > (this.#state.lineage.latestEpoch ?? -1)) {
+      this.#follow(await sealed.lineage())
+    }
+    this.#first = false
+    this.#snapshot = sealed
+    const growing = { builder: null, tail: null }
+    return new Segment(host, { base, bytes, aborted, sealed, ...growing })
+  }
+
+  #follow(lineage: Lineage): void {
+    const known = this.#state.lineage
+    for (const { epoch, start } of lineage.entries()) {
+      if (epoch > (known.latestEpoch ?? -1)) known.append(epoch, start)
+    }
+  }
+
+  #limits(): { producersMax: number; expirationMs: number } {
+    const { expirationMs } = this.#state.producers.limits
+    return { producersMax: PRODUCERS_MAX, expirationMs }
+  }
+
+  async #openGrowing(base: Offset, fileSize: number): Promise<OpenedSegment> {
+    const { disk, crypto, openFiles, stopFile } = this.#host
+    // What was written behind that and not synced comes again from the stop file.
+    const synced = stopFile.syncedTo(this.#identity, base)
+    const size = Math.min(fileSize, synced ?? fileSize)
+    const path = segmentPath(this.#identity, base)
+    const nowMs = this.#host.clock.wallMs()
+    const loaded = await this.#loadTail(base, path, size)
+    this.#first = false
+    if (loaded.builder === null) await this.settle()
+    this.#snapshot = null
+    const builder = loaded.builder ?? new SegmentBuilder(base, crypto)
+    const aborted = loaded.aborted ?? new AbortedList()
+    const checkpointed = builder.dataLength
+    let hole: Hole | null = null
+    let hasExcess = false
+    const open = (): Promise<DiskFile> => disk.open(path, { mode: 'write', direct: true })
+    const stub = await openFiles.lend(open, async (file) => {
+      // Also behind a checkpoint of a clean close: the segment may have grown since.
+      const range = {
+        from: builder.dataLength,
+        to: size,
+        nextOffset: builder.endOffset,
+        epoch: builder.maxEpoch,
+      }
+      let behindGap = false
+      const result = await scanFile(crypto, file, range, (bytes, at, length, position) => {
+        behindGap ||= position !== builder.dataLength
+        if (behindGap) return
+        builder.append(bytes, at, length)
+        this.#state.follow(bytes, at, length, nowMs, aborted)
+      })
+      if (result.outcome === 'corrupt') {
+        const { fromOffset: from, toOffset: to } = must(
+          result.gaps[0],
+          'A corrupt scan names a gap',
+        )
+        hole = { from, to, end: result.nextOffset > from ? result.nextOffset : Infinity }
+      }
+      // The zeros that fill the last block may stay.
+      hasExcess = result.outcome !== 'clean' || size - builder.dataLength >= DIRECT_ALIGNMENT
+      return readStub(file, builder.dataLength)
+    })
+    // Shorter than `synced` if it is damaged: then the frames of the stop file do not continue it.
+    const length = builder.dataLength
+    const bytes = new SegmentBytes(
+      this.#host,
+      { directory: partitionDirectory(this.#identity), path },
+      { length, synced: Math.min(synced ?? checkpointed, length), exists: true, stub },
+    )
+    const parts = { base, bytes, aborted, builder, sealed: null, tail: loaded.tail }
+    return { segment: new Segment(this.#host, parts), hasExcess, hole }
+  }
+
+  async #loadTail(
+    base: Offset,
+    path: string,
+    size: number,
+  ): Promise<{
+    readonly builder: SegmentBuilder | null
+    readonly aborted: AbortedList | null
+    readonly tail: SegmentTail | null
+  }> {
+    const { disk, crypto, openFiles } = this.#host
+    const name = tailPath(path)
+    const none = { builder: null, aborted: null, tail: null }
+    if (!this.#names.has(name.slice(name.lastIndexOf('/') + 1))) return none
+    const options = { crypto, baseOffset: base, producerLimits: this.#limits() }
+    const loaded = await openFiles
+      .lend(
+        () => disk.open(name, { mode: 'write' }),
+        (file) => SegmentTail.load(file, size, options),
+      )
+      .catch((error: unknown) => {
+        if (error instanceof FormatError) return null
+        throw error
+      })
+    // Of another version: it only shortens recovery, so it is begun anew when it is next needed.
+    if (loaded === null) return none
+    const { tail, checkpoint } = loaded
+    if (checkpoint === null) return { ...none, tail }
+    this.#state.producers = checkpoint.producers
+    this.#follow(checkpoint.lineage)
+    const { builder, aborted } = checkpoint
+    return { builder, aborted, tail }
+  }
+}

@@ -1,0 +1,88 @@
+// Gateways that share a cache: what one has read costs the others only the head, and whatever the
+// cache loses, damages or mixes up costs a request, never a wrong byte.
+import { beforeAll, expect, it } from 'vitest'
+import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
+import { standingApart } from '../../../edge/standalone-gateway.ts'
+import { GATEWAY_LIMITS } from '../../../edge/gateway.ts'
+import { createClock } from '../../../src/platform/clock.ts'
+import { createCompression } from '../../../src/platform/compression.ts'
+import { createCrypto } from '../../../src/platform/crypto.ts'
+import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
+import type { Upstream } from '../../../src/ports/upstream.ts'
+import { archiveTopic, replay, type Archived } from './stage.ts'
+import { watched, type Watched } from './watched.ts'
+
+const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
+const store = openMemoryStore()
+let archived: Archived
+beforeAll(async () => {
+  archived = await archiveTopic(store)
+})
+
+/** A shared cache that gives what `change` makes of a block. */
+function shared(change: (block: Uint8Array) => Uint8Array | null): SharedBlocks & {
+  readonly kept: Map<string, Uint8Array>
+} {
+  const kept = new Map<string, Uint8Array>()
+  return {
+    kept,
+    get: async (key) => {
+      const block = kept.get(key)
+      return block === undefined ? null : change(Uint8Array.from(block))
+    },
+    put: (key, bytes, done) => {
+      kept.set(key, Uint8Array.from(bytes))
+      done?.()
+    },
+  }
+}
+
+/** A gateway that has just begun and knows the topics. */
+async function gateway(over: Watched, sharedBlocks: SharedBlocks | null): Promise<Upstream> {
+  const { upstream } = standingApart({
+    ...{ ...ports, store: over, brokers: [], fetch, limits: GATEWAY_LIMITS, sharedBlocks },
+    ...{ cacheBytes: 64 << 20, auth: null, failed: () => undefined },
+  })
+  await upstream.topics()
+  over.asked.length = 0
+  return upstream
+}
+
+it('what one gateway has read costs the next only the head', async () => {
+  const cache = shared((block) => block)
+  const seen = watched(store)
+  const bytesMax = 4 << 20
+  await replay(await gateway(seen, cache), 'orders', { bytesMax })
+  expect(seen.asked.length).toBeGreaterThan(3)
+  const bytes = await replay(await gateway(seen, cache), 'orders', { bytesMax })
+  expect(seen.asked).toEqual([expect.stringMatching(/^get .*\/head$/)])
+  expect(Buffer.compare(bytes, archived.bytes)).toBe(0)
+})
+
+it('clusters with the same cache have nothing in common', async () => {
+  const cache = shared((block) => block)
+  const seen = watched(store)
+  await replay(await gateway(seen, cache), 'orders')
+  const asked = seen.asked.length
+  const other = { ...watched(store), traits: { ...store.traits, url: 'memory:other' } }
+  await replay(await gateway(other, cache), 'orders')
+  expect(other.asked.length).toBe(asked)
+})
+
+it.each([
+  ['damages', (block: Uint8Array) => block.fill(7, 100, 101)],
+  ['cuts', (block: Uint8Array) => block.subarray(0, 1)],
+  ['loses', () => null],
+] as const)('a cache that %s blocks costs requests and no byte', async (_name, change) => {
+  const cache = shared(change)
+  const alone = watched(store)
+  await replay(await gateway(alone, null), 'orders')
+  const seen = watched(store)
+  await replay(await gateway(seen, cache), 'orders')
+  expect(cache.kept.size).toBeGreaterThan(0)
+  const bytes = await replay(await gateway(seen, cache), 'orders')
+  expect(Buffer.compare(bytes, archived.bytes)).toBe(0)
+  // A head that has grown old meanwhile is read once more.
+  const blocks = ({ asked }: Watched): number => asked.filter((one) => !/head$/.test(one)).length
+  expect(blocks(seen)).toBeLessThanOrEqual(blocks(alone))
+})

@@ -1,0 +1,82 @@
+// A Worker that reads an archive through one upstream for all its requests, as a gateway does, and
+// tells how many requests of its store each took. Beside the bytes nothing of it is for people.
+import { waitUntil } from 'cloudflare:workers'
+import { openWebBlocks, type WebCache } from '../../../adapters/cache/web-blocks.ts'
+import { createScriptCompression } from '../../../adapters/compression/script.ts'
+import { openFetchS3Store, type FetchS3Options } from '../../../adapters/object-store/fetch-s3.ts'
+import { openR2Store, type R2Binding } from '../../../adapters/object-store/r2.ts'
+import { createWebCrypto } from '../../../adapters/worker/crypto.ts'
+import { createWebClock } from '../../../src/platform/web-clock.ts'
+import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
+import { blockMemory } from '../../../edge/bucket/block-memory.ts'
+import { overShared } from '../../../edge/bucket/shared-blocks.ts'
+
+/** What it is given: a bucket by binding, or where one is. */
+export interface Environment {
+  readonly BUCKET?: R2Binding
+  readonly S3?: FetchS3Options
+}
+
+const { fetch } = globalThis
+let upstream: ArchiveUpstream | null = null
+let requests = 0
+
+/** The binding, counted. */
+const counted = (bucket: R2Binding): R2Binding =>
+  new Proxy(bucket, {
+    get: (target, name) => {
+      const method = Reflect.get(target, name) as (...given: unknown[]) => unknown
+      return (...given: unknown[]): unknown => {
+        requests++
+        return method.apply(target, given)
+      }
+    },
+  })
+
+function open({ BUCKET, S3 }: Environment): ArchiveUpstream {
+  const { default: cache } = caches as unknown as { readonly default: WebCache }
+  const shared = openWebBlocks(cache, 'http://worker/v1/blocks/', waitUntil)
+  const ports = {
+    ...{ clock: createWebClock(), crypto: createWebCrypto() },
+    ...{
+      compression: createScriptCompression(),
+      cache: overShared(blockMemory(16 << 20), shared, 'bucket'),
+    },
+  }
+  if (BUCKET !== undefined) {
+    return new ArchiveUpstream({ ...ports, store: openR2Store(counted(BUCKET), 'bucket') })
+  }
+  if (S3 === undefined) throw new Error('No store')
+  globalThis.fetch = (...given) => {
+    requests++
+    return fetch(...given)
+  }
+  return new ArchiveUpstream({ ...ports, store: openFetchS3Store(S3) })
+}
+
+const worker = {
+  fetch: async (request: Request, environment: Environment): Promise<Response> => {
+    const { pathname, searchParams } = new URL(request.url)
+    const number = (name: string): number => Number(searchParams.get(name))
+    const before = requests
+    upstream ??= open(environment)
+    const place = { topic: 'orders', partition: 0 }
+    try {
+      if (pathname === '/forget') upstream = null
+      if (upstream === null) return new Response()
+      if (pathname === '/topics') return Response.json(await upstream.topics())
+      if (pathname === '/time') {
+        return Response.json(await upstream.offsetAt(place, number('ms')))
+      }
+      const asked = { from: number('from'), bytesMax: number('bytesMax'), waitMs: 0 }
+      const read = await upstream.read(place, asked, { signal: request.signal })
+      const headers = { next: String(read.nextOffset), requests: String(requests - before) }
+      return new Response(new Blob(read.parts as Uint8Array<ArrayBuffer>[]), { headers })
+    } catch (error) {
+      return new Response(String(error), { status: 500 })
+    }
+  },
+}
+
+// Workers are found by their default export.
+export { worker as default }
