@@ -10,13 +10,14 @@ import type { BareServer } from '../../src/cli/limits/bare-server.ts'
 import { createNetwork } from '../../src/platform/network.ts'
 import { BatchVerdict, validateBatch } from '../../src/record/validate.ts'
 import { RULES, tools } from '../record/support.ts'
+import { comparisonLines } from './compare.ts'
 import { openLoadClient } from './load/client.ts'
 import { encodeBatch, encodeProduce } from './load/frames.ts'
 import { Histogram } from './load/histogram.ts'
 import { LOAD_DEFAULTS, loadWords, parseLoadWords } from './load/options.ts'
 import { runProduce } from './load/produce.ts'
 import { exists } from './process.ts'
-import { holds, markdown, median } from './report.ts'
+import { atLeast, atMost, holds, markdown, median } from './report.ts'
 
 const hasCompiler = process.platform === 'linux' && (await exists('cc', '--version'))
 
@@ -45,6 +46,18 @@ describe('the load generator', () => {
     expect(parseLoadWords(loadWords(options))).toEqual(options)
     expect(() => parseLoadWords(['--depth=deep'])).toThrow('--depth takes a number')
   })
+})
+
+test('comparisonLines() shows a worse median as a ratio below 100 %', () => {
+  const report = (rate: number, ms: number) => ({
+    ...{ name: 'row', title: '', figures: {} },
+    checks: [atLeast('rate', rate, 0, '/s'), atMost('time', ms, 0, 'ms')],
+  })
+  const ours = [report(1, 40), report(90, 20), report(500, 1)]
+  expect(comparisonLines(ours, [report(100, 10)])).toEqual([
+    '| `row` | rate | 90 | 100 | 90 % |',
+    '| `row` | time | 20 | 10 | 50 % |',
+  ])
 })
 
 describe('Histogram', () => {

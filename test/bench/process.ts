@@ -94,8 +94,21 @@ function listens(port: number): Promise<boolean> {
 }
 
 /** Runs a program to its end; returns its standard output, throws with all when it fails. */
-export async function run(words: readonly string[], cwd?: string): Promise<string> {
-  const child = launch(words, cwd)
+export function run(words: readonly string[], cwd?: string): Promise<string> {
+  return outputOf(launch(words, cwd))
+}
+
+/** Runs a program like `run`. Returns its peak resident memory in MiB, or NaN without /proc. */
+export async function runForPeakMib(words: readonly string[]): Promise<number> {
+  const child = launch(words)
+  let peakMib = NaN
+  const timer = setInterval(() => (peakMib = peakResidentMib(child.pid ?? 0) ?? peakMib), 20)
+  await outputOf(child).finally(() => clearInterval(timer))
+  return peakMib
+}
+
+async function outputOf(child: ChildProcess): Promise<string> {
+  const words = child.spawnargs
   let out = ''
   let all = ''
   child.stdout?.on('data', (chunk) => (out += String(chunk)))
@@ -182,10 +195,15 @@ function family(pid: number): number[] {
 }
 
 /** Resident memory of a process and its children in MiB. */
-export function residentMib(pid: number): number | null {
+export const residentMib = (pid: number): number | null => statusMib(pid, /VmRSS:\s+(\d+)/)
+
+/** Peak resident memory of a process and its children in MiB. */
+export const peakResidentMib = (pid: number): number | null => statusMib(pid, /VmHWM:\s+(\d+)/)
+
+function statusMib(pid: number, field: RegExp): number | null {
   let kib = 0
   for (const id of family(pid)) {
-    const found = /VmRSS:\s+(\d+)/.exec(read(`/proc/${String(id)}/status`) ?? '')
+    const found = field.exec(read(`/proc/${String(id)}/status`) ?? '')
     if (found === null) return null
     kib += Number(found[1])
   }

@@ -60,6 +60,16 @@ export function medianFigures(all: readonly Figures[]): Figures {
   }
 }
 
+/** A check that holds if `value` reaches `limit`. */
+export function atLeast(what: string, value: number, limit: number, unit: string): Check {
+  return { what, value, limit, unit, bound: 'least' }
+}
+
+/** A check that holds if `value` does not exceed `limit`. */
+export function atMost(what: string, value: number, limit: number, unit: string): Check {
+  return { what, value, limit, unit, bound: 'most' }
+}
+
 /** Whether a check holds. */
 export const holds = (check: Check): boolean =>
   check.bound === 'least' ? check.value >= check.limit : check.value <= check.limit
@@ -79,8 +89,10 @@ export function markdown(reports: readonly RowReport[]): string {
 function cells(report: RowReport): string[] {
   const { bare, ours, kafka } = report.figures
   const three = (value: (one: Figures) => number | null): string =>
-    [bare, ours, kafka].map((one) => number(one === undefined ? null : value(one))).join(' · ')
-  const speed = (one?: Figures): string => number(one?.perSecond ?? null)
+    [bare, ours, kafka]
+      .map((one) => formatNumber(one === undefined ? null : value(one)))
+      .join(' · ')
+  const speed = (one?: Figures): string => formatNumber(one?.perSecond ?? null)
   const ratio = (other?: Figures): number | null =>
     ours === undefined || other === undefined ? null : ours.perSecond / other.perSecond
   const share = ratio(bare)
@@ -88,10 +100,10 @@ function cells(report: RowReport): string[] {
   return [
     `\`${report.name}\` ${report.title}`,
     ...[speed(bare), speed(ours), speed(kafka)],
-    share === null ? '–' : `${number(share * 100)} %`,
-    times === null ? '–' : `${number(times)}`,
+    share === null ? '–' : `${formatNumber(share * 100)} %`,
+    times === null ? '–' : `${formatNumber(times)}`,
     ...[three((one) => one.p50Us), three((one) => one.p99Us), three((one) => one.cpuMsPerMib)],
-    `${number(ours?.idleMib ?? null)} → ${number(ours?.loadedMib ?? null)}`,
+    `${formatNumber(ours?.idleMib ?? null)} → ${formatNumber(ours?.loadedMib ?? null)}`,
     report.skipped === undefined
       ? report.checks.map(checkText).join('; ')
       : `not run: ${report.skipped}`,
@@ -101,8 +113,10 @@ function cells(report: RowReport): string[] {
 /** A check in words, e.g. `ok of bare 82 % (≥ 70 %)`. */
 export function checkText(check: Check): string {
   const show = (value: number): string => {
-    if (check.unit === '%') return `${number(value * 100)} %`
-    return check.unit === 'x' ? `${number(value)}×` : `${number(value)} ${check.unit}`.trim()
+    if (check.unit === '%') return `${formatNumber(value * 100)} %`
+    return check.unit === 'x'
+      ? `${formatNumber(value)}×`
+      : `${formatNumber(value)} ${check.unit}`.trim()
   }
   const sign = check.bound === 'least' ? '≥' : '≤'
   const verdict = holds(check) ? 'ok' : 'MISSED'
@@ -110,7 +124,7 @@ export function checkText(check: Check): string {
 }
 
 /** Three figures are enough of any measurement. */
-function number(value: number | null): string {
+export function formatNumber(value: number | null): string {
   if (value === null || !Number.isFinite(value)) return '–'
   if (value === 0) return '0'
   const digits = Math.max(0, 2 - Math.floor(Math.log10(Math.abs(value))))

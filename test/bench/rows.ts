@@ -6,6 +6,7 @@ import { coldGateway, streamsPeer } from './measures/gateway-peers.ts'
 import { gatewayRows } from './measures/gateway.ts'
 import { heaviestMemory } from './measures/memory.ts'
 import { deliveryRow, fetchFromCache, fetchFromDisk, randomReads } from './measures/read.ts'
+import { scaleRows } from './measures/scale.ts'
 import { startRows } from './measures/start.ts'
 import { tierBeside, tierFar, tierThroughput } from './measures/tier.ts'
 import { consumerTool, producerTool } from './measures/tools.ts'
@@ -86,6 +87,7 @@ export const ROWS: readonly Row[] = [
   ...startRows,
   ...CORE.slice(0, 2).flatMap((row) => [besideConnections(row), besidePartitions(row)]),
   heaviestMemory,
+  ...scaleRows,
   tierThroughput,
   tierFar,
   tierBeside,

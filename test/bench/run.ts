@@ -5,6 +5,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, release, tmpdir, totalmem } from 'node:os'
 import { parseArgs } from 'node:util'
 import type { Bench, Plan, Row } from './bench.ts'
+import { compareRow, COMPARISON_HEAD } from './compare.ts'
 import { KafkaHome } from './kafka/kafka.ts'
 import { openLoadClient } from './load/client.ts'
 import { sweep } from './process.ts'
@@ -23,6 +24,7 @@ const HELP = `npm run bench -- [options]
   --systems LIST only these of ${SYSTEMS.join()}; what compares with the others is left out
   --load KIND    native or node: which load generator; native where there is a C compiler
   --dir DIR      where data directories are made: on the device in question (${tmpdir()})
+  --against DIR  compare with the checkout in DIR instead of the bare server and Kafka
   --json FILE    write the reports as JSON too`
 
 const { values: flags } = parseArgs({
@@ -37,6 +39,7 @@ const { values: flags } = parseArgs({
     systems: { type: 'string', default: SYSTEMS.join() },
     load: { type: 'string' },
     dir: { type: 'string' },
+    against: { type: 'string' },
     json: { type: 'string' },
     help: { type: 'boolean' },
   },
@@ -56,6 +59,7 @@ async function main(): Promise<number> {
     say('no row has such a name; --list prints the names')
     return 2
   }
+  if (flags.against !== undefined) return compare(rows, flags.against)
   const reports: RowReport[] = []
   const bench = await open(reports)
   let failures = 0
@@ -80,19 +84,31 @@ async function main(): Promise<number> {
   return failures === 0 ? 0 : 1
 }
 
+async function compare(rows: readonly Row[], checkout: string): Promise<number> {
+  const plan = makePlan()
+  let failures = 0
+  process.stdout.write(`${COMPARISON_HEAD}\n`)
+  for (const { name } of rows) {
+    try {
+      for (const line of await compareRow(name, checkout, plan)) process.stdout.write(`${line}\n`)
+    } catch (error) {
+      failures++
+      say(String(error))
+    }
+  }
+  return failures === 0 ? 0 : 1
+}
+
 function chosenRows(names: readonly string[] | undefined): readonly Row[] {
   if (names === undefined) return ROWS
   return ROWS.filter((row) => names.some((name) => row.name.startsWith(name)))
 }
 
-async function open(reports: readonly RowReport[]): Promise<Bench> {
+function makePlan(): Plan {
   const isQuick = flags.quick === true
-  const { load, dir = tmpdir() } = flags
-  if (load !== undefined && load !== 'native' && load !== 'node') {
-    throw new Error(`--load takes native or node, not '${load}'`)
-  }
+  const { dir = tmpdir() } = flags
   mkdirSync(dir, { recursive: true })
-  const plan: Plan = {
+  return {
     rounds: positive(flags.rounds, '--rounds') ?? (isQuick ? 1 : 5),
     seconds:
       positive(flags.seconds, '--seconds') ?? (isQuick ? 3 : flags.sustained === true ? 20 : 5),
@@ -100,6 +116,14 @@ async function open(reports: readonly RowReport[]): Promise<Bench> {
     parent: dir,
     isQuick,
   }
+}
+
+async function open(reports: readonly RowReport[]): Promise<Bench> {
+  const { load } = flags
+  if (load !== undefined && load !== 'native' && load !== 'node') {
+    throw new Error(`--load takes native or node, not '${load}'`)
+  }
+  const plan = makePlan()
   const systems = SYSTEMS.filter((system) => flags.systems.split(',').includes(system))
   const isWanted = flags['no-kafka'] !== true && systems.includes('kafka')
   const kafka = isWanted ? await KafkaHome.open() : null

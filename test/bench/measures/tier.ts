@@ -5,8 +5,8 @@ import { readdirSync } from 'node:fs'
 import { measure } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
 import { cpuSeconds, residentMib, run, sleep } from '../process.ts'
-import { medianFigures } from '../report.ts'
-import type { Check, Figures } from '../report.ts'
+import { atLeast, atMost, medianFigures } from '../report.ts'
+import type { Figures } from '../report.ts'
 import { startOurs } from '../targets/ours.ts'
 import { ROOT, STRATALOG } from '../targets/target.ts'
 import type { Target } from '../targets/target.ts'
@@ -50,8 +50,9 @@ export async function fill(
   target: Target,
   topic: string,
   mib: number,
+  settings: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  await target.makeTopic({ ...TOPIC, name: topic })
+  await target.makeTopic({ ...TOPIC, name: topic, settings: { ...TOPIC.settings, ...settings } })
   for (let done = 0; done < mib;) {
     const load = { topic, connections: 4, seconds: 1, warmup: 0, rate: 10_000 }
     const { result } = await measure(bench, target, 'produce', load)
@@ -89,15 +90,6 @@ export async function archive(
   return { seconds, mb, cpuPer100Mb }
 }
 
-const least = (what: string, value: number, limit: number, unit: string): Check => ({
-  ...{ what, value, limit, unit },
-  bound: 'least',
-})
-const most = (what: string, value: number, limit: number, unit: string): Check => ({
-  ...{ what, value, limit, unit },
-  bound: 'most',
-})
-
 /** Archiving, and reading back, on a server of the same machine, against the SDK alone. */
 export const tierThroughput: Row = {
   name: 'tier-local',
@@ -126,9 +118,9 @@ export const tierThroughput: Row = {
     return {
       figures: { ours: { ...figures, perSecond: figures.mibPerS } },
       checks: [
-        least('archived, of the SDK alone', upMbPerS / written.mbPerS, 0.7, '%'),
-        most('CPU for 100 MB up', up.cpuPer100Mb, 0.2, 's'),
-        least('replayed, of the SDK alone', downMbPerS / read.mbPerS, 0.7, '%'),
+        atLeast('archived, of the SDK alone', upMbPerS / written.mbPerS, 0.7, '%'),
+        atMost('CPU for 100 MB up', up.cpuPer100Mb, 0.2, 's'),
+        atLeast('replayed, of the SDK alone', downMbPerS / read.mbPerS, 0.7, '%'),
       ],
     }
   },
@@ -167,8 +159,8 @@ export const tierFar: Row = {
     return {
       figures: { ours: { ...replay, p50Us: first.p50Us, p99Us: first.p99Us } },
       checks: [
-        least('replayed', replay.mibPerS * 1.048576, 300, 'MB/s'),
-        most('cold first byte, of the latency', first.p50Us / 1000 / FAR_MS, 2.2, 'x'),
+        atLeast('replayed', replay.mibPerS * 1.048576, 300, 'MB/s'),
+        atMost('cold first byte, of the latency', first.p50Us / 1000 / FAR_MS, 2.2, 'x'),
       ],
     }
   },
@@ -240,10 +232,10 @@ export const tierBeside: Row = {
     return {
       figures: { ours: two },
       checks: [
-        least('throughput, of without', two.perSecond / one.perSecond, 0.7, '%'),
-        most('p99, of without', two.p99Us / one.p99Us, 1.5, 'x'),
-        most('p99, of a machine as busy', two.p99Us / busy.p99Us, 1.5, 'x'),
-        most('memory of the readers', heldMib, 64, 'MiB'),
+        atLeast('throughput, of without', two.perSecond / one.perSecond, 0.7, '%'),
+        atMost('p99, of without', two.p99Us / one.p99Us, 1.5, 'x'),
+        atMost('p99, of a machine as busy', two.p99Us / busy.p99Us, 1.5, 'x'),
+        atMost('memory of the readers', heldMib, 64, 'MiB'),
       ],
     }
   },

@@ -39,5 +39,8 @@ export interface TopicSpec {
 /** The repository's root, from where programs are started. */
 export const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 
-/** The launcher of our program. */
-export const STRATALOG = `${ROOT}bin/stratalog`
+/** Environment variable that selects the launcher of another checkout. */
+export const LAUNCHER_VARIABLE = 'BENCH_LAUNCHER'
+
+/** The launcher under test. */
+export const STRATALOG = process.env[LAUNCHER_VARIABLE] ?? `${ROOT}bin/stratalog`
