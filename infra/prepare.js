@@ -1,7 +1,6 @@
-// Builds the package when npm installs it from a git URL. npm then clones the repository, installs
-// its dependencies there, runs `prepare` from the project that asked for it, and packs the result.
-// In a checkout `npm ci` runs the same script and builds nothing: sources run as they are. Nothing
-// is built without the development dependencies either: then somebody installs a server.
+// Builds the package when npm installs it from a git URL. npm clones the repository, installs its
+// dependencies and runs `prepare` on behalf of the dependent project. The script builds nothing for
+// `npm ci` in a checkout, or if the development dependencies are omitted.
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'

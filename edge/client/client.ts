@@ -1,10 +1,10 @@
-// The client of a gateway, for browsers, Workers and servers: `fetch` and nothing else.
+// The gateway client for browsers, Workers and servers. It depends only on `fetch`.
 //
 //   const log = connect({ url: 'https://log.example.com', token })
 //   await log.produce('orders', [{ key: 'ada', value: { total: 12 } }])
 //   for await (const record of log.consume('orders', { from: 'start' })) record.json<Order>()
 //
-// Records are sent until the gateway answers and appended once; a consumer outlives its streams.
+// `produce` retries idempotently. `consume` reconnects and resumes at the next record.
 import { consume } from './consume.ts'
 import type { ConsumeOptions } from './consume.ts'
 import { StratalogError } from './error.ts'
@@ -18,24 +18,24 @@ export type { ConnectOptions } from './line.ts'
 export type { ConsumeOptions, Gap } from './consume.ts'
 export type { Data, LogRecord, NewRecord } from './records.ts'
 
-/** Where records are: the offsets `[baseOffset, endOffset)` of a partition. */
+/** The offsets `[baseOffset, endOffset)` of one partition. */
 export interface Range {
   readonly partition: number
   readonly baseOffset: number
   readonly endOffset: number
 }
 
-/** Records that are safe. */
+/** The result of a produce. The records are stored on a broker or in the intake. */
 export interface Produced {
-  /** Where they are; empty while no broker has them, but the bucket alone. */
+  /** The assigned offsets. Empty if the records went to the intake. */
   readonly ranges: readonly Range[]
-  /** Names them until then; null when `ranges` tells all. */
+  /** The intake receipt, or null if a broker appended the records. */
   readonly receipt: string | null
-  /** Waits for brokers to have them. Throws a StratalogError when they refuse them for good. */
+  /** Waits until a broker has appended the records. Throws StratalogError if it rejects them. */
   committed(signal?: AbortSignal): Promise<readonly Range[]>
 }
 
-/** What became of records that the bucket took. */
+/** The outcome of records in the intake. */
 export type Receipt =
   | { readonly state: 'pending' }
   | { readonly state: 'committed'; readonly partitions: readonly Range[] }
@@ -45,29 +45,29 @@ export type Receipt =
 export interface ProduceOptions {
   /** Key of records that have none. */
   readonly key?: string
-  /** Partition of records that do not say theirs. */
+  /** Partition of records that specify none. */
   readonly partition?: number
-  /** Names these records, to send them again after this program ended; by chance, if absent. */
+  /** Deduplicates a resend, even from another process. Random by default. */
   readonly idempotencyKey?: string
-  /** Ends the tries; whether the records were appended is not known then. */
+  /** Stops the retries. The records may or may not have been appended. */
   readonly signal?: AbortSignal
 }
 
-/** What to read of a partition. */
+/** Options of `Log.read`. */
 export interface ReadOptions {
-  /** The first offset; the start, if absent. */
+  /** The first offset. Defaults to the log start. */
   readonly offset?: number
-  /** Records at most. */
+  /** Maximum number of records. */
   readonly limit?: number
   /** How long to wait for the first record when there is none. */
   readonly waitMs?: number
   readonly signal?: AbortSignal
 }
 
-/** Records of one partition, which has `[start, end)`. */
+/** Records of one partition, with the partition's offset range `[start, end)`. */
 export interface Page {
   readonly records: readonly LogRecord[]
-  /** Where to go on. */
+  /** The offset for the next read. */
   readonly nextOffset: number
   readonly start: number
   readonly end: number
@@ -81,22 +81,22 @@ export interface Topic {
   readonly settings: Readonly<Record<string, string>>
 }
 
-/** What a topic shall be; the broker's settings say the rest. */
+/** Options of a new topic. Omitted values use the broker's defaults. */
 export type NewTopic = Partial<Pick<Topic, 'partitions' | 'settings'>>
 
-/** A log behind a gateway. Everything throws StratalogError. */
+/** A client of one gateway. Failed requests throw StratalogError. */
 export class Log {
-  readonly #line: Line
+  readonly #transport: Line
 
   /** See `connect`. */
   constructor(options: ConnectOptions) {
-    this.#line = new Line(options)
+    this.#transport = new Line(options)
   }
 
   /**
-   * Appends records, or one value as it is, exactly once however often they have to be sent. Those
-   * of one partition have to fit a batch, 1 MiB unless the topic says otherwise. Name a partition
-   * where the topic may get more of them meanwhile: a repeat could be taken to another one.
+   * Appends records, or one raw value, exactly once despite retries. The records of one partition
+   * must fit in one batch, 1 MiB by default. Specify the partition if the topic may grow, because a
+   * retry could otherwise go to another partition.
    */
   async produce(
     topic: string,
@@ -106,62 +106,66 @@ export class Log {
     const { key, partition, signal, idempotencyKey = randomKey() } = options
     const isValue = records instanceof Uint8Array
     const type = isValue ? {} : { 'content-type': 'application/json' }
-    const told = await this.#line.json<Range | Placed | { receipt: string }>(
+    const result = await this.#transport.json<Range | Placed | { receipt: string }>(
       `${pathOf(topic)}/records${query({ key, partition })}`,
       {
         method: 'POST',
         headers: { ...type, 'idempotency-key': idempotencyKey },
-        // Every try sends the same, whatever becomes of the caller's bytes.
+        // Copy the bytes, so that retries are unaffected if the caller changes them.
         body: isValue ? new Uint8Array(records) : bodyOf(records),
         signal,
       },
     )
-    if ('receipt' in told) {
-      const { receipt } = told
+    if ('receipt' in result) {
+      const { receipt } = result
       return { ranges: [], receipt, committed: (until) => this.#committed(receipt, until) }
     }
-    const ranges = 'partitions' in told ? told.partitions : [told]
+    const ranges = 'partitions' in result ? result.partitions : [result]
     return { ranges, receipt: null, committed: () => Promise.resolve(ranges) }
   }
 
-  /** What became of records that the bucket took. */
+  /** Looks up the outcome of records in the intake. */
   receipt(receipt: string, signal?: AbortSignal): Promise<Receipt> {
-    return this.#line.json(`/v1/receipts/${encodeURIComponent(receipt)}`, { signal })
+    return this.#transport.json(`/v1/receipts/${encodeURIComponent(receipt)}`, { signal })
   }
 
-  /** Records as they come, until the signal: none is missing and none comes twice. */
+  /** Yields each record once, in partition order, until the signal aborts. */
   consume(topic: string, options: ConsumeOptions = {}): AsyncGenerator<LogRecord, void, undefined> {
-    return consume(this.#line, pathOf(topic), options)
+    return consume(this.#transport, pathOf(topic), options)
   }
 
-  /** Some records of one partition. */
+  /** Reads one page of records from a partition. */
   async read(topic: string, partition: number, options: ReadOptions = {}): Promise<Page> {
-    const { signal, ...wanted } = options
-    const path = `${pathOf(topic)}/partitions/${partition}/records${query(wanted)}`
-    const page = await this.#line.json<PageJson>(path, { signal })
+    const { signal, ...parameters } = options
+    const path = `${pathOf(topic)}/partitions/${partition}/records${query(parameters)}`
+    const page = await this.#transport.json<PageJson>(path, { signal })
     return { ...page, records: page.records.map((record) => new LogRecord(partition, record)) }
   }
 
   /** All topics, by name. */
   topics(): Promise<readonly Topic[]> {
-    return this.#line.json('/v1/topics')
+    return this.#transport.json('/v1/topics')
   }
 
-  /** Makes a topic, unless it is there; throws when it is there and different. */
+  /** Creates a topic if it does not exist. Throws if it exists with other settings. */
   createTopic(name: string, topic: NewTopic = {}): Promise<Topic> {
     const headers = { 'content-type': 'application/json' }
-    return this.#line.json(pathOf(name), { method: 'PUT', headers, body: JSON.stringify(topic) })
+    return this.#transport.json(pathOf(name), {
+      method: 'PUT',
+      headers,
+      body: JSON.stringify(topic),
+    })
   }
 
   async #committed(name: string, signal?: AbortSignal): Promise<readonly Range[]> {
-    for (let looks = 0; ; looks++) {
+    for (let polls = 0; ; polls++) {
       const receipt = await this.receipt(name, signal)
       if (receipt.state === 'committed') return receipt.partitions
       if (receipt.state === 'rejected') {
         const { why: detail, kafkaError } = receipt
         throw new StratalogError(200, { type: REJECTED, detail, kafkaError })
       }
-      await pause(looks, signal)
+      await pause(polls, signal)
       signal?.throwIfAborted()
     }
   }
@@ -175,14 +179,14 @@ interface Placed {
 
 const REJECTED = 'urn:stratalog:problem:rejected'
 
-/** The log behind the gateway at `url`. Sends nothing yet; throws TypeError for what is no URL. */
+/** Creates a client without sending a request. Throws TypeError for an invalid URL. */
 export const connect = (options: ConnectOptions): Log => new Log(options)
 
 const pathOf = (topic: string): string => `/v1/topics/${encodeURIComponent(topic)}`
 
 function query(values: Readonly<Record<string, string | number | undefined>>): string {
-  const told = Object.entries(values).filter(([, value]) => value !== undefined)
-  return `?${new URLSearchParams(told.map(([name, value]) => [name, String(value)]))}`
+  const defined = Object.entries(values).filter(([, value]) => value !== undefined)
+  return `?${new URLSearchParams(defined.map(([name, value]) => [name, String(value)]))}`
 }
 
 // Pages without TLS have no randomUUID.

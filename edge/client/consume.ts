@@ -1,21 +1,20 @@
-// Follows a topic over a stream of server-sent events. The offsets to go on from are kept here, not
-// by the gateway: they are fixed before the first stream opens and move with what the loop has
-// done, so that every broken stream is taken up where it ended, at this gateway or another one. For
-// a group they are committed now and then, so that the next program goes on from there.
+// Consumes a topic over server-sent events. The client tracks the offsets, so it can resume a
+// broken stream at any gateway. It resolves the start offsets before the first stream opens and
+// advances them after each processed record. With a group, it commits them periodically.
 import { StratalogError, mayPass } from './error.ts'
 import { RETRIES_MAX, pause } from './line.ts'
 import type { Line, Open } from './line.ts'
 import { LogRecord } from './records.ts'
 import type { RecordJson } from './records.ts'
 
-/** Offsets that a partition had no longer when they were to be read: `[from, nextOffset)`. */
+/** The offsets `[from, nextOffset)`, which were deleted before they were read. */
 export interface Gap {
   readonly partition: number
   readonly from: number
   readonly nextOffset: number
 }
 
-/** What to follow. */
+/** Options of `Log.consume`. */
 export interface ConsumeOptions {
   /**
    * `start`, `end` (the default), a date like 2026-01-01T00:00:00Z, or the next offset of each
@@ -23,16 +22,16 @@ export interface ConsumeOptions {
    */
   readonly from?: string | Readonly<Record<number, number>>
   /**
-   * Goes on where this consumer group has committed, and from `from` where it never has. What the
-   * loop has done is committed now and then, and at its end; `break` leaves out the record in
-   * hand, which comes again. Loops of the same group each read everything.
+   * Resumes at this group's committed offsets, or at `from` if there are none. Processed records
+   * are committed periodically and when the loop ends. After `break`, the current record is not
+   * committed. Consumers of one group do not share partitions: each reads everything.
    */
   readonly group?: string
-  /** All, if absent; those that are added meanwhile join within a minute, from their start. */
+  /** Defaults to all. New partitions are picked up within a minute and read from their start. */
   readonly partitions?: readonly number[]
   /** Ends the loop. */
   readonly signal?: AbortSignal
-  /** Told of records that were deleted before they were read. */
+  /** Called for records that were deleted before they were read. */
   readonly onGap?: (gap: Gap) => void
 }
 
@@ -42,103 +41,103 @@ interface Batch extends Gap {
 
 const COMMIT_MS = 5_000
 
-/** Records of the topic at `path`, each partition in order, until the signal. */
+/** Yields the records of the topic at `path`, in partition order, until the signal aborts. */
 export async function* consume(
-  line: Line,
+  transport: Line,
   path: string,
   options: ConsumeOptions,
 ): AsyncGenerator<LogRecord, void, undefined> {
-  const place = new Place(line, path, options)
-  let isSound = true
+  const position = new Position(transport, path, options)
+  let canCommit = true
   try {
-    yield* follow(place, options)
+    yield* follow(position, options)
   } catch (error) {
     // The offsets may be those of a topic that was replaced.
-    isSound = false
+    canCommit = false
     throw error
   } finally {
-    if (isSound) await place.commit()
+    if (canCommit) await position.commit()
   }
 }
 
 async function* follow(
-  place: Place,
+  position: Position,
   { signal, onGap }: ConsumeOptions,
 ): AsyncGenerator<LogRecord, void, undefined> {
-  const isOver = (): boolean => signal?.aborted === true
-  for (let retries = 0; !isOver(); retries++) {
+  const isAborted = (): boolean => signal?.aborted === true
+  for (let retries = 0; !isAborted(); retries++) {
     let stream: Open | null = null
     let failure: unknown
     try {
-      stream = await place.open()
+      stream = await position.open()
       let events = 0
       for await (const [name, data] of eventsOf(stream)) {
         if (name === 'problem') {
           const problem = JSON.parse(data) as Record<string, unknown>
-          // What the client is at fault for, the answer to the next request says.
+          // Treat it as retriable. A client error will recur as the status of the next request.
           throw new StratalogError(Math.max(Number(problem['status']) || 0, 500), problem)
         }
-        // The first two, `retry` and where it begins, come from every gateway, however ill it is.
+        // Even a failing gateway sends the first two events, so they do not reset the backoff.
         if (events++ > 1) retries = 0
-        await place.commit(COMMIT_MS)
+        await position.commit(COMMIT_MS)
         if (data === '') continue
         const batch = JSON.parse(data) as Batch
         if (name === 'gap') onGap?.(batch)
         else {
           for (const record of batch.records) {
             yield new LogRecord(batch.partition, record)
-            place.next.set(batch.partition, record.offset + 1)
-            if (isOver()) return
+            position.next.set(batch.partition, record.offset + 1)
+            if (isAborted()) return
           }
         }
-        place.next.set(batch.partition, batch.nextOffset)
+        position.next.set(batch.partition, batch.nextOffset)
       }
     } catch (error) {
-      if (isOver()) return
-      if (!place.isKnown || retries >= patienceWith(error)) throw error
+      if (isAborted()) return
+      if (!position.isKnown || retries >= retriesMaxFor(error)) throw error
       failure = error
     } finally {
-      stream?.cut()
+      stream?.abort()
     }
     await pause(retries, signal, failure)
   }
 }
 
-/** How often to come back after `error`: to a gateway that is away, as often as it takes. */
-function patienceWith(error: unknown): number {
+/** Maximum retries after `error`. An unavailable gateway is retried forever. */
+function retriesMaxFor(error: unknown): number {
   if (!(error instanceof StratalogError)) return 0
-  // It may be broken for good; and it hears of new partitions some seconds later.
+  // A 500 may be permanent. A new partition becomes known within seconds.
   if (error.status === 500 || error.type === UNKNOWN_PARTITION) return RETRIES_MAX
   return mayPass(error) ? Infinity : 0
 }
 
 const UNKNOWN_PARTITION = 'urn:stratalog:problem:unknown-partition'
 
-/** Where a consumer is in its topic. */
-class Place {
+/** The position of a consumer in its topic. */
+class Position {
   /** The next offset to read, by partition. */
   readonly next = new Map<number, number>()
-  readonly #line: Line
+  readonly #transport: Line
   readonly #path: string
   readonly #options: ConsumeOptions
   #topicId: string | null = null
   #topic = ''
-  /** What the group has committed, by partition, and when. */
+  /** The committed offset of each partition, and the time of the last commit. */
   readonly #committed = new Map<number, number>()
   #committedMs = performance.now()
 
-  constructor(line: Line, path: string, options: ConsumeOptions) {
-    this.#line = line
+  constructor(transport: Line, path: string, options: ConsumeOptions) {
+    this.#transport = transport
     this.#path = path
     this.#options = options
   }
 
-  /** Whether it was found; until then there is nothing to go on from. */
+  /** Whether the start offsets are resolved. */
   get isKnown(): boolean {
     return this.#topicId !== null
   }
 
-  /** Opens a stream from here on. */
+  /** Opens a stream at the current offsets. */
   async open(): Promise<Open> {
     const { signal, partitions } = this.#options
     const topic = await this.#json<{ id: string; name: string; partitions: number }>('')
@@ -154,10 +153,12 @@ class Place {
     )
     this.#topicId = topic.id
     const from = all.map((partition) => `${partition}:${this.next.get(partition)}`).join()
-    return this.#line.open(`${this.#path}/tail?partitions=${all.join()}&from=${from}`, { signal })
+    return this.#transport.open(`${this.#path}/tail?partitions=${all.join()}&from=${from}`, {
+      signal,
+    })
   }
 
-  /** Commits what is new, unless that was done in the last `everyMs`. */
+  /** Commits changed offsets, at most once per `everyMs`. */
   async commit(everyMs = 0): Promise<void> {
     if (performance.now() - this.#committedMs < everyMs || !this.isKnown) return
     const isNew = ([partition, offset]: [number, number]): boolean =>
@@ -167,19 +168,21 @@ class Place {
       const headers = { 'content-type': 'application/json' }
       const topic = this.#topic
       const offsets = changed.map(([partition, offset]) => ({ topic, partition, offset }))
-      const ask = { method: 'PUT', headers, body: JSON.stringify(offsets) }
-      await this.#line.json(this.#groupPath, ask)
+      const request = { method: 'PUT', headers, body: JSON.stringify(offsets) }
+      await this.#transport.json(this.#groupPath, request)
     }
     for (const [partition, offset] of changed) this.#committed.set(partition, offset)
     this.#committedMs = performance.now()
   }
 
-  /** Begins where the group was. */
+  /** Loads the group's committed offsets. */
   async #resume(): Promise<void> {
     const { group, signal } = this.#options
     if (group === undefined) return
     const path = `${this.#groupPath}?topic=${this.#topic}`
-    const known = await this.#line.json<{ partition: number; offset: number }[]>(path, { signal })
+    const known = await this.#transport.json<{ partition: number; offset: number }[]>(path, {
+      signal,
+    })
     for (const { partition, offset } of known) {
       this.next.set(partition, offset)
       this.#committed.set(partition, offset)
@@ -202,33 +205,33 @@ class Place {
   }
 
   #json<T>(path: string): Promise<T> {
-    return this.#line.json(this.#path + path, { signal: this.#options.signal })
+    return this.#transport.json(this.#path + path, { signal: this.#options.signal })
   }
 }
 
 const REPLACED = {
   type: 'urn:stratalog:problem:topic-replaced',
-  detail: 'The topic was deleted and made anew: its offsets mean other records now.',
+  detail: 'The topic was deleted and recreated, so the old offsets are invalid.',
 }
 
 /** Name and data of each event; both may be empty. */
-async function* eventsOf({ response, hear }: Open): AsyncGenerator<readonly [string, string]> {
+async function* eventsOf({ response, receive }: Open): AsyncGenerator<readonly [string, string]> {
   const reader = (response.body as ReadableStream<Uint8Array>).getReader()
   const decoder = new TextDecoder()
   let text = ''
   for (;;) {
-    const { done, value } = await hear(reader.read())
+    const { done, value } = await receive(reader.read())
     if (done) return
-    const more = decoder.decode(value, { stream: true })
-    text += more
-    // A long event is looked through once, not with each of its chunks.
-    if (!more.includes('\n')) continue
+    const chunk = decoder.decode(value, { stream: true })
+    text += chunk
+    // Scan a long event once, not once per chunk.
+    if (!chunk.includes('\n')) continue
     const events = text.split('\n\n')
     text = events.pop() ?? ''
     for (const event of events) {
       const lines = event.split('\n')
       const field = (name: string): string =>
-        lines.find((one) => one.startsWith(name))?.slice(name.length) ?? ''
+        lines.find((line) => line.startsWith(name))?.slice(name.length) ?? ''
       yield [field('event: '), field('data: ')]
     }
   }

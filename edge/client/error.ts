@@ -1,20 +1,22 @@
-// What the client throws: the gateway's problem documents (RFC 9457) as errors, and one of its own
-// for a gateway that cannot be reached. Whether trying again may help is told by the status alone.
+// The client's error type. It wraps a gateway's problem document (RFC 9457) or a network failure.
+// The status alone decides whether a request is retriable.
 
-/** A request that failed. The signal's reason is thrown instead where a signal ended it. */
+/** A failed request. An aborted request throws the signal's reason instead. */
 export class StratalogError extends Error {
   override name = 'StratalogError'
-  /** Stable, like `urn:stratalog:problem:unknown-topic`; `about:blank` from others on the way. */
+  /** A stable id such as `urn:stratalog:problem:unknown-topic`, or `about:blank` from a proxy. */
   readonly type: string
-  /** Of the HTTP answer; 0 when there was none. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number
   /** The name of Kafka's error, if it is one. */
   readonly kafkaError: string | null
-  /** What is wrong and what to do. */
+  /** The cause and the remedy. */
   readonly detail: string
-  /** All that the gateway said, like `start` and `end` of an offset out of range. */
+  /**
+   * The whole problem document, with fields such as `start` and `end` for an offset out of range.
+   */
   readonly problem: Readonly<Record<string, unknown>>
-  /** How long the gateway asks to be left alone, in ms. */
+  /** The gateway's Retry-After in ms. */
   readonly retryAfterMs: number
 
   constructor(

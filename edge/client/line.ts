@@ -1,15 +1,16 @@
-// The way to a gateway: one request, or one that is repeated until it is answered. Only requests
-// that do no harm twice come here: reads, and what has an Idempotency-Key. A way that is silent for
-// long is cut, because a connection can die without a word.
+// Sends HTTP requests to a gateway, with retries and backoff. All requests must be idempotent. An
+// idle connection is aborted after a minute, because a connection can fail silently.
 import { StratalogError, mayPass } from './error.ts'
 
 /** How to reach a gateway. */
 export interface ConnectOptions {
-  /** Where it is, with a path if it has one; in a browser it may be relative to the page. */
+  /** The gateway's URL, optionally with a path. In a browser it may be relative. */
   readonly url: string
-  /** An API key or a JWT; a function is asked before every request, for those that expire. */
+  /**
+   * An API key or a JWT. A function is called before every request, so it can refresh the token.
+   */
   readonly token?: string | (() => string | Promise<string>)
-  /** Instead of the global one. It has to heed its signal. */
+  /** Replaces the global `fetch`. It must honour `init.signal`. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>
 }
 
@@ -21,57 +22,57 @@ export interface Ask {
   readonly signal?: AbortSignal | undefined
 }
 
-/** How often a request is sent again, over half a minute. */
+/** Maximum retries of a request. They take about half a minute. */
 export const RETRIES_MAX = 10
 const BACKOFF_MS = 100
 const BACKOFF_MS_MAX = 10_000
 const RETRY_AFTER_MS_MAX = 60_000
-/** Streams have a sign of life every 15 s. */
-const SILENCE_MS = 60_000
+/** Idle timeout. Streams send a heartbeat every 15 s. */
+const IDLE_TIMEOUT_MS = 60_000
 
-/** An answer whose body may go on for long. */
+/** A response whose body is still streaming. */
 export interface Open {
   readonly response: Response
-  /** Waits for a part of the body; throws a StratalogError when the way breaks. */
-  hear<T>(part: Promise<T>): Promise<T>
-  /** Ends it, wherever it is. */
-  cut(): void
+  /** Awaits a part of the body. Throws StratalogError on a network error or the idle timeout. */
+  receive<T>(part: Promise<T>): Promise<T>
+  /** Aborts the response. */
+  abort(): void
 }
 
-/** Asks one gateway. */
+/** Sends requests to one gateway. */
 export class Line {
   readonly #url: string
   readonly #options: ConnectOptions
 
-  /** Throws TypeError for what is no URL. */
+  /** Throws TypeError for an invalid URL. */
   constructor(options: ConnectOptions) {
     this.#options = options
     this.#url = new Request(options.url).url.replace(/\/+$/, '')
   }
 
-  /** The JSON that a request is answered with, null for none, after as many tries as it takes. */
-  async json<T>(path: string, ask: Ask = {}): Promise<T> {
+  /** Sends a request with retries. Returns its JSON body, or null for status 204. */
+  async json<T>(path: string, request: Ask = {}): Promise<T> {
     for (let retries = 0; ; retries++) {
       try {
-        const { response, hear } = await this.open(path, ask)
-        return (response.status === 204 ? null : await hear(response.json())) as T
+        const { response, receive } = await this.open(path, request)
+        return (response.status === 204 ? null : await receive(response.json())) as T
       } catch (error) {
         if (!mayPass(error) || retries >= RETRIES_MAX) throw error
-        await pause(retries, ask.signal, error)
-        ask.signal?.throwIfAborted()
+        await pause(retries, request.signal, error)
+        request.signal?.throwIfAborted()
       }
     }
   }
 
-  /** Sends a request once. Throws a StratalogError for every answer but a good one. */
+  /** Sends a request once. Throws StratalogError unless the status is 2xx. */
   async open(path: string, { signal, headers, ...rest }: Ask): Promise<Open> {
-    const { token, fetch: ask = fetch } = this.#options
-    const proof = typeof token === 'function' ? await token() : token
+    const { token, fetch: send = fetch } = this.#options
+    const bearer = typeof token === 'function' ? await token() : token
     const all = new Headers(headers)
-    if (proof !== undefined) all.set('authorization', `Bearer ${proof}`)
+    if (bearer !== undefined) all.set('authorization', `Bearer ${bearer}`)
     const end = new AbortController()
-    const hear = async <T>(part: Promise<T>): Promise<T> => {
-      const timer = setTimeout(() => end.abort(), SILENCE_MS)
+    const receive = async <T>(part: Promise<T>): Promise<T> => {
+      const timer = setTimeout(() => end.abort(), IDLE_TIMEOUT_MS)
       try {
         return await part
       } catch (cause) {
@@ -82,10 +83,12 @@ export class Line {
       }
     }
     const either = signal === undefined ? end.signal : AbortSignal.any([signal, end.signal])
-    const response = await hear(ask(this.#url + path, { ...rest, headers: all, signal: either }))
-    if (response.ok) return { response, hear, cut: () => end.abort() }
-    // Others on the way may answer with a page, or with nothing.
-    const problem: unknown = await hear(response.json()).catch(() => null)
+    const response = await receive(
+      send(this.#url + path, { ...rest, headers: all, signal: either }),
+    )
+    if (response.ok) return { response, receive, abort: () => end.abort() }
+    // A proxy may respond with HTML or an empty body.
+    const problem: unknown = await receive(response.json()).catch(() => null)
     const seconds = Number(response.headers.get('retry-after')) || 0
     throw new StratalogError(response.status, Object(problem) as Record<string, unknown>, {
       retryAfterMs: Math.min(seconds * 1000, RETRY_AFTER_MS_MAX),
@@ -98,11 +101,11 @@ const UNREACHABLE = {
   detail: 'The gateway does not answer, or its answer broke off: see the cause.',
 }
 
-/** Waits longer each time, by chance, and at least as long as `error` asks; or until `signal`. */
+/** Waits for Retry-After plus an exponential backoff with jitter, or until `signal` aborts. */
 export function pause(retries: number, signal?: AbortSignal, error?: unknown): Promise<void> {
-  const chance = (crypto.getRandomValues(new Uint32Array(1))[0] ?? 0) / 2 ** 32
-  const least = error instanceof StratalogError ? error.retryAfterMs : 0
-  const ms = least + chance * Math.min(BACKOFF_MS * 2 ** retries, BACKOFF_MS_MAX)
+  const jitter = (crypto.getRandomValues(new Uint32Array(1))[0] ?? 0) / 2 ** 32
+  const retryAfterMs = error instanceof StratalogError ? error.retryAfterMs : 0
+  const ms = retryAfterMs + jitter * Math.min(BACKOFF_MS * 2 ** retries, BACKOFF_MS_MAX)
   return new Promise((resolve) => {
     const done = (): void => {
       clearTimeout(timer)

@@ -1,30 +1,30 @@
-// Records as programs have them, and as the gateway's JSON tells them: text as a string, other
-// bytes as {"base64": "…"}. What is sent as an object is stored as its JSON text.
+// Converts records to and from the gateway's JSON. Text is a string, and other bytes are {"base64":
+// "…"}. An object is stored as its JSON text.
 
-/** What a key, a value or a header may be: text, bytes, none, or anything to be stored as JSON. */
+/** A key, value or header value. Anything but text, bytes and null is stored as JSON. */
 export type Data = string | Uint8Array | null | number | boolean | object
 
 /** A record to be sent. */
 export interface NewRecord {
   readonly key?: Data
   readonly value?: Data
-  /** By name, or pairs where names repeat. */
+  /** An object, or a list of pairs if names repeat. */
   readonly headers?: Readonly<Record<string, Data>> | readonly (readonly [string, Data])[]
-  /** By key, if absent. */
+  /** Chosen from the key by default. */
   readonly partition?: number
-  /** Ms since 1970, or a date like 2026-01-01T00:00:00Z; the time of its arrival, if absent. */
+  /** Ms since 1970, or a date like 2026-01-01T00:00:00Z. Defaults to the arrival time. */
   readonly timestamp?: number | string
 }
 
-type Told = string | null | { readonly base64: string }
+type BytesJson = string | null | { readonly base64: string }
 
-/** A record as the gateway tells it. */
+/** A record in the gateway's JSON. */
 export interface RecordJson {
   readonly offset: number
   readonly timestamp: number
-  readonly key: Told
-  readonly value: Told
-  readonly headers: readonly (readonly [Told, Told])[]
+  readonly key: BytesJson
+  readonly value: BytesJson
+  readonly headers: readonly (readonly [BytesJson, BytesJson])[]
 }
 
 /** A record that was read. Its bytes are the caller's. */
@@ -43,7 +43,7 @@ export class LogRecord {
     this.timestamp = timestamp
     this.key = bytesOf(key)
     this.value = bytesOf(value)
-    this.headers = headers.map(([name, told]) => [textOf(bytesOf(name)), bytesOf(told)])
+    this.headers = headers.map(([name, json]) => [textOf(bytesOf(name)), bytesOf(json)])
   }
 
   /** The value as text; empty without one. */
@@ -51,30 +51,30 @@ export class LogRecord {
     return textOf(this.value)
   }
 
-  /** The value as JSON says it; null without one. Throws SyntaxError. */
+  /** Parses the value as JSON. Returns null without a value. Throws SyntaxError. */
   json<T>(): T {
     return JSON.parse(this.value === null ? 'null' : this.text()) as T
   }
 }
 
-/** The body that brings `records`. */
+/** Encodes `records` as a request body. */
 export const bodyOf = (records: readonly NewRecord[]): string =>
   JSON.stringify(
     records.map(({ key, value, headers = [], partition, timestamp }) => {
       const pairs = Array.isArray(headers) ? headers : Object.entries(headers)
       return {
-        key: told(key),
-        value: told(value),
-        headers: pairs.map(([name, data]: readonly [string, Data]) => [name, told(data)]),
+        key: toJson(key),
+        value: toJson(value),
+        headers: pairs.map(([name, data]: readonly [string, Data]) => [name, toJson(data)]),
         partition,
         timestamp,
       }
     }),
   )
 
-function told(data: Data | undefined): Told | undefined {
+function toJson(data: Data | undefined): BytesJson | undefined {
   if (data === undefined || data === null || typeof data === 'string') return data
-  if (data instanceof ArrayBuffer) return told(new Uint8Array(data))
+  if (data instanceof ArrayBuffer) return toJson(new Uint8Array(data))
   if (!ArrayBuffer.isView(data)) return JSON.stringify(data)
   let binary = ''
   for (const byte of new Uint8Array(data.buffer, data.byteOffset, data.byteLength)) {
@@ -83,7 +83,7 @@ function told(data: Data | undefined): Told | undefined {
   return { base64: btoa(binary) }
 }
 
-function bytesOf(value: Told): Uint8Array | null {
+function bytesOf(value: BytesJson): Uint8Array | null {
   if (value === null) return null
   if (typeof value === 'string') return new TextEncoder().encode(value)
   return Uint8Array.from(atob(value.base64), (char) => char.charCodeAt(0))

@@ -1,4 +1,4 @@
-// The style of the page that explains the API: a column to read, folded until something is opened.
+// The CSS of /docs: one column of collapsible sections.
 const css = String.raw
 
 /** Added to the common style. */

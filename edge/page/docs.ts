@@ -1,5 +1,5 @@
-// The page that explains the API, written from the same table of routes as /openapi.json. It needs
-// no script: everything stands in it, folded, so that a browser's own search finds it.
+// Renders /docs from the same route table as /openapi.json. The page needs no script. All content
+// is in collapsed sections, where the browser's search finds it.
 import { VERSION } from '../../src/base/version.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Answer, Operation, Parameter, Schema } from '../route.ts'
@@ -16,9 +16,10 @@ const ESCAPES: Readonly<Record<string, string>> = {
   '"': '&quot;',
 }
 
-const escaped = (text: string): string => text.replaceAll(/[&<>"]/g, (one) => ESCAPES[one] ?? one)
+const escaped = (text: string): string =>
+  text.replaceAll(/[&<>"]/g, (char) => ESCAPES[char] ?? char)
 
-/** The page that tells of `routes`. */
+/** Renders the page for `routes`. */
 export function docsPage(routes: readonly Operation[], crypto: Crypto): Page {
   const body = `
 <header>
@@ -29,7 +30,7 @@ export function docsPage(routes: readonly Operation[], crypto: Crypto): Page {
 <main>
   <h2>HTTP API</h2>
   <p>
-    Whatever fails answers with a problem (<a href="https://www.rfc-editor.org/rfc/rfc9457">RFC
+    A failed request returns a problem (<a href="https://www.rfc-editor.org/rfc/rfc9457">RFC
     9457</a>) that says what to do. Paths under <code>${escaped(STREAMS_AT)}</code> speak the
     <a href="https://github.com/durable-streams/durable-streams">Durable Streams</a> protocol.
   </p>
@@ -45,10 +46,12 @@ function section(route: Operation): string {
   const { method, path, summary, parameters = [], body = {}, answers } = route
   const id = `${method} ${path}`.toLowerCase().replaceAll(/[^a-z]+/g, '-')
   const parts = [
-    parameters.length === 0 ? '' : `<h3>Parameters</h3><dl>${parameters.map(told).join('')}</dl>`,
+    parameters.length === 0
+      ? ''
+      : `<h3>Parameters</h3><dl>${parameters.map(parameterHtml).join('')}</dl>`,
     contents('Body', body),
-    '<h3>Answers</h3>',
-    `<dl>${Object.entries<Answer>(answers).map(answer).join('')}</dl>`,
+    '<h3>Responses</h3>',
+    `<dl>${Object.entries<Answer>(answers).map(responseHtml).join('')}</dl>`,
   ]
   return `
 <details id="${id}">
@@ -61,21 +64,21 @@ function section(route: Operation): string {
 </details>`
 }
 
-/** A path with its parameters marked, which a narrow window breaks between its parts. */
+/** Marks the parameters of a path and allows line breaks at its slashes. */
 const pathText = (path: string): string =>
   escaped(path)
     .replaceAll('/', '<wbr>/')
     .replaceAll(/\{\w+\}/g, '<i>$&</i>')
 
-const told = ({ name, in: place, what, schema }: Parameter): string => {
+const parameterHtml = ({ name, in: place, what, schema }: Parameter): string => {
   const type = place === 'header' ? 'header' : schemaText(schema ?? { type: 'string' })
   return `<dt><code>${escaped(name)}</code> <small>${escaped(type)}</small></dt>
 <dd>${escaped(what)}</dd>`
 }
 
-function answer([status, { what, content = {}, headers = {} }]: [string, Answer]): string {
-  const all = Object.entries(headers).map(([name, tells]) =>
-    told({ name, in: 'header', what: tells }),
+function responseHtml([status, { what, content = {}, headers = {} }]: [string, Answer]): string {
+  const all = Object.entries(headers).map(([name, description]) =>
+    parameterHtml({ name, in: 'header', what: description }),
   )
   const list = all.length === 0 ? '' : `<dl>${all.join('')}</dl>`
   return `<dt><code>${status}</code></dt><dd>${escaped(what)}${contents('', content)}${list}</dd>`

@@ -1,15 +1,14 @@
-// A page as one document: style and script stand in it, and a policy that names their hashes keeps
-// a browser from running anything else. Whatever text a record smuggles in, there is nothing that
-// would execute it; Trusted Types forbid even the ways to try.
+// Builds a self-contained HTML page with inline style and script. The Content Security Policy
+// allows only their hashes and requires Trusted Types, so record content can never execute.
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { toBase64 } from '../json/base64.ts'
 
-/** What a page is made of; all of it is trusted. */
+/** The parts of a page. They are trusted and not escaped. */
 export interface PageParts {
   readonly title: string
   readonly style: string
   readonly body: string
-  /** A module; none for a page that only shows. */
+  /** Source of a module script, or null for a static page. */
   readonly script: string | null
 }
 

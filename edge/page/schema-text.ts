@@ -1,15 +1,16 @@
-// A JSON schema in the notation of types, which is shorter and which everybody reads. It knows the
-// words that the schemas of the routes use, and leaves out what it does not know.
+// Prints a JSON schema in TypeScript-like notation for /docs. It supports the keywords that the
+// route schemas use and ignores others.
 import type { Schema } from '../route.ts'
 
 /** The type that `schema` describes; descriptions of members become comments. */
 export function schemaText(schema: Schema, indent = ''): string {
   const { type, properties, items, prefixItems, oneOf, enum: words, const: word } = schema
   if (word !== undefined) return JSON.stringify(word)
-  if (Array.isArray(words)) return words.map((one) => JSON.stringify(one)).join(' | ')
-  if (Array.isArray(oneOf)) return oneOf.map((one) => schemaText(schemaOf(one), indent)).join(' | ')
+  if (Array.isArray(words)) return words.map((item) => JSON.stringify(item)).join(' | ')
+  if (Array.isArray(oneOf))
+    return oneOf.map((item) => schemaText(schemaOf(item), indent)).join(' | ')
   if (Array.isArray(prefixItems)) {
-    return `[${prefixItems.map((one) => schemaText(schemaOf(one), indent)).join(', ')}]`
+    return `[${prefixItems.map((item) => schemaText(schemaOf(item), indent)).join(', ')}]`
   }
   if (type === 'array') {
     const text = items === undefined ? 'any' : schemaText(schemaOf(items), indent)

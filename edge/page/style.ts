@@ -1,5 +1,5 @@
-// What all pages of the gateway look like: a few colours for light and dark, the system's own
-// typefaces, and quiet controls. Nothing is loaded from anywhere.
+// The CSS that all pages share: light and dark colours, system fonts and controls. It loads no
+// external resources.
 const css = String.raw
 
 /** Colours, type and controls. */

@@ -1,4 +1,4 @@
-// The tail page's elements. What comes from a log is put into them as text, by the script.
+// The HTML of the tail page. The script inserts record data only as text.
 const html = String.raw
 
 /** The body of the page. */

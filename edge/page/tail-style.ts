@@ -1,4 +1,4 @@
-// The tail page's own style: one screen that does not scroll, in which the list does.
+// The CSS of the tail page. The page fills the window and only the list scrolls.
 const css = String.raw
 
 /** Added to the common style. */
@@ -109,7 +109,7 @@ export const TAIL_STYLE = css`
   #bars.many i {
     width: 40px;
   }
-  /* Where what only the archive has gives way to what brokers have. */
+  /* Marks the boundary between archived and local records. */
   #bars i::before {
     display: block;
     width: 2px;
@@ -211,7 +211,7 @@ export const TAIL_STYLE = css`
   #rows .row[aria-selected='true'] {
     background: var(--marked);
   }
-  /* Beside a chosen record, the others need only be told apart. */
+  /* Rows show fewer columns while the detail panel is open. */
   main.beside {
     --columns: 174px 34px minmax(60px, 90px) minmax(60px, 1fr) minmax(60px, 2fr);
   }
@@ -347,7 +347,7 @@ export const TAIL_STYLE = css`
       gap: 10px;
       padding: 0 10px;
     }
-    /* Two lines of controls, which say themselves what they are, and one of partitions. */
+    /* Two rows of unlabelled controls and one row of partitions. */
     header {
       gap: 8px;
       padding: 8px 10px;

@@ -1,4 +1,4 @@
-// The tail page: pick a topic and watch its records. One document, put together from its parts.
+// Assembles the tail page, which shows the records of a topic as they arrive.
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { DETAIL_SCRIPT } from './client/detail.ts'
 import { GATEWAY_SCRIPT } from './client/gateway.ts'
@@ -13,7 +13,7 @@ import { STYLE } from './style.ts'
 import { TAIL_MARKUP } from './tail-markup.ts'
 import { TAIL_STYLE } from './tail-style.ts'
 
-/** Its script: the parts share one scope, the last begins. */
+/** The page's script. The parts share one scope, and the last part starts the page. */
 export const SCRIPT: string = [
   GATEWAY_SCRIPT,
   RECORDS_SCRIPT,

@@ -1,5 +1,5 @@
-// POST: appends to a stream, closes it, or both at once. What a client hears follows from the
-// verdict on its wish alone; the log has settled who was first when it is answered.
+// Handles POST, which appends to a stream, closes it, or both. The response depends only on the
+// verdict from log/rules.ts. The log has ordered concurrent requests before the response is sent.
 import type { Context } from 'hono'
 import { readBody } from '../body.ts'
 import { badRequest, ProblemError } from '../problems.ts'
@@ -11,7 +11,7 @@ import { judge, type AppendWish, type Verdict } from './log/rules.ts'
 import { tailOf, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
 
-/** Answers a POST. */
+/** Handles a POST. */
 export async function appendToStream(streams: Streams, context: Context): Promise<Response> {
   const { clock, compression, limits } = streams.deps
   const path = streamPath(context.req.path)
@@ -20,33 +20,34 @@ export async function appendToStream(streams: Streams, context: Context): Promis
   const type = context.req.header('content-type') ?? ''
   const body = await readBody(context, { compression, ...limits })
   const isEmpty = body.length === 0
-  const wish: AppendWish = { type, isEmpty, producer, seq, closes: closes(context) }
-  if (isEmpty && !wish.closes) throw badRequest('The body is empty: send what is to be appended')
-  if (!isEmpty && !isType(type)) throw badRequest('Content-Type is missing: send the stream’s own')
-  const content = contentOf(body, type, limits.recordsMax)
+  const request: AppendWish = { type, isEmpty, producer, seq, closes: closes(context) }
+  if (isEmpty && !request.closes) throw badRequest('The body is empty: send the data to append')
+  if (!isEmpty && !isType(type)) throw badRequest('Content-Type is missing: send the stream’s type')
+  const content = parseContent(body, type, limits.recordsMax)
   const log = await streams.find(path)
   if (log === null) throw missing('absent')
   const found: { verdict: Verdict } = { verdict: { is: 'absent' } }
   const state = await log.write((before) => {
-    const verdict = judge(before, wish, clock.wallMs())
+    const verdict = judge(before, request, clock.wallMs())
     found.verdict = verdict
     if (verdict.is !== 'append' || content instanceof ProblemError) return []
     return [{ note: verdict.note, messages: content }]
   })
   if (found.verdict.is === 'append' && content instanceof ProblemError) throw content
-  return answer(context, wish, found.verdict, state)
+  return respond(context, request, found.verdict, state)
 }
 
 /**
- * The messages, or what is wrong with them: that counts only for a stream that would take them.
+ * Returns the messages or the parse error. The caller reports the error only if the stream would
+ * accept the append.
  */
-function contentOf(
+function parseContent(
   body: Uint8Array,
   type: string,
-  most: number,
+  countMax: number,
 ): readonly Uint8Array[] | ProblemError {
   try {
-    const messages = messagesIn(body, type, most)
+    const messages = messagesIn(body, type, countMax)
     if (messages.length > 0 || body.length === 0) return messages
     return badRequest('The array is empty: it has no messages to append')
   } catch (error) {
@@ -55,7 +56,7 @@ function contentOf(
   }
 }
 
-function answer(
+function respond(
   context: Context,
   { producer, isEmpty }: AppendWish,
   verdict: Verdict,
@@ -74,7 +75,7 @@ function answer(
         headers['producer-epoch'] = String(producer[1])
         headers['producer-seq'] = String(last ?? producer[2])
       }
-      // The protocol tells producers by the status whether it was new.
+      // The status tells a producer whether the append was new (200) or a duplicate (204).
       return context.body(
         null,
         producer !== null && verdict.is === 'append' && !isEmpty ? 200 : 204,
@@ -85,27 +86,27 @@ function answer(
       throw missing(verdict.is)
     case 'closed':
       throw refusal(409, 'closed', 'The stream is closed', {
-        detail: 'Nothing can be appended to it any more',
+        detail: 'A closed stream accepts no appends',
         headers,
       })
     case 'other-type':
-      throw refusal(409, 'other-type', 'Another content type', {
-        detail: 'The Content-Type is not that of the stream, which HEAD tells',
+      throw refusal(409, 'other-type', 'Content type mismatch', {
+        detail: 'Content-Type differs from the stream’s type, which HEAD returns',
       })
     case 'old-seq':
-      throw refusal(409, 'old-seq', 'Stream-Seq does not go on', {
+      throw refusal(409, 'old-seq', 'Stream-Seq did not increase', {
         detail: 'Stream-Seq has to be greater than the last one, compared as text',
       })
     case 'fenced':
       throw refusal(403, 'fenced', 'A newer producer has taken over', {
-        detail: 'Stop, or begin a new epoch above the one that Producer-Epoch tells',
+        detail: 'Stop, or use an epoch above the Producer-Epoch of this response',
         headers: { 'producer-epoch': String(verdict.epoch) },
       })
     case 'epoch-start':
       throw badRequest('A new Producer-Epoch begins with Producer-Seq 0')
     case 'gap':
-      throw refusal(409, 'sequence-gap', 'Messages before are missing', {
-        detail: 'Send what lies between Producer-Expected-Seq and this first',
+      throw refusal(409, 'sequence-gap', 'Earlier messages are missing', {
+        detail: 'Resend the requests from Producer-Expected-Seq on',
         headers: {
           'producer-expected-seq': String(verdict.expected),
           'producer-received-seq': String(producer?.[2] ?? 0),

@@ -1,6 +1,6 @@
-// What the bytes of a stream are to the protocol: messages. In a JSON stream each value is one, and
-// one level of an array is taken apart; their bytes stay as they came, so that no number loses its
-// digits. In any other stream each request brought one. Readers get them joined.
+// Splits request bodies into messages and joins messages for readers. In a JSON stream each value
+// is a message, and a top-level array is flattened. The bytes are kept as sent, so numbers lose no
+// precision. In other streams each request body is one message.
 import { markBytes } from '../../src/base/text.ts'
 import { jsonText } from '../json/json-text.ts'
 import { badRequest } from '../problems.ts'
@@ -11,10 +11,10 @@ const [QUOTE, BACKSLASH, COMMA] = [0x22, 0x5c, 0x2c]
 const [OPEN, CLOSE, OPEN_BRACE, CLOSE_BRACE] = [0x5b, 0x5d, 0x7b, 0x7d]
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** What a stream holds whose creator did not say. */
+/** Content type of a stream that was created without one. */
 export const TYPE_DEFAULT = 'application/octet-stream'
 
-/** Type and subtype in lower case, without parameters: what two types are compared by. */
+/** Lower-case type and subtype without parameters, for comparisons. */
 export const plainType = (type: string): string =>
   (type.split(';', 1)[0] ?? '').trim().toLowerCase()
 
@@ -36,12 +36,12 @@ function trimmed(bytes: Uint8Array, from: number, end: number): Uint8Array {
   return bytes.subarray(from, end)
 }
 
-/** Views of the elements of an array that is known to be valid JSON: `most`, or one more. */
-function elementsOf(array: Uint8Array, most: number): Uint8Array[] {
+/** Returns views of at most `countMax` + 1 elements. The array must be valid JSON. */
+function elementsOf(array: Uint8Array, countMax: number): Uint8Array[] {
   const elements: Uint8Array[] = []
   let depth = 0
   let from = 1
-  for (let at = 0; at < array.length && elements.length <= most; at++) {
+  for (let at = 0; at < array.length && elements.length <= countMax; at++) {
     const byte = array[at]
     if (byte === QUOTE) {
       while (array[++at] !== QUOTE) if (array[at] === BACKSLASH) at++
@@ -57,10 +57,14 @@ function elementsOf(array: Uint8Array, most: number): Uint8Array[] {
 }
 
 /**
- * The messages in the body of a request, as views of it. Throws a problem when the type is JSON and
- * the body is not, or has more than `most`.
+ * Returns the messages as views of `body`. Throws a 400 problem for invalid JSON or more than
+ * `countMax` messages.
  */
-export function messagesIn(body: Uint8Array, type: string, most: number): readonly Uint8Array[] {
+export function messagesIn(
+  body: Uint8Array,
+  type: string,
+  countMax: number,
+): readonly Uint8Array[] {
   if (body.length === 0) return []
   if (!isJson(type)) return [body]
   const marked = jsonText(body)
@@ -68,24 +72,24 @@ export function messagesIn(body: Uint8Array, type: string, most: number): readon
   try {
     JSON.parse(decoder.decode(text))
   } catch {
-    throw badRequest('The body is not valid JSON, which this stream is made of')
+    throw badRequest('The body is not valid JSON, which this stream requires')
   }
   const value = trimmed(text, 0, text.length)
-  const messages = value[0] === OPEN ? elementsOf(value, most) : [value]
-  if (messages.length <= most) return messages
-  throw badRequest(`A request brings at most ${String(most)} messages: send the rest in another`)
+  const messages = value[0] === OPEN ? elementsOf(value, countMax) : [value]
+  if (messages.length <= countMax) return messages
+  throw badRequest(`A request may have at most ${String(countMax)} messages: split it`)
 }
 
-/** What readers of a stream of this type get for `messages`, in memory from `take`. */
+/** Builds the response body for `messages` in memory from `allocate`. */
 export function joined(
   messages: readonly Uint8Array[],
   type: string,
-  take: (bytes: number) => Uint8Array = (bytes) => new Uint8Array(bytes),
+  allocate: (bytes: number) => Uint8Array = (bytes) => new Uint8Array(bytes),
 ): Uint8Array {
   const isArray = isJson(type)
   let size = isArray ? Math.max(2, messages.length + 1) : 0
   for (const message of messages) size += message.length
-  const body = take(size)
+  const body = allocate(size)
   if (isArray) body[0] = OPEN
   let at = isArray ? 1 : 0
   for (const message of messages) {

@@ -1,6 +1,6 @@
-// PUT: creates a stream, or finds the one that was asked for in the same words. A fork begins with
-// what its source has up to some message, without a copy of it: it takes a reference on the source
-// first, so that its data stays, and is created then.
+// Handles PUT, which creates a stream or confirms that an identical one exists. A fork shares a
+// prefix of its source without copying it. The fork takes a reference on the source before it is
+// created, so the source's data cannot be deleted in between.
 import type { Context } from 'hono'
 import { checkMay } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
@@ -15,10 +15,10 @@ import type { Streams } from './log/streams.ts'
 import { cutAt, groupAt, piecesOf } from './log/view.ts'
 import type { StreamLog } from './log/writer.ts'
 
-/** What a PUT asks for. */
-interface CreateWish {
+/** The parsed headers of a PUT. */
+interface CreateRequest {
   readonly path: string
-  /** Null to take that of the source. */
+  /** Null inherits the type of the source. */
   readonly type: string | null
   readonly ttl: number | null
   readonly expires: string | null
@@ -26,7 +26,7 @@ interface CreateWish {
   readonly fork: { readonly path: string; readonly at: number | null; readonly sub: number } | null
 }
 
-/** Where a fork leaves its source. */
+/** The point where a fork diverges from its source. */
 interface Branch {
   readonly source: StreamLog
   readonly state: StreamState
@@ -37,39 +37,39 @@ interface Branch {
 
 const SUB_OFFSET = /^(?:0|[1-9]\d{0,14})$/
 
-/** Answers a PUT. */
+/** Handles a PUT. */
 export async function createStream(streams: Streams, context: Context): Promise<Response> {
-  const wish = wishIn(context)
-  // Who reads the fork reads its source.
-  if (wish.fork !== null) {
-    checkMay(context, 'read', topicOfStream(wish.fork.path, streams.deps.crypto))
+  const request = parseRequest(context)
+  // A fork exposes its source, so the client needs read access to the source.
+  if (request.fork !== null) {
+    checkMay(context, 'read', topicOfStream(request.fork.path, streams.deps.crypto))
   }
   const body = await readBody(context, { ...streams.deps, ...streams.deps.limits })
-  const there = await streams.open(wish.path)
+  const existing = await streams.open(request.path)
   const nowMs = streams.deps.clock.wallMs()
-  if (there !== null && standingOf(there.follower.state, nowMs) !== 'absent') {
-    return found(context, wish, there.follower.state, nowMs)
+  if (existing !== null && standingOf(existing.follower.state, nowMs) !== 'absent') {
+    return respondToExisting(context, request, existing.follower.state, nowMs)
   }
-  const branch = wish.fork === null ? null : await branchOf(streams, wish)
-  const type = wish.type ?? branch?.state.created?.type ?? TYPE_DEFAULT
+  const branch = request.fork === null ? null : await branchOf(streams, request)
+  const type = request.type ?? branch?.state.created?.type ?? TYPE_DEFAULT
   const messages = messagesIn(body, type, streams.deps.limits.recordsMax)
-  const log = await streams.make(wish.path)
+  const log = await streams.make(request.path)
   const fork = log.follower.topic.id
-  if (branch !== null) await refer(streams, branch, fork)
-  const entries = entriesOf(wish, branch, type, messages)
+  if (branch !== null) await addReference(streams, branch, fork)
+  const entries = initialEntries(request, branch, type, messages)
   const result = { isNew: false }
   const state = await log.write((before) => {
     result.isNew = before.created === null
     return result.isNew ? entries : []
   })
-  if (result.isNew) return answer(context, 201, state)
+  if (result.isNew) return respond(context, 201, state)
   if (branch !== null && state.created?.source !== branch.source.follower.topic.name) {
     await streams.release(branch.source.follower.topic.name, fork)
   }
-  return found(context, wish, state, nowMs)
+  return respondToExisting(context, request, state, nowMs)
 }
 
-function wishIn(context: Context): CreateWish {
+function parseRequest(context: Context): CreateRequest {
   const { req } = context
   const path = streamPath(req.path)
   const from = req.header('stream-forked-from')
@@ -89,36 +89,41 @@ function wishIn(context: Context): CreateWish {
           at: at === undefined ? null : positionIn(at, 'Stream-Fork-Offset'),
           sub: Number(sub ?? 0),
         }
-  const given = req.header('content-type') ?? ''
-  const type = isType(given) ? given : fork === null ? TYPE_DEFAULT : null
+  const sentType = req.header('content-type') ?? ''
+  const type = isType(sentType) ? sentType : fork === null ? TYPE_DEFAULT : null
   return { path, type, ...lifeIn(context), closed: closes(context), fork }
 }
 
-/** Answers for a stream that is there already: well if it is what was asked for. */
-function found(context: Context, wish: CreateWish, state: StreamState, nowMs: number): Response {
+/** Responds 200 if the existing stream matches the request. Throws a 409 problem otherwise. */
+function respondToExisting(
+  context: Context,
+  request: CreateRequest,
+  state: StreamState,
+  nowMs: number,
+): Response {
   const { created } = state
-  const { fork } = wish
+  const { fork } = request
   const isSame =
     created !== null &&
     standingOf(state, nowMs) === 'live' &&
-    (wish.type === null || plainType(wish.type) === plainType(created.type)) &&
-    isSameLife(wish, created) &&
-    wish.closed === (state.closed !== null) &&
+    (request.type === null || plainType(request.type) === plainType(created.type)) &&
+    isSameLifetime(request, created) &&
+    request.closed === (state.closed !== null) &&
     fork?.path === created.fork?.path &&
     (fork === null || fork.at === null || fork.at === created.fork?.at) &&
     (fork?.sub ?? 0) === (created.fork?.sub ?? 0)
-  if (isSame) return answer(context, 200, state)
-  throw refusal(409, 'stream-exists', 'Another stream is here', {
-    detail: 'The path is in use by a stream that was created otherwise, or by one that forks need',
+  if (isSame) return respond(context, 200, state)
+  throw refusal(409, 'stream-exists', 'The stream already exists', {
+    detail: 'The path belongs to a stream with other settings, or to a deleted stream with forks',
   })
 }
 
-/** Whether two streams live equally long. A fork that does not say has the life of its source. */
-const isSameLife = ({ ttl, expires, fork }: CreateWish, created: Created): boolean =>
+/** Whether the lifetimes match. A fork without a lifetime inherits that of its source. */
+const isSameLifetime = ({ ttl, expires, fork }: CreateRequest, created: Created): boolean =>
   (fork !== null && ttl === null && expires === null) ||
   (ttl === created.ttl && expires === created.expires)
 
-function answer(context: Context, status: 200 | 201, state: StreamState): Response {
+function respond(context: Context, status: 200 | 201, state: StreamState): Response {
   return context.body(null, status, {
     'content-type': state.created?.type ?? TYPE_DEFAULT,
     'stream-next-offset': offsetText(tailOf(state)),
@@ -128,20 +133,20 @@ function answer(context: Context, status: 200 | 201, state: StreamState): Respon
 }
 
 /** The entries with which a stream begins. */
-function entriesOf(
-  { path, ttl, expires, closed, fork }: CreateWish,
+function initialEntries(
+  { path, ttl, expires, closed, fork }: CreateRequest,
   branch: Branch | null,
   type: string,
   messages: readonly Uint8Array[],
 ): readonly NewEntry[] {
   const parent = branch?.state.created ?? null
-  const life = ttl === null && expires === null && parent !== null ? parent : { ttl, expires }
+  const lifetime = ttl === null && expires === null && parent !== null ? parent : { ttl, expires }
   const created: Created = {
     is: 'created',
     path,
     type,
-    ttl: life.ttl,
-    expires: life.expires,
+    ttl: lifetime.ttl,
+    expires: lifetime.expires,
     fork: fork === null ? null : (branch?.wish ?? null),
     source: branch?.source.follower.topic.name ?? null,
     base: branch?.base ?? 0,
@@ -155,40 +160,40 @@ function entriesOf(
 }
 
 /** Finds the place in the source where the fork begins. */
-async function branchOf(streams: Streams, { fork, type }: CreateWish): Promise<Branch> {
+async function branchOf(streams: Streams, { fork, type }: CreateRequest): Promise<Branch> {
   const source = fork === null ? null : await streams.open(fork.path)
   if (fork === null || source === null) throw missing('absent')
   const { state, topic } = source.follower
-  const standing = standingOf(state, streams.deps.clock.wallMs())
-  if (standing === 'gone') throw sourceGone()
-  if (standing === 'absent') throw missing(standing)
+  const status = standingOf(state, streams.deps.clock.wallMs())
+  if (status === 'gone') throw sourceGone()
+  if (status === 'absent') throw missing(status)
   const sourceType = state.created?.type ?? TYPE_DEFAULT
   if (type !== null && plainType(type) !== plainType(sourceType)) {
-    throw refusal(409, 'other-type', 'Another content type', {
+    throw refusal(409, 'other-type', 'Content type mismatch', {
       detail: 'A fork has the Content-Type of its source: leave the header out',
     })
   }
   const tail = tailOf(state)
   const at = fork.at ?? tail
-  if (at > tail) throw badRequest('Stream-Fork-Offset lies behind the end of the source')
-  const wish = { path: fork.path, at, sub: fork.sub }
+  if (at > tail) throw badRequest('Stream-Fork-Offset is past the end of the source')
+  const request = { path: fork.path, at, sub: fork.sub }
   const all = piecesOf(state, topic)
-  if (fork.sub === 0) return { source, state, wish, pieces: cutAt(all, at, 0), base: at }
+  if (fork.sub === 0) return { source, state, wish: request, pieces: cutAt(all, at, 0), base: at }
   const group = await groupAt(streams.deps, all, at)
   const parts = isJson(sourceType) ? group?.lengths.length : group?.lengths[0]
   if (group === null || parts === undefined || fork.sub > parts) {
-    throw badRequest('Stream-Fork-Sub-Offset goes beyond what was appended there at once')
+    throw badRequest('Stream-Fork-Sub-Offset is past the end of the append at that offset')
   }
   if (isJson(sourceType) || fork.sub === parts) {
     const end = group.position + (isJson(sourceType) ? fork.sub : 1)
-    return { source, state, wish, pieces: cutAt(all, end, 0), base: end }
+    return { source, state, wish: request, pieces: cutAt(all, end, 0), base: end }
   }
   const pieces = cutAt(all, group.position, fork.sub)
-  return { source, state, wish, pieces, base: group.position + 1 }
+  return { source, state, wish: request, pieces, base: group.position + 1 }
 }
 
-/** Writes the fork's reference into the source's log, if that is still there. */
-async function refer(streams: Streams, { source }: Branch, fork: string): Promise<void> {
+/** Appends the fork's reference to the source's log. Throws if the source is no longer live. */
+async function addReference(streams: Streams, { source }: Branch, fork: string): Promise<void> {
   const state = await source.write((before) => {
     const isLive = standingOf(before, streams.deps.clock.wallMs()) === 'live'
     return isLive ? [{ note: { is: 'forked', by: fork }, messages: [] }] : []
@@ -198,5 +203,5 @@ async function refer(streams: Streams, { source }: Branch, fork: string): Promis
 
 const sourceGone = (): Error =>
   refusal(409, 'source-gone', 'The source was deleted', {
-    detail: 'Only forks that it has already may still read it',
+    detail: 'Only its existing forks can still read it',
   })

@@ -1,16 +1,16 @@
-// `Stream-Cursor`: a number that clients send back with their next live read, so that caches in
-// between see another URL as time passes but the same for all clients of a moment. It counts
-// intervals of 20 seconds and never repeats what a client has sent.
+// Computes `Stream-Cursor`, which clients echo in their next live read. Concurrent clients then
+// share one cacheable URL, and that URL changes over time. The cursor counts 20-second intervals
+// and is always greater than the one that the client sent.
 import type { GatewayDeps } from '../deps.ts'
 
 const INTERVAL_MS = 20_000
 /** 2024-10-09T00:00:00Z, from which the protocol counts. */
 const EPOCH_MS = 1_728_432_000_000
-/** By how many intervals a client is sent ahead at most, when it already has the current one. */
+/** Maximum intervals to add if the client already has the current cursor. */
 const JITTER_MAX = 180
 const DIGITS = /^\d{1,15}$/
 
-/** The cursor to answer with, given the one that came, if any. */
+/** Returns the cursor for the response to a request with the cursor `sent`. */
 export function cursorAfter(
   { clock, crypto }: Pick<GatewayDeps, 'clock' | 'crypto'>,
   sent: string | undefined,

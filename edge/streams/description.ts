@@ -1,6 +1,5 @@
-// What the OpenAPI document and /docs tell of streams. Their paths have slashes and their answers
-// are the protocol's, so they are served by themselves and described here, header by header; a test
-// holds the two against each other.
+// Describes the stream routes for the OpenAPI document and /docs. Stream paths contain slashes, so
+// routes.ts serves them outside the route table. A test checks that both files agree.
 import { EVENTS_TYPE } from '../media-types.ts'
 import type { Answer, Operation, Parameter } from '../route.ts'
 import { STREAMS_AT } from './names.ts'
@@ -10,33 +9,33 @@ const BYTES = { type: 'string', description: 'Messages; in a JSON stream each va
 
 const header = (name: string, what: string): Parameter => ({ name, in: 'header', what })
 
-const CLOSES = header('Stream-Closed', 'true: nothing can be appended any more')
+const CLOSES = header('Stream-Closed', 'true closes the stream')
 const PRODUCER: readonly Parameter[] = [
-  header('Producer-Id', 'Names a producer that counts its requests'),
-  header('Producer-Epoch', 'Raised by whoever takes over from a producer of that id'),
+  header('Producer-Id', 'Id of an idempotent producer'),
+  header('Producer-Epoch', 'A higher epoch fences older producers with the same id'),
   header('Producer-Seq', 'Number of this request, from 0'),
 ]
 
-const NEXT = { 'Stream-Next-Offset': 'Where to go on' }
-const IS_CLOSED = { 'Stream-Closed': 'true: this is the end for good' }
-const LIFE = {
-  'Stream-TTL': 'Seconds that it lives on without being used',
-  'Stream-Expires-At': 'When it goes',
+const NEXT = { 'Stream-Next-Offset': 'Offset for the next read' }
+const IS_CLOSED = { 'Stream-Closed': 'true if the stream is closed' }
+const LIFETIME = {
+  'Stream-TTL': 'Idle seconds after which the stream expires',
+  'Stream-Expires-At': 'Expiry time',
 }
-const COUNTED = {
+const APPENDED = {
   ...{ ...NEXT, ...IS_CLOSED },
-  'Producer-Epoch': 'As it was sent',
-  'Producer-Seq': 'The last one that was appended',
+  'Producer-Epoch': 'The epoch of the request',
+  'Producer-Seq': 'The last appended sequence number',
 }
 const READ = {
   ...{ ...NEXT, ...IS_CLOSED },
-  'Stream-Up-To-Date': 'true: there is no more yet',
-  'Stream-Cursor': 'To be sent with the next live read',
+  'Stream-Up-To-Date': 'true if the response reaches the current end',
+  'Stream-Cursor': 'Cursor for the next live read',
 }
 
 const MISSING: Readonly<Record<number, Answer>> = {
-  404: { what: 'There is no stream here' },
-  410: { what: 'It was deleted, and forks still read it' },
+  404: { what: 'The stream does not exist' },
+  410: { what: 'The stream was deleted but still has forks' },
 }
 
 /** All operations on streams. */
@@ -44,20 +43,26 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
   {
     method: 'PUT',
     path,
-    summary: 'Create a stream, unless it is there',
+    summary: 'Create a stream if it does not exist',
     parameters: [
-      header('Stream-TTL', 'Seconds that it lives on without being used'),
-      header('Stream-Expires-At', 'Instead: when it goes, like 2030-01-31T12:00:00Z'),
+      header('Stream-TTL', 'Idle seconds after which the stream expires'),
+      header('Stream-Expires-At', 'Expiry time instead of a TTL, such as 2030-01-31T12:00:00Z'),
       CLOSES,
-      header('Stream-Forked-From', 'Path of a stream that it begins as'),
-      header('Stream-Fork-Offset', 'Where it leaves that one; its end, if absent'),
-      header('Stream-Fork-Sub-Offset', 'How much more of what was appended there at once'),
+      header('Stream-Forked-From', 'Path of the stream to fork'),
+      header('Stream-Fork-Offset', 'Offset at which to fork; defaults to the end of the source'),
+      header(
+        'Stream-Fork-Sub-Offset',
+        'Bytes, or JSON messages, to keep of the append at that offset',
+      ),
     ],
-    body: { '*/*': { ...BYTES, description: 'What it begins with; its type is the stream’s.' } },
+    body: { '*/*': { ...BYTES, description: 'Initial content. Its type becomes the stream’s.' } },
     answers: {
-      200: { what: 'It was there and is as asked for', headers: { ...NEXT, ...IS_CLOSED } },
-      201: { what: 'It was created', headers: { Location: 'Its URL', ...NEXT, ...IS_CLOSED } },
-      409: { what: 'Another stream is here' },
+      200: { what: 'An identical stream exists', headers: { ...NEXT, ...IS_CLOSED } },
+      201: {
+        what: 'The stream was created',
+        headers: { Location: 'Its URL', ...NEXT, ...IS_CLOSED },
+      },
+      409: { what: 'A stream with other settings exists' },
     },
   },
   {
@@ -71,15 +76,15 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     ],
     body: { '*/*': BYTES },
     answers: {
-      200: { what: 'A producer that counts has appended something new', headers: COUNTED },
-      204: { what: 'It is appended, or had been before', headers: COUNTED },
+      200: { what: 'An idempotent producer appended new data', headers: APPENDED },
+      204: { what: 'The data was appended, or is a duplicate', headers: APPENDED },
       403: { what: 'A newer producer has taken over' },
       ...MISSING,
       409: {
-        what: 'It is closed, has another type, or messages before these are missing',
+        what: 'The stream is closed, has another type, or lacks earlier messages',
         headers: {
-          'Producer-Expected-Seq': 'What to send first',
-          'Producer-Received-Seq': 'What was sent',
+          'Producer-Expected-Seq': 'The expected sequence number',
+          'Producer-Received-Seq': 'The received sequence number',
         },
       },
     },
@@ -89,36 +94,36 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     path,
     summary: 'Read a stream from an offset on',
     parameters: [
-      { name: 'offset', in: 'query', what: 'Stream-Next-Offset of an answer, -1 or now' },
+      { name: 'offset', in: 'query', what: 'Stream-Next-Offset of a response, -1 or now' },
       {
         name: 'live',
         in: 'query',
-        what: 'Waits for what comes, once or for as long as an answer lasts',
+        what: 'Wait for new messages with a long poll or server-sent events',
         schema: { enum: ['long-poll', 'sse'] },
       },
-      { name: 'cursor', in: 'query', what: 'Stream-Cursor of the last answer to a live read' },
-      header('If-None-Match', 'ETag of what the client has'),
+      { name: 'cursor', in: 'query', what: 'Stream-Cursor of the previous live read' },
+      header('If-None-Match', 'ETag of the cached response'),
     ],
     answers: {
       200: {
-        what: 'What there is, up to a limit',
+        what: 'Messages, up to the response size limit',
         content: {
           '*/*': BYTES,
           [EVENTS_TYPE]: { type: 'string', description: 'Events data and control.' },
         },
         headers: { ...READ, 'Stream-SSE-Data-Encoding': 'base64, where events carry bytes' },
       },
-      204: { what: 'With live=long-poll: nothing came', headers: READ },
-      304: { what: 'The client has this' },
+      204: { what: 'With live=long-poll: no message arrived in time', headers: READ },
+      304: { what: 'Not modified' },
       ...MISSING,
     },
   },
   {
     method: 'HEAD',
     path,
-    summary: 'What a stream is and where it ends',
+    summary: 'Get the metadata and end offset of a stream',
     answers: {
-      200: { what: 'It is there', headers: { ...NEXT, ...IS_CLOSED, ...LIFE } },
+      200: { what: 'The stream exists', headers: { ...NEXT, ...IS_CLOSED, ...LIFETIME } },
       ...MISSING,
     },
   },
@@ -126,6 +131,6 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     method: 'DELETE',
     path,
     summary: 'Delete a stream',
-    answers: { 204: { what: 'It is gone' }, ...MISSING },
+    answers: { 204: { what: 'The stream was deleted' }, ...MISSING },
   },
 ]

@@ -1,7 +1,6 @@
-// GET with live=sse: a stream as server-sent events. What there is at once goes into one event
-// `data`, and after it comes a `control` that says where to go on. Bytes that are no text are
-// sent in base64. A character whose bytes came in two requests is whole only when both are sent
-// at once.
+// Serves GET with live=sse. The available messages form one `data` event, followed by a `control`
+// event with the next offset. Binary streams are sent in base64. A character that was split across
+// two appends decodes correctly only if both are in the same event.
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import { toBase64 } from '../json/base64.ts'
@@ -15,13 +14,15 @@ import type { Streams } from './log/streams.ts'
 import { piecesOf, readSlice } from './log/view.ts'
 import type { StreamLog } from './log/writer.ts'
 
-/** Bytes of batches that one event is made of, but for a single larger one. */
+/** Maximum batch bytes per event. A single larger batch is sent whole. */
 const EVENT_BYTES = 256 * 1024
 const LINE_ENDS = /\r\n|\r|\n/
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** An event. No line of its data can end it. Readers strip one space from the front of a line. */
+/**
+ * Encodes one event. Line breaks in `data` cannot end it. Readers strip one leading space per line.
+ */
 function event(name: string, data: string): string {
   let text = `event: ${name}\n`
   for (const line of data.split(LINE_ENDS)) {
@@ -30,41 +31,41 @@ function event(name: string, data: string): string {
   return `${text}\n`
 }
 
-/** Events for one stretch of the stream, and where the next one begins. */
-interface Stretch {
+/** The encoded events for a range of the stream, and the position after it. */
+interface Chunk {
   readonly bytes: Uint8Array
   readonly next: number
-  /** Whether nothing comes behind it, ever. */
+  /** Whether the stream is closed and this is its end. */
   readonly isLast: boolean
 }
 
-/** What was read last of each stream: most who wait for one are at the same place. */
-const lately = new WeakMap<StreamLog, { readonly key: string; readonly read: Promise<Stretch> }>()
+/** The latest read of each stream. Most live readers are at the same position and share it. */
+const lastReads = new WeakMap<StreamLog, { readonly key: string; readonly read: Promise<Chunk> }>()
 
-/** Events from `position` on, the same bytes for all who ask for the same. */
-function stretchAt(
+/** Returns the events from `position` on. Identical reads share their bytes. */
+function chunkAt(
   streams: Streams,
   log: StreamLog,
   state: StreamState,
   position: number,
   cursor: string,
-): Promise<Stretch> {
+): Promise<Chunk> {
   const key = [position, state.next, cursor].join(' ')
-  const last = lately.get(log)
+  const last = lastReads.get(log)
   if (last?.key === key) return last.read
-  const read = readStretch(streams, log, state, position, cursor)
-  lately.set(log, { key, read })
-  read.catch(() => lately.delete(log))
+  const read = readChunk(streams, log, state, position, cursor)
+  lastReads.set(log, { key, read })
+  read.catch(() => lastReads.delete(log))
   return read
 }
 
-async function readStretch(
+async function readChunk(
   { deps }: Streams,
   { follower: { topic } }: StreamLog,
   state: StreamState,
   position: number,
   cursor: string,
-): Promise<Stretch> {
+): Promise<Chunk> {
   const type = state.created?.type ?? TYPE_DEFAULT
   const slice = await readSlice(deps, piecesOf(state, topic), position, EVENT_BYTES)
   try {
@@ -77,15 +78,15 @@ async function readStretch(
       ...(isLast ? { streamClosed: true } : { streamCursor: cursor }),
       ...(isEnd ? { upToDate: true } : {}),
     }
-    const told = event('control', JSON.stringify(control))
-    const text = slice.messages.length === 0 ? told : event('data', data) + told
+    const controlEvent = event('control', JSON.stringify(control))
+    const text = slice.messages.length === 0 ? controlEvent : event('data', data) + controlEvent
     return { bytes: encoder.encode(text), next: slice.next, isLast }
   } finally {
     slice.release()
   }
 }
 
-/** The stream from `from` on, for as long as an answer may last. */
+/** Streams events from `from` on, for at most `limits.waitMsMax`. */
 export function eventsOf(
   streams: Streams,
   log: StreamLog,
@@ -94,52 +95,52 @@ export function eventsOf(
 ): Response {
   const { clock, limits } = streams.deps
   if (streams.tails.open >= limits.tailsMax) {
-    throw new OperatingError('retry', 'Too many streams of events are open: come back later')
+    throw new OperatingError('retry', 'Too many event streams are open: retry later')
   }
   streams.tails.open++
-  const gone = new AbortController()
-  gone.signal.addEventListener('abort', () => {
+  const closed = new AbortController()
+  closed.signal.addEventListener('abort', () => {
     streams.tails.open--
-    // It may be large, and others who still listen read it again.
-    lately.delete(log)
+    // The cached chunk may be large. Remaining readers fetch it again.
+    lastReads.delete(log)
   })
-  const patience: Patience = {
+  const waitLimit: Patience = {
     endMs: clock.monotonicMs() + limits.waitMsMax,
-    signal: gone.signal,
+    signal: closed.signal,
   }
   const sent = context.req.query('cursor')
   let position = from
   let isFirst = true
   const end = (controller: ReadableStreamDefaultController): void => {
-    gone.abort()
+    closed.abort()
     controller.close()
   }
   const body = new ReadableStream<Uint8Array>({
     async pull(controller) {
       try {
-        // Whoever is at the end is told so at once, and waits then.
-        const state = isFirst ? log.follower.state : await newsOf(streams, log, position, patience)
-        const isOver = gone.signal.aborted || clock.monotonicMs() >= patience.endMs
+        // The first pull does not wait, so a reader at the end gets `upToDate` at once.
+        const state = isFirst ? log.follower.state : await newsOf(streams, log, position, waitLimit)
+        const isOver = closed.signal.aborted || clock.monotonicMs() >= waitLimit.endMs
         if (!isFirst && isOver) {
           end(controller)
           return
         }
         const cursor = cursorAfter(streams.deps, sent)
-        const stretch = await stretchAt(streams, log, state, position, cursor)
+        const chunk = await chunkAt(streams, log, state, position, cursor)
         isFirst = false
-        position = stretch.next
-        controller.enqueue(stretch.bytes)
-        if (stretch.isLast) end(controller)
+        position = chunk.next
+        controller.enqueue(chunk.bytes)
+        if (chunk.isLast) end(controller)
       } catch (error) {
-        // The reader comes back and is told what is wrong.
+        // The client reconnects and then gets the problem as a normal response.
         if (problemOf(error) !== null) end(controller)
         else {
-          gone.abort()
+          closed.abort()
           controller.error(error)
         }
       }
     },
-    cancel: () => gone.abort(),
+    cancel: () => closed.abort(),
   })
   const type = log.follower.state.created?.type ?? TYPE_DEFAULT
   return context.body(body, 200, {

@@ -1,53 +1,53 @@
-// What requests for streams say in their headers, checked: each file of a method takes from here
-// what it needs. Values that are kept with the stream have a length that is bounded here.
+// Parses and validates the request headers of the Durable Streams protocol, and builds its
+// problems. Header values that are stored in the stream have a maximum length.
 import type { Context } from 'hono'
 import { badRequest, ProblemError, type Problem } from '../problems.ts'
 import type { ProducerMark } from './log/entries.ts'
 import type { Standing } from './log/state.ts'
 import { timeOf, ttlSeconds } from './times.ts'
 
-/** Characters of a header's value that is kept with the stream. */
-const KEPT_LENGTH_MAX = 256
+/** Maximum characters of a stored header value. */
+const STORED_LENGTH_MAX = 256
 const DIGITS = /^\d{1,16}$/
 
-/** Whether the request ends the stream. Anything but "true" is as if it were not there. */
+/** Whether the request closes the stream. Values other than "true" are ignored. */
 export const closes = ({ req }: Context): boolean =>
   req.header('stream-closed')?.toLowerCase() === 'true'
 
-/** A header whose value will be kept; null when it is absent. */
-function kept({ req }: Context, name: string): string | null {
+/** Reads a header whose value will be stored. Returns null if it is absent. */
+function storedHeader({ req }: Context, name: string): string | null {
   const value = req.header(name) ?? null
-  if (value !== null && value.length > KEPT_LENGTH_MAX) {
-    throw badRequest(`${name} has at most ${String(KEPT_LENGTH_MAX)} characters`)
+  if (value !== null && value.length > STORED_LENGTH_MAX) {
+    throw badRequest(`${name} has at most ${String(STORED_LENGTH_MAX)} characters`)
   }
   return value
 }
 
 /** The number in a header that the protocol keeps below 2^53. */
-function count({ req }: Context, name: string): number {
+function integerHeader({ req }: Context, name: string): number {
   const text = req.header(name) ?? ''
   const value = Number(text)
   if (DIGITS.test(text) && Number.isSafeInteger(value)) return value
   throw badRequest(`${name} is not a whole number from 0 to 2^53 - 1`)
 }
 
-/** The writer's own sequence; null when it gives none. */
-export const seqOf = (context: Context): string | null => kept(context, 'Stream-Seq')
+/** The writer's `Stream-Seq`, or null. */
+export const seqOf = (context: Context): string | null => storedHeader(context, 'Stream-Seq')
 
-/** Who sends this and which of theirs it is; null when the request does not say. */
+/** Parses the producer headers. Returns null if there are none. */
 export function producerIn(context: Context): ProducerMark | null {
   const names = ['Producer-Id', 'Producer-Epoch', 'Producer-Seq'] as const
-  const given = names.filter((name) => context.req.header(name) !== undefined)
-  if (given.length === 0) return null
-  if (given.length < names.length) {
-    throw badRequest('Producer-Id, Producer-Epoch and Producer-Seq come together or not at all')
+  const present = names.filter((name) => context.req.header(name) !== undefined)
+  if (present.length === 0) return null
+  if (present.length < names.length) {
+    throw badRequest('Producer-Id, Producer-Epoch and Producer-Seq must be sent together')
   }
-  const id = kept(context, 'Producer-Id') ?? ''
+  const id = storedHeader(context, 'Producer-Id') ?? ''
   if (id === '') throw badRequest('Producer-Id is empty: name the producer')
-  return [id, count(context, 'Producer-Epoch'), count(context, 'Producer-Seq')]
+  return [id, integerHeader(context, 'Producer-Epoch'), integerHeader(context, 'Producer-Seq')]
 }
 
-/** How long the stream is to live: seconds without use, or until a time. */
+/** Parses the lifetime: idle seconds or an expiry time. */
 export function lifeIn({ req }: Context): { ttl: number | null; expires: string | null } {
   const ttl = req.header('stream-ttl')
   const expires = req.header('stream-expires-at') ?? null
@@ -64,7 +64,7 @@ export function lifeIn({ req }: Context): { ttl: number | null; expires: string 
   return { ttl: seconds, expires }
 }
 
-/** A refusal of the protocol, as a problem with the headers that it asks for. */
+/** Builds a problem with the headers that the protocol requires. */
 export const refusal = (
   status: Problem['status'],
   type: string,
@@ -72,9 +72,9 @@ export const refusal = (
   rest: Pick<Problem, 'detail' | 'headers'>,
 ): ProblemError => new ProblemError({ status, type, title, ...rest })
 
-/** Says that a stream is not there, or not any more. */
-export const missing = (standing: Standing): ProblemError =>
-  standing === 'gone'
+/** Builds the 410 problem for a deleted stream, or the 404 problem for an unknown one. */
+export const missing = (status: Standing): ProblemError =>
+  status === 'gone'
     ? refusal(410, 'gone', 'The stream was deleted', {
         detail: 'Its path is free again when the streams forked from it are deleted too',
       })

@@ -1,32 +1,32 @@
-// Waiting for more of a stream, for long polls and streams of events alike: until there are
-// messages, until it is closed or gone, or until an answer has taken long enough. While somebody
-// waits, the stream is in use, and one that lives by that lives on.
+// Waits for new messages on behalf of long polls and event streams. The wait ends when messages
+// arrive, the stream is closed or deleted, or the deadline passes. A waiting reader renews the
+// stream's TTL.
 import { missing } from './headers.ts'
 import { isUseToTell, standingOf, tailOf, useMs, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
 import type { StreamLog } from './log/writer.ts'
 
-/** Writes down that the stream is read, if it lives by that and did not hear so lately. */
+/** Appends a `read` entry if the stream has a TTL and its renewal is due. */
 export async function tellUse({ deps }: Streams, log: StreamLog): Promise<void> {
-  const isToTell = (state: StreamState): boolean => {
+  const needsRenewal = (state: StreamState): boolean => {
     const nowMs = deps.clock.wallMs()
     return standingOf(state, nowMs) === 'live' && isUseToTell(state, nowMs)
   }
-  if (!isToTell(log.follower.state)) return
-  await log.write((state) => (isToTell(state) ? [{ note: { is: 'read' }, messages: [] }] : []))
+  if (!needsRenewal(log.follower.state)) return
+  await log.write((state) => (needsRenewal(state) ? [{ note: { is: 'read' }, messages: [] }] : []))
 }
 
-/** How long an answer may wait. */
+/** Bounds one wait. */
 export interface Patience {
-  /** Until when, in monotonic ms. */
+  /** Deadline in monotonic ms. */
   readonly endMs: number
-  /** Aborted when nobody listens any more. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal
 }
 
 /**
- * The state as soon as there is something behind `position`, or as it is when patience ends. Throws
- * a problem when the stream is not there any more.
+ * Returns the state once it has messages after `position`, or when the wait ends. Throws a problem
+ * if the stream no longer exists.
  */
 export async function newsOf(
   streams: Streams,
@@ -38,11 +38,11 @@ export async function newsOf(
   for (;;) {
     await tellUse(streams, log)
     const { state } = log.follower
-    const standing = standingOf(state, clock.wallMs())
-    if (standing !== 'live') throw missing(standing)
+    const status = standingOf(state, clock.wallMs())
+    if (status !== 'live') throw missing(status)
     const leftMs = endMs - clock.monotonicMs()
-    const isNews = tailOf(state) > position || state.closed !== null
-    if (isNews || leftMs <= 0 || signal.aborted) return state
+    const hasChanged = tailOf(state) > position || state.closed !== null
+    if (hasChanged || leftMs <= 0 || signal.aborted) return state
     await log.follower.more(state.next, Math.min(leftMs, useMs(state)), signal)
   }
 }

@@ -1,15 +1,14 @@
-// What a stream is called: its path below `/v1/stream/` on the one hand, a topic on the other. Each
-// stream is the only partition of a topic of its own, so Kafka clients can read it. The name tells
-// the path: letters, digits and '-' stand for themselves, every other byte is '.' and its two hex
-// digits. There is never a '_' in it, which metric systems would take for a '.'.
+// Maps a stream's path to a topic name. Each stream is a topic with one partition, so Kafka clients
+// can read it. Letters, digits and '-' are kept, and every other byte becomes '.' and two hex
+// digits. Names never contain '_', which collides with '.' in metric names.
 import { badRequest, ProblemError } from '../problems.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { TOPIC_NAME_LENGTH_MAX } from '../../src/cluster/topic-name.ts'
 
-/** Where streams live; what follows is the stream's path. */
+/** URL prefix of all streams. */
 export const STREAMS_AT = '/v1/stream/'
 
-/** Bytes of a stream's path, decoded. */
+/** Maximum bytes of a decoded stream path. */
 const PATH_BYTES_MAX = 2048
 /** First segment of paths that the protocol keeps for its subscriptions. */
 const RESERVED = '__ds'
@@ -28,8 +27,8 @@ const isPlain = (byte: number): boolean =>
   byte === 0x2d
 
 /**
- * The stream's path in a URL's path, percent signs resolved. Throws a problem when it is none, is
- * too long or belongs to subscriptions.
+ * Extracts and decodes the stream path. Throws a problem if it is missing, too long or reserved for
+ * subscriptions.
  */
 export function streamPath(urlPath: string): string {
   if (!urlPath.startsWith(STREAMS_AT)) {
@@ -41,7 +40,7 @@ export function streamPath(urlPath: string): string {
   } catch {
     throw badRequest('The path has a "%" that is not followed by the digits of UTF-8 bytes')
   }
-  if (path === '') throw badRequest(`The path of a stream is missing behind ${STREAMS_AT}`)
+  if (path === '') throw badRequest(`The path of a stream is missing after ${STREAMS_AT}`)
   if (encoder.encode(path).length > PATH_BYTES_MAX) {
     throw badRequest(`The path of a stream has at most ${String(PATH_BYTES_MAX)} bytes`)
   }
@@ -56,7 +55,7 @@ export function streamPath(urlPath: string): string {
   return path
 }
 
-/** The topic that holds the stream at `path`. Paths too long for a name are told by their hash. */
+/** The topic name for `path`. A path that is too long for a name is hashed. */
 export function topicOfStream(path: string, crypto: Pick<Crypto, 'sha256'>): string {
   const bytes = encoder.encode(path)
   let name = PREFIX

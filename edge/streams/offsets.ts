@@ -1,13 +1,13 @@
-// The protocol's offsets: opaque to clients, and in the order of their text. One is the position of
-// a message in its stream, 16 digits, and 16 zeros that a later version may use to point into it.
-// A position is a place in the log: of the stream's own, or of the one that it was forked from.
+// Encodes stream offsets, which are opaque to clients and sort as text. An offset is a 16-digit
+// message position, followed by 16 zeros that are reserved for a position inside the message. A
+// fork continues the positions of its source.
 import { badRequest } from '../problems.ts'
 
 const DIGITS = 16
 const REST = `_${'0'.repeat(DIGITS)}`
 const SHAPE = /^(\d{16})_\d{16}$/
 
-/** The offset that says: everything before `position` was read. */
+/** Encodes `position` as an offset. */
 export const offsetText = (position: number): string =>
   String(position).padStart(DIGITS, '0') + REST
 
@@ -15,7 +15,7 @@ export const offsetText = (position: number): string =>
 export function positionIn(offset: string, name: string): number {
   const digits = SHAPE.exec(offset)?.[1]
   if (digits === undefined) {
-    throw badRequest(`${name} is not an offset: send back what Stream-Next-Offset said`)
+    throw badRequest(`${name} is not an offset: use a value from Stream-Next-Offset`)
   }
   return Number(digits)
 }

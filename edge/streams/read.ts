@@ -1,5 +1,5 @@
-// GET and HEAD: what a stream holds from an offset on, at once or when something comes. Answers
-// tell where to go on, whether that is the end for now, and whether it is the end for good.
+// Handles GET and HEAD, including long polls. Response headers carry the next offset and say
+// whether the reader is up to date and whether the stream is closed.
 import type { Context } from 'hono'
 import { badRequest } from '../problems.ts'
 import { joined, TYPE_DEFAULT } from './content.ts'
@@ -14,26 +14,26 @@ import type { Streams } from './log/streams.ts'
 import { piecesOf, readSlice } from './log/view.ts'
 import type { StreamLog } from './log/writer.ts'
 
-/** For how long a cache may give out an answer: what was appended does not change. */
-const LASTING = 'max-age=60, stale-while-revalidate=300'
+/** Cache policy for appended data, which never changes. */
+const CACHEABLE = 'max-age=60, stale-while-revalidate=300'
 
-/** How to read, as the query says. */
-interface ReadWish {
-  /** Null for the end as it is now. */
+/** The parsed query of a GET. */
+interface ReadQuery {
+  /** Null means the current end. */
   readonly from: number | null
   readonly live: 'long-poll' | 'sse' | null
 }
 
-/** The stream at the request's path. Throws a problem unless it is there. */
+/** Opens the stream at the request's path. Throws a problem unless it is live. */
 async function liveStream(streams: Streams, context: Context): Promise<StreamLog> {
   const log = await streams.open(streamPath(context.req.path))
   if (log === null) throw missing('absent')
-  const standing = standingOf(log.follower.state, streams.deps.clock.wallMs())
-  if (standing !== 'live') throw missing(standing)
+  const status = standingOf(log.follower.state, streams.deps.clock.wallMs())
+  if (status !== 'live') throw missing(status)
   return log
 }
 
-/** Answers a HEAD: what the stream is and where it ends. */
+/** Handles a HEAD: returns the stream's metadata and end offset. */
 export async function describeStream(streams: Streams, context: Context): Promise<Response> {
   const { state, topic } = (await liveStream(streams, context)).follower
   const { ttl = null, expires = null } = state.created ?? {}
@@ -46,24 +46,24 @@ export async function describeStream(streams: Streams, context: Context): Promis
   })
 }
 
-/** Answers a GET. */
+/** Handles a GET. */
 export async function readStream(streams: Streams, context: Context): Promise<Response> {
-  const wish = wishIn(context)
+  const query = parseQuery(context)
   const log = await liveStream(streams, context)
   await tellUse(streams, log)
   const { state } = log.follower
   const tail = tailOf(state)
-  // An offset behind the end was another stream's at this path.
-  const from = Math.min(wish.from ?? tail, tail)
-  if (wish.live === 'sse') return eventsOf(streams, log, from, context)
-  if (wish.live === 'long-poll') return longPoll(streams, log, from, context)
-  if (wish.from !== null) return answer(streams, log, from, context, {})
-  const nothing = joined([], state.created?.type ?? TYPE_DEFAULT)
+  // An offset past the end comes from an earlier stream at this path.
+  const from = Math.min(query.from ?? tail, tail)
+  if (query.live === 'sse') return eventsOf(streams, log, from, context)
+  if (query.live === 'long-poll') return longPoll(streams, log, from, context)
+  if (query.from !== null) return respond(streams, log, from, context, {})
+  const empty = joined([], state.created?.type ?? TYPE_DEFAULT)
   const headers = { ...headersAt(state, tail), 'cache-control': 'no-store' }
-  return context.body(nothing as Uint8Array<ArrayBuffer>, 200, headers)
+  return context.body(empty as Uint8Array<ArrayBuffer>, 200, headers)
 }
 
-function wishIn({ req }: Context): ReadWish {
+function parseQuery({ req }: Context): ReadQuery {
   const offsets = req.queries('offset') ?? []
   const [offset] = offsets
   if (offsets.length > 1) throw badRequest('There is more than one offset in the query')
@@ -79,7 +79,7 @@ function wishIn({ req }: Context): ReadWish {
   return { from, live }
 }
 
-/** Headers of an answer that ends at `next`. */
+/** Headers of a response that ends at `next`. */
 function headersAt(state: StreamState, next: number): Record<string, string> {
   const isEnd = next >= tailOf(state)
   return {
@@ -95,7 +95,7 @@ function etagOf(id: string, from: number, state: StreamState, next: number): str
   return `"${id}:${String(from)}:${String(next)}${end}"`
 }
 
-/** Answers when there is something at `from`, or says after a while that there is nothing yet. */
+/** Waits for messages at `from`. Responds 204 if none arrive in time. */
 async function longPoll(
   streams: Streams,
   log: StreamLog,
@@ -107,13 +107,13 @@ async function longPoll(
   const { signal } = context.req.raw
   const state = await newsOf(streams, log, from, { endMs, signal })
   const cursor = { 'stream-cursor': cursorAfter(deps, context.req.query('cursor')) }
-  if (tailOf(state) > from) return answer(streams, log, from, context, cursor)
+  if (tailOf(state) > from) return respond(streams, log, from, context, cursor)
   const { 'content-type': _, ...headers } = headersAt(state, from)
   return context.body(null, 204, { ...headers, ...cursor, 'cache-control': 'no-store' })
 }
 
-/** What lies at `from`, up to the limit of an answer. */
-async function answer(
+/** Responds with the messages at `from`, up to the response size limit. */
+async function respond(
   { deps, answers }: Streams,
   { follower }: StreamLog,
   from: number,
@@ -126,15 +126,15 @@ async function answer(
   try {
     const etag = etagOf(topic.id, from, state, slice.next)
     if (context.req.header('if-none-match') === etag) return context.body(null, 304, { etag })
-    // A live read has a cursor in its URL, which changes. Any other is to see what comes.
-    const isLasting = live['stream-cursor'] !== undefined || slice.next < tailOf(state)
+    // The cursor varies the URL of a live read. Other reads that reach the end would go stale.
+    const isCacheable = live['stream-cursor'] !== undefined || slice.next < tailOf(state)
     const scope = context.req.header('authorization') === undefined ? 'public' : 'private'
     const take = (bytes: number): Uint8Array => answers.take(context, bytes)
     return context.body(joined(slice.messages, type, take) as Uint8Array<ArrayBuffer>, 200, {
       ...headersAt(state, slice.next),
       ...live,
       etag,
-      'cache-control': isLasting ? `${scope}, ${LASTING}` : 'no-cache',
+      'cache-control': isCacheable ? `${scope}, ${CACHEABLE}` : 'no-cache',
     })
   } finally {
     slice.release()

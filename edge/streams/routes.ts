@@ -1,7 +1,6 @@
-// The Durable Streams protocol at `/v1/stream/*`, over the brokers' logs. A stream is a topic:
-// what is appended here can be read by Kafka clients, and any gateway and any later leader knows
-// all that the protocol asks to remember, because the log tells it. The gateway keeps only
-// copies.
+// Serves the Durable Streams protocol at `/v1/stream/*`. A stream is a topic, so Kafka clients can
+// read it. The log holds all protocol state and gateways only cache it, so any gateway can serve
+// any stream.
 import { Hono, type Context } from 'hono'
 import { appendToStream } from './append.ts'
 import { createStream } from './create.ts'
@@ -17,22 +16,22 @@ import type { Relayed } from '../upstream/relay.ts'
 
 const METHODS = 'GET, POST, PUT, DELETE, HEAD, OPTIONS'
 
-/** Headers that a page of another site may send. */
-const TAKEN = [
+/** Request headers that CORS allows. */
+const ALLOWED_HEADERS = [
   'Content-Type, Authorization, If-None-Match, Stream-Seq, Stream-TTL, Stream-Expires-At',
   'Stream-Closed, Stream-Forked-From, Stream-Fork-Offset, Stream-Fork-Sub-Offset',
   'Producer-Id, Producer-Epoch, Producer-Seq',
 ].join(', ')
 
-/** Headers that it may see. */
-const SHOWN = [
+/** Response headers that CORS exposes. */
+const EXPOSED_HEADERS = [
   'ETag, Content-Type, Content-Encoding, Location, Retry-After, Vary',
   'Stream-Next-Offset, Stream-Cursor, Stream-Up-To-Date, Stream-Closed, Stream-TTL',
   'Stream-Expires-At, Stream-SSE-Data-Encoding',
   'Producer-Epoch, Producer-Seq, Producer-Expected-Seq, Producer-Received-Seq',
 ].join(', ')
 
-/** A read with `live=sse`: each message that comes would be a request of its own. */
+/** A Worker relays `live=sse` to a broker. Otherwise each message would cost a subrequest. */
 const RELAYED: Relayed = {
   parameters: ['offset', 'live', 'cursor'],
   headers: [],
@@ -40,12 +39,12 @@ const RELAYED: Relayed = {
 }
 
 /**
- * For every answer: nobody may guess at types, what somebody stored is no page with scripts, and
- * pages of any site may read what they fetch.
+ * Set on every response. They allow cross-origin reads and stop browsers from sniffing or executing
+ * stored content.
  */
-const SAFE: Readonly<Record<string, string>> = {
+const SECURITY_HEADERS: Readonly<Record<string, string>> = {
   'access-control-allow-origin': '*',
-  'access-control-expose-headers': SHOWN,
+  'access-control-expose-headers': EXPOSED_HEADERS,
   'content-security-policy': "default-src 'none'; sandbox",
   'cross-origin-resource-policy': 'cross-origin',
   'x-content-type-options': 'nosniff',
@@ -58,14 +57,15 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   const at = `${STREAMS_AT}*`
   app.use(at, async (context, next) => {
     await next()
-    for (const [name, value] of Object.entries(SAFE)) context.res.headers.set(name, value)
+    for (const [name, value] of Object.entries(SECURITY_HEADERS))
+      context.res.headers.set(name, value)
   })
   const serve =
-    (answer: (streams: Streams, context: Context) => Promise<Response>) =>
+    (handle: (streams: Streams, context: Context) => Promise<Response>) =>
     (context: Context): Promise<Response> =>
-      answer(deps.isolated === true ? streams.alone() : streams, context).catch(
+      handle(deps.isolated === true ? streams.alone() : streams, context).catch(
         (error: unknown) => {
-          // The topic went while the request was under way.
+          // The topic was deleted during the request.
           throw isMissing(error) ? missing('absent') : error
         },
       )
@@ -74,8 +74,8 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   app.delete(at, serve(deleteStream))
   app.get(at, async (context, next) => {
     const isEvents = context.req.method === 'GET' && context.req.query('live') === 'sse'
-    const answer = isEvents ? await deps.relay?.answer(context, RELAYED) : null
-    return answer ?? next()
+    const response = isEvents ? await deps.relay?.answer(context, RELAYED) : null
+    return response ?? next()
   })
   // Hono hands HEAD to the route of GET.
   app.get(
@@ -89,13 +89,13 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   app.options(at, (context) =>
     context.body(null, 204, {
       'access-control-allow-methods': METHODS,
-      'access-control-allow-headers': TAKEN,
+      'access-control-allow-headers': ALLOWED_HEADERS,
       'access-control-max-age': '86400',
     }),
   )
   app.all(at, () => {
-    throw refusal(405, 'method', 'Not a method of streams', {
-      detail: `Streams take ${METHODS}`,
+    throw refusal(405, 'method', 'Method not allowed', {
+      detail: `Streams support ${METHODS}`,
       headers: { allow: METHODS },
     })
   })
@@ -103,8 +103,8 @@ export function streamRoutes(deps: GatewayDeps): Hono {
 }
 
 /**
- * Deletes the streams that have expired. Clients do not see them any more, but they take room until
- * this is called, once an hour or so, by one gateway or by many.
+ * Deletes expired streams, which are invisible to clients but still use space. Call it about
+ * hourly. Several gateways may call it at once.
  */
 export const sweepStreams = (deps: GatewayDeps): Promise<void> => new Streams(deps).sweep()
 

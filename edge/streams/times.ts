@@ -1,6 +1,5 @@
-// How long a stream lives, as its headers tell it: `Stream-TTL` in seconds and `Stream-Expires-At`
-// as a time of RFC 3339. Without the runtime's own reader of dates, which takes many other things
-// and gives other answers in other runtimes.
+// Parses `Stream-TTL` (seconds) and `Stream-Expires-At` (RFC 3339). It avoids `Date.parse`, which
+// accepts other formats and differs between runtimes.
 
 const TTL = /^(?:0|[1-9]\d{0,11})$/
 const TIME =
@@ -24,7 +23,7 @@ function daysTo(year: number, month: number, day: number): number {
 const daysIn = (year: number, month: number): number =>
   month === 12 ? 31 : daysTo(year, month + 1, 1) - daysTo(year, month, 1)
 
-/** Milliseconds since 1970 of a time of RFC 3339; null when it is none. */
+/** Parses an RFC 3339 time to ms since 1970. Returns null if it is invalid. */
 export function timeOf(text: string): number | null {
   const match = TIME.exec(text)
   if (match === null) return null

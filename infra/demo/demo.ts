@@ -1,7 +1,6 @@
-// `npm run demo`: the whole story on this machine, with real processes. A broker takes records from
-// a Kafka client and over HTTP and archives them to a bucket of Azure's emulator; it is killed; the
-// gateway, a Worker in Cloudflare's runtime, still serves every record, and takes new ones; the
-// broker comes back and has them all, once and in order. Exit code 1 when anything is not so.
+// `npm run demo` shows a broker outage with real processes. A broker archives records to Azurite
+// and is killed. A gateway in workerd still serves all records and accepts new ones. The restarted
+// broker then has every record once and in order. The exit code is 1 if a check fails.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -26,40 +25,43 @@ const say = (text: string): void => {
   process.stdout.write(`${seconds} s  ${text}\n`)
 }
 
-/** A broker, with the addresses that it has told. */
-interface Served {
+/** A running broker and its addresses. */
+interface BrokerProcess {
   readonly child: ChildProcess
   readonly kafka: string
   readonly http: string
 }
 
-/** What ends all that was started, however the story goes. */
-const ends: (() => unknown)[] = []
+/** Cleanup functions, run on success and on failure. */
+const cleanups: (() => unknown)[] = []
 
-/** What the broker has logged: told only when the story goes wrong. */
+/** The broker's log, printed only on failure. */
 const logged: string[] = []
 
-async function start(words: string[], secrets: Readonly<Record<string, string>>): Promise<Served> {
+async function start(
+  args: string[],
+  secrets: Readonly<Record<string, string>>,
+): Promise<BrokerProcess> {
   const env = { ...process.env, ...secrets }
-  const child = spawn(join(ROOT, 'bin/stratalog'), words, { cwd: ROOT, env })
+  const child = spawn(join(ROOT, 'bin/stratalog'), args, { cwd: ROOT, env })
   child.stderr.on('data', (chunk) => void logged.push(String(chunk)))
-  ends.unshift(() => child.kill('SIGKILL'))
+  cleanups.unshift(() => child.kill('SIGKILL'))
   let text = ''
   for await (const chunk of child.stdout) {
     text += String(chunk)
     const [, kafka = '', http] = /^ready kafka=(\S+) http=(\S+)$/m.exec(text) ?? []
     if (http !== undefined) return { child, kafka, http: `http://${http}` }
   }
-  throw new Error(`stratalog ${words.join(' ')} has ended`)
+  throw new Error(`stratalog ${args.join(' ')} has ended`)
 }
 
-async function end({ child }: Served, signal: NodeJS.Signals): Promise<void> {
+async function end({ child }: BrokerProcess, signal: NodeJS.Signals): Promise<void> {
   const gone = once(child, 'exit')
   child.kill(signal)
   await gone
 }
 
-/** A port that is free; the broker has it again when it comes back, so that its clients find it. */
+/** Finds a free port. The broker reuses it after its restart. */
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -69,7 +71,7 @@ async function freePort(): Promise<number> {
   return port
 }
 
-async function ask(url: string, init: RequestInit = {}): Promise<Response> {
+async function request(url: string, init: RequestInit = {}): Promise<Response> {
   const response = await fetch(url, init)
   if (response.ok) return response
   throw new Error(`${url} answered ${String(response.status)}: ${await response.text()}`)
@@ -77,22 +79,22 @@ async function ask(url: string, init: RequestInit = {}): Promise<Response> {
 
 const lines = (text: string): string[] => text.split('\n').filter((line) => line !== '')
 
-/** Every record of the topic, as whoever serves `http` has them. */
+/** Reads the whole topic from the gateway at `http`. */
 async function readAll(http: string): Promise<string[]> {
   const values: string[] = []
   for (let offset = 0; ;) {
     const url = `${http}/v1/topics/${TOPIC}/partitions/0/records?format=ndjson&offset=${offset}`
-    const response = await ask(url)
+    const response = await request(url)
     values.push(...lines(await response.text()))
     offset = Number(response.headers.get('stratalog-next-offset'))
     if (offset >= Number(response.headers.get('stratalog-end-offset'))) return values
   }
 }
 
-/** Asks again until `look` gives something else than null. */
-async function until<T>(what: string, look: () => Promise<T | null>): Promise<T> {
+/** Polls until `poll` returns a value. */
+async function until<T>(what: string, poll: () => Promise<T | null>): Promise<T> {
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline;) {
-    const found = await look()
+    const found = await poll()
     if (found !== null) return found
     await sleep(100)
   }
@@ -113,34 +115,34 @@ async function produceByKafka(broker: string, values: readonly string[]): Promis
   await producer.disconnect()
 }
 
-/** Starts the gateway as a Worker; its URL. */
+/** Starts the gateway as a Worker and returns its URL. */
 async function deploy(variables: Readonly<Record<string, string>>): Promise<string> {
   const { url, stop } = await startWorker({ AUTH: 'open', ...variables })
-  ends.unshift(stop)
+  cleanups.unshift(stop)
   return url
 }
 
-async function tell(dataDir: string): Promise<void> {
+async function runDemo(dataDir: string): Promise<void> {
   say("a broker starts, and Azure's emulator as its bucket")
   const bucket = await startStoreServer('azurite')
-  ends.unshift(() => bucket.stop())
+  cleanups.unshift(() => bucket.stop())
   const { url: STORE, environment: secrets } = bucket
   const [kafkaPort, httpPort] = [await freePort(), await freePort()]
-  const words = [
+  const args = [
     ...['start', '--data-dir', dataDir, '--store', STORE],
     ...['--kafka', `127.0.0.1:${kafkaPort}`, '--http', `127.0.0.1:${httpPort}`],
     ...['--set', 'tier.check.interval.ms=100', '--set', 'tier.snapshot.interval.ms=100'],
     ...['--set', 'intake.check.interval.ms=100'],
   ]
-  const broker = await start(words, secrets)
+  const broker = await start(args, secrets)
   say(`it serves Kafka clients on ${broker.kafka} and HTTP on ${broker.http}`)
   const settings = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
   const body = JSON.stringify({ partitions: 1, settings })
-  await ask(`${broker.http}/v1/topics/${TOPIC}`, { method: 'PUT', body })
+  await request(`${broker.http}/v1/topics/${TOPIC}`, { method: 'PUT', body })
 
   const all = Array.from({ length: RECORDS }, (_, i) => `record ${String(i)}`)
   await produceByKafka(broker.kafka, all.slice(0, RECORDS / 2))
-  await ask(`${broker.http}/v1/topics/${TOPIC}/records`, {
+  await request(`${broker.http}/v1/topics/${TOPIC}/records`, {
     method: 'POST',
     headers: { 'content-type': 'application/x-ndjson' },
     body: all.slice(RECORDS / 2).join('\n'),
@@ -165,17 +167,17 @@ async function tell(dataDir: string): Promise<void> {
   const receipts: string[] = []
   for (const value of late) {
     const url = `${gateway}/v1/topics/${TOPIC}/records`
-    const response = await ask(url, { method: 'POST', body: value })
+    const response = await request(url, { method: 'POST', body: value })
     if (response.status !== 202) throw new Error('A gateway without brokers gives receipts')
     receipts.push(((await response.json()) as { receipt: string }).receipt)
   }
   say(`it takes ${LATE} new ones, and gives a receipt for each`)
 
-  const again = await start(words, secrets)
+  const again = await start(args, secrets)
   say('the broker is back')
   for (const receipt of receipts) {
-    await until('taking them in', async () => {
-      const response = await ask(`${gateway}/v1/receipts/${receipt}`)
+    await until('the drain', async () => {
+      const response = await request(`${gateway}/v1/receipts/${receipt}`)
       const { state } = (await response.json()) as { state: string }
       return state === 'committed' ? state : null
     })
@@ -187,12 +189,12 @@ async function tell(dataDir: string): Promise<void> {
 
 const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-demo-'))
 try {
-  await tell(dataDir)
+  await runDemo(dataDir)
 } catch (error) {
   process.exitCode = 1
   say(`FAILED: ${error instanceof Error ? error.message : String(error)}`)
   process.stderr.write(logged.join(''))
 } finally {
-  for (const stop of ends) await stop()
+  for (const stop of cleanups) await stop()
   rmSync(dataDir, { recursive: true, force: true })
 }

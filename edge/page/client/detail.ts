@@ -1,13 +1,13 @@
-// Part of the tail page's script: one record with all there is to say of it. JSON is laid out,
-// bytes that are no text are shown as hexadecimal digits, and what is very long is cut and says so.
+// Tail page script: the detail panel for one record. It pretty-prints JSON, shows binary data as
+// hex and marks truncated values.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const DETAIL_SCRIPT = String.raw`
 const VALUE_CHARACTERS = 200_000
 const VALUE_BYTES = 4_096
 
 /** @param {Bytes} bytes */
-function laidOut(bytes) {
+function formatValue(bytes) {
   if (bytes === null || bytes === '') return { kind: bytes === null ? 'null' : 'empty', text: '' }
   if (typeof bytes !== 'string') {
     const digits = hexOf(bytes.base64, VALUE_BYTES)
@@ -20,7 +20,7 @@ function laidOut(bytes) {
       text: cut,
     }
   }
-  // Only what JSON would write the same: numbers of many digits must not be rounded here.
+  // JSON.parse would round numbers of 16 digits or more, so show such values as text.
   if (!/^\s*[[{]/.test(bytes) || /\d{16}/.test(bytes)) return { kind: 'text', text: bytes }
   try {
     return { kind: 'JSON', text: JSON.stringify(JSON.parse(bytes), null, 2) }
@@ -29,7 +29,7 @@ function laidOut(bytes) {
   }
 }
 
-/** Leads to the value as it is, byte by byte. @param {LogRecord} record */
+/** Creates a link to the raw value. @param {LogRecord} record */
 function rawLink({ partition, offset }) {
   const link = document.createElement('a')
   const path =
@@ -59,10 +59,10 @@ function showDetail(panel, record) {
     }
     parts.push(element('h3', '', 'Headers'), headers)
   }
-  const { kind, text } = laidOut(record.value)
+  const { kind, text } = formatValue(record.value)
   const title = element('h3', '', 'Value')
   title.append(element('small', '', kind))
-  // A link can carry no key.
+  // A link cannot send the API key.
   if (record.value !== null && apiKey === '') title.append(rawLink(record))
   parts.push(title)
   if (text !== '') parts.push(element('pre', '', text))

@@ -1,13 +1,12 @@
-// Part of the tail page's script: how it asks the gateway, and reads a stream of events. Not by an
-// EventSource, which can neither send a key nor be held back: a stream that nobody reads here is
-// not sent, so the page takes records as fast as it can show them and no faster.
+// Tail page script: requests to the gateway and parsing of server-sent events. It uses `fetch`,
+// because EventSource can neither send an API key nor apply backpressure.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const GATEWAY_SCRIPT = String.raw`
-/** Shown as a bearer token once somebody has entered it; it lives as long as the page. */
+/** Sent as a bearer token. It is kept only in memory. */
 let apiKey = ''
 
-/** A problem that the gateway told, or that kept it from telling anything. */
+/** A problem response or a network failure. */
 class Problem extends Error {
   /** @param {number} status @param {string} title @param {string} detail */
   constructor(status, title, detail) {
@@ -18,7 +17,7 @@ class Problem extends Error {
 }
 
 /** @param {string} path @param {AbortSignal} [signal] */
-async function ask(path, signal) {
+async function request(path, signal) {
   /** @type {Record<string, string>} */
   const headers = apiKey === '' ? {} : { authorization: 'Bearer ' + apiKey }
   const response = await fetch(path, { headers, signal }).catch((error) => {
@@ -26,15 +25,15 @@ async function ask(path, signal) {
     throw new Problem(0, 'The gateway does not answer', 'It may be starting, or out of reach.')
   })
   if (response.ok) return response
-  const told = await response.json().catch(() => ({}))
-  const title = told.title ?? 'The gateway answered ' + response.status
-  throw new Problem(response.status, title, told.detail ?? 'Its log may say why.')
+  const problem = await response.json().catch(() => ({}))
+  const title = problem.title ?? 'The gateway answered ' + response.status
+  throw new Problem(response.status, title, problem.detail ?? 'Its log may say why.')
 }
 
 /** @param {string} path @param {AbortSignal} [signal] */
-const askJson = async (path, signal) => (await ask(path, signal)).json()
+const fetchJson = async (path, signal) => (await request(path, signal)).json()
 
-/** Events of a stream, one by one: each has a name and what it tells. @param {Response} response */
+/** Yields the name and data of each event. @param {Response} response */
 async function* eventsOf(response) {
   if (response.body === null) return
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
@@ -42,7 +41,7 @@ async function* eventsOf(response) {
   for (;;) {
     const { done, value } = await reader.read()
     if (done) return
-    // A line break may have come with the piece before.
+    // The first line break may be in the previous chunk.
     let searched = Math.max(0, text.length - 1)
     text += value
     for (let end; (end = text.indexOf('\n\n', searched)) >= 0; searched = 0) {

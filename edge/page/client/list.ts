@@ -1,18 +1,17 @@
-// Part of the tail page's script: a list of any length of which only the visible rows exist. It is
-// drawn at most once a frame, however many records come. It follows the end until its reader
-// scrolls up, and then keeps still under his eyes.
+// Tail page script: a virtual list that creates only the visible rows. It draws at most once per
+// frame. It follows new records until the user scrolls up.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const LIST_SCRIPT = String.raw`
 const ROW_PX = 26
 /** Rows beyond the visible ones, on both sides. */
 const SPARE_ROWS = 6
-/** Longer texts are cut in a row: nobody sees their end there. */
+/** Maximum characters shown in a cell. */
 const CELL_CHARACTERS = 400
 
 const two = (/** @type {number} */ value) => String(value).padStart(2, '0')
 
-/** Local time, as precise as the log has it. */
+/** Formats a timestamp as local time with milliseconds. */
 function timeOf(/** @type {number} */ ms) {
   if (ms < 0) return 'no time'
   const date = new Date(ms)
@@ -73,7 +72,7 @@ class List {
     return this.rowsBelow <= 0
   }
 
-  /** Shows what there is at the next frame. */
+  /** Schedules a redraw for the next frame. */
   draw() {
     if (this.#isDue) return
     this.#isDue = true
@@ -83,7 +82,7 @@ class List {
     })
   }
 
-  /** So many rows have gone from the beginning: what is in view stays there. */
+  /** Keeps the view steady after rows were removed from the top. */
   dropped(/** @type {number} */ count) {
     if (count > 0 && !this.isFollowing) this.#scrollTo(this.#top - count * ROW_PX)
   }
@@ -99,7 +98,7 @@ class List {
     this.draw()
   }
 
-  /** Other records are shown than before: the selected one stays in view if it is among them. */
+  /** Redraws after a filter change and keeps the selected record in view. */
   filtered() {
     if (!this.isFollowing) {
       const index = this.selected === null ? -1 : this.#records.shown.indexOf(this.selected)
@@ -188,11 +187,11 @@ class List {
     this.#top = this.#scroller.scrollTop
   }
 
-  /** Only what the reader does counts, not what was done here. */
+  /** Handles scrolling by the user and ignores scrolling by this class. */
   #scrolled() {
     const { scrollTop, clientHeight, scrollHeight } = this.#scroller
     if (scrollTop === this.#top) return
-    // A list that grows, because a notice above it goes, moves as well, but stays at its end.
+    // Hiding a notice also scrolls the list, but leaves it at its end.
     const isAtEnd = scrollTop + clientHeight >= scrollHeight - 1
     if (scrollTop < this.#top && !isAtEnd) this.isFollowing = false
     this.#top = scrollTop

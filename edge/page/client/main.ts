@@ -1,7 +1,7 @@
-// Last part of the tail page's script: the controls, and what they do to the reader and the list.
-// All that the page remembers is here; the parts before it look at it.
+// Tail page script: the controls and their effect on the reader and the list. This part runs last
+// and holds the page's state, which the other parts read.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const MAIN_SCRIPT = String.raw`
 const BOUNDS_MS = 2_000
 const HOUR_MS = 3_600_000
@@ -55,16 +55,16 @@ let topics = []
 /** @type {Reader | null} */
 let reader = null
 /**
- * Where the partitions begin and end, and where what brokers still have on disk begins.
+ * Log start, log end and local log start of each partition.
  * @type {Map<number, { start: number, end: number, localStart?: number }>}
  */
 let bounds = new Map()
 let state = 'stopped'
 let isPaused = false
-/** Records that came since the status was drawn, and how many come in a second. */
+/** Records since the last status update, and records per second. */
 let taken = 0
 let rate = 0
-/** Counts jumps: an answer to an earlier one comes too late. */
+/** Counts jumps, so that responses to an earlier jump can be ignored. */
 let jumps = 0
 
 const topicNow = () => topics.find(({ name }) => name === topicSelect.value) ?? null
@@ -76,7 +76,7 @@ function partitionsNow() {
   return Array.from({ length: Math.min(count, PARTITIONS_MAX) }, (_, index) => index)
 }
 
-/** Says what went wrong and what to do; nothing, without a title. */
+/** Shows a notice, or hides it if called without arguments. */
 function notify(title = '', text = '', isError = false) {
   notice.hidden = title === '' && text === ''
   notice.classList.toggle('error', isError)
@@ -92,27 +92,27 @@ function failed(error) {
     notify(problem.title, problem.message, true)
     return
   }
-  if (apiKey === '') notify('This gateway asks who you are.')
+  if (apiKey === '') notify('This gateway requires an API key or token.')
   else notify('This key is not known here.', 'It may be out of date.', true)
   part('key', HTMLInputElement).focus()
 }
 
-/** Where each partition is to be read from. @param {{ start: number, end: number }} range */
+/** Resolves the start offset of a partition. @param {{ start: number, end: number }} range */
 async function positionOf(/** @type {number} */ partition, range) {
   const where = whereSelect.value
   if (where === 'start') return range.start
   if (where === 'offset')
     return Math.min(Math.max(offsetInput.valueAsNumber, range.start), range.end)
   if (where !== 'time') {
-    // The end, and what came right before it: a list that begins empty tells nothing.
+    // Include recent records, so that the list does not start empty.
     return Math.max(range.start, range.end - Math.ceil(RECENT / partitionsNow().length))
   }
   const time = new Date(timeInput.value).getTime()
   const path = pathOf(topicSelect.value) + '/partitions/' + partition + '/offset?time=' + time
-  return (await askJson(path)).offset
+  return (await fetchJson(path)).offset
 }
 
-/** Begins anew at the place that the controls name. */
+/** Restarts reading at the position that the controls select. */
 async function jump() {
   const jumped = ++jumps
   reader?.stop()
@@ -129,12 +129,12 @@ async function jump() {
   list.toStart()
   list.isFollowing = whereSelect.value === 'end'
   state = 'opening'
-  // Until the status is drawn again, what comes must not count as live.
+  // Records do not count as live until the next status update.
   stateText.className = 'idle'
   try {
     const found = await Promise.all(
       partitionsNow().map(async (partition) => {
-        const range = await askJson(pathOf(topic.name) + '/partitions/' + partition)
+        const range = await fetchJson(pathOf(topic.name) + '/partitions/' + partition)
         return { partition, range, at: await positionOf(partition, range) }
       }),
     )
@@ -156,7 +156,7 @@ async function jump() {
 function start(positions) {
   const mine = new Reader(topicSelect.value, positions, {
     take: (added) => {
-      // What was there before came as fast as it could: that is nobody's rate.
+      // Catch-up reads would distort the produce rate.
       if (stateText.className === 'live') taken += added.length
       list.dropped(records.add(added))
       if (records.shown.length > 0) empty.hidden = true
@@ -164,7 +164,7 @@ function start(positions) {
       list.draw()
     },
     hasRoom: () => list.isFollowing || list.rowsBelow < AHEAD,
-    told: (now, problem) => {
+    onState: (now, problem) => {
       if (mine !== reader) return
       state = now
       if (problem) failed(problem)
@@ -185,7 +185,7 @@ function behind() {
   return sum
 }
 
-/** Whether nothing lies between but what is on its way. */
+/** Whether the reader lags by at most one second of records. */
 const isLive = () => behind() <= rate
 
 function setPaused(/** @type {boolean} */ wanted) {
@@ -201,7 +201,7 @@ function togglePause() {
   else start(reader.positions)
 }
 
-/** Asks again and again where the partitions begin and end, and which topics there are. */
+/** Polls the partition bounds and the topic list. */
 async function watchBounds() {
   for (;;) {
     await pause(BOUNDS_MS)
@@ -210,13 +210,13 @@ async function watchBounds() {
     if (topic === null || document.hidden || state === 'waiting') continue
     for (const partition of partitionsNow().slice(0, BARS_MAX)) {
       const path = pathOf(topic.name) + '/partitions/' + partition
-      // The reader tells of problems.
-      const range = await askJson(path).catch(() => null)
+      // The reader reports errors.
+      const range = await fetchJson(path).catch(() => null)
       if (range === null || topic !== topicNow()) break
       bounds.set(partition, range)
     }
-    const found = await askJson('v1/topics').catch(() => topics)
-    // An open list must not change under the hand.
+    const found = await fetchJson('v1/topics').catch(() => topics)
+    // Do not change the topic list while it has focus.
     if (document.activeElement === topicSelect || found.length === 0) continue
     const isSame = found.map(({ name }) => name).join() === topics.map(({ name }) => name).join()
     topics = found
@@ -224,10 +224,10 @@ async function watchBounds() {
   }
 }
 
-/** Begins with the list of topics. */
+/** Loads the topics and starts reading. */
 async function open() {
   try {
-    topics = await askJson('v1/topics')
+    topics = await fetchJson('v1/topics')
   } catch (error) {
     failed(error)
     return
@@ -241,7 +241,7 @@ async function open() {
   await follow()
 }
 
-/** Goes where the URL says. */
+/** Jumps to the position in the URL. */
 function follow() {
   const wanted = recall()
   const jumped = jump()
@@ -251,7 +251,7 @@ function follow() {
   return jumped
 }
 
-/** Goes where records arrive: down, or there at once if much lies between. */
+/** Scrolls to the end, or jumps there if the reader lags. */
 function toLatest() {
   if (reader !== null && !isPaused && isLive()) {
     list.toEnd()

@@ -1,9 +1,9 @@
-// Part of the tail page's script: where the page is. It stands in the controls and in the fragment
-// of the URL, which no server sees, so that a place in a log can be sent to a colleague.
+// Tail page script: keeps the position in the controls and in the URL fragment, so that users can
+// share a link to it. Browsers do not send the fragment to servers.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const PLACE_SCRIPT = String.raw`
-/** A stream has no more partitions. */
+/** Maximum partitions of one stream. */
 const PARTITIONS_MAX = 256
 
 /** Writes the place into the URL. */
@@ -40,7 +40,7 @@ function showInputs() {
   timeInput.hidden = timeInput.disabled = whereSelect.value !== 'time'
 }
 
-/** Names all topics, and keeps the chosen one if it is still there. */
+/** Fills the topic list and keeps the selection if that topic still exists. */
 function listTopics() {
   const chosen = topicSelect.value
   topicSelect.replaceChildren(...topics.map(({ name }) => new Option(name)))

@@ -1,12 +1,11 @@
-// Part of the tail page's script: the records that the page holds, and those of them that pass the
-// filter. Both are bounded, by number and by size; what passes outlives what does not, so that a
-// search through a long topic keeps what it finds.
+// Tail page script: the record buffer and its filtered view. The buffer is bounded by count and
+// size. It evicts non-matching records first, so a search through a long topic keeps its results.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const RECORDS_SCRIPT = String.raw`
 const RECORDS_MAX = 10_000
 const CHARACTERS_MAX = 64_000_000
-/** Old records go this many at a time: moving all others costs. */
+/** Records are evicted in groups of this size, because each eviction copies the list. */
 const SLACK = 500
 
 /**
@@ -17,7 +16,7 @@ const SLACK = 500
  * }} LogRecord
  */
 
-/** Bytes that are no text as hexadecimal digits; at most so many bytes. */
+/** Formats the first bytes of a binary value as hex. */
 function hexOf(/** @type {string} */ base64, bytesMax = 64) {
   const bytes = atob(base64.slice(0, Math.ceil(bytesMax / 3) * 4)).slice(0, bytesMax)
   return Array.from(bytes, (one) => one.charCodeAt(0).toString(16).padStart(2, '0')).join(' ')
@@ -61,7 +60,7 @@ class Records {
     this.#weight = 0
   }
 
-  /** Adds records; returns how many were let go from the beginning of the shown ones. */
+  /** Adds records. Returns the number of shown records that were evicted. */
   add(/** @type {LogRecord[]} */ records) {
     for (const record of records) {
       this.all.push(record)

@@ -1,16 +1,16 @@
-// Part of the tail page's script: what the page tells of itself, a few times a second: where the
-// partitions begin and end, how far they have been read, and why the list is empty if it is.
+// Tail page script: the status display. Several times a second it shows the partition bounds, the
+// read progress and the reason for an empty list.
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const STATUS_SCRIPT = String.raw`
 /** Partitions whose bounds are shown and kept up to date. */
 const BARS_MAX = 24
 const STATUS_MS = 250
 
-/** Records a second, lately. @type {number[]} */
+/** Recent samples of records per second. @type {number[]} */
 const rates = []
 
-/** A bar for each partition: what there is, and how far it has been read. */
+/** Draws each partition's offset range and read progress. */
 function drawBars() {
   const shown = [...bounds].slice(0, BARS_MAX)
   while (bars.children.length > shown.length) bars.lastElementChild?.remove()
@@ -21,7 +21,7 @@ function drawBars() {
     bars.append(bar)
   }
   const more = bounds.size - shown.length
-  // Many are told apart by their numbers, and tell the rest when somebody points at them.
+  // With many partitions, show only their numbers and move the rest to a tooltip.
   const isMany = shown.length > 8
   bars.classList.toggle('many', isMany)
   bars.dataset.more = more > 0 ? 'and ' + more + ' more' : ''
@@ -68,7 +68,7 @@ function emptyText() {
   return ['Nothing from here on yet', 'New records will show here; there are earlier ones.']
 }
 
-/** What need not change with every frame. */
+/** Updates the elements that need no redraw per frame. */
 function drawStatus() {
   const [kind, text] = stateNow()
   stateText.className = kind
@@ -85,9 +85,9 @@ function drawStatus() {
   taken = 0
   latestButton.hidden = reader === null || (kind === 'live' && list.isFollowing)
   empty.hidden = shown.length > 0
-  const told = emptyText()
-  if (!empty.hidden && told !== null) {
-    const [title, advice] = told
+  const message = emptyText()
+  if (!empty.hidden && message !== null) {
+    const [title, advice] = message
     if (empty.firstElementChild?.textContent !== title) {
       empty.replaceChildren(element('h2', '', title), element('p', '', advice))
     }

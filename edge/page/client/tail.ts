@@ -1,14 +1,13 @@
-// Part of the tail page's script: a reader of some partitions of one topic, from a place on. It
-// knows where it is, comes back by itself when a stream ends, and takes no more than the page has
-// room for.
+// Tail page script: reads partitions of one topic. It tracks the offsets, reconnects when a stream
+// ends, and pauses while the page's buffer is full.
 //
-//   reading ──no room──▶ holding ──room──▶ reading ──stop(), or a refusal──▶ stopped
+//   reading ──no room──▶ holding ──room──▶ reading ──stop(), or a client error──▶ stopped
 //   reading ──connection lost──▶ waiting ──RETRY_MS──▶ reading
 
-/** The text of this part. */
+/** The JavaScript source of this part. */
 export const TAIL_SCRIPT = String.raw`
 const RETRY_MS = 2_000
-/** Streams end by themselves before a proxy would cut them. */
+/** Reconnect delay. The gateway ends streams before a proxy would time out. */
 const AGAIN_MS = 100
 /** Longest work without letting the browser draw. */
 const WORK_MS = 10
@@ -30,7 +29,7 @@ class Reader {
    * @param {Map<number, number>} positions
    * @param {{
    *   take: (records: LogRecord[]) => void, hasRoom: () => boolean,
-   *   told: (state: string, problem?: Problem) => void, gap: (text: string) => void,
+   *   onState: (state: string, problem?: Problem) => void, gap: (text: string) => void,
    * }} host
    */
   constructor(topic, positions, host) {
@@ -39,7 +38,7 @@ class Reader {
     this.#host = host
   }
 
-  /** There may be room again. */
+  /** Makes a paused reader check for room again. */
   wake() {
     this.#wake()
   }
@@ -61,7 +60,7 @@ class Reader {
         const problem =
           error instanceof Problem ? error : new Problem(0, 'The connection was lost', '')
         const isRefused = problem.status >= 400 && problem.status < 500 && problem.status !== 429
-        this.#host.told(isRefused ? 'stopped' : 'waiting', problem)
+        this.#host.onState(isRefused ? 'stopped' : 'waiting', problem)
         if (isRefused) return
         await pause(RETRY_MS)
       }
@@ -72,8 +71,8 @@ class Reader {
     const from = Array.from(this.positions, ([partition, at]) => partition + ':' + at).join()
     const partitions = [...this.positions.keys()].join()
     const query = new URLSearchParams({ partitions, from })
-    const response = await ask(pathOf(this.#topic) + '/tail?' + query, signal)
-    this.#host.told('reading')
+    const response = await request(pathOf(this.#topic) + '/tail?' + query, signal)
+    this.#host.onState('reading')
     let sinceMs = performance.now()
     for await (const { name, data } of eventsOf(response)) {
       if (signal.aborted) return

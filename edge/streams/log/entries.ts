@@ -1,20 +1,21 @@
-// How a stream lies in its topic. An entry is what one request did: the messages that it brought,
-// each a record of its own, or one record without key and value that tells of the stream itself.
-// The first record of an entry says in its header `stream` what it is, as JSON, or nothing for
-// messages that came without conditions. The first record of a batch says in `gateway` who sent
-// it and where the last summary of the stream lies. Kafka clients may write to the topic as well:
-// their records are messages without conditions.
+// Defines how a stream is stored in its topic. Each request is one entry. A data entry has one
+// record per message. A control entry is one record without key and value.
+//
+// The `stream` header of an entry's first record holds its note as JSON, or is empty for plain
+// data. The `gateway` header of a batch's first record holds a nonce and the offset of the last
+// summary. Records from Kafka clients count as plain data.
 import { assert } from '../../../src/base/assert.ts'
+import { equalBytes } from '../../../src/base/bytes.ts'
 import type { NewRecord } from '../../../src/record/builder.ts'
 import { RecordCursor } from '../../../src/record/cursor.ts'
 import * as header from '../../../src/record/header.ts'
 import { recordsSection, type SectionSource } from '../../../src/record/section.ts'
 import type { Crypto } from '../../../src/ports/crypto.ts'
 
-/** Who sent a message and which of theirs it is: `Producer-Id`, `-Epoch` and `-Seq`. */
+/** The values of `Producer-Id`, `Producer-Epoch` and `Producer-Seq`. */
 export type ProducerMark = readonly [id: string, epoch: number, seq: number]
 
-/** A part of the log of a topic that a stream shows as its own beginning. */
+/** A prefix of a topic's log that forms part of a stream. */
 export interface Piece {
   readonly topic: string
   readonly topicId: string
@@ -26,50 +27,50 @@ export interface Piece {
   readonly bytes: number
 }
 
-/** How a fork was asked for, to know the same wish again. */
+/** The fork parameters of a PUT. They are stored to recognise a retry. */
 export interface ForkWish {
   readonly path: string
   readonly at: number
   readonly sub: number
 }
 
-/** What a stream was created with. */
+/** The creation parameters of a stream. */
 export interface Created {
   readonly is: 'created'
   readonly path: string
   readonly type: string
-  /** Seconds that it lives after it was last read or written; null without such a limit. */
+  /** Idle seconds until expiry, or null. */
   readonly ttl: number | null
-  /** As it was sent: a time of RFC 3339; null without such a limit. */
+  /** Expiry time in RFC 3339 as the client sent it, or null. */
   readonly expires: string | null
   readonly fork: ForkWish | null
-  /** Topic of the stream that it was forked from, which it holds a reference on. */
+  /** Topic of the source stream, on which this fork holds a reference. */
   readonly source: string | null
   /** Position of the record at offset 0 of the stream's own topic. */
   readonly base: number
-  /** What lies before it, in order: empty unless it is a fork. */
+  /** The inherited pieces in order. Empty unless the stream is a fork. */
   readonly pieces: readonly Piece[]
 }
 
-/** Messages, with the conditions that they came under. */
+/** The note of a data entry. */
 export interface Data {
   readonly is: 'data'
   readonly producer?: ProducerMark
   readonly seq?: string
-  /** Whether the stream ends with them. */
+  /** Whether this append closes the stream. */
   readonly closes?: true
 }
 
-/** What an entry says. */
+/** The kind and metadata of an entry. */
 export type Note =
   | Created
   | Data
   | { readonly is: 'closed'; readonly producer?: ProducerMark }
-  /** Somebody read it: only streams that live as long as they are used are told. */
+  /** Renews the TTL. Only streams with a TTL have this entry. */
   | { readonly is: 'read' }
   | { readonly is: 'forked' | 'released'; readonly by: string }
   | { readonly is: 'deleted' }
-  /** All that the entries before it say, so that nobody has to read them for it. */
+  /** A snapshot of the state, which saves readers a replay of earlier entries. */
   | { readonly is: 'summary'; readonly of: unknown }
 
 /** An entry to be written. Only data has messages. */
@@ -78,7 +79,7 @@ export interface NewEntry {
   readonly messages: readonly Uint8Array[]
 }
 
-/** An entry as it lies in the log, in `[offset, end)`. */
+/** A stored entry that occupies `[offset, end)`. */
 export interface Entry extends NewEntry {
   readonly offset: number
   readonly end: number
@@ -87,15 +88,15 @@ export interface Entry extends NewEntry {
   readonly bytes: number
 }
 
-/** What a batch says of itself. */
+/** The content of a batch's `gateway` header. */
 export interface BatchNote {
-  /** Drawn for each batch, to know it again when its acknowledgement was lost. */
+  /** Unique per batch. The writer finds its batch by it after a lost acknowledgement. */
   readonly nonce: string
   /** Offset of the last summary that its writer knew of; -1 for none. */
   readonly summary: number
 }
 
-/** Producer ids from here on are those of gateways. Kafka's own count up from 0. */
+/** First producer id of gateways. Kafka producer ids count up from 0. */
 const GATEWAY_IDS = 2 ** 52
 const PLAIN: Note = { is: 'data' }
 const encoder = new TextEncoder()
@@ -104,9 +105,9 @@ const STREAM_KEY = encoder.encode('stream')
 const GATEWAY_KEY = encoder.encode('gateway')
 
 /**
- * The producer id under which all gateways write to a topic. Their batches are numbered through, so
- * the log takes a batch only if its writer had seen all before it: that decides who was first. It
- * differs from topic to topic, so what was meant for a deleted one is known in the next.
+ * Returns the producer id that all gateways use for a topic. They share one sequence, so the log
+ * accepts a batch only if its writer has seen all earlier batches. The id depends on the topic id,
+ * so readers can ignore late batches for a deleted topic of the same name.
  */
 export function producerOf(topicId: string, crypto: Pick<Crypto, 'sha256'>): number {
   let id = 0
@@ -121,7 +122,7 @@ export function recordsOf(
   batch: BatchNote | null,
 ): NewRecord[] {
   const { note, messages } = entry
-  assert((note.is === 'data') === messages.length > 0, 'Data has messages, and nothing else has')
+  assert((note.is === 'data') === messages.length > 0, 'Exactly the data entries have messages')
   const isPlain = note.is === 'data' && Object.keys(note).length === 1
   const value = encoder.encode(isPlain ? '' : JSON.stringify(note))
   const headers = [{ key: STREAM_KEY, value }]
@@ -134,10 +135,7 @@ export function recordsOf(
   return [{ timestampMs, key: null, value: first, headers }, ...rest]
 }
 
-const isHeader = (key: Uint8Array, name: Uint8Array): boolean =>
-  key.length === name.length && key.every((byte, index) => byte === name[index])
-
-/** What the batch at `at` says of itself; null when no gateway wrote it for this stream. */
+/** Parses the `gateway` header. Returns null unless a gateway wrote the batch for this stream. */
 export function batchNoteAt(
   bytes: Uint8Array,
   at: number,
@@ -147,14 +145,14 @@ export function batchNoteAt(
   if (header.producerId(bytes, at) !== producer) return null
   const cursor = new RecordCursor(recordsSection(bytes, at, source))
   if (!cursor.next()) return null
-  const value = cursor.headers().find(({ key }) => isHeader(key, GATEWAY_KEY))?.value
+  const value = cursor.headers().find(({ key }) => equalBytes(key, GATEWAY_KEY))?.value
   const [nonce = '', summary = '-1'] = decoder.decode(value ?? new Uint8Array()).split(' ')
   return { nonce, summary: Number(summary) }
 }
 
 /**
- * Whether the batch at `at` counts: not what was meant for a deleted topic of the same name, nor
- * the markers of transactions.
+ * Whether the batch belongs to the stream. Transaction markers and batches for a deleted topic of
+ * the same name do not.
  */
 export function isOfStream(bytes: Uint8Array, at: number, producer: number): boolean {
   const writer = header.producerId(bytes, at)
@@ -162,8 +160,8 @@ export function isOfStream(bytes: Uint8Array, at: number, producer: number): boo
 }
 
 /**
- * The entries of the whole batch at `at`; their messages are views of it. What a gateway wrote is
- * trusted: whoever may write under its producer id may do everything to the stream anyway.
+ * Yields the entries of the batch at `at`. Their messages are views of it. Notes are not validated,
+ * because a client that can use the producer id already controls the stream.
  */
 export function* entriesAt(
   bytes: Uint8Array,
@@ -181,10 +179,10 @@ export function* entriesAt(
   let open: (Entry & { end: number; bytes: number; messages: Uint8Array[] }) | null = null
   while (cursor.next()) {
     const offset = base + cursor.offsetDelta
-    const told = writer === producer && cursor.headerCount > 0
+    const hasNote = writer === producer && cursor.headerCount > 0
     const value = cursor.value()
     const bytes = cursor.recordEnd - cursor.recordAt
-    if (open !== null && writer === producer && !told) {
+    if (open !== null && writer === producer && !hasNote) {
       open.messages.push(value ?? new Uint8Array())
       open.end = offset + 1
       open.bytes += bytes
@@ -192,15 +190,15 @@ export function* entriesAt(
     }
     if (open !== null) yield open
     const timestampMs = appendedMs < 0 ? baseMs + cursor.timestampDelta : appendedMs
-    const note = told ? noteIn(cursor) : PLAIN
+    const note = hasNote ? parseNote(cursor) : PLAIN
     const messages = value === null ? [] : [value]
     open = { note, messages, offset, end: offset + 1, timestampMs, bytes }
   }
   if (open !== null) yield open
 }
 
-function noteIn(cursor: RecordCursor): Note {
-  const value = cursor.headers().find(({ key }) => isHeader(key, STREAM_KEY))?.value
+function parseNote(cursor: RecordCursor): Note {
+  const value = cursor.headers().find(({ key }) => equalBytes(key, STREAM_KEY))?.value
   if (value === undefined || value === null || value.length === 0) return PLAIN
   return JSON.parse(decoder.decode(value)) as Note
 }

@@ -1,7 +1,6 @@
-// Follows the log of one stream: keeps its state, brings it up to date and wakes who waits for
-// more. A cold start reads the log's last batch, which says where the last summary lies, and goes
-// on from there, so what it costs does not grow with the stream. It holds nothing that the log
-// does not.
+// Follows the log of one stream, keeps its state current and wakes waiting readers. A cold start
+// finds the last summary through the last batch and replays from there. Its cost therefore does not
+// grow with the stream. All state can be rebuilt from the log.
 import type { GatewayDeps } from '../../deps.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { asError } from '../../../src/base/errors.ts'
@@ -13,17 +12,17 @@ import { batchNoteAt, entriesAt, producerOf, type BatchNote } from './entries.ts
 import { hasCode } from './failures.ts'
 import { apply, fromSummary, type StreamState } from './state.ts'
 
-/** The partition that a stream is. */
+/** A stream uses only this partition of its topic. */
 export const PARTITION = 0
 
-/** Bytes that one step of catching up asks for. */
+/** Bytes per read while catching up. */
 const STEP_BYTES = 1024 * 1024
-/** Batches looked at from the end for one that a gateway wrote, each twice as far back. */
-const LOOKS_MAX = 12
-/** How long one read waits for more while somebody waits here. */
+/** Maximum probes for a gateway's batch. Each probe doubles the distance from the end. */
+const PROBES_MAX = 12
+/** Duration of one long poll while readers wait. */
 const WATCH_MS = 20_000
 
-/** What batches may decompress to: Kafka clients write compressed ones. */
+/** Decompression limits. Kafka clients may write compressed batches to a stream. */
 export const sectionSource = ({ compression, limits }: GatewayDeps): SectionSource => ({
   compression,
   decompressedMax: limits.decompressedBytesMax,
@@ -43,26 +42,26 @@ export class Follower {
   readonly producer: number
   readonly #deps: GatewayDeps
   readonly #source: SectionSource
-  /** Told of every batch that a gateway wrote, with its offset. */
-  readonly #seen: (note: BatchNote, offset: number) => void
+  /** Called for every batch that a gateway wrote, with its offset. */
+  readonly #onBatch: (note: BatchNote, offset: number) => void
   readonly #watchers = new Set<(error: unknown) => void>()
   #watch: AbortController | null = null
   #state: StreamState
   #checkedMs = -Infinity
 
-  /** Begins with a state of the same topic, however old. */
+  /** `state` must belong to the same topic and may be stale. */
   constructor(
     deps: GatewayDeps,
     topic: TopicInfo,
     state: StreamState,
-    seen: (note: BatchNote, offset: number) => void,
+    onBatch: (note: BatchNote, offset: number) => void,
   ) {
     this.#state = state
     this.topic = topic
     this.producer = producerOf(topic.id, deps.crypto)
     this.#deps = deps
     this.#source = sectionSource(deps)
-    this.#seen = seen
+    this.#onBatch = onBatch
   }
 
   /** The newest state that is known here. */
@@ -70,12 +69,12 @@ export class Follower {
     return this.#state
   }
 
-  /** When the state was last known to be all there is: monotonic ms. */
+  /** Monotonic ms at which the state was last known to be current. */
   get checkedMs(): number {
     return this.#checkedMs
   }
 
-  /** Takes a state that was reached without reading, unless a later one is known. */
+  /** Adopts a state that the writer computed, unless a newer one is known. */
   adopt(state: StreamState): void {
     if (state.next <= this.#state.next) return
     this.#state = state
@@ -83,22 +82,19 @@ export class Follower {
     this.#wake(null)
   }
 
-  /** Reads whatever was appended before the call. */
+  /** Reads all entries that were appended before the call. */
   async refresh(): Promise<StreamState> {
-    const askedMs = this.#deps.clock.monotonicMs()
-    if (this.#state.next === 0) await this.#jump()
+    const startedMs = this.#deps.clock.monotonicMs()
+    if (this.#state.next === 0) await this.#seekToSummary()
     for (;;) {
       const end = await this.#step(0)
       if (this.#state.next < end) continue
-      this.#checkedMs = Math.max(this.#checkedMs, askedMs)
+      this.#checkedMs = Math.max(this.#checkedMs, startedMs)
       return this.#state
     }
   }
 
-  /**
-   * Resolves with true as soon as there is more than `next`, with false when `waitMs` pass or
-   * `signal` is aborted before.
-   */
+  /** Resolves with true once the log extends past `next`, or with false on timeout or abort. */
   async more(next: number, waitMs: number, signal?: AbortSignal): Promise<boolean> {
     if (this.#state.next > next) return true
     if (waitMs <= 0 || signal?.aborted === true) return false
@@ -106,28 +102,28 @@ export class Follower {
       let cancel: Cancel = () => undefined
       const end = (): void => {
         cancel()
-        signal?.removeEventListener('abort', late)
-        this.#watchers.delete(woken)
+        signal?.removeEventListener('abort', onTimeout)
+        this.#watchers.delete(onWake)
         if (this.#watchers.size === 0) this.#watch?.abort()
       }
-      const late = (): void => {
+      const onTimeout = (): void => {
         end()
         resolve(false)
       }
-      const woken = (error: unknown): void => {
+      const onWake = (error: unknown): void => {
         if (error === null && this.#state.next <= next) return
         end()
         if (error === null) resolve(true)
         else reject(asError(error))
       }
-      cancel = this.#deps.clock.after(waitMs, late)
-      signal?.addEventListener('abort', late)
-      this.#watchers.add(woken)
+      cancel = this.#deps.clock.after(waitMs, onTimeout)
+      signal?.addEventListener('abort', onTimeout)
+      this.#watchers.add(onWake)
       if (this.#watch === null) void this.#follow()
     })
   }
 
-  /** Reads on while somebody waits: one read for all of them. */
+  /** Long-polls the log while there are watchers. They all share one read. */
   async #follow(): Promise<void> {
     while (this.#watchers.size > 0) {
       const watch = new AbortController()
@@ -135,7 +131,7 @@ export class Follower {
       try {
         await this.#step(WATCH_MS, watch.signal)
       } catch (error) {
-        // Whoever came after the last one had left still waits.
+        // An abort is not a failure: a watcher that arrived after it keeps waiting.
         if (!watch.signal.aborted) this.#wake(error)
       }
     }
@@ -146,17 +142,17 @@ export class Follower {
     for (const watcher of [...this.#watchers]) watcher(error)
   }
 
-  /** One read from where the state is. Returns the exclusive end of the log. */
+  /** Reads and applies the next batches. Returns the exclusive end of the log. */
   async #step(waitMs: number, signal?: AbortSignal): Promise<number> {
     let read: Batches
     try {
       read = await this.#read({ from: this.#state.next, bytesMax: STEP_BYTES, waitMs }, signal)
     } catch (error) {
-      await this.#skip(error)
+      await this.#skipDeleted(error)
       return Infinity
     }
     try {
-      for (const [bytes, at] of batchesIn(read)) this.#take(bytes, at)
+      for (const [bytes, at] of batchesIn(read)) this.#applyBatch(bytes, at)
       if (this.#state.next < read.nextOffset) {
         this.#state = { ...this.#state, next: read.nextOffset }
       }
@@ -172,8 +168,8 @@ export class Follower {
     return this.#deps.upstream.read(place, request, signal === undefined ? {} : { signal })
   }
 
-  /** Folds the batch at `at`, unless it is known: reads may overtake each other. */
-  #take(bytes: Uint8Array, at: number): void {
+  /** Applies the batch at `at`. Skips a known batch, because reads may finish out of order. */
+  #applyBatch(bytes: Uint8Array, at: number): void {
     const before = this.#state
     const offset = header.baseOffset(bytes, at)
     const next = header.nextOffset(bytes, at)
@@ -188,33 +184,36 @@ export class Follower {
       state = { ...state, sequence: sequenceAfter(header.baseSequence(bytes, at), count) }
     }
     this.#state = { ...state, next }
-    if (note !== null) this.#seen(note, offset)
+    if (note !== null) this.#onBatch(note, offset)
   }
 
-  /** Goes on behind what somebody has deleted from the log; throws `error` if that is not why. */
-  async #skip(error: unknown): Promise<void> {
+  /** Skips records that were deleted from the log. Rethrows any other error. */
+  async #skipDeleted(error: unknown): Promise<void> {
     const { next } = this.#state
-    if (hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) await this.#jump()
+    if (hasCode(error, ErrorCode.OFFSET_OUT_OF_RANGE)) await this.#seekToSummary()
     if (this.#state.next === next) throw error
     this.#wake(null)
   }
 
-  /** Goes to the last summary, if the log has one, so that what lies before is not read. */
-  async #jump(): Promise<void> {
+  /** Moves to the last summary, if there is one, to avoid a full replay. */
+  async #seekToSummary(): Promise<void> {
     const { upstream } = this.#deps
     const { start, end } = await upstream.bounds({ topic: this.topic.name, partition: PARTITION })
-    // Somebody may have shortened the log with Kafka's tools: what is left counts.
+    // DeleteRecords may have moved the log start.
     if (start > this.#state.next) this.#state = { ...this.#state, next: start }
-    for (let look = 0, back = 1; look < LOOKS_MAX && end - back > start; look++, back *= 2) {
-      const summary = await this.#lookAt(end - back)
+    for (let probe = 0, back = 1; probe < PROBES_MAX && end - back > start; probe++, back *= 2) {
+      const summary = await this.#summaryOffsetAt(end - back)
       if (summary === null) continue
-      if (summary >= start) await this.#start(summary)
+      if (summary >= start) await this.#loadSummary(summary)
       return
     }
   }
 
-  /** Which summary the batch at `offset` knows of, -1 for none; null when no gateway wrote it. */
-  async #lookAt(offset: number): Promise<number | null> {
+  /**
+   * Returns the summary offset in the batch at `offset`: -1 for none, null if no gateway wrote the
+   * batch.
+   */
+  async #summaryOffsetAt(offset: number): Promise<number | null> {
     const read = await this.#read({ from: offset, bytesMax: 1, waitMs: 0 })
     try {
       for (const [bytes, at] of batchesIn(read)) {
@@ -227,8 +226,8 @@ export class Follower {
     }
   }
 
-  /** Begins with the summary at `offset`; what follows it in its batch counts too. */
-  async #start(offset: number): Promise<void> {
+  /** Loads the summary at `offset` and applies the rest of its batch. */
+  async #loadSummary(offset: number): Promise<void> {
     const read = await this.#read({ from: offset, bytesMax: 1, waitMs: 0 })
     try {
       for (const [bytes, at] of batchesIn(read)) {
@@ -236,7 +235,7 @@ export class Follower {
           if (entry.offset !== offset || entry.note.is !== 'summary') continue
           const state = fromSummary(entry)
           if (state.next > this.#state.next) this.#state = state
-          this.#take(bytes, at)
+          this.#applyBatch(bytes, at)
           return
         }
       }
@@ -246,6 +245,6 @@ export class Follower {
   }
 }
 
-/** `sequence + count`, as Kafka counts: from 2^31 - 1 on to 0. */
+/** `sequence + count`, wrapping from 2^31 - 1 to 0 as in Kafka. */
 export const sequenceAfter = (sequence: number, count: number): number =>
   (sequence + count) % 2 ** 31

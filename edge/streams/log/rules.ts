@@ -1,11 +1,11 @@
-// Which writes a stream takes, decided from its state alone: the order of refusals, the producers'
-// epochs and sequences, `Stream-Seq`, closure. Whoever asks may have to ask again, because the
-// answer holds only if the log is still where the state was. It knows no statuses of HTTP.
+// Decides whether a stream accepts an append. It checks closure, content type, producer epoch and
+// sequence, and `Stream-Seq`, in that order. A verdict is valid only for the given state, so the
+// writer asks again if the log has grown. This file knows no HTTP statuses.
 import type { Data, Note, ProducerMark } from './entries.ts'
 import { plainType } from '../content.ts'
 import { standingOf, type StreamState } from './state.ts'
 
-/** What a client wants appended. Without messages it only closes. */
+/** A client's append. An empty one only closes the stream. */
 export interface AppendWish {
   readonly type: string
   readonly isEmpty: boolean
@@ -14,11 +14,11 @@ export interface AppendWish {
   readonly closes: boolean
 }
 
-/** What becomes of a wish. */
+/** The decision on an append. */
 export type Verdict =
-  /** It is to be appended, as this. */
+  /** Accepted: append an entry with this note. */
   | { readonly is: 'append'; readonly note: Note }
-  /** The same was done before: by this producer, whose last sequence is told, or by anybody. */
+  /** A duplicate. `lastSeq` is the producer's last sequence, or null without a producer. */
   | { readonly is: 'repeat'; readonly lastSeq: number | null }
   | { readonly is: 'absent' | 'gone' | 'closed' | 'other-type' | 'old-seq' }
   | { readonly is: 'fenced'; readonly epoch: number }
@@ -28,7 +28,7 @@ export type Verdict =
 const isSame = (a: ProducerMark | null, b: ProducerMark): boolean =>
   a !== null && a.every((part, index) => part === b[index])
 
-/** What a producer's next message is to this stream; null when it is the one that may come. */
+/** Checks epoch and sequence. Returns null if this is the producer's next message. */
 function producerFault(state: StreamState, [id, epoch, seq]: ProducerMark): Verdict | null {
   const last = state.producers.get(id)
   if (last === undefined) return seq === 0 ? null : { is: 'gap', expected: 0 }
@@ -38,21 +38,21 @@ function producerFault(state: StreamState, [id, epoch, seq]: ProducerMark): Verd
   return seq === last.seq + 1 ? null : { is: 'gap', expected: last.seq + 1 }
 }
 
-/** The verdict on `wish` at `nowMs`. */
-export function judge(state: StreamState, wish: AppendWish, nowMs: number): Verdict {
-  const standing = standingOf(state, nowMs)
-  if (standing !== 'live') return { is: standing }
-  const { producer, seq, closes, isEmpty } = wish
+/** Decides on `request` at `nowMs`. */
+export function judge(state: StreamState, request: AppendWish, nowMs: number): Verdict {
+  const status = standingOf(state, nowMs)
+  if (status !== 'live') return { is: status }
+  const { producer, seq, closes, isEmpty } = request
   if (state.closed !== null) {
     if (producer !== null && isSame(state.closed.by, producer)) {
       return { is: 'repeat', lastSeq: producer[2] }
     }
     return isEmpty && producer === null ? { is: 'repeat', lastSeq: null } : { is: 'closed' }
   }
-  if (!isEmpty && plainType(wish.type) !== plainType(state.created?.type ?? '')) {
+  if (!isEmpty && plainType(request.type) !== plainType(state.created?.type ?? '')) {
     return { is: 'other-type' }
   }
-  // Before `Stream-Seq`: a repeat has an old one and is no mistake.
+  // Check the producer first: a retry has an old `Stream-Seq` and is not an error.
   const fault = producer === null ? null : producerFault(state, producer)
   if (fault !== null) return fault
   const mark = producer === null ? {} : { producer }

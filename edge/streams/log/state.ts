@@ -1,49 +1,49 @@
-// What the log of a stream says of it, folded entry by entry: `apply` is all that there is to know
-// of what an entry means, the same for every gateway. Nothing here refuses: an entry is in the log
-// because its writer had seen all before it and `rules.ts` had let it.
+// The state of a stream, folded from its log. `apply` defines the meaning of each entry, so all
+// gateways compute the same state. It rejects nothing, because the writer has already checked the
+// entry with rules.ts.
 //
-//   nothing ──created──▶ open ──closed──▶ closed
-//                          └────deleted────┴──▶ deleted: gone while forks live on it, then nothing
+//   absent ──created──▶ open ──closed──▶ closed
+//                         └────deleted────┴──▶ gone while it has forks, then absent
 import { assert } from '../../../src/base/assert.ts'
 import { PersistentMap } from '../../../src/cluster/persistent-map.ts'
 import type { Created, Entry, ProducerMark } from './entries.ts'
 import { timeOf } from '../times.ts'
 
-/** The last that a producer sent. */
+/** The last append of a producer. */
 export interface ProducerState {
   readonly epoch: number
   readonly seq: number
-  /** Offset of its last entry: the longest idle ones are forgotten first. */
+  /** Offset of that entry. Producers with the lowest offsets are evicted first. */
   readonly offset: number
 }
 
 /** A stream as of an offset of its log. Immutable. */
 export interface StreamState {
-  /** Exclusive end of what was folded. */
+  /** Exclusive end offset of the applied entries. */
   readonly next: number
   /** Sequence of the next record that a gateway appends. */
   readonly sequence: number
   readonly created: Created | null
   /** Exclusive end of its last message, an offset; 0 while there is none. */
   readonly tail: number
-  /** Who closed it; null while it is open. */
+  /** The producer that closed the stream. Null while it is open. */
   readonly closed: { readonly by: ProducerMark | null } | null
-  /** When it was deleted; null while it was not. */
+  /** Deletion time, or null. */
   readonly deletedMs: number | null
-  /** When it was last written, or read if that matters to it. */
+  /** Time of the last write or TTL renewal. */
   readonly touchedMs: number
   /** The largest `Stream-Seq` so far, for all writers together. */
   readonly seq: string | null
   readonly producers: PersistentMap<string, ProducerState>
-  /** When each of its forks, which need its data, was made, by the ids of their topics. */
+  /** Creation time of each fork, by topic id. */
   readonly forks: PersistentMap<string, number>
   /** Offset of the last summary; -1 while there is none. */
   readonly summary: number
-  /** Bytes of records behind that summary. */
+  /** Record bytes since that summary. */
   readonly bytes: number
 }
 
-/** Producers that a stream remembers; with one more, a sixteenth of them is forgotten. */
+/** Maximum producers per stream. Beyond it, the idlest sixteenth is evicted. */
 export const PRODUCERS_MAX = 4096
 
 /** The stream of an empty topic. */
@@ -62,7 +62,7 @@ export const NOTHING: StreamState = {
   bytes: 0,
 }
 
-/** The state behind `entry`, which is the next one of the log. */
+/** Returns the state after `entry`, which must be the next entry of the log. */
 export function apply(before: StreamState, entry: Entry): StreamState {
   const { note, end, offset, timestampMs } = entry
   const touchedMs = Math.max(before.touchedMs, timestampMs)
@@ -123,41 +123,41 @@ function withProducer(
   return draft.freeze()
 }
 
-/** What clients are told of a stream: it is there, it is gone for good, or there is none. */
+/** The status that clients see. A `gone` stream is deleted or expired but still has forks. */
 export type Standing = 'live' | 'gone' | 'absent'
 
-/** Part of each second of a TTL for which use may go unwritten. */
-const USE_MS = 125
+/** Renewal interval in ms per second of TTL. */
+const RENEWAL_MS_PER_SECOND = 125
 
 /**
- * When the stream ends by itself, in ms since 1970; Infinity for never. One that lives while it is
- * used gets an eighth more than it asked for, because so much of its use may not be written down.
+ * Expiry time in ms since 1970, or Infinity. A TTL is extended by one renewal interval, because
+ * reads within that interval are not recorded.
  */
 function expiryMs({ created, touchedMs }: StreamState): number {
   if (created === null) return Infinity
-  if (created.ttl !== null) return touchedMs + created.ttl * (1000 + USE_MS)
+  if (created.ttl !== null) return touchedMs + created.ttl * (1000 + RENEWAL_MS_PER_SECOND)
   return created.expires === null ? Infinity : (timeOf(created.expires) ?? 0)
 }
 
-/** How the stream stands at `nowMs`. It is gone, not absent, while forks live on its data. */
+/** The status of the stream at `nowMs`. */
 export function standingOf(state: StreamState, nowMs: number): Standing {
   if (state.created === null) return 'absent'
   if (state.deletedMs === null && nowMs < expiryMs(state)) return 'live'
   return state.forks.size > 0 ? 'gone' : 'absent'
 }
 
-/** For how long the stream lives on without hearing of its readers; Infinity if it needs not. */
+/** Interval in ms between TTL renewals. Infinity without a TTL. */
 export const useMs = ({ created }: StreamState): number =>
-  created === null || created.ttl === null ? Infinity : created.ttl * USE_MS
+  created === null || created.ttl === null ? Infinity : created.ttl * RENEWAL_MS_PER_SECOND
 
-/** Whether a read at `nowMs` has to be written down, so that the stream lives on. */
+/** Whether a read at `nowMs` must renew the TTL. */
 export const isUseToTell = (state: StreamState, nowMs: number): boolean =>
   nowMs - state.touchedMs >= useMs(state)
 
-/** Position behind the last message: what `Stream-Next-Offset` says to who has read everything. */
+/** The position after the last message. */
 export const tailOf = ({ created, tail }: StreamState): number => (created?.base ?? 0) + tail
 
-/** A state as JSON can hold it. What the summary's place in the log tells is not in it. */
+/** The JSON form of a state. It omits fields that follow from the summary's offset. */
 interface Summary {
   readonly created: Created | null
   readonly tail: number
@@ -181,14 +181,14 @@ export function summaryOf(state: StreamState): unknown {
   return { created, tail, closed, deletedMs, touchedMs, seq, ...lists } satisfies Summary
 }
 
-/** The state behind the summary `entry`, from nothing else. */
+/** Restores the state from a summary entry. */
 export function fromSummary(entry: Entry): StreamState {
   assert(entry.note.is === 'summary', 'A state is read from a summary')
   const { producers, forks, ...rest } = entry.note.of as Summary
   const marks = NOTHING.producers.draft()
   for (const [id, epoch, seq, offset] of producers) marks.set(id, { epoch, seq, offset })
   const ids = NOTHING.forks.draft()
-  for (const [id, madeMs] of forks) ids.set(id, madeMs)
+  for (const [id, createdMs] of forks) ids.set(id, createdMs)
   const maps = { producers: marks.freeze(), forks: ids.freeze() }
   return { ...NOTHING, ...rest, ...maps, next: entry.end, summary: entry.offset }
 }

@@ -1,9 +1,9 @@
-// All streams, by path: finds the topic of one, makes it, ends it. A topic that is deleted and
-// made again has another id, so what was remembered of the old one is never taken for the new.
+// Finds, creates and deletes the topics of streams, and caches their state. The cache compares
+// topic ids, so a recreated stream never gets the state of its predecessor.
 //
-// A stream is deleted in two steps: the log says so, and from then on it is; then whoever wrote
-// that deletes the topic. Only if they died in between somebody else does, after a while: two who
-// delete a name could take the next topic of that name.
+// Deletion has two steps. A gateway appends a `deleted` entry, which takes effect at once. The same
+// gateway then deletes the topic. Other gateways do so only after a grace period, because a second
+// deletion by name could hit a recreated topic.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import type { TopicInfo } from '../../../src/ports/upstream.ts'
@@ -15,41 +15,41 @@ import { isStreamTopic, topicOfStream } from '../names.ts'
 import { standingOf, type Standing, type StreamState } from './state.ts'
 import { StreamLog } from './writer.ts'
 
-/** Streams whose state is kept in memory; the one not used for longest goes first. */
-const KEPT_MAX = 10_000
-/** What a batch may have beside the largest body: headers, lengths, the summary. */
+/** Size of the LRU cache of stream states. */
+const CACHED_MAX = 10_000
+/** Batch overhead beyond the largest body: headers, lengths and the summary. */
 const BATCH_EXTRA_BYTES = 2 * 1024 * 1024
-/** How long the one who deleted a stream has for its topic before another does it. */
+/** Time after which another gateway may delete the topic of a deleted stream. */
 const DELETE_GRACE_MS = 30_000
-/** Age of a reference from which on its fork is expected to be known everywhere. */
+/** Time after which every gateway is expected to know a fork's topic. */
 const FORK_GRACE_MS = 60_000
-/** How often and for how long a new stream waits for the old one's topic to go. */
+/** Poll interval and count while a new stream waits for the old topic's deletion. */
 const GONE_POLL_MS = 20
 const GONE_POLLS_MAX = 250
 
 /** The streams of a cluster, as one gateway sees them. */
 export class Streams {
   readonly deps: GatewayDeps
-  readonly #kept: Map<string, StreamLog>
-  /** Those made here, if others may not be asked but only looked at. */
+  readonly #cache: Map<string, StreamLog>
+  /** The logs that this request opened. Null if logs are shared between requests. */
   readonly #own: Set<StreamLog> | null
 
-  /** Streams of events that are open, here and wherever the same is remembered. */
+  /** Count of open event streams, shared with the parent. */
   readonly tails: { open: number }
   readonly answers: AnswerMemory
 
-  /** `others` are the streams whose memory is shared, but not what they wait for. */
-  constructor(deps: GatewayDeps, others: Streams | null = null) {
+  /** Shares cached state with `parent`, but no I/O in flight. */
+  constructor(deps: GatewayDeps, parent: Streams | null = null) {
     this.deps = deps
-    this.#kept = others === null ? new Map<string, StreamLog>() : others.#kept
-    this.#own = others === null ? null : new Set()
-    this.tails = others === null ? { open: 0 } : others.tails
-    this.answers = others?.answers ?? new AnswerMemory()
+    this.#cache = parent === null ? new Map<string, StreamLog>() : parent.#cache
+    this.#own = parent === null ? null : new Set()
+    this.tails = parent === null ? { open: 0 } : parent.tails
+    this.answers = parent?.answers ?? new AnswerMemory()
   }
 
   /**
-   * The same for one request, which begins with what others know and waits for nothing that they
-   * have begun.
+   * Returns a view for one request. It starts from the cached state and never awaits another
+   * request's I/O.
    */
   alone(): Streams {
     return new Streams(this.deps, this)
@@ -58,7 +58,7 @@ export class Streams {
   /** The stream at `path`, with a state that may be old; null when there is no topic for it. */
   async find(path: string): Promise<StreamLog | null> {
     const topic = await this.deps.upstream.topic(topicOfStream(path, this.deps.crypto))
-    return topic === null ? null : this.#keep(topic)
+    return topic === null ? null : this.#cachedLog(topic)
   }
 
   /** The stream at `path` with its newest state, or null when there is no topic for it. */
@@ -66,65 +66,66 @@ export class Streams {
     return this.openTopic(topicOfStream(path, this.deps.crypto))
   }
 
-  /** The same by the name of its topic. */
+  /** Like `open`, by topic name. */
   async openTopic(name: string): Promise<StreamLog | null> {
     const topic = await this.deps.upstream.topic(name)
     if (topic === null) return null
-    const log = this.#keep(topic)
+    const log = this.#cachedLog(topic)
     try {
       await log.follower.refresh()
       return log
     } catch (error) {
-      this.#kept.delete(name)
+      this.#cache.delete(name)
       if (isMissing(error)) return null
       throw error
     }
   }
 
-  /** The topic for a stream that is to be created at `path`: empty, or one that has a stream. */
+  /** Opens or creates the topic for `path`. It may already hold a stream. */
   async make(path: string): Promise<StreamLog> {
     const name = topicOfStream(path, this.deps.crypto)
     for (let poll = 0; poll < GONE_POLLS_MAX; poll++) {
       const log = (await this.openTopic(name)) ?? (await this.#create(name))
-      if (log !== null && !this.#isOver(log)) return log
+      if (log !== null && !this.#isDead(log)) return log
       if (log !== null) await this.#clear(log)
-      // Here it is not known yet what became of the topic elsewhere.
+      // This gateway may not have seen the topic's creation or deletion yet.
       await this.#pause(GONE_POLL_MS)
     }
-    throw new OperatingError('retry', 'The stream that was here is still being deleted: try again')
+    throw new OperatingError('retry', 'The previous stream is still being deleted: try again')
   }
 
   /**
-   * Ends a stream that stands as `expected`, for good if no fork needs its data. Returns false when
-   * it stands otherwise, or was deleted before.
+   * Deletes the stream, and its topic if it has no forks. Returns false if its status is not
+   * `expected` or it was already deleted.
    */
   async delete(log: StreamLog, expected: Standing): Promise<boolean> {
-    let isMine = false
+    let didAppend = false
     const deleted: NewEntry = { note: { is: 'deleted' }, messages: [] }
     const state = await log.write((before) => {
-      const standing = standingOf(before, this.deps.clock.wallMs())
-      isMine = before.created !== null && before.deletedMs === null && standing === expected
-      return isMine ? [deleted] : []
+      const status = standingOf(before, this.deps.clock.wallMs())
+      didAppend = before.created !== null && before.deletedMs === null && status === expected
+      return didAppend ? [deleted] : []
     })
-    if (isMine && state.forks.size === 0) await this.#end(log, state)
-    return isMine
+    if (didAppend && state.forks.size === 0) await this.#remove(log, state)
+    return didAppend
   }
 
-  /** Takes back the reference of a fork on its source; the last one ends a deleted source. */
+  /** Releases a fork's reference. The last release removes the topic of a deleted source. */
   async release(source: string, fork: string): Promise<void> {
     const log = await this.openTopic(source)
     if (log === null) return
-    let isMine = false
+    let didAppend = false
     const state = await log.write((before) => {
-      isMine = before.forks.has(fork)
-      return isMine ? [{ note: { is: 'released', by: fork }, messages: [] }] : []
+      didAppend = before.forks.has(fork)
+      return didAppend ? [{ note: { is: 'released', by: fork }, messages: [] }] : []
     })
-    if (isMine && state.deletedMs !== null && state.forks.size === 0) await this.#end(log, state)
+    if (didAppend && state.deletedMs !== null && state.forks.size === 0)
+      await this.#remove(log, state)
   }
 
   /**
-   * Takes back references of forks that are not there: whoever made or deleted them died on the
-   * way. Young ones are left alone, because news of a topic needs its time.
+   * Releases references to forks that do not exist, which a crashed gateway can leave behind. Skips
+   * recent references, because their topics may not be visible yet.
    */
   async prune({ follower: { topic, state } }: StreamLog): Promise<void> {
     const ids = new Set((await this.deps.upstream.topics()).map(({ id }) => id))
@@ -135,10 +136,7 @@ export class Streams {
     }
   }
 
-  /**
-   * Deletes the streams whose time is over, of which clients hear nothing any more. Throws the
-   * first failure when all the others are done.
-   */
+  /** Deletes expired streams. Tries all of them and then throws the first failure. */
   async sweep(): Promise<void> {
     const failures: unknown[] = []
     for (const { name } of await this.deps.upstream.topics()) {
@@ -150,29 +148,29 @@ export class Streams {
 
   async #sweepTopic(name: string): Promise<void> {
     const log = await this.openTopic(name)
-    if (log !== null && this.#isOver(log)) await this.#clear(log)
+    if (log !== null && this.#isDead(log)) await this.#clear(log)
   }
 
-  /** Whether it was a stream and is none any more. */
-  #isOver({ follower: { state } }: StreamLog): boolean {
+  /** Whether the stream is deleted or expired and has no forks. */
+  #isDead({ follower: { state } }: StreamLog): boolean {
     return state.created !== null && standingOf(state, this.deps.clock.wallMs()) === 'absent'
   }
 
-  /** Deletes what is over, unless whoever ended it is still about to. */
+  /** Removes a dead stream, unless the deleting gateway is still within its grace period. */
   async #clear(log: StreamLog): Promise<void> {
     const { deletedMs } = log.follower.state
     if (deletedMs === null) await this.delete(log, 'absent')
-    else if (this.deps.clock.wallMs() - deletedMs > DELETE_GRACE_MS) await this.#drop(log)
+    else if (this.deps.clock.wallMs() - deletedMs > DELETE_GRACE_MS) await this.#deleteTopic(log)
   }
 
-  async #end(log: StreamLog, { created }: StreamState): Promise<void> {
-    await this.#drop(log)
+  async #remove(log: StreamLog, { created }: StreamState): Promise<void> {
+    await this.#deleteTopic(log)
     const source = created?.source ?? null
     if (source !== null) await this.release(source, log.follower.topic.id)
   }
 
-  async #drop({ follower }: StreamLog): Promise<void> {
-    this.#kept.delete(follower.topic.name)
+  async #deleteTopic({ follower }: StreamLog): Promise<void> {
+    this.#cache.delete(follower.topic.name)
     await this.deps.upstream.deleteTopic(follower.topic.name).catch((error: unknown) => {
       if (!isMissing(error)) throw error
     })
@@ -189,23 +187,25 @@ export class Streams {
       'retention.ms': '-1',
     }
     try {
-      return this.#keep(await this.deps.upstream.createTopic({ name, partitions: 1, settings }))
+      return this.#cachedLog(
+        await this.deps.upstream.createTopic({ name, partitions: 1, settings }),
+      )
     } catch (error) {
       if (hasCode(error, ErrorCode.TOPIC_ALREADY_EXISTS)) return null
       throw error
     }
   }
 
-  #keep(topic: TopicInfo): StreamLog {
-    const last = this.#kept.get(topic.name)
+  #cachedLog(topic: TopicInfo): StreamLog {
+    const last = this.#cache.get(topic.name)
     const known = last?.follower.topic.id === topic.id ? last : null
     const isOurs = known !== null && (this.#own === null || this.#own.has(known))
     const log = isOurs ? known : new StreamLog(this.deps, topic, known?.follower.state)
     this.#own?.add(log)
-    this.#kept.delete(topic.name)
-    this.#kept.set(topic.name, log)
-    const [oldest] = this.#kept.keys()
-    if (this.#kept.size > KEPT_MAX && oldest !== undefined) this.#kept.delete(oldest)
+    this.#cache.delete(topic.name)
+    this.#cache.set(topic.name, log)
+    const [oldest] = this.#cache.keys()
+    if (this.#cache.size > CACHED_MAX && oldest !== undefined) this.#cache.delete(oldest)
     return log
   }
 

@@ -1,6 +1,6 @@
-// What a reader of a stream sees: the pieces of other logs that a fork begins with, then its own,
-// as one row of messages. Positions go through all of them, so an offset that the source gave out
-// means the same in the fork. Only what the stream's state knows of is shown.
+// Reads a stream as one sequence of messages: first the pieces inherited by a fork, then its own
+// log. Positions are continuous across pieces, so an offset from the source is valid in the fork.
+// Reads stop at the end of the given state.
 import type { GatewayDeps } from '../../deps.ts'
 import { ProblemError } from '../../problems.ts'
 import { assert } from '../../../src/base/assert.ts'
@@ -12,13 +12,13 @@ import { RecordCursor } from '../../../src/record/cursor.ts'
 import * as header from '../../../src/record/header.ts'
 import { recordsSection, type SectionSource } from '../../../src/record/section.ts'
 
-/** A stretch of a stream. */
+/** A range of messages. */
 export interface Slice {
-  /** Views of what `release` gives back. */
+  /** Views that are valid until `release`. */
   readonly messages: readonly Uint8Array[]
-  /** Position behind it. */
+  /** The position after the range. */
   readonly next: number
-  /** Gives back the memory that the messages lie in; called exactly once. */
+  /** Releases the memory of the messages. Call it exactly once. */
   release(): void
 }
 
@@ -30,14 +30,14 @@ export function piecesOf(state: StreamState, topic: TopicInfo): readonly Piece[]
   return [...pieces, own]
 }
 
-/** The same parts, cut off at a position and some bytes of the message there. */
+/** Truncates the pieces at position `end`, plus `bytes` of the message there. */
 export function cutAt(pieces: readonly Piece[], end: number, bytes: number): readonly Piece[] {
   const kept = pieces.filter(({ base }) => base < end || (base === end && bytes > 0))
   return kept.map((piece) => (piece.end < end ? piece : { ...piece, end, bytes }))
 }
 
-/** Adds the messages of the batch at `at` that lie in the piece, at or behind `from`. */
-function take(
+/** Adds the batch's messages that are inside the piece and at or after `from`. */
+function collectMessages(
   messages: Uint8Array[],
   piece: Piece,
   from: number,
@@ -49,7 +49,7 @@ function take(
   while (cursor.next()) {
     const position = base + cursor.offsetDelta
     if (position < from || position > piece.end) continue
-    // What tells of the stream itself has no value.
+    // Control entries have no value.
     const message = cursor.value()
     if (message === null) continue
     if (position < piece.end) messages.push(message)
@@ -58,8 +58,8 @@ function take(
 }
 
 /**
- * Messages from `position` on: some, if there are any, and no more than `bytesMax` but for the last
- * batch.
+ * Reads messages from `position` on, at least one if any exist. Only the last batch may exceed
+ * `bytesMax`.
  */
 export async function readSlice(
   deps: GatewayDeps,
@@ -89,11 +89,11 @@ export async function readSlice(
         )
         reads.push(read)
         const known = messages.length
-        if (read.parts.length === 0) throw shortened()
+        if (read.parts.length === 0) throw dataDeleted()
         for (const batch of batchesIn(read)) {
-          if (isOfStream(...batch, producer)) take(messages, piece, next, batch, source)
+          if (isOfStream(...batch, producer)) collectMessages(messages, piece, next, batch, source)
         }
-        // What has no messages need not be held.
+        // Release a read without messages at once.
         if (messages.length === known) reads.pop()?.release()
         else for (const part of read.parts) bytes += part.length
         next = Math.min(end, piece.base + read.nextOffset)
@@ -106,7 +106,7 @@ export async function readSlice(
   }
 }
 
-/** What was appended at once, as far as a view has it. */
+/** The visible messages of one append. */
 export interface Group {
   /** Position of the first message. */
   readonly position: number
@@ -114,7 +114,7 @@ export interface Group {
   readonly lengths: readonly number[]
 }
 
-/** The first group at or behind `position`; null when there is none. */
+/** Returns the first group at or after `position`, or null. */
 export async function groupAt(
   deps: GatewayDeps,
   pieces: readonly Piece[],
@@ -130,7 +130,7 @@ export async function groupAt(
       const request = { from: next - piece.base, bytesMax: 1, waitMs: 0 }
       const read = await deps.upstream.read(place, request)
       try {
-        if (read.parts.length === 0) throw shortened()
+        if (read.parts.length === 0) throw dataDeleted()
         for (const batch of batchesIn(read)) {
           for (const entry of entriesAt(...batch, producer, source)) {
             const first = Math.max(next, piece.base + entry.offset)
@@ -152,10 +152,10 @@ export async function groupAt(
   return null
 }
 
-const shortened = (): ProblemError =>
+const dataDeleted = (): ProblemError =>
   new ProblemError({
     status: 410,
     type: 'gone',
     title: 'The data is gone',
-    detail: 'What lies at this offset is not kept any more: read on from the end, with offset=now',
+    detail: 'The data at this offset was deleted: continue from the end with offset=now',
   })
