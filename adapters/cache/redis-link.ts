@@ -1,49 +1,48 @@
-// A connection to Redis that costs little when Redis is gone, silent, slow or out of its mind: an
-// answer that does not come at once is done without, and after a few of them in a row the
-// connection is given up and nobody asks for some seconds. Nothing waits for a connection. What
-// goes wrong is told once, and that it is over once more.
+// A Redis connection with a circuit breaker, so that a failed or slow Redis costs little. A late
+// reply counts as a miss. After several late replies in a row the link disconnects and backs off
+// for some seconds. Callers never wait for a connection. Each outage and recovery is logged once.
 //
-//   away ──ready──▶ up ──closed, or late answers──▶ away, for some seconds
+//   down ──ready──▶ up ──closed, or late replies──▶ down, with backoff
 import { Redis } from 'ioredis'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 
-/** Where a Redis is, with its secrets. */
+/** Address and credentials of a Redis server. */
 export interface RedisPlace {
   readonly host: string
   readonly port: number
   readonly db: number
   readonly username?: string
   readonly password?: string
-  /** Given for TLS: its certificate is verified. */
+  /** Enables TLS with certificate verification. */
   readonly tls?: object
 }
 
-/** What a connection needs of the program. */
+/** Dependencies of a RedisLink. */
 export interface LinkPorts {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs' | 'turn'>
   readonly log: Telemetry['log']
-  /** How long it is left alone when it fails, in ms; `REST_MS` if absent. */
+  /** Initial reconnect backoff. Defaults to `BACKOFF_MS`. */
   readonly restMs?: number
 }
 
-/** How long anybody waits for an answer, in ms. */
-const ANSWER_MS = 30
-/** Late answers in a row for which the connection is given up: more than one read asks for. */
+/** Maximum wait for a reply. */
+const REPLY_TIMEOUT_MS = 30
+/** Consecutive late replies that force a disconnect. One read sends fewer commands than this. */
 const LATE_MAX = 16
-/** Questions without an answer, late ones included: each may bring 1 MiB. */
-const ASKED_MAX = 64
-/** Silence after which the connection is closed, and time to make one, in ms. */
-const SILENCE_MS = 1_000
-/** How long it is left alone, in ms; twice as long each time if it did not last. */
-const REST_MS = 5_000
-const REST_MS_MAX = 60_000
-/** How long a connection lasts that does, in ms. */
+/** Maximum commands in flight, including late ones. Each reply can carry 1 MiB. */
+const IN_FLIGHT_MAX = 64
+/** Timeout for connecting and for a silent socket. */
+const SOCKET_TIMEOUT_MS = 1_000
+/** Reconnect backoff. It doubles after each short-lived connection. */
+const BACKOFF_MS = 5_000
+const BACKOFF_MS_MAX = 60_000
+/** A connection that lasts this long resets the backoff. */
 const STEADY_MS = 60_000
 
 const OPTIONS = {
-  connectTimeout: SILENCE_MS,
-  socketTimeout: SILENCE_MS,
+  connectTimeout: SOCKET_TIMEOUT_MS,
+  socketTimeout: SOCKET_TIMEOUT_MS,
   disconnectTimeout: 100,
   enableOfflineQueue: false,
   autoResendUnfulfilledCommands: false,
@@ -53,41 +52,40 @@ const OPTIONS = {
   disableClientInfo: true,
 } as const
 
-/** One connection, made again whenever it is lost. */
+/** A single connection that reconnects automatically. */
 export class RedisLink {
   readonly #redis: Redis
   readonly #ports: LinkPorts
-  /** What is told with each line in the log. */
-  readonly #about: Readonly<Record<string, string>>
-  #asked = 0
+  readonly #logFields: Readonly<Record<string, string>>
+  #inFlight = 0
   #late = 0
-  #isAway = false
+  #isDown = false
   #hasRefused = false
   #upSinceMs = -Infinity
-  /** It was closed without a word, and is being made again at once. */
-  #isAgain = false
-  #restMs: number
-  /** The first that went wrong with the connection. */
-  #why: string | null = null
+  /** True during the immediate reconnect that follows a clean close by the server. */
+  #isReconnecting = false
+  #backoffMs: number
+  /** The first error on the current connection. */
+  #firstError: string | null = null
 
-  /** `use` tells what it is for. */
-  constructor(where: RedisPlace, use: string, ports: LinkPorts) {
+  /** `use` labels the connection in logs. */
+  constructor(address: RedisPlace, use: string, ports: LinkPorts) {
     this.#ports = ports
-    this.#restMs = ports.restMs ?? REST_MS
-    this.#about = { server: `${where.host}:${where.port}`, use }
-    this.#redis = new Redis({ ...OPTIONS, ...where, retryStrategy: () => this.#lost() })
-    this.#redis.on('ready', () => this.#ready())
+    this.#backoffMs = ports.restMs ?? BACKOFF_MS
+    this.#logFields = { server: `${address.host}:${address.port}`, use }
+    this.#redis = new Redis({ ...OPTIONS, ...address, retryStrategy: () => this.#onDisconnect() })
+    this.#redis.on('ready', () => this.#onReady())
     this.#redis.on('error', (error: Error) => {
-      this.#why ??= reasonOf(error)
-      // A database that is not there leaves it open, with another one.
+      this.#firstError ??= reasonOf(error)
+      // A failed SELECT would leave the connection open on the wrong database.
       if (error.name === 'ReplyError') this.#redis.disconnect(true)
     })
   }
 
-  /** What Redis answers; null when it does not, not soon enough, or with an error. */
-  async ask<T>(question: (redis: Redis) => Promise<T>): Promise<T | null> {
-    const answer = this.tell(question)
-    if (answer === null) return null
+  /** Sends a command and returns its reply, or null on a timeout or any failure. */
+  async ask<T>(command: (redis: Redis) => Promise<T>): Promise<T | null> {
+    const reply = this.tell(command)
+    if (reply === null) return null
     const { clock } = this.#ports
     return new Promise((resolve) => {
       let isOpen = true
@@ -96,12 +94,12 @@ export class RedisLink {
         isOpen = false
         resolve(null)
         if (++this.#late < LATE_MAX) return
-        this.#why ??= `it takes longer than ${ANSWER_MS} ms to answer`
+        this.#firstError ??= `it takes longer than ${REPLY_TIMEOUT_MS} ms to answer`
         this.#redis.disconnect(true)
       }
-      // Where this program was late itself, the answer is there already: it is read first.
-      const cancel = clock.after(ANSWER_MS, () => clock.turn(late))
-      void answer.then((value) => {
+      // If the event loop stalled, the reply may already be buffered. Allow one turn to read it.
+      const cancel = clock.after(REPLY_TIMEOUT_MS, () => clock.turn(late))
+      void reply.then((value) => {
         cancel()
         if (isOpen) this.#late = 0
         isOpen = false
@@ -110,61 +108,61 @@ export class RedisLink {
     })
   }
 
-  /** As `ask`, for whoever does not wait; null where it is not even sent. Never rejects. */
-  tell<T>(question: (redis: Redis) => Promise<T>): Promise<T | null> | null {
-    if (this.#redis.status !== 'ready' || this.#asked >= ASKED_MAX) return null
-    this.#asked++
-    return question(this.#redis)
-      .catch((error: unknown) => this.#refused(error))
-      .finally(() => this.#asked--)
+  /** Sends a command without a timeout. Returns null if it was not sent. Never rejects. */
+  tell<T>(command: (redis: Redis) => Promise<T>): Promise<T | null> | null {
+    if (this.#redis.status !== 'ready' || this.#inFlight >= IN_FLIGHT_MAX) return null
+    this.#inFlight++
+    return command(this.#redis)
+      .catch((error: unknown) => this.#onCommandError(error))
+      .finally(() => this.#inFlight--)
   }
 
-  /** Closes it for ever. */
+  /** Disconnects and stops reconnecting. */
   close(): void {
     this.#redis.disconnect()
   }
 
-  #ready(): void {
+  #onReady(): void {
     this.#upSinceMs = this.#ports.clock.monotonicMs()
     this.#late = 0
-    this.#isAgain = false
+    this.#isReconnecting = false
     this.#hasRefused = false
-    if (!this.#isAway) return
-    this.#isAway = false
-    this.#ports.log('info', 'shared cache is back', this.#about)
+    if (!this.#isDown) return
+    this.#isDown = false
+    this.#ports.log('info', 'shared cache is back', this.#logFields)
   }
 
-  /** Called when the connection is lost or was never made; returns the ms until the next one. */
-  #lost(): number {
-    const why = this.#why
-    this.#why = null
-    if (this.#isAway) return this.#restMs
-    const { clock, log, restMs = REST_MS } = this.#ports
+  /** Handles a lost or failed connection. Returns the reconnect delay in ms. */
+  #onDisconnect(): number {
+    const why = this.#firstError
+    this.#firstError = null
+    if (this.#isDown) return this.#backoffMs
+    const { clock, log, restMs = BACKOFF_MS } = this.#ports
     const isSteady = clock.monotonicMs() - this.#upSinceMs >= STEADY_MS
-    // Redis closes what was idle for long: nobody has to hear of that.
-    if (isSteady && why === null && !this.#isAgain) {
-      this.#isAgain = true
+    // Redis closes idle connections. That is not an outage, so reconnect without logging.
+    if (isSteady && why === null && !this.#isReconnecting) {
+      this.#isReconnecting = true
       return 0
     }
-    this.#isAway = true
-    this.#restMs = isSteady ? restMs : Math.min(this.#restMs * 2, REST_MS_MAX)
+    this.#isDown = true
+    this.#backoffMs = isSteady ? restMs : Math.min(this.#backoffMs * 2, BACKOFF_MS_MAX)
     log('warn', 'shared cache is away', {
-      ...this.#about,
+      ...this.#logFields,
       why: why ?? 'it closed the connection',
     })
-    return this.#restMs
+    return this.#backoffMs
   }
 
-  #refused(error: unknown): null {
+  #onCommandError(error: unknown): null {
     if (error instanceof Error && error.name === 'ReplyError' && !this.#hasRefused) {
       this.#hasRefused = true
-      this.#ports.log('warn', 'shared cache refuses', { ...this.#about, why: reasonOf(error) })
+      this.#ports.log('warn', 'shared cache refuses', { ...this.#logFields, why: reasonOf(error) })
     }
     return null
   }
 }
 
-/** Servers repeat what they do not understand, a password too: only their code is told. */
+/** Describes an error for the log. Replies can echo the password, so only their code is kept. */
 const reasonOf = (error: Error): string =>
   error.name === 'ReplyError'
     ? `it says ${/^[A-Z]{1,20}/.exec(error.message)?.[0] ?? 'no'}: look at user, password and ` +

@@ -1,7 +1,7 @@
-// Redis as what gateways share: blocks of the archive, and quotas. Blocks live for an hour and
-// have the name of their bucket in their keys. A quota is two buckets of tokens that a script fills
-// and takes from in one step, by the clock of Redis, so that all gateways count as one. Both have a
-// connection of their own, or small questions would wait behind large answers.
+// Redis as the gateways' shared cache for archive blocks and quotas. Blocks expire after an hour. A
+// quota is two token buckets. A Lua script refills and charges them atomically on the Redis clock,
+// so all gateways share one limit. Blocks and quotas use separate connections, because small quota
+// commands would otherwise queue behind large replies.
 //
 //   stratalog:block:<bucket>|<object>#<index>     string
 //   stratalog:quota:<realm>|<principal>           hash: requests, bytes, at
@@ -14,28 +14,27 @@ import {
 } from '../../src/ports/shared-cache.ts'
 import { RedisLink, type LinkPorts, type RedisPlace } from './redis-link.ts'
 
-/** How long a block is kept, in seconds. */
 const BLOCK_TTL_S = 3_600
-/** Blocks that are on their way to Redis at once; others are not kept. */
+/** Maximum block writes in flight. Further blocks are not cached. */
 const PUTS_MAX = 16
 
-/** What Redis does for gateways. */
+/** The block cache and quotas of one Redis server. */
 export interface RedisCache {
   readonly blocks: SharedBlocks
-  /** Quotas of `realm`: principals of another one are others, whatever they are called. */
+  /** Returns the quotas of `realm`. Each realm has its own namespace of principals. */
   quotas(realm: string): SharedQuotas
   close(): void
 }
 
 /**
- * Shares what gateways have at `redis://user:password@host:port/database`, or `rediss:` for TLS.
- * Begins to connect and does not wait for it. Throws UsageError for a URL that is none.
+ * Opens `redis://user:password@host:port/database`, or `rediss:` for TLS. Connects in the
+ * background. Throws UsageError for an invalid URL.
  */
 export function openRedis(url: string, ports: LinkPorts): RedisCache {
-  const where = placeOf(url)
+  const address = parseAddress(url)
   const links: RedisLink[] = []
   const connect = (use: string): RedisLink => {
-    const link = new RedisLink(where, use, ports)
+    const link = new RedisLink(address, use, ports)
     links.push(link)
     return link
   }
@@ -48,11 +47,11 @@ export function openRedis(url: string, ports: LinkPorts): RedisCache {
   }
 }
 
-/** `redis[s]:`, user and password if any, host, port and database if any. */
+/** Matches `redis[s]://[user:password@]host[:port][/database]`. */
 const URL_FORM =
   /^redis(s?):\/\/(?:([^:@/]*):([^@/]*)@)?(\[[\da-f:]+\]|[\w.-]+)(?::(\d+))?\/?(\d*)$/i
 
-function placeOf(url: string): RedisPlace {
+function parseAddress(url: string): RedisPlace {
   const [, tls, username, password, host, port = '6379', db] = URL_FORM.exec(url) ?? []
   try {
     if (host === undefined || Number(port) > 65_535) throw new URIError()
@@ -63,10 +62,10 @@ function placeOf(url: string): RedisPlace {
       ...(tls && { tls: {} }),
     }
   } catch {
-    // Neither the URL nor a cause: there may be a password in it.
+    // Omit the URL and the cause, which may contain a password.
     throw new UsageError(
       'Cannot use --cache: write redis://user:password@host:6379/0, or rediss: for TLS, with ' +
-        'signs of the password such as / and @ as %2F and %40',
+        'password characters such as / and @ as %2F and %40',
     )
   }
 }
@@ -94,7 +93,7 @@ function blocksOver(link: RedisLink): SharedBlocks {
   }
 }
 
-/** As edge/auth/quota.ts counts. Buckets are forgotten once they are full again, or in a day. */
+/** The algorithm of edge/auth/quota.ts. Token buckets expire once full, or after a day. */
 const SPEND = `
 local perSecond = { tonumber(ARGV[1]), tonumber(ARGV[2]) }
 local burst, bytes = tonumber(ARGV[3]), tonumber(ARGV[4])

@@ -1,31 +1,25 @@
-// The cache of a Worker's data centre as a cache of blocks, by the Cache API. Each block stands
-// under a URL that nobody can ask for: the Worker itself answers there. A Worker ends with its
-// request, so what is put has to be kept alive beyond it; whoever reads never waits for that.
+// A block cache on the Cache API of a Worker's data centre. Cache keys are URLs that the Worker
+// itself serves, so clients cannot fetch the blocks. A Worker stops when its request ends, so cache
+// writes are registered with `keepAlive`. Readers never wait for a write.
 import { SHARED_BLOCK_BYTES_MAX, type SharedBlocks } from '../../src/ports/shared-cache.ts'
 
-/** How long a block may be kept, in seconds: its bytes never change. */
+/** Blocks are immutable, so a long lifetime is safe. */
 const BLOCK_TTL_S = 86_400
 
-/** What is used of the Cache API. */
+/** The subset of the Cache API that this adapter uses. */
 export type WebCache = Pick<Cache, 'match' | 'put'>
 
-/** Has the runtime wait for work that goes on behind a request. */
+/** Keeps the Worker running until `work` settles, like `waitUntil`. */
 export type KeepAlive = (work: Promise<unknown>) => void
 
-/**
- * Blocks in the cache of the data centre, null where there is none: under a path that only the
- * Worker behind `url` answers. `keepAlive` as below.
- */
+/** Opens the data centre's cache for the Worker at `url`. Returns null if there is no cache. */
 export function openDataCentreBlocks(url: string, keepAlive: KeepAlive): SharedBlocks | null {
   const { caches } = globalThis as { readonly caches?: { readonly default?: WebCache } }
   if (caches?.default === undefined) return null
   return openWebBlocks(caches.default, new URL('/v1/blocks/', url).href, keepAlive)
 }
 
-/**
- * Blocks in `cache`, under URLs below `base`, which ends in a slash. `keepAlive` has the runtime
- * wait for what goes on behind a request.
- */
+/** Stores blocks in `cache` under the URL prefix `base`, which must end in a slash. */
 export function openWebBlocks(cache: WebCache, base: string, keepAlive: KeepAlive): SharedBlocks {
   const urlOf = (key: string): string => base + encodeURIComponent(key)
   return {
@@ -40,9 +34,9 @@ export function openWebBlocks(cache: WebCache, base: string, keepAlive: KeepAliv
     },
     put: (key, bytes, done) => {
       const headers = { 'cache-control': `max-age=${BLOCK_TTL_S}` }
-      const answer = new Response(bytes as Uint8Array<ArrayBuffer>, { headers })
+      const response = new Response(bytes as Uint8Array<ArrayBuffer>, { headers })
       const ended = (): void => done?.()
-      keepAlive(cache.put(urlOf(key), answer).then(ended, ended))
+      keepAlive(cache.put(urlOf(key), response).then(ended, ended))
     },
   }
 }

@@ -1,29 +1,28 @@
-// The two entropy codes of zstd (RFC 8878, sections 4.1 and 4.2): FSE, whose states follow from one
-// another, and Huffman codes, whose lengths come as FSE or plain. Both are read from the end of a
-// run of bytes to its beginning. It knows nothing of blocks.
+// The entropy decoders of zstd: Finite State Entropy (FSE) and Huffman (RFC 8878, sections 4.1 and
+// 4.2). Both read their bit streams backwards. Block structure is handled in unzstd.ts.
 import { FormatError } from '../../src/base/errors.ts'
 
-/** Bits of `bytes`, read backwards from behind the highest one that is set, which is no data. */
+/** Reads a bit stream backwards. The highest set bit of the last byte is an end mark, not data. */
 export class BackwardBits {
   readonly #bytes: Uint8Array
-  /** Bits that are left; below 0 once more were taken than there are, which read as zeros. */
+  /** Remaining bits. Negative after an overrun; the missing bits read as zeros. */
   left: number
 
   constructor(bytes: Uint8Array) {
     const last = bytes.at(-1) ?? 0
-    if (last === 0) throw new FormatError('A zstd bit stream has no end')
+    if (last === 0) throw new FormatError('A zstd bit stream has no end mark')
     this.#bytes = bytes
     this.left = bytes.length * 8 - 1 - Math.clz32(last << 24)
   }
 
-  /** The next `count` bits, up to 16, which stay. */
+  /** Returns the next `count` bits, at most 16, without consuming them. */
   peek(count: number): number {
     const from = this.left - count
     if (from < 0) return from <= -16 ? 0 : (this.#at(0) << -from) & ((1 << count) - 1)
     return (this.#at(from >>> 3) >>> (from & 7)) & ((1 << count) - 1)
   }
 
-  /** The next `count` bits, up to 32. */
+  /** Consumes the next `count` bits, at most 32. */
   take(count: number): number {
     if (count > 16) return this.take(count - 16) * 65536 + this.take(16)
     const value = this.peek(count)
@@ -37,30 +36,30 @@ export class BackwardBits {
   }
 }
 
-/** An FSE table: of each state its symbol, and how the next state follows from some more bits. */
+/** An FSE decoding table, indexed by state. The next state is the base plus `bits` input bits. */
 export interface FseTable {
-  /** Bits of the first state. */
+  /** The accuracy log, which is the bit width of the initial state. */
   readonly accuracy: number
   readonly symbols: Uint8Array
   readonly bits: Uint8Array
   readonly bases: Uint16Array
 }
 
-/** The table of symbols with these shares of `2 ** accuracy`; -1 is less than one. */
-export function fseTable(shares: readonly number[], accuracy: number): FseTable {
+/** Builds a table from probabilities that sum to `2 ** accuracy`. -1 means "less than one". */
+export function fseTable(probabilities: readonly number[], accuracy: number): FseTable {
   const size = 1 << accuracy
   const symbols = new Uint8Array(size)
   const bits = new Uint8Array(size)
   const bases = new Uint16Array(size)
-  const next = shares.map((share) => Math.abs(share))
+  const next = probabilities.map((probability) => Math.abs(probability))
   let high = size
-  shares.forEach((share, symbol) => {
-    if (share === -1) symbols[--high] = symbol
+  probabilities.forEach((probability, symbol) => {
+    if (probability === -1) symbols[--high] = symbol
   })
   const step = (size >> 1) + (size >> 3) + 3
   let at = 0
-  shares.forEach((share, symbol) => {
-    for (let i = 0; i < share; i++) {
+  probabilities.forEach((probability, symbol) => {
+    for (let i = 0; i < probability; i++) {
       symbols[at] = symbol
       do at = (at + step) & (size - 1)
       while (at >= high)
@@ -77,7 +76,7 @@ export function fseTable(shares: readonly number[], accuracy: number): FseTable 
   return { accuracy, symbols, bits, bases }
 }
 
-/** A table of one symbol, which takes no bits. */
+/** Builds the table for RLE mode: a single symbol that consumes no bits. */
 export const constantTable = (symbol: number): FseTable => ({
   accuracy: 0,
   symbols: Uint8Array.of(symbol),
@@ -85,7 +84,7 @@ export const constantTable = (symbol: number): FseTable => ({
   bases: new Uint16Array(1),
 })
 
-/** Reads a table's description at `from`; returns where it ends as well. */
+/** Parses the FSE table description at `from`. Returns the table and the end position. */
 export function readFseTable(
   bytes: Uint8Array,
   from: number,
@@ -99,11 +98,11 @@ export function readFseTable(
   }
   const accuracy = peek(4) + 5
   bit += 4
-  if (accuracy > accuracyMax) throw new FormatError('A zstd table is too exact')
-  const shares: number[] = []
+  if (accuracy > accuracyMax) throw new FormatError('A zstd table has too large an accuracy log')
+  const probabilities: number[] = []
   for (let left = 1 << accuracy; left > 0;) {
-    if (shares.length > symbolMax) throw new FormatError('A zstd table has too many symbols')
-    // Values 0 to left + 1 take this many bits, the smaller ones one bit less.
+    if (probabilities.length > symbolMax) throw new FormatError('A zstd table has too many symbols')
+    // Values in [0, left + 1] take `width` bits. The smallest take one bit less.
     const width = 32 - Math.clz32(left + 1)
     const spare = (1 << width) - 2 - left
     const short = peek(width - 1)
@@ -111,23 +110,24 @@ export function readFseTable(
     const value = short < spare ? short : long < 1 << (width - 1) ? long : long - spare
     bit += short < spare ? width - 1 : width
     left -= Math.abs(value - 1)
-    shares.push(value - 1)
+    probabilities.push(value - 1)
     if (value !== 1) continue
     for (let more = 3; more === 3;) {
       more = peek(2)
       bit += 2
-      for (let i = 0; i < more; i++) shares.push(0)
-      if (shares.length > symbolMax + 1) throw new FormatError('A zstd table has too many symbols')
+      for (let i = 0; i < more; i++) probabilities.push(0)
+      if (probabilities.length > symbolMax + 1)
+        throw new FormatError('A zstd table has too many symbols')
     }
   }
   const end = Math.ceil(bit / 8)
-  const total = shares.reduce((sum, share) => sum + Math.abs(share), 0)
-  if (total !== 1 << accuracy) throw new FormatError('A zstd table has false shares')
+  const total = probabilities.reduce((sum, probability) => sum + Math.abs(probability), 0)
+  if (total !== 1 << accuracy) throw new FormatError('A zstd table has invalid probabilities')
   if (end > bytes.length) throw new FormatError('A zstd table is cut off')
-  return { table: fseTable(shares, accuracy), end }
+  return { table: fseTable(probabilities, accuracy), end }
 }
 
-/** A Huffman table: by the next `bits` bits, the symbol times 16 plus the length of its code. */
+/** A Huffman table indexed by the next `bits` bits. An entry is `symbol * 16 + code length`. */
 export interface HuffmanTable {
   readonly bits: number
   readonly table: Uint16Array
@@ -135,7 +135,7 @@ export interface HuffmanTable {
 
 const HUFFMAN_BITS_MAX = 11
 
-/** Reads the description of a Huffman table at `from`; returns where it ends as well. */
+/** Parses the Huffman table description at `from`. Returns the table and the end position. */
 export function readHuffmanTable(
   bytes: Uint8Array,
   from: number,
@@ -154,7 +154,7 @@ export function readHuffmanTable(
   return { table: huffmanTable(weights), end }
 }
 
-/** Weights that two states give in turn, until the bits are used up. */
+/** Decodes FSE-compressed weights with two interleaved states. */
 function readWeights(bytes: Uint8Array): number[] {
   const { table, end } = readFseTable(bytes, 0, { accuracyMax: 6, symbolMax: 255 })
   const input = new BackwardBits(bytes.subarray(end))
@@ -174,7 +174,7 @@ function readWeights(bytes: Uint8Array): number[] {
   return weights
 }
 
-/** The table of symbols with these weights; that of the last one follows from the others. */
+/** Builds a table from symbol weights. The last symbol's weight is implied. */
 function huffmanTable(weights: readonly number[]): HuffmanTable {
   if (weights.some((weight) => weight > HUFFMAN_BITS_MAX)) {
     throw new FormatError('A zstd Huffman table has a code that is too long')
@@ -183,14 +183,14 @@ function huffmanTable(weights: readonly number[]): HuffmanTable {
   const bits = sum === 0 ? 0 : 32 - Math.clz32(sum)
   const rest = 2 ** bits - sum
   if (bits === 0 || bits > HUFFMAN_BITS_MAX || (rest & (rest - 1)) !== 0) {
-    throw new FormatError('A zstd Huffman table has false weights')
+    throw new FormatError('A zstd Huffman table has invalid weights')
   }
   const all = [...weights, 32 - Math.clz32(rest)]
   const table = new Uint16Array(1 << bits)
   let at = 0
   for (let weight = 1; weight <= bits; weight++) {
-    all.forEach((one, symbol) => {
-      if (one !== weight) return
+    all.forEach((symbolWeight, symbol) => {
+      if (symbolWeight !== weight) return
       const next = at + (1 << (weight - 1))
       table.fill(symbol * 16 + bits + 1 - weight, at, next)
       at = next
@@ -211,5 +211,5 @@ export function readHuffman(
     input.left -= entry & 15
     out[i] = entry >>> 4
   }
-  if (input.left !== 0) throw new FormatError('A zstd Huffman stream has another length')
+  if (input.left !== 0) throw new FormatError('A zstd Huffman stream has the wrong length')
 }

@@ -1,6 +1,6 @@
-// Decompresses gzip (RFC 1952 and 1951) into memory of a given size and never beyond it. Member
-// after member; sums and sizes are compared as zlib does it.
-// Bytes behind the last member are ignored.
+// A gzip decoder (RFC 1952 and 1951) that writes into a fixed-size buffer and stops when it is
+// full. It decodes concatenated members and verifies each CRC and size, as zlib does. Trailing
+// bytes after the last member are ignored.
 import { FormatError } from '../../src/base/errors.ts'
 import {
   GZIP_TRAILER_BYTES,
@@ -11,27 +11,27 @@ import { copyMatch } from '../../src/base/codecs/lz4.ts'
 
 /** Longest code of a Huffman table. */
 const CODE_BITS_MAX = 15
-/** Length codes from 257 on, distance codes from 0: extra bits, and the value without them. */
+/** Extra bits and base values of the length codes (from 257) and distance codes (from 0). */
 const LENGTH_BITS = [
   0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 5, 5, 0,
 ]
 const LENGTHS = basesOf(LENGTH_BITS, 3).with(28, 258)
 const DISTANCE_BITS = [0, 0, 0, 0, ...Array.from({ length: 26 }, (_, i) => (i >> 1) + 1)]
 const DISTANCES = basesOf(DISTANCE_BITS, 1)
-/** In which order the lengths of the codes for code lengths come. */
+/** Order of the code length alphabet in a dynamic block header. */
 const LENGTH_ORDER = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15]
 
 const END_OF_BLOCK = 256
 
-/** A Huffman table: by the next `bits` bits, the symbol times 16 plus the length of its code. */
+/** A Huffman table indexed by the next `bits` bits. An entry is `symbol * 16 + code length`. */
 interface Codes {
   readonly bits: number
   readonly table: Uint16Array
 }
 
 /**
- * Decompresses the gzip members in `bytes` to `out`; returns how many bytes they gave, or -1 when
- * `out` has no room for them. Throws FormatError when they are malformed.
+ * Decompresses all gzip members into `out`. Returns the bytes written, or -1 if `out` is too small.
+ * Throws FormatError for malformed input.
  */
 export function gunzipInto(bytes: Uint8Array, out: Uint8Array): number {
   let at = 0
@@ -53,11 +53,11 @@ export function gunzipInto(bytes: Uint8Array, out: Uint8Array): number {
   return to
 }
 
-/** Bits of a stream, the lowest of each byte first. */
+/** Reads a bit stream, least significant bit first. */
 class BitInput {
   readonly #bytes: Uint8Array
   #at: number
-  #held = 0
+  #buffer = 0
   #count = 0
 
   constructor(bytes: Uint8Array, at: number) {
@@ -65,36 +65,36 @@ class BitInput {
     this.#at = at
   }
 
-  /** The next `count` bits, up to 16. */
+  /** Consumes the next `count` bits, at most 16. */
   take(count: number): number {
     this.#fill(count)
     if (this.#count < count) throw new FormatError('A gzip member is cut off')
-    const value = this.#held & ((1 << count) - 1)
-    this.#held >>>= count
+    const value = this.#buffer & ((1 << count) - 1)
+    this.#buffer >>>= count
     this.#count -= count
     return value
   }
 
-  /** The symbol of the next code. */
+  /** Decodes one Huffman symbol. */
   symbol({ bits, table }: Codes): number {
     this.#fill(bits)
-    const entry = table[this.#held & ((1 << bits) - 1)] as number
+    const entry = table[this.#buffer & ((1 << bits) - 1)] as number
     const length = entry & 15
     if (length === 0 || length > this.#count) throw new FormatError('Gzip has an unknown code')
-    this.#held >>>= length
+    this.#buffer >>>= length
     this.#count -= length
     return entry >>> 4
   }
 
-  /** Leaves the rest of a byte that was begun; returns where the next one lies. */
+  /** Skips to the next byte boundary and returns its position. */
   align(): number {
     this.#at -= this.#count >>> 3
-    this.#held = 0
+    this.#buffer = 0
     this.#count = 0
     return this.#at
   }
 
-  /** `length` whole bytes, from the next one on: a view. */
+  /** Returns a view of `length` bytes from the next byte boundary. */
   raw(length: number): Uint8Array {
     const from = this.align()
     if (length > this.#bytes.length - from) throw new FormatError('A gzip member is cut off')
@@ -104,41 +104,41 @@ class BitInput {
 
   #fill(count: number): void {
     while (this.#count < count && this.#at < this.#bytes.length) {
-      this.#held |= (this.#bytes[this.#at++] as number) << this.#count
+      this.#buffer |= (this.#bytes[this.#at++] as number) << this.#count
       this.#count += 8
     }
   }
 }
 
-/** Decompresses one stream to `out[start…]`; returns its end there, -1 when there is no room. */
+/** Inflates one stream into `out` at `start`. Returns the end position, or -1 on overflow. */
 function inflate(input: BitInput, out: Uint8Array, start: number): number {
   let to = start
   for (let last = false; !last && to >= 0;) {
     last = input.take(1) === 1
     const kind = input.take(2)
     if (kind === 3) throw new FormatError('A gzip block has an unknown kind')
-    if (kind === 0) to = store(input, out, to)
+    if (kind === 0) to = copyStoredBlock(input, out, to)
     else {
       const [symbols, distances] = kind === 1 ? FIXED : readCodes(input)
-      to = expand(input, symbols, distances, { out, start, to })
+      to = decodeBlock(input, symbols, distances, { out, start, to })
     }
   }
   return to
 }
 
-function store(input: BitInput, out: Uint8Array, to: number): number {
+function copyStoredBlock(input: BitInput, out: Uint8Array, to: number): number {
   const sizes = input.raw(4)
   const length = (sizes[0] as number) | ((sizes[1] as number) << 8)
   const check = (sizes[2] as number) | ((sizes[3] as number) << 8)
-  if ((length ^ check) !== 0xffff) throw new FormatError('A gzip block has a false length')
+  if ((length ^ check) !== 0xffff) throw new FormatError('A gzip block has an invalid length')
   const bytes = input.raw(length)
   if (length > out.length - to) return -1
   out.set(bytes, to)
   return to + length
 }
 
-/** One compressed block. */
-function expand(
+/** Decodes one compressed block. Returns the end position in `out`, or -1 on overflow. */
+function decodeBlock(
   input: BitInput,
   symbols: Codes,
   distances: Codes,
@@ -163,14 +163,14 @@ function expand(
     const code = input.symbol(distances)
     const more = DISTANCE_BITS[code]
     if (more === undefined) throw new FormatError('Gzip has an unknown distance')
-    const back = (DISTANCES[code] as number) + input.take(more)
-    if (back > to - start) throw new FormatError('A gzip match reaches too far back')
+    const distance = (DISTANCES[code] as number) + input.take(more)
+    if (distance > to - start) throw new FormatError('A gzip match reaches too far back')
     if (length > out.length - to) return -1
-    to = copyMatch(out, to, back, length)
+    to = copyMatch(out, to, distance, length)
   }
 }
 
-/** The two tables of a block that brings its own. */
+/** Reads the literal/length and distance tables of a dynamic block. */
 function readCodes(input: BitInput): readonly [Codes, Codes] {
   const symbols = input.take(5) + 257
   const distances = input.take(5) + 1
@@ -195,7 +195,7 @@ function readCodes(input: BitInput): readonly [Codes, Codes] {
   return [codesOf(lengths.subarray(0, symbols)), codesOf(lengths.subarray(symbols))]
 }
 
-/** The table of the codes that have these lengths; 0 is a symbol without one. */
+/** Builds a canonical Huffman table from code lengths. Length 0 marks an unused symbol. */
 function codesOf(lengths: Uint8Array): Codes {
   const counts = new Uint16Array(CODE_BITS_MAX + 2)
   for (const length of lengths)
@@ -206,7 +206,7 @@ function codesOf(lengths: Uint8Array): Codes {
   for (let i = 1; i <= bits + 1; i++) {
     next[i] = ((next[i - 1] as number) + (counts[i] as number)) << 1
   }
-  // The first code behind the longest ones: more than there is room for is no code.
+  // Reject an over-subscribed code.
   if ((next[bits + 1] as number) > 2 << bits) throw new FormatError('Gzip has too many codes')
   const table = new Uint16Array(1 << bits)
   lengths.forEach((length, symbol) => {

@@ -1,7 +1,6 @@
-// The codecs of record batches in plain JavaScript, for Workers: nothing of Node, and no
-// WebAssembly, which they may not compile. Like the platform's it takes no memory beyond the limit,
-// whatever a stream declares. It writes uncompressed batches only; brokers compress for themselves
-// where a topic asks for it.
+// Record batch codecs in plain JavaScript, for Workers, which have no Node APIs and may not compile
+// WebAssembly. Output buffers never exceed the caller's limit, whatever size a stream declares.
+// This adapter only decompresses. Brokers compress batches if the topic requires it.
 import { decompressWith } from '../../src/base/codecs/decompress.ts'
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import { zstdFrames } from '../../src/base/codecs/zstd-frames.ts'
@@ -9,9 +8,9 @@ import type { Codec, Compression } from '../../src/ports/compression.ts'
 import { gunzipInto } from './inflate.ts'
 import { unzstdInto } from './unzstd.ts'
 
-/** Deflate's best: 258 bytes for every two bits. */
+/** Deflate's maximum ratio: 258 bytes from two bits. */
 const DEFLATE_EXPANSION_MAX = 1032
-/** The least that a gzip member takes. */
+/** Header plus trailer of a gzip member. */
 const GZIP_BYTES_MIN = 18
 
 /** The Compression port in plain JavaScript. Stateless. */
@@ -27,17 +26,17 @@ function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
   )
 }
 
-/** The last four bytes are the size of the last member, which mostly is the only one. */
+/** Tries a buffer of the last member's declared size first, since most inputs have one member. */
 function gunzip(bytes: Uint8Array, limit: number): Uint8Array {
   if (bytes.length < GZIP_BYTES_MIN) throw new FormatError('A gzip member is cut off')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const declared = view.getUint32(bytes.length - 4, true)
-  const most = Math.min(bytes.length * DEFLATE_EXPANSION_MAX, limit)
-  for (const size of [Math.min(declared, most), most]) {
+  const sizeMax = Math.min(bytes.length * DEFLATE_EXPANSION_MAX, limit)
+  for (const size of [Math.min(declared, sizeMax), sizeMax]) {
     const out = new Uint8Array(size)
     const length = gunzipInto(bytes, out)
-    if (length >= 0) return fitting(out, length)
-    if (size === most) break
+    if (length >= 0) return trim(out, length)
+    if (size === sizeMax) break
   }
   throw new FormatError('Gzip content is larger than allowed')
 }
@@ -51,13 +50,13 @@ function unzstd(bytes: Uint8Array, limit: number): Uint8Array {
     const end = unzstdInto(bytes, frame, out, to)
     if (end < 0) throw new FormatError('Zstd content is larger than allowed')
     if (frame.declared && end - to !== frame.sizeMax) {
-      throw new FormatError('A zstd frame has another size than it declares')
+      throw new FormatError('A zstd frame does not match its declared size')
     }
     to = end
   }
-  return fitting(out, to)
+  return trim(out, to)
 }
 
-/** The first `length` bytes, copied where most of the memory would be held for nothing. */
-const fitting = (out: Uint8Array, length: number): Uint8Array =>
+/** Returns the first `length` bytes. Copies them if a view would pin a mostly unused buffer. */
+const trim = (out: Uint8Array, length: number): Uint8Array =>
   length * 2 < out.length ? Uint8Array.from(out.subarray(0, length)) : out.subarray(0, length)

@@ -1,6 +1,6 @@
-// Decompresses zstd frames (RFC 8878) into memory of a given size and never beyond it. Where frames
-// and blocks begin is known before; here are literals and sequences. A frame's own checksum is not
-// looked at: batches have theirs.
+// A zstd decoder (RFC 8878) that writes into a fixed-size buffer and stops when it is full. The
+// caller has already validated frame and block boundaries; this file decodes literals and
+// sequences. Frame checksums are not verified, because record batches have their own CRC.
 import { FormatError } from '../../src/base/errors.ts'
 import { copyMatch } from '../../src/base/codecs/lz4.ts'
 import type { ZstdFrame } from '../../src/base/codecs/zstd-frames.ts'
@@ -18,12 +18,12 @@ import {
 const BLOCK_BYTES_MAX = 128 * 1024
 const BLOCK_HEADER_BYTES = 3
 
-/** One of the three codes of a sequence. */
+/** Parameters of one sequence field: literal length, offset or match length. */
 interface Code {
   readonly accuracyMax: number
   readonly symbolMax: number
-  /** Where a block brings no table. */
-  readonly usual: FseTable
+  /** The table for Predefined_Mode. */
+  readonly predefined: FseTable
 }
 
 const ones = (count: number): number[] => Array<number>(count).fill(1)
@@ -32,18 +32,21 @@ const rare = (count: number): number[] => Array<number>(count).fill(-1)
 
 const LITERALS: Code = {
   ...{ accuracyMax: 9, symbolMax: 35 },
-  usual: fseTable([4, 3, ...twos(11), ...ones(3), ...twos(9), 3, 2, ...ones(5), ...rare(4)], 6),
+  predefined: fseTable(
+    [4, 3, ...twos(11), ...ones(3), ...twos(9), 3, 2, ...ones(5), ...rare(4)],
+    6,
+  ),
 }
 const OFFSETS: Code = {
   ...{ accuracyMax: 8, symbolMax: 31 },
-  usual: fseTable([...ones(6), ...twos(3), ...ones(15), ...rare(5)], 5),
+  predefined: fseTable([...ones(6), ...twos(3), ...ones(15), ...rare(5)], 5),
 }
 const MATCHES: Code = {
   ...{ accuracyMax: 9, symbolMax: 52 },
-  usual: fseTable([1, 4, 3, ...twos(6), ...ones(37), ...rare(7)], 6),
+  predefined: fseTable([1, 4, 3, ...twos(6), ...ones(37), ...rare(7)], 6),
 }
 
-/** Extra bits of the codes of lengths, and the lengths without them. */
+/** Extra bits and base values of the length codes. */
 const LITERAL_BITS = [...Array<number>(16).fill(0), 1, 1, 1, 1, 2, 2, 3, 3, 4].concat([
   6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16,
 ])
@@ -53,23 +56,23 @@ const MATCH_BITS = [...Array<number>(32).fill(0), 1, 1, 1, 1, 2, 2, 3, 3, 4, 4, 
 ])
 const MATCH_BASES = basesOf(MATCH_BITS, 3)
 
-/** What a block may take over from the one before it. */
-interface Memory {
+/** Decoder state that carries over between the blocks of a frame. */
+interface FrameContext {
   huffman: HuffmanTable | null
   readonly tables: [FseTable | null, FseTable | null, FseTable | null]
-  /** The distances that were used last. */
+  /** The repeat offsets, most recent first. */
   readonly recent: [number, number, number]
 }
 
-/** A block's literals, which its sequences take from in order, and where those begin. */
+/** A block's decoded literals. Its sequences section starts at `end`. */
 interface Literals {
   readonly bytes: Uint8Array
   readonly end: number
 }
 
 /**
- * Decompresses `frame` of `bytes` to `out[start…]`; returns where it ends there, or -1 when there
- * is no room. Throws FormatError when it is malformed.
+ * Decompresses `frame` into `out` at `start`. Returns the end position, or -1 if `out` is too
+ * small. Throws FormatError for malformed input.
  */
 export function unzstdInto(
   bytes: Uint8Array,
@@ -77,7 +80,7 @@ export function unzstdInto(
   out: Uint8Array,
   start: number,
 ): number {
-  const memory: Memory = { huffman: null, tables: [null, null, null], recent: [1, 4, 8] }
+  const context: FrameContext = { huffman: null, tables: [null, null, null], recent: [1, 4, 8] }
   let to = start
   let at = frame.blocksAt
   for (let last = false; !last;) {
@@ -87,7 +90,7 @@ export function unzstdInto(
     const size = word >>> 3
     at += BLOCK_HEADER_BYTES
     if (kind === 2) {
-      to = expand(bytes.subarray(at, at + size), memory, { out, start, to })
+      to = decodeBlock(bytes.subarray(at, at + size), context, { out, start, to })
       if (to < 0) return -1
     } else {
       if (size > out.length - to) return -1
@@ -100,17 +103,17 @@ export function unzstdInto(
   return to
 }
 
-/** One compressed block. */
-function expand(
+/** Decodes one compressed block. Returns the end position in `out`, or -1 on overflow. */
+function decodeBlock(
   block: Uint8Array,
-  memory: Memory,
+  context: FrameContext,
   {
     out,
     start,
     to: from,
   }: { readonly out: Uint8Array; readonly start: number; readonly to: number },
 ): number {
-  const literals = readLiterals(block, memory)
+  const literals = readLiterals(block, context)
   let at = literals.end
   let count = block[at++] ?? 0
   if (count === 255) {
@@ -120,10 +123,10 @@ function expand(
   let to = from
   let used = 0
   const room = Math.min(out.length, from + BLOCK_BYTES_MAX)
-  const found = count > 0 ? new Sequences(block, at, memory) : null
-  for (let left = count; found !== null && left > 0; left--) {
-    found.next(left === 1)
-    const { literal, match, back } = found
+  const sequences = count > 0 ? new Sequences(block, at, context) : null
+  for (let left = count; sequences !== null && left > 0; left--) {
+    sequences.next(left === 1)
+    const { literal, match, back } = sequences
     if (literal > literals.bytes.length - used) throw new FormatError('Zstd lacks literals')
     if (literal + match > room - to) return tooLong(room, out)
     if (literal > 32) out.set(literals.bytes.subarray(used, used + literal), to)
@@ -141,13 +144,13 @@ function expand(
   return to + rest.length
 }
 
-/** -1 when `out` is full; else the block gives more than any may. */
+/** Returns -1 if `out` is full. Otherwise the block exceeds the format's limit, which throws. */
 function tooLong(room: number, out: Uint8Array): number {
   if (room === out.length) return -1
   throw new FormatError('A zstd block is above its maximum')
 }
 
-function readLiterals(block: Uint8Array, memory: Memory): Literals {
+function readLiterals(block: Uint8Array, context: FrameContext): Literals {
   const head = block[0] ?? 0
   const kind = head & 3
   const form = (head >>> 2) & 3
@@ -172,16 +175,16 @@ function readLiterals(block: Uint8Array, memory: Memory): Literals {
   let at = headBytes
   if (kind === 2) {
     const read = readHuffmanTable(block.subarray(0, end), at)
-    memory.huffman = read.table
+    context.huffman = read.table
     at = read.end
   }
-  if (memory.huffman === null) throw new FormatError('Zstd literals lack their codes')
+  if (context.huffman === null) throw new FormatError('Zstd literals lack their codes')
   const bytes = new Uint8Array(length)
-  readStreams(memory.huffman, block.subarray(at, end), bytes, form !== 0)
+  readStreams(context.huffman, block.subarray(at, end), bytes, form !== 0)
   return { bytes, end }
 }
 
-/** Literals lie in one stream, or in four of a quarter each, the sizes of three in front. */
+/** Decodes one literal stream, or four streams preceded by the sizes of the first three. */
 function readStreams(
   huffman: HuffmanTable,
   bytes: Uint8Array,
@@ -203,11 +206,11 @@ function readStreams(
   }
 }
 
-/** The sequences of a block: so many literals each, then a match of so many bytes from before. */
+/** Decodes a block's sequences: copy `literal` literals, then `match` bytes at distance `back`. */
 class Sequences {
   readonly #input: BackwardBits
   readonly #tables: readonly [FseTable, FseTable, FseTable]
-  readonly #recent: Memory['recent']
+  readonly #recent: FrameContext['recent']
   #literalState: number
   #offsetState: number
   #matchState: number
@@ -215,18 +218,18 @@ class Sequences {
   match = 0
   back = 0
 
-  constructor(block: Uint8Array, from: number, memory: Memory) {
-    const { tables, end } = readTables(block, from, memory)
+  constructor(block: Uint8Array, from: number, context: FrameContext) {
+    const { tables, end } = readTables(block, from, context)
     const input = new BackwardBits(block.subarray(end))
     this.#input = input
     this.#tables = tables
-    this.#recent = memory.recent
+    this.#recent = context.recent
     this.#literalState = input.take(tables[0].accuracy)
     this.#offsetState = input.take(tables[1].accuracy)
     this.#matchState = input.take(tables[2].accuracy)
   }
 
-  /** Reads the next one; behind the last one there has to be nothing. */
+  /** Decodes the next sequence. The last one must exhaust the bit stream. */
   next(isLast: boolean): void {
     const input = this.#input
     const [literals, offsets, matches] = this.#tables
@@ -238,31 +241,31 @@ class Sequences {
     this.literal = (LITERAL_BASES[literal] as number) + input.take(LITERAL_BITS[literal] as number)
     this.back = distance(value, this.literal, this.#recent)
     if (!isLast) {
-      this.#literalState = after(literals, this.#literalState, input)
-      this.#matchState = after(matches, this.#matchState, input)
-      this.#offsetState = after(offsets, this.#offsetState, input)
+      this.#literalState = nextState(literals, this.#literalState, input)
+      this.#matchState = nextState(matches, this.#matchState, input)
+      this.#offsetState = nextState(offsets, this.#offsetState, input)
     }
     if (isLast ? input.left !== 0 : input.left < 0) {
-      throw new FormatError('Zstd sequences have another length')
+      throw new FormatError('Zstd sequences have the wrong length')
     }
   }
 }
 
-const after = (table: FseTable, state: number, input: BackwardBits): number =>
+const nextState = (table: FseTable, state: number, input: BackwardBits): number =>
   (table.bases[state] as number) + input.take(table.bits[state] as number)
 
-/** The tables for literals, offsets and matches, and where their descriptions end. */
+/** Reads the literal length, offset and match length tables. Also returns the end position. */
 function readTables(
   block: Uint8Array,
   from: number,
-  memory: Memory,
+  context: FrameContext,
 ): { readonly tables: readonly [FseTable, FseTable, FseTable]; readonly end: number } {
   const modes = block[from] ?? 0
   if (modes & 3) throw new FormatError('A zstd block has reserved bits set')
   let end = from + 1
   const read = (code: Code, i: number): FseTable => {
     const mode = (modes >>> (6 - 2 * i)) & 3
-    let table = mode === 0 ? code.usual : (memory.tables[i] ?? null)
+    let table = mode === 0 ? code.predefined : (context.tables[i] ?? null)
     if (mode === 1) {
       const symbol = block[end++] ?? 0
       if (symbol > code.symbolMax) throw new FormatError('Zstd has an unknown code')
@@ -273,14 +276,14 @@ function readTables(
       end = found.end
     }
     if (table === null) throw new FormatError('Zstd repeats a table that is not there')
-    memory.tables[i] = table
+    context.tables[i] = table
     return table
   }
   return { tables: [read(LITERALS, 0), read(OFFSETS, 1), read(MATCHES, 2)], end }
 }
 
-/** What `value` stands for: one of the recent distances if it is small, which move then. */
-function distance(value: number, literal: number, recent: Memory['recent']): number {
+/** Resolves an offset value and updates the repeat offsets. Values 1 to 3 are repeat codes. */
+function distance(value: number, literal: number, recent: FrameContext['recent']): number {
   const which = value > 3 ? 3 : literal === 0 ? value : value - 1
   if (which === 0) return recent[0]
   const back = value > 3 ? value - 3 : which === 3 ? recent[0] - 1 : (recent[which] as number)

@@ -1,8 +1,8 @@
-// Azure Blob Storage for brokers, by Microsoft's SDK: it signs, sends and reads; MD5 is made by
-// OpenSSL and compared by the service. The SDK does not repeat anything: who asks knows how long
-// there is. Its connections are given an agent of this store's own, so that `close()` ends them.
+// Azure Blob Storage for brokers, using Microsoft's SDK. OpenSSL computes the MD5 of each upload
+// and the service verifies it. SDK retries are off because the caller owns the deadline. Each store
+// has its own HTTP agents, so `close()` can close its connections.
 //
-// Identities of Entra ID come from azure/identity.ts as a TokenCredential.
+// Entra ID tokens come from azure/identity.ts.
 import * as crypto from 'node:crypto'
 import * as http from 'node:http'
 import * as https from 'node:https'
@@ -32,68 +32,68 @@ import { AnswerError, bareCause } from './shared/failure.ts'
 import { nodeHttp } from './shared/node-http.ts'
 
 const SOCKETS_MAX = 128
-/** After so long a token is asked for again; those that are kept hold for five minutes more. */
+/** Token lifetime reported to the SDK. Our cache refreshes tokens five minutes before expiry. */
 const TOKEN_MS = 4 * 60_000
 
-/** Opens a container; nothing is sent yet. */
+/** Opens a container without sending a request. */
 export function openAzureStore(options: AzurePlace & AzureStoreOptions): ObjectStore {
   return azureStore(sdkApi(options), options, options)
 }
 
 /**
- * Opens a container with the credentials of the environment. Throws UsageError where they are of
+ * Opens a container with credentials from the environment. Throws UsageError if they belong to
  * another account.
  */
 export function openAzureFromEnvironment(
-  place: { readonly account: string; readonly container: string; readonly endpoint?: string },
+  location: { readonly account: string; readonly container: string; readonly endpoint?: string },
   environment: Environment,
 ): ObjectStore {
-  const { account } = place
+  const { account } = location
   const text = environment['AZURE_STORAGE_CONNECTION_STRING']
   if (text === undefined) {
     const credentials = credentialsOf(environment, account, nodeHttp())
-    return openAzureStore({ ...place, credentials })
+    return openAzureStore({ ...location, credentials })
   }
-  const told = parseConnectionString(text)
-  if (told.account !== undefined && told.account !== account) {
+  const parsed = parseConnectionString(text)
+  if (parsed.account !== undefined && parsed.account !== account) {
     throw new UsageError(
-      `AZURE_STORAGE_CONNECTION_STRING is of account ${told.account}, the store of ${account}; ` +
+      `AZURE_STORAGE_CONNECTION_STRING is of account ${parsed.account}, the store of ${account}; ` +
         'make them agree',
     )
   }
   const found =
-    told.key !== undefined
-      ? { AZURE_STORAGE_KEY: told.key }
-      : told.sas !== undefined
-        ? { AZURE_STORAGE_SAS_TOKEN: told.sas }
+    parsed.key !== undefined
+      ? { AZURE_STORAGE_KEY: parsed.key }
+      : parsed.sas !== undefined
+        ? { AZURE_STORAGE_SAS_TOKEN: parsed.sas }
         : environment
   const credentials = credentialsOf(found, account, nodeHttp())
-  const endpoint = place.endpoint ?? told.endpoint
-  return openAzureStore({ ...place, ...(endpoint && { endpoint }), credentials })
+  const endpoint = location.endpoint ?? parsed.endpoint
+  return openAzureStore({ ...location, ...(endpoint && { endpoint }), credentials })
 }
 
-/** The requests by the SDK. */
+/** Implements AzureApi with the SDK. */
 function sdkApi({ account, container, endpoint, credentials }: AzurePlace): AzureApi {
   const limits = { keepAlive: true, maxSockets: SOCKETS_MAX }
   const agents = { plain: new http.Agent(limits), tls: new https.Agent(limits) }
   const service = (endpoint ?? `https://${account}.blob.core.windows.net`).replace(/\/$/, '')
-  const proof = credentials.kind === 'sas' ? `?${credentials.sas}` : ''
+  const sasQuery = credentials.kind === 'sas' ? `?${credentials.sas}` : ''
   const agent = service.startsWith('https:') ? agents.tls : agents.plain
   const pipeline = pipelineOf(credentials, agent)
-  const client = new ContainerClient(`${service}/${container}${proof}`, pipeline)
+  const client = new ContainerClient(`${service}/${container}${sasQuery}`, pipeline)
   const delegation = new Delegation(
     (from, to, abortSignal) =>
-      told(
+      mapErrors(
         new BlobServiceClient(service, pipeline).getUserDelegationKey(from, to, { abortSignal }),
       ),
     { account, container },
   )
-  const at = (key: string): BlockBlobClient => client.getBlockBlobClient(key)
+  const blob = (key: string): BlockBlobClient => client.getBlockBlobClient(key)
   return {
     md5: async (bytes) => crypto.hash('md5', bytes, 'buffer'),
     put: async (key, bytes, { md5, conditions }, abortSignal) => {
-      const { etag } = await told(
-        at(key).upload(bytes, bytes.length, {
+      const { etag } = await mapErrors(
+        blob(key).upload(bytes, bytes.length, {
           ...{ abortSignal, conditions: headersOf(conditions) },
           ...(md5 && { transactionalContentMD5: md5 }),
         }),
@@ -102,25 +102,27 @@ function sdkApi({ account, container, endpoint, credentials }: AzurePlace): Azur
     },
     putBlock: async (key, { id, bytes, md5 }, abortSignal) => {
       const checked = md5 && { transactionalContentMD5: md5 }
-      await told(at(key).stageBlock(id, bytes, bytes.length, { abortSignal, ...checked }))
+      await mapErrors(blob(key).stageBlock(id, bytes, bytes.length, { abortSignal, ...checked }))
     },
     commit: async (key, ids, conditions, abortSignal) => {
-      const how = { abortSignal, conditions: headersOf(conditions) }
-      return bareEtag((await told(at(key).commitBlockList([...ids], how))).etag)
+      const options = { abortSignal, conditions: headersOf(conditions) }
+      return bareEtag((await mapErrors(blob(key).commitBlockList([...ids], options))).etag)
     },
     get: async (key, range, abortSignal, into) => {
       const { from, to } = range ?? { from: 0, to: 0 }
       const count = range === undefined ? undefined : to - from
-      const answer = await told(at(key).download(from, count, { abortSignal, maxRetryRequests: 0 }))
-      // A stream that the SDK has made of the socket's: its chunks are not copied on their way.
-      const body = answer.readableStreamBody as Readable
+      const response = await mapErrors(
+        blob(key).download(from, count, { abortSignal, maxRetryRequests: 0 }),
+      )
+      // The SDK wraps the socket's stream without copying its chunks.
+      const body = response.readableStreamBody as Readable
       return {
-        bytes: await collect(body, answer.contentLength, abortSignal, into),
-        etag: bareEtag(answer.etag),
+        bytes: await collect(body, response.contentLength, abortSignal, into),
+        etag: bareEtag(response.etag),
       }
     },
     head: async (key, abortSignal) => {
-      const found = await told(at(key).getProperties({ abortSignal }))
+      const found = await mapErrors(blob(key).getProperties({ abortSignal }))
       return {
         size: found.contentLength ?? 0,
         etag: bareEtag(found.etag),
@@ -131,7 +133,7 @@ function sdkApi({ account, container, endpoint, credentials }: AzurePlace): Azur
       const pages = client
         .listBlobsFlat({ abortSignal, ...(prefix !== '' && { prefix }) })
         .byPage({ maxPageSize: limit, ...(cursor !== undefined && { continuationToken: cursor }) })
-      const turn = await told(pages.next())
+      const turn = await mapErrors(pages.next())
       if (turn.done === true) return { objects: [], next: null }
       const page = turn.value
       const objects = page.segment.blobItems.map(({ name, properties }) => ({
@@ -144,18 +146,18 @@ function sdkApi({ account, container, endpoint, credentials }: AzurePlace): Azur
       return { objects, next: next === '' ? null : next }
     },
     delete: async (key, abortSignal) => {
-      await told(at(key).delete({ abortSignal }))
+      await mapErrors(blob(key).delete({ abortSignal }))
     },
     ...(credentials.kind === 'key' && {
       sign: (key, ttlMs) =>
-        at(key).generateSasUrl({
+        blob(key).generateSasUrl({
           permissions: BlobSASPermissions.parse('r'),
           expiresOn: new Date(Date.now() + ttlMs),
           protocol: service.startsWith('https:') ? SASProtocol.Https : SASProtocol.HttpsAndHttp,
         }),
     }),
     ...(credentials.kind === 'token' && {
-      sign: (key, ttlMs) => delegation.sign(at(key).url, key, ttlMs),
+      sign: (key, ttlMs) => delegation.sign(blob(key).url, key, ttlMs),
     }),
     close: () => {
       agents.plain.destroy()
@@ -164,7 +166,7 @@ function sdkApi({ account, container, endpoint, credentials }: AzurePlace): Azur
   }
 }
 
-/** The SDK's pipeline: our agent, our credentials, one try. */
+/** Builds an SDK pipeline that uses our agent and credentials and never retries. */
 function pipelineOf(credentials: AzureCredentials, agent: http.Agent): Pipeline {
   const pipeline = newPipeline(sdkCredential(credentials), { retryOptions: { maxTries: 1 } })
   pipeline.factories.push({
@@ -197,8 +199,8 @@ const headersOf = ({ ifNoneMatch, ifMatch }: AzureConditions): AzureConditions =
   ...(ifMatch !== undefined && { ifMatch: `"${ifMatch}"` }),
 })
 
-/** What the SDK throws, as an answer; what our credentials throw passes. */
-async function told<T>(request: Promise<T>): Promise<T> {
+/** Converts SDK errors to ResponseError. Errors from our credentials pass through. */
+async function mapErrors<T>(request: Promise<T>): Promise<T> {
   try {
     return await request
   } catch (error) {

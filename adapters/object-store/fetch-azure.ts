@@ -1,12 +1,12 @@
-// Azure Blob Storage for Workers: REST by fetch, signatures by WebCrypto. A SAS that reads and
-// writes one container is what a Worker should have; an account's key works as well. MD5 is used
-// where the runtime has it, which Workers do; elsewhere puts are unchecked.
+// Azure Blob Storage for Workers, using fetch and WebCrypto. Prefer a read-write SAS for a single
+// container, although an account key also works. Uploads carry an MD5 if the runtime's WebCrypto
+// supports it, as Workers do. Elsewhere they are unverified.
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { restApi, type AzurePlace } from './azure/rest.ts'
 import { azureStore, type AzureStoreOptions } from './azure/store.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
 
-/** Opens a container; nothing is sent yet. */
+/** Opens a container without sending a request. */
 export function openFetchAzureStore(options: AzurePlace & AzureStoreOptions): ObjectStore {
   let hasMd5 = true
   const md5 = async (bytes: Uint8Array): Promise<Uint8Array | null> => {
@@ -14,7 +14,7 @@ export function openFetchAzureStore(options: AzurePlace & AzureStoreOptions): Ob
     try {
       return new Uint8Array(await crypto.subtle.digest('MD5', bytes as Uint8Array<ArrayBuffer>))
     } catch {
-      hasMd5 = false // not one of the algorithms that every runtime must have
+      hasMd5 = false // MD5 is not part of the WebCrypto standard
       return null
     }
   }

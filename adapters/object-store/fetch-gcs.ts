@@ -1,6 +1,5 @@
-// Google Cloud Storage for Workers: the JSON API by fetch. A service account's key, as Google hands
-// it out, is all that it needs: tokens are asked for with a JWT that WebCrypto signs, and URLs are
-// signed by the same key.
+// Google Cloud Storage for Workers, using fetch and the JSON API. It needs only a service account
+// key. WebCrypto uses that key to sign URLs and the JWTs that are exchanged for access tokens.
 import { crc32c } from '../../src/base/crc32c.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { restApi, type GcsPlace } from './gcs/rest.ts'
@@ -10,40 +9,40 @@ import { AnswerError } from './shared/failure.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
 import { base64, queryOf, textOfAnswer, unbase64, utf8, type Http } from './shared/http.ts'
 
-/** The two fields of a service account's key that matter. */
+/** The fields of a service account key file that this adapter reads. */
 export interface ServiceAccountKey {
   readonly client_email: string
   /** PKCS #8 in PEM. */
   readonly private_key: string
-  /** Where tokens are asked for; Google's if absent. */
+  /** The token endpoint. Defaults to Google's. */
   readonly token_uri?: string
 }
 
-/** Which bucket, and by whom it is read. */
+/** Location, credentials and upload options of a bucket. */
 export interface FetchGcsOptions extends GcsPlace, GcsStoreOptions {
-  /** A service account's key, or what gives tokens; absent for a bucket that asks for none. */
+  /** A service account key or a token provider. Omit for anonymous access. */
   readonly credentials?: ServiceAccountKey | ((signal: AbortSignal) => Promise<string>)
 }
 
 const TOKEN_URL = 'https://oauth2.googleapis.com/token'
 const SCOPE = 'https://www.googleapis.com/auth/devstorage.read_write'
 const TOKEN_SECONDS = 3_600
-const EARLY_MS = 5 * 60_000
+const REFRESH_MARGIN_MS = 5 * 60_000
 
-/** Opens a bucket; nothing is sent yet. */
+/** Opens a bucket without sending a request. */
 export function openFetchGcsStore(options: FetchGcsOptions): ObjectStore {
   const http = fetchHttp()
   const { credentials, bucket } = options
-  const parts = { http, crc32c }
+  const deps = { http, crc32c }
   if (credentials === undefined) {
-    return gcsStore(restApi({ ...parts, token: async () => null }, options), bucket, options)
+    return gcsStore(restApi({ ...deps, token: async () => null }, options), bucket, options)
   }
   if (typeof credentials === 'function') {
-    return gcsStore(restApi({ ...parts, token: credentials }, options), bucket, options)
+    return gcsStore(restApi({ ...deps, token: credentials }, options), bucket, options)
   }
   const signer = signerOf(credentials)
-  const token = tokensOf(credentials, signer, http)
-  const api = restApi({ ...parts, token, signer: async () => signer }, options)
+  const token = tokenProvider(credentials, signer, http)
+  const api = restApi({ ...deps, token, signer: async () => signer }, options)
   return gcsStore(api, bucket, options)
 }
 
@@ -67,16 +66,16 @@ function signerOf({ client_email, private_key }: ServiceAccountKey): GcsSigner {
   }
 }
 
-function tokensOf(
+function tokenProvider(
   key: ServiceAccountKey,
   signer: GcsSigner,
   http: Http,
 ): (signal: AbortSignal) => Promise<string> {
-  let last: { readonly token: string; readonly endsMs: number } | null = null
+  let cached: { readonly token: string; readonly endsMs: number } | null = null
   const url = key.token_uri ?? TOKEN_URL
   const part = (value: object): string => base64url(utf8(JSON.stringify(value)))
   return async (signal) => {
-    if (last !== null && last.endsMs - EARLY_MS > Date.now()) return last.token
+    if (cached !== null && cached.endsMs - REFRESH_MARGIN_MS > Date.now()) return cached.token
     const iat = Math.floor(Date.now() / 1000)
     const claims = { iss: key.client_email, scope: SCOPE, aud: url, iat, exp: iat + TOKEN_SECONDS }
     const unsigned = `${part({ alg: 'RS256', typ: 'JWT' })}.${part(claims)}`
@@ -84,17 +83,17 @@ function tokensOf(
     const grant_type = 'urn:ietf:params:oauth:grant-type:jwt-bearer'
     const headers = { 'content-type': 'application/x-www-form-urlencoded' }
     const body = [utf8(queryOf({ grant_type, assertion }))]
-    const answer = await http.send({ method: 'POST', url, headers, body }, signal)
-    if (answer.status !== 200) {
-      const isBusy = answer.status === 429 || answer.status >= 500
+    const response = await http.send({ method: 'POST', url, headers, body }, signal)
+    if (response.status !== 200) {
+      const isBusy = response.status === 429 || response.status >= 500
       throw new AnswerError({
-        status: isBusy ? answer.status : 401,
+        status: isBusy ? response.status : 401,
         code: isBusy ? '' : 'CannotAuthenticate',
       })
     }
-    const told = JSON.parse(textOfAnswer(answer)) as { access_token: string; expires_in: number }
-    last = { token: told.access_token, endsMs: Date.now() + told.expires_in * 1000 }
-    return last.token
+    const json = JSON.parse(textOfAnswer(response)) as { access_token: string; expires_in: number }
+    cached = { token: json.access_token, endsMs: Date.now() + json.expires_in * 1000 }
+    return cached.token
   }
 }
 

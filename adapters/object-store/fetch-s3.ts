@@ -1,5 +1,5 @@
-// S3 for Workers: requests by fetch, signatures by aws4fetch, answers by our own reader of XML.
-// Nothing of Node. Every request carries the SHA-256 of its bytes, which the server compares.
+// S3 for Workers, without Node APIs. aws4fetch signs requests, fetch sends them, and shared/xml.ts
+// parses responses. Every request carries the SHA-256 of its body, which the server verifies.
 import { AwsClient } from 'aws4fetch'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { bareEtag, type S3Api, type S3Conditions, type S3PutPart } from './s3/api.ts'
@@ -20,20 +20,20 @@ import {
 } from './shared/http.ts'
 import { childrenOf, escapeXml, parseXml, textOf, type XmlElement } from './shared/xml.ts'
 
-/** Which bucket, and how it is reached. */
+/** Location, credentials and upload options of a bucket. */
 export interface FetchS3Options extends S3StoreOptions {
   readonly bucket: string
   readonly region: string
-  /** Of another server than AWS's, whose bucket is then named in the path. */
+  /** URL of an S3-compatible server. Implies path-style addressing. */
   readonly endpoint?: string
   readonly accessKeyId: string
   readonly secretAccessKey: string
   readonly sessionToken?: string
-  /** When the session of that token ends, where that is known. */
+  /** Expiry of the session token, if known. */
   readonly expiration?: Date
 }
 
-/** Opens a bucket; nothing is sent yet. */
+/** Opens a bucket without sending a request. */
 export function openFetchS3Store(options: FetchS3Options): ObjectStore {
   return s3Store(new FetchApi(options), options.bucket, {
     ...options,
@@ -77,19 +77,19 @@ class FetchApi implements S3Api {
     signal: AbortSignal,
   ): Promise<{ readonly bytes: Uint8Array; readonly etag: string }> {
     const headers = range === undefined ? {} : { range }
-    const answer = await this.#send({ method: 'GET', url: this.#url(key), headers }, signal)
-    return { bytes: answer.bytes, etag: etagOf(answer) }
+    const response = await this.#send({ method: 'GET', url: this.#url(key), headers }, signal)
+    return { bytes: response.bytes, etag: etagOf(response) }
   }
 
   async head(
     key: string,
     signal: AbortSignal,
   ): Promise<{ readonly size: number; readonly etag: string; readonly modifiedMs: number }> {
-    const answer = await this.#send({ method: 'HEAD', url: this.#url(key), headers: {} }, signal)
+    const response = await this.#send({ method: 'HEAD', url: this.#url(key), headers: {} }, signal)
     return {
-      size: Number(answer.header('content-length') ?? 0),
-      etag: etagOf(answer),
-      modifiedMs: millisOf(answer.header('last-modified')),
+      size: Number(response.header('content-length') ?? 0),
+      etag: etagOf(response),
+      modifiedMs: millisOf(response.header('last-modified')),
     }
   }
 
@@ -102,7 +102,10 @@ class FetchApi implements S3Api {
       ...{ 'list-type': 2, 'max-keys': limit, prefix },
       ...(cursor === undefined ? {} : { 'continuation-token': cursor }),
     }
-    const root = await this.#ask({ method: 'GET', url: this.#url('', query), headers: {} }, signal)
+    const root = await this.#requestXml(
+      { method: 'GET', url: this.#url('', query), headers: {} },
+      signal,
+    )
     const objects = childrenOf(root, 'Contents').map((found) => ({
       key: textOf(found, 'Key'),
       size: Number(textOf(found, 'Size')),
@@ -120,17 +123,17 @@ class FetchApi implements S3Api {
   async deleteMany(keys: readonly string[], signal: AbortSignal): Promise<void> {
     const named = keys.map((key) => `<Object><Key>${escapeXml(key)}</Key></Object>`).join('')
     const body = utf8(`<Delete><Quiet>true</Quiet>${named}</Delete>`)
-    // Either this or an MD5 is demanded, and WebCrypto has no MD5.
-    const sum = base64(new Uint8Array(await crypto.subtle.digest('SHA-256', body)))
+    // DeleteObjects requires a checksum. Use SHA-256, because standard WebCrypto has no MD5.
+    const checksum = base64(new Uint8Array(await crypto.subtle.digest('SHA-256', body)))
     const headers = {
       'content-type': 'application/xml',
-      'x-amz-checksum-sha256': sum,
+      'x-amz-checksum-sha256': checksum,
       'x-amz-sdk-checksum-algorithm': 'SHA256',
     }
     const url = this.#url('', { delete: '' })
-    const root = await this.#ask({ method: 'POST', url, headers, body: [body] }, signal)
+    const root = await this.#requestXml({ method: 'POST', url, headers, body: [body] }, signal)
     const codes = childrenOf(root, 'Error').map((failed) => textOf(failed, 'Code'))
-    const code = codes.find((one) => one !== 'NoSuchKey')
+    const code = codes.find((candidate) => candidate !== 'NoSuchKey')
     if (code === undefined) return
     throw new AnswerError({ status: code === 'AccessDenied' ? 403 : 500, code })
   }
@@ -138,7 +141,7 @@ class FetchApi implements S3Api {
   async beginUpload(key: string, signal: AbortSignal): Promise<string> {
     const headers = { 'content-type': 'application/octet-stream' }
     const url = this.#url(key, { uploads: '' })
-    const root = await this.#ask({ method: 'POST', url, headers, body: [utf8('')] }, signal)
+    const root = await this.#requestXml({ method: 'POST', url, headers, body: [utf8('')] }, signal)
     return textOf(root, 'UploadId')
   }
 
@@ -149,8 +152,8 @@ class FetchApi implements S3Api {
     signal: AbortSignal,
   ): Promise<S3PutPart> {
     const url = this.#url(key, { partNumber: number, uploadId })
-    const answer = await this.#send({ method: 'PUT', url, headers: {}, body: [bytes] }, signal)
-    return { etag: etagOf(answer) }
+    const response = await this.#send({ method: 'PUT', url, headers: {}, body: [bytes] }, signal)
+    return { etag: etagOf(response) }
   }
 
   async completeUpload(
@@ -165,7 +168,7 @@ class FetchApi implements S3Api {
     const xml = `<CompleteMultipartUpload>${listed.join('')}</CompleteMultipartUpload>`
     const headers = { 'content-type': 'application/xml', ...headersOf(conditions) }
     const url = this.#url(key, { uploadId })
-    const root = await this.#ask({ method: 'POST', url, headers, body: [utf8(xml)] }, signal)
+    const root = await this.#requestXml({ method: 'POST', url, headers, body: [utf8(xml)] }, signal)
     return bareEtag(textOf(root, 'ETag'))
   }
 
@@ -183,7 +186,7 @@ class FetchApi implements S3Api {
   ): ReturnType<S3Api['listUploads']> {
     const from = marker && { 'key-marker': marker.key, 'upload-id-marker': marker.uploadId }
     const url = this.#url('', { uploads: '', prefix, ...from })
-    const root = await this.#ask({ method: 'GET', url, headers: {} }, signal)
+    const root = await this.#requestXml({ method: 'GET', url, headers: {} }, signal)
     const uploads = childrenOf(root, 'Upload').map((upload) => ({
       key: textOf(upload, 'Key'),
       uploadId: textOf(upload, 'UploadId'),
@@ -215,37 +218,37 @@ class FetchApi implements S3Api {
     const { method, url, body } = request
     const [bytes = new Uint8Array(0)] = body ?? []
     const digest = await crypto.subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>)
-    const sum = { 'x-amz-content-sha256': hex(new Uint8Array(digest)) }
-    // Signed without its body, so that no copy of it is made on the way.
+    const checksum = { 'x-amz-content-sha256': hex(new Uint8Array(digest)) }
+    // Pass the signer only the hash, so that it does not copy the body.
     const signed = await this.#client.sign(url, {
       method,
-      headers: { ...request.headers, ...sum },
+      headers: { ...request.headers, ...checksum },
     })
     const headers = Object.fromEntries(signed.headers)
-    const answer = await this.#http.send({ ...request, headers }, signal)
-    if (answer.status >= 200 && answer.status < 300) return answer
-    throw new AnswerError({ status: answer.status, code: codeOf(answer) })
+    const response = await this.#http.send({ ...request, headers }, signal)
+    if (response.status >= 200 && response.status < 300) return response
+    throw new AnswerError({ status: response.status, code: codeOf(response) })
   }
 
-  /** Sends what is answered with XML; a late failure comes with status 200. */
-  async #ask(request: HttpRequest, signal: AbortSignal): Promise<XmlElement> {
+  /** Sends a request and parses its XML response. S3 can report an error inside a 200 response. */
+  async #requestXml(request: HttpRequest, signal: AbortSignal): Promise<XmlElement> {
     const root = parseXml(textOfAnswer(await this.#send(request, signal)))
     if (root.name !== 'Error') return root
     throw new AnswerError({ status: 500, code: textOf(root, 'Code') })
   }
 }
 
-const etagOf = (answer: HttpAnswer): string => bareEtag(answer.header('etag'))
+const etagOf = (response: HttpAnswer): string => bareEtag(response.header('etag'))
 
 const headersOf = ({ ifNoneMatch, ifMatch }: S3Conditions): Readonly<Record<string, string>> => ({
   ...(ifNoneMatch && { 'if-none-match': ifNoneMatch }),
   ...(ifMatch && { 'if-match': ifMatch }),
 })
 
-/** The code in a failure's XML; '' where there is none, as with HEAD or before a proxy. */
-function codeOf(answer: HttpAnswer): string {
+/** Extracts the XML error code. Returns '' if there is none, as for HEAD or a proxy's error. */
+function codeOf(response: HttpAnswer): string {
   try {
-    const code = textOf(parseXml(textOfAnswer(answer)), 'Code')
+    const code = textOf(parseXml(textOfAnswer(response)), 'Code')
     return /^Unknown(Error)?$/.test(code) ? '' : code
   } catch {
     return ''

@@ -1,13 +1,14 @@
-// Google Cloud Storage for brokers, by Google's SDK, which knows every way to get credentials: a
-// key file, the machine's account, the identity of another cloud. It repeats nothing: who asks
-// knows how long there is. Checksums are native where that loads.
+// Google Cloud Storage for brokers. Google's SDK resolves credentials from a key file, the
+// machine's service account or another cloud's identity. SDK retries are off because the caller
+// owns the deadline.
 //
-// Reads, and uploads in parts, are our own requests, by the SDK's credentials. A read that is given
-// up makes the SDK (8.4.0, File.createReadStream) destroy the agent that all its requests share,
-// with every other request; readers give up all the time. And the SDK keeps what it is handed after
-// it has taken it, so that the memory of a part could not be used again. What the SDK has begun to
-// send it cannot end: such an operation ends for its caller, and by itself later. Idle connections
-// are the SDK's own.
+// Reads and resumable uploads bypass the SDK and use only its credentials:
+// - Aborting a read (8.4.0, File.createReadStream) destroys the SDK's shared agent and every
+//   request on it. Readers abort often.
+// - The SDK keeps a reference to written buffers, so part buffers could not be reused.
+//
+// The SDK cannot cancel a request. An aborted call rejects at once while its request finishes in
+// the background. The SDK manages its own idle connections.
 import type { ObjectSource, ObjectStore } from '../../src/ports/object-store.ts'
 import { Storage, type Bucket, type File } from '@google-cloud/storage'
 import { gcsFailure, type GcsApi, type GcsObject } from './gcs/api.ts'
@@ -21,18 +22,18 @@ import { nativeCrc32c, type Crc32c } from './shared/native-crc32c.ts'
 import { nodeHttp } from './shared/node-http.ts'
 import { SourceError } from './shared/parts.ts'
 
-/** Which bucket, and how it is reached. */
+/** Location and options of a bucket. */
 export interface GcsOptions extends GcsPlace, GcsStoreOptions {
   /**
-   * Whether it is asked without credentials, as emulators are; no if absent. Credentials are found
-   * where Google's tools look: GOOGLE_APPLICATION_CREDENTIALS of the process, then the machine's.
+   * Sends no credentials, as emulators expect. By default the SDK uses the process's
+   * GOOGLE_APPLICATION_CREDENTIALS, then the machine's service account.
    */
   readonly isAnonymous?: boolean
 }
 
 const TYPE = 'application/octet-stream'
 
-/** Opens a bucket; nothing is sent yet. */
+/** Opens a bucket without sending a request. */
 export async function openGcsStore(options: GcsOptions): Promise<ObjectStore> {
   return gcsStore(new SdkApi(options, await nativeCrc32c()), options.bucket, options)
 }
@@ -55,7 +56,7 @@ class SdkApi implements GcsApi {
       retryOptions: { autoRetry: false, maxRetries: 0, retryableErrorFn: () => false },
     })
     this.#bucket = this.#storage.bucket(bucket)
-    if (!isAnonymous) this.sign = (key, seconds) => this.#signed(key, seconds)
+    if (!isAnonymous) this.sign = (key, seconds) => this.#signUrl(key, seconds)
   }
 
   async putWhole(
@@ -66,9 +67,14 @@ class SdkApi implements GcsApi {
   ): Promise<GcsObject> {
     const file = this.#bucket.file(key)
     const metadata = { contentType: TYPE, crc32c }
-    await this.#told(signal, () =>
-      // The SDK's own validation would delete whatever has the key when it fails.
-      file.save(bytes, { resumable: false, validation: false, metadata, ...matching(condition) }),
+    await this.#callSdk(signal, () =>
+      // A failed SDK validation deletes the key, even if another writer has replaced the object.
+      file.save(bytes, {
+        resumable: false,
+        validation: false,
+        metadata,
+        ...preconditions(condition),
+      }),
     )
     return objectOf(file)
   }
@@ -99,13 +105,13 @@ class SdkApi implements GcsApi {
     const object = `storage/v1/b/${this.#bucket.name}/o/${encodeStrictly(key)}`
     const url = `${this.#storage.apiEndpoint}/${object}?alt=media`
     const request = { method: 'GET', url, headers: headers ?? {}, ...(into && { into }) } as const
-    const answer = await this.#send(request, signal)
-    return { bytes: answer.bytes, generation: answer.header('x-goog-generation') ?? '' }
+    const response = await this.#send(request, signal)
+    return { bytes: response.bytes, generation: response.header('x-goog-generation') ?? '' }
   }
 
   async head(key: string, signal: AbortSignal): Promise<GcsObject> {
     const file = this.#bucket.file(key)
-    await this.#told(signal, () => file.getMetadata())
+    await this.#callSdk(signal, () => file.getMetadata())
     return objectOf(file)
   }
 
@@ -114,76 +120,75 @@ class SdkApi implements GcsApi {
     signal: AbortSignal,
   ): Promise<{ readonly objects: readonly GcsObject[]; readonly next: string | null }> {
     const fields = 'items(name,size,generation,updated),nextPageToken'
-    const [files, next] = await this.#told(signal, () =>
+    const [files, next] = await this.#callSdk(signal, () =>
       this.#bucket.getFiles({
         ...{ prefix, fields, maxResults: limit, autoPaginate: false },
         ...(cursor !== undefined && { pageToken: cursor }),
       }),
     )
     const { pageToken } = (next ?? {}) as { readonly pageToken?: string }
-    // Where fields are asked for, the SDK hands on what was answered.
+    // With `fields` set, the SDK returns the raw JSON items instead of File objects.
     return { objects: files as unknown as readonly GcsObject[], next: pageToken ?? null }
   }
 
   async delete(key: string, generation: string | undefined, signal: AbortSignal): Promise<void> {
-    const { preconditionOpts } = matching(generation)
-    await this.#told(signal, () => this.#bucket.file(key).delete({ ...preconditionOpts }))
+    const { preconditionOpts } = preconditions(generation)
+    await this.#callSdk(signal, () => this.#bucket.file(key).delete({ ...preconditionOpts }))
   }
 
   close(): void {
     this.#http.close()
   }
 
-  #signed(key: string, seconds: number): Promise<string> {
-    return this.#proven(async () => {
+  #signUrl(key: string, seconds: number): Promise<string> {
+    return this.#mapAuthErrors(async () => {
       const client = await this.#storage.authClient.getClient()
       const accessibleAt = Math.floor(Date.now() / 1000) * 1000
       const expires = accessibleAt + signedSeconds(client, seconds) * 1000
-      const how = { version: 'v4', action: 'read', accessibleAt, expires } as const
-      const [url] = await this.#bucket.file(key).getSignedUrl(how)
+      const options = { version: 'v4', action: 'read', accessibleAt, expires } as const
+      const [url] = await this.#bucket.file(key).getSignedUrl(options)
       return url
     })
   }
 
-  /** A request of our own, by the SDK's credentials. */
+  /** Sends a request through our HTTP client with the SDK's credentials. */
   async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
-    const proof: Record<string, string> = {}
+    const authHeaders: Record<string, string> = {}
     if (!this.#isAnonymous) {
       const { authClient } = this.#storage
-      const given = await this.#proven(() => authClient.getRequestHeaders(request.url))
-      given.forEach((value, name) => {
-        proof[name] = value
+      const sdkHeaders = await this.#mapAuthErrors(() => authClient.getRequestHeaders(request.url))
+      sdkHeaders.forEach((value, name) => {
+        authHeaders[name] = value
       })
     }
-    const headers = { ...request.headers, ...proof }
-    const answer = await this.#http.send({ ...request, headers }, signal)
+    const headers = { ...request.headers, ...authHeaders }
+    const response = await this.#http.send({ ...request, headers }, signal)
     // 308 asks for the next part of a resumable upload.
-    if ((answer.status >= 200 && answer.status < 300) || answer.status === 308) return answer
-    throw answerFailure(answer)
+    if ((response.status >= 200 && response.status < 300) || response.status === 308)
+      return response
+    throw answerFailure(response)
   }
 
-  /**
-   * Runs a request of the SDK, with its failures as answers; ends when the signal is aborted,
-   * whether or not the request does.
-   */
-  async #told<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
-    // Without this, a failure to get a token could not be told from one of the request.
-    if (!this.#isAnonymous) await this.#proven(() => this.#storage.authClient.getAccessToken())
+  /** Runs an SDK request and maps its errors. Rejects on abort even if the request continues. */
+  async #callSdk<T>(signal: AbortSignal, request: () => Promise<T>): Promise<T> {
+    // Fetch the token first to distinguish authentication failures from request failures.
+    if (!this.#isAnonymous)
+      await this.#mapAuthErrors(() => this.#storage.authClient.getAccessToken())
     if (signal.aborted) throw signal.reason
     const aborted = Promise.withResolvers<never>()
-    const abandon = (): void => aborted.reject(signal.reason as Error)
-    signal.addEventListener('abort', abandon)
+    const onAbort = (): void => aborted.reject(signal.reason as Error)
+    signal.addEventListener('abort', onAbort)
     try {
       return await Promise.race([request(), aborted.promise])
     } catch (error) {
       throw signal.aborted ? error : failureOf(error)
     } finally {
-      signal.removeEventListener('abort', abandon)
+      signal.removeEventListener('abort', onAbort)
     }
   }
 
-  /** Runs what may fail because nobody has said who this is, or because the network is gone. */
-  async #proven<T>(task: () => Promise<T>): Promise<T> {
+  /** Runs a credentials operation and classifies a failure as a network or authentication error. */
+  async #mapAuthErrors<T>(task: () => Promise<T>): Promise<T> {
     try {
       return await task()
     } catch (error) {
@@ -197,7 +202,7 @@ class SdkApi implements GcsApi {
   }
 }
 
-const matching = (
+const preconditions = (
   condition: string | undefined,
 ): { readonly preconditionOpts: { readonly ifGenerationMatch?: string } } => ({
   preconditionOpts: condition === undefined ? {} : { ifGenerationMatch: condition },
@@ -212,7 +217,7 @@ function objectOf(file: File): GcsObject {
   }
 }
 
-/** What the SDK throws: an ApiError, a GaxiosError, what the network threw, or a bare object. */
+/** Maps an SDK error: an ApiError, a GaxiosError, a network error or a plain object. */
 function failureOf(error: unknown): unknown {
   if (error instanceof SourceError || error instanceof AnswerError) return error
   const { code, status, errors, message, response } = (error ?? {}) as {
@@ -222,15 +227,15 @@ function failureOf(error: unknown): unknown {
     readonly message?: unknown
     readonly response?: { readonly status?: unknown }
   }
-  const found = [status, response?.status, code].map(Number).find((one) => one >= 100)
+  const httpStatus = [status, response?.status, code].map(Number).find((value) => value >= 100)
   const text = typeof message === 'string' ? message : ''
-  if (found === undefined) {
-    const told = typeof code === 'string' ? code : ''
-    return new AnswerError({ status: 0, code: told }, bareCause(error))
+  if (httpStatus === undefined) {
+    const systemCode = typeof code === 'string' ? code : ''
+    return new AnswerError({ status: 0, code: systemCode }, bareCause(error))
   }
-  const reason = errors?.[0]?.reason ?? (found === 404 ? 'notFound' : '')
+  const reason = errors?.[0]?.reason ?? (httpStatus === 404 ? 'notFound' : '')
   return gcsFailure(
-    { status: found, reason: typeof reason === 'string' ? reason : '', message: text },
+    { status: httpStatus, reason: typeof reason === 'string' ? reason : '', message: text },
     bareCause(error),
   )
 }

@@ -1,10 +1,9 @@
-// A directory as a bucket: an object is a file of its own, written beside its place, synced, and
-// then linked or renamed there, so that a power cut leaves all of it or nothing. Works between
-// processes of one machine, on one file system that has hard links, fcntl locks and inodes.
+// An object store in a local directory, with one file per object. A put writes a temporary file,
+// syncs it, and links or renames it into place, so it is atomic across power loss. Processes on one
+// machine can share the store. It needs one file system with hard links, fcntl locks and inodes.
 //
-// link(2) creates only if absent. Whatever replaces or removes an object holds a lock meanwhile,
-// so that a token that was compared still holds when the new object takes its place. Keys must
-// respect files: there is no object `a` while there is one `a/b`, and no segment begins with `~`.
+// link(2) provides create-if-absent. Replacements and deletes hold a lock, which makes
+// compare-and-swap atomic. Keys `a` and `a/b` cannot coexist, and no segment may start with `~`.
 import type { BigIntStats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import * as path from 'node:path'
@@ -46,7 +45,7 @@ const NAME_BYTES_MAX = 200
 const MAKE_ATTEMPTS_MAX = 10
 const DELETES_AT_ONCE = 16
 
-/** The store in `directory`, which is made if it is absent. Throws `refused` if it cannot be. */
+/** Opens the store and creates `directory` if needed. Throws `refused` if it is unusable. */
 export async function openLocalStore(directory: string): Promise<ObjectStore> {
   const root = path.resolve(directory)
   try {
@@ -82,7 +81,7 @@ class LocalStore implements ObjectStore {
     return this.#run('write', key, options, async (signal) => {
       const { condition } = options
       if (condition !== undefined) {
-        const early = verdict(await this.#stats(key), condition)
+        const early = checkCondition(await this.#stats(key), condition)
         if (early !== null) return { outcome: early }
       }
       const target = path.join(this.#root, key)
@@ -193,10 +192,10 @@ class LocalStore implements ObjectStore {
     call: StoreCall | undefined,
     task: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const doing = `${action} ${this.traits.url}/${key}`
-    return this.#calls.run(doing, call, (signal) =>
+    const operation = `${action} ${this.traits.url}/${key}`
+    return this.#calls.run(operation, call, (signal) =>
       task(signal).catch((error: unknown) => {
-        throw localError(doing, error)
+        throw localError(operation, error)
       }),
     )
   }
@@ -219,10 +218,10 @@ class LocalStore implements ObjectStore {
     return stats?.isFile() === true ? stats : null
   }
 
-  /** Writes an upload's file beside `target` and makes its bytes durable; returns its path. */
+  /** Writes and syncs a temporary file next to `target`. Returns its path. */
   async #write(target: string, source: ObjectSource, signal: AbortSignal): Promise<string> {
     const upload = path.join(path.dirname(target), uploadName(path.basename(target)))
-    const file = await openMaking(upload)
+    const file = await createWithParents(upload)
     try {
       await eachPart(source, PARTS, signal, async ({ from, bytes }) => {
         for (let at = 0; at < bytes.length;) {
@@ -230,7 +229,7 @@ class LocalStore implements ObjectStore {
           at += bytesWritten
         }
       })
-      // A time that no other write has, even of the same file number within one tick of the clock.
+      // A random fraction keeps tokens distinct when an inode is reused within one clock tick.
       const now = (Date.now() + Math.random()) / 1000
       await file.utimes(now, now)
       await file.sync()
@@ -254,19 +253,19 @@ class LocalStore implements ObjectStore {
       condition?.kind === 'absent'
         ? await create(upload, target)
         : await this.#lock.with(signal, () => this.#replace(upload, target, condition))
-    // Somebody may have deleted it meanwhile, and its folder with it.
+    // A concurrent delete may already have removed the object and its directory.
     if (result.outcome === 'ok') await orAbsent(syncUpwards(this.#root, path.dirname(target)))
     return result
   }
 
-  /** The lock is held: what is compared stays until it is replaced. */
+  /** Checks the condition and renames the upload over `target`. The caller must hold the lock. */
   async #replace(
     upload: string,
     target: string,
     condition: PutCondition | undefined,
   ): Promise<PutResult> {
     const before = await this.#stats(path.relative(this.#root, target))
-    const refused = condition === undefined ? null : verdict(before, condition)
+    const refused = condition === undefined ? null : checkCondition(before, condition)
     if (refused !== null) return { outcome: refused }
     if (before !== null) await makeNewer(upload, before)
     const token = tokenOf(await fs.stat(upload, { bigint: true }))
@@ -275,7 +274,7 @@ class LocalStore implements ObjectStore {
   }
 }
 
-/** link(2) fails when there is anything of that name. */
+/** Publishes the upload only if `target` is absent. link(2) checks that atomically. */
 async function create(upload: string, target: string): Promise<PutResult> {
   const token = tokenOf(await fs.stat(upload, { bigint: true }))
   try {
@@ -290,8 +289,8 @@ async function create(upload: string, target: string): Promise<PutResult> {
   return { outcome: 'ok', token, checked: false }
 }
 
-/** What a condition says of what is there; null when it holds. */
-function verdict(
+/** Returns the outcome of a failed condition, or null if the condition holds. */
+function checkCondition(
   before: BigIntStats | null,
   condition: PutCondition,
 ): 'exists' | 'conflict' | null {
@@ -299,7 +298,7 @@ function verdict(
   return before !== null && tokenOf(before) === condition.token ? null : 'conflict'
 }
 
-/** False when there was no such file; a folder of that name is none. */
+/** Deletes a file. Returns false if the path is missing or is a directory. */
 async function unlinkFile(target: string): Promise<boolean> {
   try {
     return (await orAbsent(fs.unlink(target).then(() => true))) === true
@@ -315,8 +314,8 @@ const infoOf = (stats: BigIntStats): ObjectInfo => ({
   modifiedMs: Number(stats.mtimeNs / 1_000_000n),
 })
 
-/** Creates a file and the folders that it is in, which others may be removing because empty. */
-async function openMaking(file: string): Promise<fs.FileHandle> {
+/** Creates a file and its parents. Retries if a concurrent delete prunes an empty parent. */
+async function createWithParents(file: string): Promise<fs.FileHandle> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await fs.open(file, 'wx', 0o666)
@@ -329,7 +328,7 @@ async function openMaking(file: string): Promise<fs.FileHandle> {
   }
 }
 
-/** Moves the time of an upload behind that of what it replaces, so that tokens never come again. */
+/** Makes the upload's mtime later than that of the file it replaces, so tokens never repeat. */
 async function makeNewer(upload: string, before: BigIntStats): Promise<void> {
   const stats = await fs.stat(upload, { bigint: true })
   if (stats.mtimeNs > before.mtimeNs) return
@@ -350,25 +349,25 @@ const REFUSED: Readonly<Record<string, string>> = {
   EXDEV: 'it crosses into another file system; put the whole store on one',
 }
 
-/** Maps what a system call failed with to what the port promises. */
-function localError(doing: string, error: unknown): unknown {
+/** Maps a system call error to the port's error kinds. */
+function localError(operation: string, error: unknown): unknown {
   if (error instanceof SourceError) return unwrapSource(error)
   if (error instanceof OperatingError) {
     return error.message.startsWith('Cannot')
       ? error
-      : new OperatingError(error.kind, `Cannot ${doing}: ${error.message}`, error)
+      : new OperatingError(error.kind, `Cannot ${operation}: ${error.message}`, error)
   }
   const code = codeOf(error)
   const refused = REFUSED[code]
   if (refused !== undefined) {
-    return new OperatingError('refused', `Cannot ${doing}: ${refused}`, error)
+    return new OperatingError('refused', `Cannot ${operation}: ${refused}`, error)
   }
   if (code === 'EIO') {
-    return new OperatingError('corrupt', `Cannot ${doing}: the device failed (EIO)`, error)
+    return new OperatingError('corrupt', `Cannot ${operation}: the device failed (EIO)`, error)
   }
   if (code === 'ENOSPC' || code === 'EDQUOT') {
-    return new OperatingError('retry', `Cannot ${doing}: no space left; free some`, error)
+    return new OperatingError('retry', `Cannot ${operation}: no space left; free some`, error)
   }
   if (code === '' || code.startsWith('ERR_')) return error
-  return new OperatingError('retry', `Cannot ${doing}: ${code}`, error)
+  return new OperatingError('retry', `Cannot ${operation}: ${code}`, error)
 }

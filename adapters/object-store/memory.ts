@@ -1,5 +1,5 @@
-// An object store in memory: for brokers that keep nothing, for tests of other projects, and the
-// plainest reading of what the port means. Gone with the process.
+// An in-memory object store for ephemeral brokers and for tests. It is also the simplest reference
+// implementation of the port. Its contents are lost when it closes.
 import { OperatingError } from '../../src/base/errors.ts'
 import type {
   GetOptions,
@@ -18,22 +18,22 @@ import { Calls } from './shared/calls.ts'
 import { assertKey, assertListing, cutRange } from './shared/keys.ts'
 import { eachPart, sourceOf, unwrapSource } from './shared/parts.ts'
 
-interface Held {
+interface StoredObject {
   readonly bytes: Uint8Array
   readonly info: ObjectInfo
 }
 
-/** How the store is made; all has a default. */
+/** Options of `openMemoryStore`. */
 export interface MemoryStoreOptions {
-  /** Bytes of all objects together; more is refused. 1 GiB if absent. */
+  /** Total capacity. Puts beyond it fail with `refused`. Defaults to 1 GiB. */
   readonly bytesMax?: number
-  /** Time for `modifiedMs`; the system's if absent. */
+  /** The clock for `modifiedMs`. Defaults to `Date.now`. */
   readonly nowMs?: () => number
 }
 
 const PARTS = { partBytes: 8 << 20, atOnce: 2, partsMax: Infinity }
 
-/** An empty store. */
+/** Creates an empty store. */
 export function openMemoryStore(options: MemoryStoreOptions = {}): ObjectStore {
   return new MemoryStore(options.bytesMax ?? 2 ** 30, options.nowMs ?? Date.now)
 }
@@ -48,9 +48,9 @@ class MemoryStore implements ObjectStore {
   }
   readonly #bytesMax: number
   readonly #nowMs: () => number
-  readonly #objects = new Map<string, Held>()
+  readonly #objects = new Map<string, StoredObject>()
   readonly #calls = new Calls()
-  /** The keys in order; null after one came or went. */
+  /** Cached sorted keys. Adding or removing a key resets it to null. */
   #sorted: readonly string[] | null = []
   #bytes = 0
   #writes = 0
@@ -90,10 +90,10 @@ class MemoryStore implements ObjectStore {
   get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
     assertKey(key)
     return this.#calls.run(`read memory:${key}`, options, async () => {
-      const held = this.#objects.get(key)
-      if (held === undefined) return null
-      const { from, to } = cutRange(options.range, held.bytes.length)
-      return { bytes: Uint8Array.from(held.bytes.subarray(from, to)), token: held.info.token }
+      const stored = this.#objects.get(key)
+      if (stored === undefined) return null
+      const { from, to } = cutRange(options.range, stored.bytes.length)
+      return { bytes: Uint8Array.from(stored.bytes.subarray(from, to)), token: stored.info.token }
     })
   }
 
@@ -121,8 +121,8 @@ class MemoryStore implements ObjectStore {
       }
       const page = found.length > limit ? found.slice(0, limit) : found
       const objects = page.flatMap((key) => {
-        const held = this.#objects.get(key)
-        return held === undefined ? [] : [{ key, ...held.info }]
+        const stored = this.#objects.get(key)
+        return stored === undefined ? [] : [{ key, ...stored.info }]
       })
       return { objects, next: found.length > limit ? (page.at(-1) ?? null) : null }
     })
@@ -132,10 +132,10 @@ class MemoryStore implements ObjectStore {
     for (const key of keys) assertKey(key)
     return this.#calls.run('delete from memory:', call, async () => {
       for (const key of keys) {
-        const held = this.#objects.get(key)
-        if (held === undefined) continue
+        const stored = this.#objects.get(key)
+        if (stored === undefined) continue
         this.#objects.delete(key)
-        this.#bytes -= held.bytes.length
+        this.#bytes -= stored.bytes.length
         this.#sorted = null
       }
     })

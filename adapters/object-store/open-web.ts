@@ -1,6 +1,6 @@
-// A store by its URL, for runtimes of the web: the same URLs as brokers take, answered by the
-// adapters that need only `fetch`. Credentials come from the Worker's secrets by the names that the
-// providers' own tools use.
+// Opens an object store by URL in web runtimes. It accepts the same cloud URLs as open.ts but uses
+// the fetch-based adapters. Credentials come from the Worker's secrets, which have the same names
+// as in the providers' tools.
 import { UsageError } from '../../src/base/errors.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { AzureCredentials } from './azure/auth.ts'
@@ -11,58 +11,61 @@ import { openFetchS3Store } from './fetch-s3.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
 import { prefixed } from './shared/prefixed.ts'
 
-/** Secrets that stores are opened with. */
+/** The Worker secrets that hold store credentials. */
 export interface StoreSecrets {
   readonly AWS_ACCESS_KEY_ID?: string
   readonly AWS_SECRET_ACCESS_KEY?: string
   readonly AWS_SESSION_TOKEN?: string
-  /** When its session ends: ISO 8601. */
+  /** Expiry of the session token, in ISO 8601. */
   readonly AWS_CREDENTIAL_EXPIRATION?: string
   readonly AWS_REGION?: string
   readonly AZURE_STORAGE_KEY?: string
   readonly AZURE_STORAGE_SAS_TOKEN?: string
-  /** Of an application of Entra ID, where there is neither a key nor a signature. */
+  /** An Entra ID application, used if neither a key nor a SAS is set. */
   readonly AZURE_TENANT_ID?: string
   readonly AZURE_CLIENT_ID?: string
   readonly AZURE_CLIENT_SECRET?: string
-  /** A service account's key as Google hands it out: JSON. */
+  /** The JSON of a service account key file. */
   readonly GOOGLE_CREDENTIALS?: string
 }
 
 /**
  * Opens `s3://bucket/prefix?endpoint=URL&region=R`, `gs://bucket/prefix?endpoint=URL` or
- * `az://account/container/prefix?endpoint=URL`; nothing is sent yet. Throws UsageError when the URL
- * is none of these or a secret is missing.
+ * `az://account/container/prefix?endpoint=URL` without sending a request. Throws UsageError for any
+ * other URL or a missing secret.
  */
 export function openWebStore(url: string, secrets: StoreSecrets): ObjectStore {
   const { protocol, host, pathname, searchParams } = parse(url)
   const endpoint = searchParams.get('endpoint')
-  const at = endpoint === null ? {} : { endpoint }
+  const endpointOption = endpoint === null ? {} : { endpoint }
   const path = pathname.split('/').filter((part) => part !== '')
   if (protocol === 'az:') {
     const [container, ...folders] = path
     if (container === undefined)
       throw new UsageError('STORE names no container: az://account/container')
     const credentials = azureCredentials(host, secrets)
-    return below(openFetchAzureStore({ ...at, account: host, container, credentials }), folders)
+    return withPrefix(
+      openFetchAzureStore({ ...endpointOption, account: host, container, credentials }),
+      folders,
+    )
   }
   if (protocol === 'gs:') {
     const { GOOGLE_CREDENTIALS: json } = secrets
-    const key = json === undefined ? {} : { credentials: keyOf(json) }
-    return below(openFetchGcsStore({ ...at, ...key, bucket: host }), path)
+    const key = json === undefined ? {} : { credentials: parseKey(json) }
+    return withPrefix(openFetchGcsStore({ ...endpointOption, ...key, bucket: host }), path)
   }
   const { AWS_SESSION_TOKEN: sessionToken } = secrets
   const expiration = new Date(secrets.AWS_CREDENTIAL_EXPIRATION ?? '')
   const store = openFetchS3Store({
-    ...at,
+    ...endpointOption,
     bucket: host,
     region: searchParams.get('region') ?? secrets.AWS_REGION ?? 'us-east-1',
-    accessKeyId: needed(secrets.AWS_ACCESS_KEY_ID, 'AWS_ACCESS_KEY_ID'),
-    secretAccessKey: needed(secrets.AWS_SECRET_ACCESS_KEY, 'AWS_SECRET_ACCESS_KEY'),
+    accessKeyId: requireSecret(secrets.AWS_ACCESS_KEY_ID, 'AWS_ACCESS_KEY_ID'),
+    secretAccessKey: requireSecret(secrets.AWS_SECRET_ACCESS_KEY, 'AWS_SECRET_ACCESS_KEY'),
     ...(sessionToken === undefined ? {} : { sessionToken }),
     ...(Number.isNaN(expiration.getTime()) ? {} : { expiration }),
   })
-  return below(store, path)
+  return withPrefix(store, path)
 }
 
 function parse(url: string): URL {
@@ -75,27 +78,27 @@ function azureCredentials(account: string, secrets: StoreSecrets): AzureCredenti
   const { AZURE_STORAGE_KEY: key, AZURE_STORAGE_SAS_TOKEN: sas, ...named } = secrets
   if (sas !== undefined) return { kind: 'sas', sas: sas.replace(/^\?/, '') }
   if (key !== undefined) return { kind: 'key', account, key }
-  // A Worker's environment has bindings beside its secrets.
+  // Pick only these secrets, because a Worker's environment also contains bindings.
   const { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET } = named
   const identity = { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET }
-  const ask = tokenSource(identity, fetchHttp())
-  if (ask !== null) return { kind: 'token', token: keptToken(ask) }
-  return { kind: 'key', account, key: needed(key, 'AZURE_STORAGE_SAS_TOKEN') }
+  const fetchToken = tokenSource(identity, fetchHttp())
+  if (fetchToken !== null) return { kind: 'token', token: keptToken(fetchToken) }
+  return { kind: 'key', account, key: requireSecret(key, 'AZURE_STORAGE_SAS_TOKEN') }
 }
 
-const below = (store: ObjectStore, folders: readonly string[]): ObjectStore =>
+const withPrefix = (store: ObjectStore, folders: readonly string[]): ObjectStore =>
   prefixed(store, folders.map((folder) => `${decodeURIComponent(folder)}/`).join(''))
 
-function needed(secret: string | undefined, name: string): string {
+function requireSecret(secret: string | undefined, name: string): string {
   if (secret === undefined) throw new UsageError(`The secret ${name} is missing`)
   return secret
 }
 
-function keyOf(json: string): ServiceAccountKey {
+function parseKey(json: string): ServiceAccountKey {
   try {
     return JSON.parse(json) as ServiceAccountKey
   } catch {
-    // The parser's own words would repeat a part of the secret.
+    // The parser's message could quote part of the secret.
     throw new UsageError('The secret GOOGLE_CREDENTIALS is not the JSON of a service account key')
   }
 }

@@ -1,6 +1,5 @@
-// A store by its URL, for brokers: which adapter, which bucket, which prefix. Each adapter is
-// loaded when its scheme is asked for, because a broker should not start slowly for a cloud it
-// never talks to. Credentials come from the environment alone: URLs are logged.
+// Opens an object store by URL on brokers. Adapters are imported on demand, so unused SDKs do not
+// slow startup. URLs are logged, so credentials come only from the environment.
 //
 //   file:///directory   memory:   s3://bucket/prefix?endpoint=URL&region=R&pathStyle=true
 //   gs://bucket/prefix?endpoint=URL            az://account/container/prefix?endpoint=URL
@@ -10,11 +9,11 @@ import { prefixed } from './shared/prefixed.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
-/** A URL as the adapters are asked for it. */
-interface Place {
+/** A parsed store URL. */
+interface StoreUrl {
   readonly url: string
   readonly host: string
-  /** Segments of the path that are not empty. */
+  /** The non-empty path segments. */
   readonly path: readonly string[]
   readonly parameters: ReadonlyMap<string, string>
 }
@@ -25,7 +24,7 @@ const SCHEMES: Readonly<
     {
       readonly parameters: readonly string[]
       readonly form: string
-      readonly open: (place: Place, environment: Environment) => Promise<ObjectStore>
+      readonly open: (parsed: StoreUrl, environment: Environment) => Promise<ObjectStore>
     }
   >
 > = {
@@ -41,43 +40,42 @@ const SCHEMES: Readonly<
 }
 
 /**
- * Opens the store at `url`, with credentials from `environment` and, where that names none, from
- * where the provider's own tools would look. Whether they are good shows with the first request.
- * Throws UsageError for a URL that is none of a store, OperatingError `refused` for a directory
- * that cannot be used.
+ * Opens the store at `url`. Credentials come from `environment`, then from the provider's default
+ * chain, and are not checked until the first request. Throws UsageError for an invalid URL and
+ * OperatingError `refused` for an unusable directory.
  */
 export async function openObjectStore(url: string, environment: Environment): Promise<ObjectStore> {
-  const place = parsePlace(url)
+  const parsed = parseStoreUrl(url)
   const scheme = SCHEMES[schemeOf(url)]
-  if (scheme === undefined) throw new UsageError(`${shown(url)} is not a store`)
-  return scheme.open(place, environment)
+  if (scheme === undefined) throw new UsageError(`${redact(url)} is not a store`)
+  return scheme.open(parsed, environment)
 }
 
 const schemeOf = (url: string): string => /^[a-z0-9]+:/.exec(url)?.[0] ?? ''
 
-/** A URL as it may be printed: whoever put a secret into it should not read it in a log. */
-const shown = (url: string): string => url.replace(/\/\/[^/@]*@/, '//…@').replace(/\?.*/s, '')
+/** Removes the user info and query, which may hold secrets, from a URL for messages. */
+const redact = (url: string): string => url.replace(/\/\/[^/@]*@/, '//…@').replace(/\?.*/s, '')
 
-function parsePlace(url: string): Place {
+function parseStoreUrl(url: string): StoreUrl {
   const scheme = SCHEMES[schemeOf(url)]
   if (scheme === undefined || !URL.canParse(url)) {
     const forms = Object.values(SCHEMES).map(({ form }) => form)
-    throw new UsageError(`Cannot use ${shown(url)} as a store: write ${forms.join(', ')}`)
+    throw new UsageError(`Cannot use ${redact(url)} as a store: write ${forms.join(', ')}`)
   }
   const { username, password, hash, host, pathname, searchParams } = new URL(url)
   if (username !== '' || password !== '') {
     throw new UsageError(
-      `Cannot use ${shown(url)} as a store: credentials do not belong in it; set the ` +
+      `Cannot use ${redact(url)} as a store: credentials do not belong in it; set the ` +
         `environment variables of the provider`,
     )
   }
-  if (hash !== '') throw new UsageError(`Cannot use ${shown(url)} as a store: leave out ${hash}`)
+  if (hash !== '') throw new UsageError(`Cannot use ${redact(url)} as a store: leave out ${hash}`)
   const parameters = new Map<string, string>()
   for (const [name, value] of searchParams) {
     if (!scheme.parameters.includes(name)) {
       const known = scheme.parameters.length === 0 ? 'none' : scheme.parameters.join(', ')
       throw new UsageError(
-        `Cannot use ${shown(url)} as a store: it has no parameter ${name}; there are: ${known}`,
+        `Cannot use ${redact(url)} as a store: it has no parameter ${name}; there are: ${known}`,
       )
     }
     parameters.set(name, value)
@@ -85,34 +83,34 @@ function parsePlace(url: string): Place {
   const endpoint = parameters.get('endpoint')
   if (endpoint !== undefined && !/^https?:\/\/[^/?#@]+(\/[^?#]*)?$/.test(endpoint)) {
     throw new UsageError(
-      `Cannot use ${shown(url)} as a store: its endpoint must be like https://host:port`,
+      `Cannot use ${redact(url)} as a store: its endpoint must be like https://host:port`,
     )
   }
   const path = pathname.split('/').filter((segment) => segment !== '')
   return { url, host, path: path.map(decodeURIComponent), parameters }
 }
 
-async function openMemory({ url }: Place): Promise<ObjectStore> {
-  if (url !== 'memory:') throw new UsageError(`Cannot use ${shown(url)} as a store: write memory:`)
+async function openMemory({ url }: StoreUrl): Promise<ObjectStore> {
+  if (url !== 'memory:') throw new UsageError(`Cannot use ${redact(url)} as a store: write memory:`)
   const { openMemoryStore } = await import('./memory.ts')
   return openMemoryStore()
 }
 
-async function openFile({ url, host }: Place): Promise<ObjectStore> {
+async function openFile({ url, host }: StoreUrl): Promise<ObjectStore> {
   if (host !== '' || !url.startsWith('file:///')) {
-    throw new UsageError(`Cannot use ${shown(url)} as a store: write file:///directory`)
+    throw new UsageError(`Cannot use ${redact(url)} as a store: write file:///directory`)
   }
   const { fileURLToPath } = await import('node:url')
   const { openLocalStore } = await import('./local.ts')
   return openLocalStore(fileURLToPath(url))
 }
 
-async function openS3(place: Place, environment: Environment): Promise<ObjectStore> {
-  const bucket = named(place, place.host, 'bucket')
-  const { parameters } = place
+async function openS3(parsed: StoreUrl, environment: Environment): Promise<ObjectStore> {
+  const bucket = requireName(parsed, parsed.host, 'bucket')
+  const { parameters } = parsed
   const pathStyle = parameters.get('pathStyle') ?? 'false'
   if (pathStyle !== 'true' && pathStyle !== 'false') {
-    throw new UsageError(`Cannot use ${shown(place.url)} as a store: pathStyle is true or false`)
+    throw new UsageError(`Cannot use ${redact(parsed.url)} as a store: pathStyle is true or false`)
   }
   const endpoint = parameters.get('endpoint')
   const region =
@@ -143,12 +141,12 @@ async function openS3(place: Place, environment: Environment): Promise<ObjectSto
         },
       }),
   })
-  return prefixed(store, prefixOf(place, place.path))
+  return prefixed(store, prefixOf(parsed, parsed.path))
 }
 
-async function openGs(place: Place, environment: Environment): Promise<ObjectStore> {
-  const bucket = named(place, place.host, 'bucket')
-  const endpoint = place.parameters.get('endpoint')
+async function openGs(parsed: StoreUrl, environment: Environment): Promise<ObjectStore> {
+  const bucket = requireName(parsed, parsed.host, 'bucket')
+  const endpoint = parsed.parameters.get('endpoint')
   const name = 'GOOGLE_APPLICATION_CREDENTIALS'
   if (environment[name] !== undefined && environment[name] !== process.env[name]) {
     throw new UsageError(`Set ${name} for the whole process: Google's SDK reads it there`)
@@ -159,34 +157,34 @@ async function openGs(place: Place, environment: Environment): Promise<ObjectSto
     ...(endpoint === undefined ? {} : { endpoint }),
     isAnonymous: endpoint !== undefined && environment[name] === undefined,
   })
-  return prefixed(store, prefixOf(place, place.path))
+  return prefixed(store, prefixOf(parsed, parsed.path))
 }
 
-async function openAz(place: Place, environment: Environment): Promise<ObjectStore> {
-  const account = named(place, place.host, 'account')
-  const container = named(place, place.path[0] ?? '', 'container')
+async function openAz(parsed: StoreUrl, environment: Environment): Promise<ObjectStore> {
+  const account = requireName(parsed, parsed.host, 'account')
+  const container = requireName(parsed, parsed.path[0] ?? '', 'container')
   const { openAzureFromEnvironment } = await import('./azure.ts')
-  const endpoint = place.parameters.get('endpoint')
+  const endpoint = parsed.parameters.get('endpoint')
   const store = openAzureFromEnvironment(
     { account, container, ...(endpoint === undefined ? {} : { endpoint }) },
     environment,
   )
-  return prefixed(store, prefixOf(place, place.path.slice(1)))
+  return prefixed(store, prefixOf(parsed, parsed.path.slice(1)))
 }
 
-function named(place: Place, value: string, what: string): string {
+function requireName(parsed: StoreUrl, value: string, what: string): string {
   if (/^[\w.-]+$/.test(value)) return value
-  const { form } = SCHEMES[schemeOf(place.url)] ?? { form: '' }
+  const { form } = SCHEMES[schemeOf(parsed.url)] ?? { form: '' }
   throw new UsageError(
-    `Cannot use ${shown(place.url)} as a store: it names no ${what}; write ${form}`,
+    `Cannot use ${redact(parsed.url)} as a store: it names no ${what}; write ${form}`,
   )
 }
 
-function prefixOf(place: Place, segments: readonly string[]): string {
+function prefixOf(parsed: StoreUrl, segments: readonly string[]): string {
   for (const segment of segments) {
     if (/^[\x21-\x7e]+$/.test(segment) && segment !== '.' && segment !== '..') continue
     throw new UsageError(
-      `Cannot use ${shown(place.url)} as a store: its prefix must be ASCII without blanks`,
+      `Cannot use ${redact(parsed.url)} as a store: its prefix must be ASCII without blanks`,
     )
   }
   return segments.map((segment) => `${segment}/`).join('')

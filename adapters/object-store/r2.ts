@@ -1,7 +1,7 @@
-// Cloudflare R2 by the binding of a Worker: no requests to sign, no XML, no credentials. Puts carry
-// the SHA-256 of their bytes, which R2 compares. Parts are joined without a condition, so the
-// object is looked at just before. R2 forgets uploads after a week, and signs nothing here. It
-// takes about one write a second to the same key.
+// Cloudflare R2 through a Worker binding, which needs no credentials and cannot sign URLs.
+// Single-request puts carry a SHA-256 that R2 verifies. Multipart completion takes no condition, so
+// the adapter checks the object just before it. R2 discards unfinished uploads after a week and
+// allows about one write per second to a key.
 import { OperatingError, asError } from '../../src/base/errors.ts'
 import type {
   GetOptions,
@@ -22,7 +22,7 @@ import { storeError, AnswerError, means } from './shared/failure.ts'
 import { assertKey, assertListing, isEmptyRange } from './shared/keys.ts'
 import { eachPart, sendBody } from './shared/parts.ts'
 
-/** What R2 tells of an object, as far as it is used here. */
+/** The subset of `R2Object` that this adapter uses. */
 export interface R2Info {
   readonly key: string
   readonly size: number
@@ -36,22 +36,22 @@ export interface R2Conditions {
   readonly etagDoesNotMatch?: string
 }
 
-/** An upload in parts, as far as it is used here. */
+/** The subset of `R2MultipartUpload` that this adapter uses. */
 export interface R2Upload {
   uploadPart(number: number, bytes: Uint8Array): Promise<R2UploadedPart>
   complete(parts: R2UploadedPart[]): Promise<R2Info>
   abort(): Promise<void>
 }
 
-/** A part that was put. */
+/** An uploaded part. */
 export interface R2UploadedPart {
   readonly partNumber: number
   readonly etag: string
 }
 
-/** The part of a bucket's binding that is used here; Cloudflare's `R2Bucket` is one. */
+/** The subset of `R2Bucket` that this adapter uses. */
 export interface R2Binding {
-  /** Null where the conditions did not hold. */
+  /** Returns null if a condition fails. */
   put(
     key: string,
     bytes: Uint8Array,
@@ -75,7 +75,7 @@ const PARTS = { partBytes: 8 << 20, atOnce: 2, partsMax: 10_000 }
 const KEYS_PER_DELETE = 1_000
 const REWRITE_MS = 1_000
 
-/** The store of a bucket that is bound to a Worker; `name` is for messages. */
+/** Creates an ObjectStore for a bound bucket. `name` appears in messages. */
 export function openR2Store(bucket: R2Binding, name: string): ObjectStore {
   return new R2Store(bucket, name)
 }
@@ -100,7 +100,7 @@ class R2Store implements ObjectStore {
     assertKey(key)
     return this.#run('write', key, options, async (signal) => {
       const { condition } = options
-      // Parts have no checksum of their own in this binding.
+      // The binding has no checksums for multipart uploads.
       let checked = false
       const info = await sendBody(body, PARTS.partBytes, signal, {
         whole: async (bytes) => {
@@ -112,7 +112,7 @@ class R2Store implements ObjectStore {
         },
         parts: (source) => this.#putParts(key, source, condition, signal),
       }).catch((error: unknown) => {
-        if (condition !== undefined && means(told(error), 'lost')) return null
+        if (condition !== undefined && means(mapError(error), 'lost')) return null
         throw error
       })
       if (info !== null) return { outcome: 'ok', token: info.etag, checked }
@@ -125,19 +125,19 @@ class R2Store implements ObjectStore {
     return this.#run('read', key, options, async () => {
       const { range } = options
       if (range === undefined) return bytesOf(await this.#bucket.get(key))
-      let refusal: Error | null = null
+      let rangeError: Error | null = null
       if (!isEmptyRange(range)) {
-        const asked = { range: { offset: range.from, length: range.to - range.from } }
+        const rangeOptions = { range: { offset: range.from, length: range.to - range.from } }
         try {
-          return await bytesOf(await this.#bucket.get(key, asked))
+          return await bytesOf(await this.#bucket.get(key, rangeOptions))
         } catch (error) {
-          refusal = asError(error)
+          rangeError = asError(error)
         }
       }
-      // R2 refuses a range that lies behind the object, and may one that ends there.
+      // R2 rejects a range that starts past the end, and may reject one that ends past it.
       const info = await this.#bucket.head(key)
       if (info === null) return null
-      if (refusal !== null && range.to <= info.size) throw refusal
+      if (rangeError !== null && range.to <= info.size) throw rangeError
       if (isEmptyRange(range) || range.from >= info.size) {
         return { bytes: new Uint8Array(0), token: info.etag }
       }
@@ -193,7 +193,12 @@ class R2Store implements ObjectStore {
     } as const
     return this.#calls.run(`${action} ${this.traits.url}/${key}`, call, (signal) =>
       task(signal).catch((error: unknown) => {
-        throw storeError(words, action, key, error instanceof OperatingError ? error : told(error))
+        throw storeError(
+          words,
+          action,
+          key,
+          error instanceof OperatingError ? error : mapError(error),
+        )
       }),
     )
   }
@@ -250,8 +255,8 @@ async function sha256(bytes: Uint8Array): Promise<Uint8Array> {
   return new Uint8Array(digest)
 }
 
-/** R2's errors end with their number: `put: The specified bucket does not exist. (10006)`. */
-function told(error: unknown): unknown {
+/** Maps an R2 error by its trailing number: `put: The specified bucket does not exist. (10006)`. */
+function mapError(error: unknown): unknown {
   const number = / \((\d{5,6})\)$/.exec(error instanceof Error ? error.message : '')?.[1]
   const known = number === undefined ? undefined : CODES[number]
   if (known === undefined) return error
@@ -259,7 +264,7 @@ function told(error: unknown): unknown {
   return new AnswerError({ status, code }, error)
 }
 
-/** Status and code of R2's S3 protocol for each number. */
+/** The equivalent S3 status and code for each R2 error number. */
 const CODES: Readonly<Record<string, readonly [number, string]>> = {
   10001: [500, 'InternalError'],
   10002: [401, 'Unauthorized'],

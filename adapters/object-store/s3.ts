@@ -1,8 +1,7 @@
-// S3, and what speaks its protocol, by the SDK of AWS: it knows every way to get credentials, and
-// the endpoints of every region and kind of bucket. Requests are signed with the SHA-256 of their
-// bytes, made by OpenSSL: every S3 server compares it, so a put needs no other checksum; only large
-// parts go with a cheaper one where a store takes that. The SDK does not retry: who asks knows how
-// long there is.
+// S3 and compatible stores for brokers. The AWS SDK resolves credentials and endpoints. Request
+// signatures include the body's SHA-256, which every S3 server verifies, so a put needs no other
+// checksum. Multipart uploads use the cheaper CRC-32C where possible (s3/part-checksums.ts). SDK
+// retries are off because the caller owns the deadline.
 import { Readable } from 'node:stream'
 import {
   AbortMultipartUploadCommand,
@@ -32,31 +31,30 @@ import { AnswerError } from './shared/failure.ts'
 import { encodeStrictly } from './shared/http.ts'
 import { nativeCrc32c } from './shared/native-crc32c.ts'
 
-/** Which bucket, and how it is reached. */
+/** Location, credentials and upload options of a bucket. */
 export interface S3Options extends S3StoreOptions {
   readonly bucket: string
-  /** The bucket's; that of the environment if absent. */
+  /** The bucket's region. Defaults to the region of the environment. */
   readonly region?: string
-  /** Of another server than AWS's. */
+  /** URL of an S3-compatible server. */
   readonly endpoint?: string
   /** Whether the bucket is named in the path instead of the host. */
   readonly pathStyle?: boolean
-  /** Where the SDK would look if absent: environment, files, the machine's role. */
+  /** Defaults to the SDK's chain: environment, configuration files, instance role. */
   readonly credentials?: {
     readonly accessKeyId: string
     readonly secretAccessKey: string
     readonly sessionToken?: string
-    /** When their session ends, where that is known. */
+    /** Expiry of the session token, if known. */
     readonly expiration?: Date
   }
 }
 
 const CONNECT_MS = 5_000
-/** Longest silence of a connection. */
-const SILENCE_MS = 30_000
+const SOCKET_TIMEOUT_MS = 30_000
 const SOCKETS_MAX = 128
 
-/** Opens a bucket; nothing is sent yet. */
+/** Opens a bucket without sending a request. */
 export async function openS3Store(options: S3Options): Promise<ObjectStore> {
   const { endpoint, region, credentials } = options
   const agent = { keepAlive: true, maxSockets: SOCKETS_MAX }
@@ -70,58 +68,59 @@ export async function openS3Store(options: S3Options): Promise<ObjectStore> {
     responseChecksumValidation: 'WHEN_REQUIRED',
     requestHandler: {
       connectionTimeout: CONNECT_MS,
-      socketTimeout: SILENCE_MS,
+      socketTimeout: SOCKET_TIMEOUT_MS,
       httpAgent: agent,
       httpsAgent: agent,
     },
   } satisfies S3ClientConfig)
-  const sums = new PartSums(await nativeCrc32c(), isSafeWay(endpoint))
-  return s3Store(sdkApi(client, options.bucket, sums), options.bucket, {
+  const checksums = new PartSums(await nativeCrc32c(), isSafeWay(endpoint))
+  return s3Store(sdkApi(client, options.bucket, checksums), options.bucket, {
     ...options,
     credentials: 'check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the profile or role',
   })
 }
 
-function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
+function sdkApi(client: S3Client, bucket: string, checksums: PartSums): S3Api {
   const direct = new DirectHttp()
   const session = new Session((forceRefresh) => client.config.credentials({ forceRefresh }))
-  const at = (key: string): { Bucket: string; Key: string } => ({ Bucket: bucket, Key: key })
-  const uploadAt = (key: string, uploadId: string) => ({ ...at(key), UploadId: uploadId }) as const
+  const objectAt = (key: string): { Bucket: string; Key: string } => ({ Bucket: bucket, Key: key })
+  const uploadAt = (key: string, uploadId: string) =>
+    ({ ...objectAt(key), UploadId: uploadId }) as const
   return {
     put: async (key, bytes, { ifNoneMatch, ifMatch }, abortSignal) => {
       const command = new PutObjectCommand({
-        ...at(key),
+        ...objectAt(key),
         Body: bytes,
         ...(ifNoneMatch && { IfNoneMatch: ifNoneMatch }),
         ...(ifMatch && { IfMatch: ifMatch }),
       })
-      const { ETag } = await told(client.send(command, { abortSignal }))
+      const { ETag } = await mapErrors(client.send(command, { abortSignal }))
       return bareEtag(ETag)
     },
     get: async (key, range, abortSignal, into) => {
-      const command = new GetObjectCommand({ ...at(key), ...(range && { Range: range }) })
+      const command = new GetObjectCommand({ ...objectAt(key), ...(range && { Range: range }) })
       const read: { answer?: DirectAnswer } = {}
       if (into !== undefined && readsDirectly) {
         const step = { step: 'deserialize', priority: 'low', name: 'readDirectly' } as const
         command.middlewareStack.add(
           (next) => async (args) => {
             const request = { ...requestOf(args.request as SignedRequest), ...into }
-            const answer = await direct.get(request, abortSignal)
-            if (answer === null) return next(args)
-            read.answer = answer
-            return { response: responseOf(answer) }
+            const response = await direct.get(request, abortSignal)
+            if (response === null) return next(args)
+            read.answer = response
+            return { response: responseOf(response) }
           },
           step,
         )
       }
-      const { Body, ContentLength, ETag } = await told(client.send(command, { abortSignal }))
+      const { Body, ContentLength, ETag } = await mapErrors(client.send(command, { abortSignal }))
       const bytes =
         read.answer?.bytes ?? (await collect(Body as Readable, ContentLength, abortSignal, into))
       return { bytes, etag: bareEtag(ETag) }
     },
     head: async (key, abortSignal) => {
-      const command = new HeadObjectCommand(at(key))
-      const { ContentLength, ETag, LastModified } = await told(
+      const command = new HeadObjectCommand(objectAt(key))
+      const { ContentLength, ETag, LastModified } = await mapErrors(
         client.send(command, { abortSignal }),
       )
       return { size: ContentLength ?? 0, etag: bareEtag(ETag), modifiedMs: timeOf(LastModified) }
@@ -133,7 +132,7 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
         MaxKeys: limit,
         ...(cursor !== undefined && { ContinuationToken: cursor }),
       })
-      const page = await told(client.send(command, { abortSignal }))
+      const page = await mapErrors(client.send(command, { abortSignal }))
       const objects = (page.Contents ?? []).map(({ Key, Size, ETag, LastModified }) => ({
         key: Key ?? '',
         size: Size ?? 0,
@@ -146,36 +145,36 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
       }
     },
     deleteOne: async (key, abortSignal) => {
-      await told(client.send(new DeleteObjectCommand(at(key)), { abortSignal }))
+      await mapErrors(client.send(new DeleteObjectCommand(objectAt(key)), { abortSignal }))
     },
     deleteMany: async (keys, abortSignal) => {
       const Delete = { Objects: keys.map((Key) => ({ Key })), Quiet: true }
       const command = new DeleteObjectsCommand({ Bucket: bucket, Delete })
-      const { Errors } = await told(client.send(command, { abortSignal }))
+      const { Errors } = await mapErrors(client.send(command, { abortSignal }))
       const failed = Errors?.find(({ Code }) => Code !== 'NoSuchKey')
       if (failed === undefined) return
       const code = failed.Code ?? ''
       throw new AnswerError({ status: code === 'AccessDenied' ? 403 : 500, code })
     },
     beginUpload: async (key, abortSignal) => {
-      const begin = async (how: { ChecksumAlgorithm?: 'CRC32C' }): Promise<string> => {
-        const command = new CreateMultipartUploadCommand({ ...at(key), ...how })
-        const { UploadId } = await told(client.send(command, { abortSignal }))
+      const begin = async (options: { ChecksumAlgorithm?: 'CRC32C' }): Promise<string> => {
+        const command = new CreateMultipartUploadCommand({ ...objectAt(key), ...options })
+        const { UploadId } = await mapErrors(client.send(command, { abortSignal }))
         return UploadId ?? ''
       }
-      return sums.begin(
+      return checksums.begin(
         () => begin({ ChecksumAlgorithm: 'CRC32C' }),
         () => begin({}),
       )
     },
     putPart: async ({ key, uploadId }, number, bytes, abortSignal) => {
       const part = { ...uploadAt(key, uploadId), PartNumber: number, Body: bytes }
-      const hashed = async (): Promise<S3PutPart> => {
-        const { ETag } = await told(client.send(new UploadPartCommand(part), { abortSignal }))
+      const withSha256 = async (): Promise<S3PutPart> => {
+        const { ETag } = await mapErrors(client.send(new UploadPartCommand(part), { abortSignal }))
         return { etag: bareEtag(ETag) }
       }
-      const summed = async (): Promise<S3PutPart | null> => {
-        const crc32c = await sums.of(bytes)
+      const withCrc32c = async (): Promise<S3PutPart | null> => {
+        const crc32c = await checksums.of(bytes)
         const command = new UploadPartCommand({ ...part, ChecksumCRC32C: crc32c })
         command.middlewareStack.add(
           (next) => (args) => {
@@ -184,10 +183,10 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
           },
           { step: 'build', name: 'leaveOutHash' },
         )
-        const { ETag, ChecksumCRC32C } = await told(client.send(command, { abortSignal }))
+        const { ETag, ChecksumCRC32C } = await mapErrors(client.send(command, { abortSignal }))
         return ChecksumCRC32C === crc32c ? { etag: bareEtag(ETag), crc32c } : null
       }
-      return sums.part(uploadId, summed, hashed)
+      return checksums.part(uploadId, withCrc32c, withSha256)
     },
     completeUpload: async ({ key, uploadId }, parts, { ifNoneMatch, ifMatch }, abortSignal) => {
       const Parts = parts.map(({ number, etag, crc32c }) => ({
@@ -200,14 +199,14 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
         ...(ifNoneMatch && { IfNoneMatch: ifNoneMatch }),
         ...(ifMatch && { IfMatch: ifMatch }),
       })
-      const { ETag } = await told(client.send(command, { abortSignal }))
-      sums.ended(uploadId)
+      const { ETag } = await mapErrors(client.send(command, { abortSignal }))
+      checksums.ended(uploadId)
       return bareEtag(ETag)
     },
     abortUpload: async ({ key, uploadId }, abortSignal) => {
-      sums.ended(uploadId)
+      checksums.ended(uploadId)
       const command = new AbortMultipartUploadCommand(uploadAt(key, uploadId))
-      await told(client.send(command, { abortSignal }))
+      await mapErrors(client.send(command, { abortSignal }))
     },
     listUploads: async (prefix, marker, abortSignal) => {
       const command = new ListMultipartUploadsCommand({
@@ -215,7 +214,7 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
         Prefix: prefix,
         ...(marker && { KeyMarker: marker.key, UploadIdMarker: marker.uploadId }),
       })
-      const page = await told(client.send(command, { abortSignal }))
+      const page = await mapErrors(client.send(command, { abortSignal }))
       const uploads = (page.Uploads ?? []).map(({ Key, UploadId, Initiated }) => ({
         key: Key ?? '',
         uploadId: UploadId ?? '',
@@ -227,7 +226,7 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
     },
     sign: async (key, seconds) => {
       const expiresIn = await session.seconds(seconds)
-      return getSignedUrl(client, new GetObjectCommand(at(key)), { expiresIn })
+      return getSignedUrl(client, new GetObjectCommand(objectAt(key)), { expiresIn })
     },
     close: () => {
       client.destroy()
@@ -236,7 +235,7 @@ function sdkApi(client: S3Client, bucket: string, sums: PartSums): S3Api {
   }
 }
 
-/** A request as the SDK has signed it. */
+/** A request signed by the SDK. */
 interface SignedRequest {
   readonly protocol: string
   readonly hostname: string
@@ -252,20 +251,20 @@ function requestOf(signed: SignedRequest): {
 } {
   const { protocol, hostname, port, path, query, headers } = signed
   const pairs = Object.entries(query).flatMap(([name, value]) =>
-    [value ?? ''].flat().map((one) => `${encodeStrictly(name)}=${encodeStrictly(one)}`),
+    [value ?? ''].flat().map((item) => `${encodeStrictly(name)}=${encodeStrictly(item)}`),
   )
   const origin = `${protocol}//${hostname}${port === undefined ? '' : `:${String(port)}`}`
   return { url: `${origin}${path}${pairs.length > 0 ? `?${pairs.join('&')}` : ''}`, headers }
 }
 
-/** An answer as the SDK has it from its own client; what was asked for lies elsewhere. */
+/** Wraps a direct response for the SDK. Only error bodies are passed on, for the SDK to parse. */
 const responseOf = ({ status, headers, bytes }: DirectAnswer): object => ({
   statusCode: status,
   headers: Object.fromEntries(headers),
   body: Readable.from(status < 300 ? [] : [bytes]),
 })
 
-/** Has a request signed with everything but the hash of its body, whose sum a header tells. */
+/** Excludes the body's hash from the signature. The signed CRC-32C header covers the body. */
 function leaveOutHash(request: unknown): void {
   const { headers } = request as { readonly headers: Record<string, string> }
   headers['x-amz-content-sha256'] = 'UNSIGNED-PAYLOAD'
@@ -273,14 +272,14 @@ function leaveOutHash(request: unknown): void {
 
 const timeOf = (date: Date | undefined): number => date?.getTime() ?? -1
 
-/** What the SDK throws, as an answer; failures of the network pass. */
-async function told<T>(request: Promise<T>): Promise<T> {
+/** Converts SDK errors to ResponseError. Network errors pass through. */
+async function mapErrors<T>(request: Promise<T>): Promise<T> {
   try {
     return await request
   } catch (error) {
     if (!(error instanceof S3ServiceException)) {
-      const isLost = error instanceof Error && error.message === 'Region is missing'
-      throw isLost ? new AnswerError({ status: 0, code: 'RegionMissing' }, error) : error
+      const lacksRegion = error instanceof Error && error.message === 'Region is missing'
+      throw lacksRegion ? new AnswerError({ status: 0, code: 'RegionMissing' }, error) : error
     }
     const status = error.$metadata.httpStatusCode ?? 0
     const code = /^Unknown(Error)?$/.test(error.name) ? '' : error.name

@@ -1,10 +1,11 @@
-// Crypto by what every runtime of the web has: for Workers, which have nothing else. Nothing runs
-// before it is asked for, because a Worker may not use chance while it loads.
+// The Crypto port for Workers. WebCrypto only hashes asynchronously, so the synchronous `sha256` is
+// plain JavaScript. Large inputs should use `digest`, which is many times faster. Nothing runs at
+// import time, because a Worker may not generate random values while it loads.
 import { crc32c } from '../../src/base/crc32c.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { sha256 } from './sha256.ts'
 
-/** Most random bytes that the runtime gives at once. */
+/** The limit of one `getRandomValues` call. */
 const RANDOM_BYTES_MAX = 65_536
 
 /** The Crypto port on WebCrypto and plain JavaScript. */

@@ -1,10 +1,10 @@
-// WebSockets in a Worker. The runtime keeps whatever a client has not taken yet, and tells nobody
-// how much that is. So a socket has a budget: once that many bytes were sent, it closes. Its client
-// gets all of them, then comes back with the last id, and no client can make it hold more.
+// WebSockets in a Worker. The runtime buffers unsent data without reporting its size, so there is
+// no backpressure. To bound memory, each socket closes after a fixed number of bytes. The client
+// receives all of them and then reconnects with its last id.
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
 import type { SocketUser } from '../../src/ports/web-socket.ts'
 
-/** What is used of a WebSocket in a Worker. */
+/** The subset of the Workers WebSocket API that this adapter uses. */
 interface WorkerSocket extends EventTarget {
   accept(): void
   send(text: string): void
@@ -13,37 +13,37 @@ interface WorkerSocket extends EventTarget {
 
 declare const WebSocketPair: new () => { readonly 0: WorkerSocket; readonly 1: WorkerSocket }
 
-/** What one client can make the Worker hold. */
+/** Bytes sent before the socket closes. This bounds the memory that one client can pin. */
 const SENT_BYTES_MAX = 2 * 1024 * 1024
 
 const decoder = new TextDecoder()
 
-/** Answers a request with a WebSocket for `user`. */
+/** Returns a response that upgrades the request to a WebSocket driven by `user`. */
 export function upgradeInWorker(user: SocketUser): Response {
-  const { 0: theirs, 1: ours } = new WebSocketPair()
+  const { 0: client, 1: server } = new WebSocketPair()
   let sentBytes = 0
   let isClosed = false
   const close = (code: number, reason: string): void => {
-    if (!isClosed) ours.close(code, reason)
+    if (!isClosed) server.close(code, reason)
     isClosed = true
   }
-  ours.accept()
-  ours.addEventListener('message', () => user.received())
+  server.accept()
+  server.addEventListener('message', () => user.received())
   const closed = new Promise((resolve) => {
-    for (const end of ['close', 'error']) ours.addEventListener(end, resolve)
+    for (const end of ['close', 'error']) server.addEventListener(end, resolve)
   })
   void closed.then(() => user.closed())
   user.opened({
     send: (text, taken) => {
-      // The runtime throws where others say nothing.
+      // Unlike other runtimes, Workers throw on a send after close.
       if (isClosed) return
-      ours.send(decoder.decode(text))
+      server.send(decoder.decode(text))
       sentBytes += text.length
       if (sentBytes < SENT_BYTES_MAX) queueMicrotask(taken)
       else close(...GOING_AWAY)
     },
     close,
   })
-  const init = { status: 101, webSocket: theirs }
+  const init = { status: 101, webSocket: client }
   return new Response(null, init)
 }

@@ -1,16 +1,16 @@
-// The requests of Azure Blob Storage that the store makes, as one implementation of them is asked
-// for each: Microsoft's SDK, or our own REST over fetch. ETags come and go without quotes.
-// Everything that is no success is an AnswerError with the service's own code.
+// The Azure Blob Storage requests that store.ts needs. ../azure.ts implements them with the SDK,
+// and rest.ts with fetch. ETags are unquoted. An error response throws a ResponseError with the
+// service's error code.
 import type { Into } from '../shared/http.ts'
 
-/** Conditions of a put or of the commit of blocks, as HTTP's headers hold them. */
+/** HTTP preconditions for Put Blob and Put Block List. */
 export interface AzureConditions {
   readonly ifNoneMatch?: '*'
   /** An ETag, without quotes. */
   readonly ifMatch?: string
 }
 
-/** What is known of a blob. */
+/** Blob metadata. */
 export interface AzureBlob {
   readonly size: number
   readonly etag: string
@@ -22,31 +22,31 @@ export interface AzureListed extends AzureBlob {
   readonly key: string
 }
 
-/** The requests; all end when their signal is aborted. */
+/** An Azure Blob Storage client. Aborting the signal cancels a request. */
 export interface AzureApi {
-  /** The MD5 of bytes; null where the runtime has none, and puts are then unchecked. */
+  /** Computes an MD5. Returns null if the runtime lacks MD5; uploads are then unverified. */
   md5(bytes: Uint8Array): Promise<Uint8Array | null>
   /** Puts a blob in one request; returns its ETag. */
   put(
     key: string,
     bytes: Uint8Array,
-    how: { readonly md5: Uint8Array | null; readonly conditions: AzureConditions },
+    options: { readonly md5: Uint8Array | null; readonly conditions: AzureConditions },
     signal: AbortSignal,
   ): Promise<string>
-  /** Sends a block, which is named by `id` in base64 and belongs to the blob's name. */
+  /** Stages a block under the blob's name. `id` is base64. */
   putBlock(
     key: string,
     block: { readonly id: string; readonly bytes: Uint8Array; readonly md5: Uint8Array | null },
     signal: AbortSignal,
   ): Promise<void>
-  /** Makes a blob of the blocks; returns its ETag. */
+  /** Commits staged blocks as a blob and returns its ETag. */
   commit(
     key: string,
     ids: readonly string[],
     conditions: AzureConditions,
     signal: AbortSignal,
   ): Promise<string>
-  /** Bytes `[from, to)`, as far as there are any; the whole blob without a range. */
+  /** Reads `[from, to)`, clamped to the blob's size, or the whole blob if there is no range. */
   get(
     key: string,
     range: { readonly from: number; readonly to: number } | undefined,
@@ -59,7 +59,7 @@ export interface AzureApi {
     signal: AbortSignal,
   ): Promise<{ readonly objects: readonly AzureListed[]; readonly next: string | null }>
   delete(key: string, signal: AbortSignal): Promise<void>
-  /** A URL that reads a blob; absent where the credentials can sign none. */
+  /** Signs a read URL. Absent if the credentials cannot sign. */
   sign?(key: string, ttlMs: number): Promise<string>
   close(): void
 }

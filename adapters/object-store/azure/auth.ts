@@ -1,20 +1,20 @@
-// How a request to Azure Blob Storage says who sends it: by the account's key, by a shared access
-// signature that somebody made before, or by a token of Entra ID. By WebCrypto alone, so that it
-// also runs in Workers. https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key
+// Authorizes Azure Blob Storage requests with an account key, a shared access signature (SAS) or an
+// Entra ID token. Uses only WebCrypto, so it also runs in Workers.
+// https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key
 import type { HttpRequest } from '../shared/http.ts'
 import { base64, bodyLength, queryOf, unbase64, utf8 } from '../shared/http.ts'
 
-/** Version of the protocol that is spoken. */
-export const AZURE_VERSION = '2023-11-03'
+/** The REST API version. */
+const AZURE_VERSION = '2023-11-03'
 
-/** Who asks. */
+/** The supported kinds of Azure credentials. */
 export type AzureCredentials =
   | { readonly kind: 'key'; readonly account: string; readonly key: string }
-  /** A query without `?`. */
+  /** `sas` is a query string without the leading `?`. */
   | { readonly kind: 'sas'; readonly sas: string }
   | { readonly kind: 'token'; readonly token: (signal: AbortSignal) => Promise<string> }
 
-/** The request with what proves who sends it. */
+/** Returns a copy of the request with authorization added. */
 export async function authorize(
   credentials: AzureCredentials,
   request: HttpRequest,
@@ -51,18 +51,18 @@ function textToSign(account: string, request: HttpRequest): string {
     ...request.headers,
     'content-length': length === 0 ? '' : String(length),
   }
-  const own = Object.keys(headers).filter((name) => name.startsWith('x-ms-'))
+  const msHeaders = Object.keys(headers).filter((name) => name.startsWith('x-ms-'))
   const parameters = [...url.searchParams].map(([name, value]) => `${name.toLowerCase()}:${value}`)
   return [
     request.method,
     ...SIGNED_HEADERS.map((name) => headers[name] ?? ''),
-    ...own.sort().map((name) => `${name}:${headers[name] ?? ''}`),
+    ...msHeaders.sort().map((name) => `${name}:${headers[name] ?? ''}`),
     `/${account}${url.pathname}`,
     ...parameters.sort(),
   ].join('\n')
 }
 
-/** A URL that reads one blob for a while: a service SAS, made by the account's key. */
+/** Signs a read URL for one blob with the account key (a service SAS). */
 export async function signedUrl(
   { account, key }: { readonly account: string; readonly key: string },
   blob: { readonly url: string; readonly container: string; readonly name: string },
@@ -76,14 +76,14 @@ export async function signedUrl(
   return `${blob.url}?${queryOf({ sv: AZURE_VERSION, spr, se: expiry, sr: 'b', sp: 'r', sig })}`
 }
 
-/** The last key, imported: a store has one, and importing costs more than signing. */
+/** Caches the last imported key, because importing costs more than signing. */
 let imported: { readonly key: string; readonly crypto: Promise<CryptoKey> } | null = null
 
 async function hmac(key: string, text: string): Promise<string> {
   if (imported?.key !== key) {
     const algorithm = { name: 'HMAC', hash: 'SHA-256' }
-    const made = crypto.subtle.importKey('raw', unbase64(key), algorithm, false, ['sign'])
-    imported = { key, crypto: made }
+    const cryptoKey = crypto.subtle.importKey('raw', unbase64(key), algorithm, false, ['sign'])
+    imported = { key, crypto: cryptoKey }
   }
   const signer = await imported.crypto
   return base64(new Uint8Array(await crypto.subtle.sign('HMAC', signer, utf8(text))))

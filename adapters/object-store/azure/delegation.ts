@@ -1,6 +1,6 @@
-// URLs of Azure that an identity signs. It has no key of the account, but the service lends it one
-// for seven days at most, and no URL outlives the key that signed it. So the key is asked for as
-// long as it may last, and again when too little of it is left.
+// Signs Azure URLs for an Entra ID identity, which has no account key. The service issues a user
+// delegation key for up to seven days, and a URL expires with its key. This module requests the
+// maximum lifetime and renews the key when a URL would outlive it.
 import {
   BlobSASPermissions,
   SASProtocol,
@@ -9,48 +9,53 @@ import {
 } from '@azure/storage-blob'
 import { askedInTime } from './tokens.ts'
 
-const KEY_MS = 7 * 86_400_000
-/** A younger key is not replaced, though URLs may ask for more than it has left. */
-const YOUNG_MS = 3_600_000
-/** Clocks differ: a key is good from a little before now. */
-const EARLY_MS = 5 * 60_000
+const KEY_TTL_MS = 7 * 86_400_000
+/** A key younger than this is not renewed, even if a URL would outlive it. */
+const RENEW_AGE_MS_MIN = 3_600_000
+/** Keys are backdated by this much to tolerate clock skew. */
+const CLOCK_SKEW_MS = 5 * 60_000
 
-/** A key of the service's, from when it was asked for. */
-interface Lent {
+/** A cached delegation key. Its request may still be in flight. */
+interface CachedKey {
   readonly value: Promise<UserDelegationKey>
-  readonly askedMs: number
-  readonly endsMs: number
+  readonly requestedMs: number
+  readonly expiresMs: number
 }
 
-/** Has the service lend a key for that time. */
-type AskForKey = (
+/** Requests a user delegation key for the given period. */
+type RequestKey = (
   startsOn: Date,
   expiresOn: Date,
   abortSignal: AbortSignal,
 ) => Promise<UserDelegationKey>
 
-/** Signs for one container. */
+/** Signs read URLs for one container. */
 export class Delegation {
-  readonly #ask: AskForKey
-  readonly #place: { readonly account: string; readonly container: string }
-  #key: Lent | null = null
+  readonly #requestKey: RequestKey
+  readonly #location: { readonly account: string; readonly container: string }
+  #key: CachedKey | null = null
 
-  constructor(ask: AskForKey, place: { readonly account: string; readonly container: string }) {
-    this.#ask = ask
-    this.#place = place
+  constructor(
+    requestKey: RequestKey,
+    location: { readonly account: string; readonly container: string },
+  ) {
+    this.#requestKey = requestKey
+    this.#location = location
   }
 
-  /** The query that lets `url` of blob `key` be read for `ttlMs`, or as long as there is a key. */
+  /**
+   * Returns `url` with a SAS for blob `key`, valid for `ttlMs` or until the signing key expires.
+   */
   async sign(url: string, key: string, ttlMs: number): Promise<string> {
     const nowMs = Date.now()
-    const wantedMs = nowMs + Math.min(ttlMs, KEY_MS)
-    const { value, endsMs } = this.#keyUntil(wantedMs, nowMs)
-    const { account, container } = this.#place
+    const wantedMs = nowMs + Math.min(ttlMs, KEY_TTL_MS)
+    const { value, expiresMs } = this.#keyUntil(wantedMs, nowMs)
+    const { account, container } = this.#location
     const query = generateBlobSASQueryParameters(
       {
         ...{ containerName: container, blobName: key },
         permissions: BlobSASPermissions.parse('r'),
-        expiresOn: new Date(Math.min(wantedMs, endsMs)),
+        expiresOn: new Date(Math.min(wantedMs, expiresMs)),
         protocol: url.startsWith('https:') ? SASProtocol.Https : SASProtocol.HttpsAndHttp,
       },
       await value,
@@ -59,19 +64,24 @@ export class Delegation {
     return `${url}?${query.toString()}`
   }
 
-  #keyUntil(untilMs: number, nowMs: number): Lent {
-    const known = this.#key
-    if (known !== null && (known.endsMs >= untilMs || nowMs - known.askedMs < YOUNG_MS))
-      return known
-    // The service counts the seven days from the start that it is told, in whole seconds.
-    const startMs = Math.floor((nowMs - EARLY_MS) / 1000) * 1000
-    const endsMs = startMs + KEY_MS
-    const value = askedInTime((signal) => this.#ask(new Date(startMs), new Date(endsMs), signal))
-    const lent = { value, askedMs: nowMs, endsMs }
-    this.#key = lent
+  #keyUntil(untilMs: number, nowMs: number): CachedKey {
+    const cached = this.#key
+    if (
+      cached !== null &&
+      (cached.expiresMs >= untilMs || nowMs - cached.requestedMs < RENEW_AGE_MS_MIN)
+    )
+      return cached
+    // The service counts the seven days from the requested start, in whole seconds.
+    const startMs = Math.floor((nowMs - CLOCK_SKEW_MS) / 1000) * 1000
+    const expiresMs = startMs + KEY_TTL_MS
+    const value = askedInTime((signal) =>
+      this.#requestKey(new Date(startMs), new Date(expiresMs), signal),
+    )
+    const entry = { value, requestedMs: nowMs, expiresMs }
+    this.#key = entry
     value.catch(() => {
-      if (this.#key === lent) this.#key = null
+      if (this.#key === entry) this.#key = null
     })
-    return lent
+    return entry
   }
 }

@@ -1,7 +1,7 @@
-// Credentials of Azure from the environment, by the names that Microsoft's own tools read, in their
-// order: connection string, key, SAS; then an identity of Entra ID. Identities that the environment
-// of the process itself names are found by Microsoft's package, which knows all kinds of them, the
-// tools of developers included. It is loaded with the first token: that takes half a second.
+// Resolves Azure credentials from the variables that Microsoft's tools read, in the same order:
+// connection string, key, SAS, Entra ID identity. If the identity is the process's own,
+// @azure/identity resolves it, which also covers developer tools. That package takes half a second
+// to load, so it is imported on the first token request.
 import { readFile } from 'node:fs/promises'
 import type { DefaultAzureCredential } from '@azure/identity'
 import { UsageError } from '../../../src/base/errors.ts'
@@ -22,13 +22,13 @@ import {
 
 export type { Environment } from './tokens.ts'
 
-const MACHINE_MS = 3_000
-/** Of Microsoft's package, for each request: a store that waits is asked again by its user. */
+const IMDS_TIMEOUT_MS = 3_000
+/** Retry policy of @azure/identity. It is short because the store's caller also retries. */
 const RETRIES = { maxRetries: 2, retryDelayInMs: 500 }
-/** Variables that say who the process is. */
+/** Matches the environment variables that select an identity. */
 const IDENTITY = /^(AZURE|IDENTITY|MSI|IMDS)_/
 
-/** What a connection string holds. */
+/** The parsed fields of a connection string. */
 export interface ConnectionString {
   readonly account?: string
   readonly key?: string
@@ -36,7 +36,7 @@ export interface ConnectionString {
   readonly endpoint?: string
 }
 
-/** Reads a connection string; throws UsageError where it has no account. */
+/** Parses a connection string. Throws UsageError if it has neither an account nor an endpoint. */
 export function parseConnectionString(text: string): ConnectionString {
   const fields = new Map<string, string>()
   for (const field of text.split(';')) {
@@ -53,7 +53,7 @@ export function parseConnectionString(text: string): ConnectionString {
     (account === undefined ? undefined : `${protocol}://${account}.blob.${suffix}`)
   if (endpoint === undefined) {
     throw new UsageError(
-      'AZURE_STORAGE_CONNECTION_STRING names neither AccountName nor BlobEndpoint; copy it anew',
+      'AZURE_STORAGE_CONNECTION_STRING names neither AccountName nor BlobEndpoint; copy it again',
     )
   }
   return {
@@ -64,7 +64,7 @@ export function parseConnectionString(text: string): ConnectionString {
   }
 }
 
-/** The credentials for `account` that the environment holds. */
+/** Resolves the credentials for `account` from the environment. */
 export function credentialsOf(
   environment: Environment,
   account: string,
@@ -74,32 +74,32 @@ export function credentialsOf(
   if (key !== undefined) return { kind: 'key', account, key }
   const sas = environment['AZURE_STORAGE_SAS_TOKEN']
   if (sas !== undefined) return { kind: 'sas', sas: sas.replace(/^\?/, '') }
-  const ask = isOfProcess(environment)
-    ? askPackage()
+  const fetchToken = isProcessIdentity(environment)
+    ? sdkTokenSource()
     : (tokenSource(environment, http, (file) => readFile(file, 'utf8')) ??
-      askMachine(environment, http))
-  return { kind: 'token', token: keptToken(shared(ask)) }
+      imdsTokenSource(environment, http))
+  return { kind: 'token', token: keptToken(singleFlight(fetchToken)) }
 }
 
-/** Whether an environment names the same identity as that of the process, which packages read. */
-function isOfProcess(environment: Environment): boolean {
+/** Whether `environment` selects the same identity as `process.env`, which the SDK reads. */
+function isProcessIdentity(environment: Environment): boolean {
   const names = [...Object.keys(environment), ...Object.keys(process.env)]
   return names.every((name) => !IDENTITY.test(name) || environment[name] === process.env[name])
 }
 
-/** Asks once for all who wait, whichever of them gives up. */
-function shared(
-  ask: (signal: AbortSignal) => Promise<Token>,
+/** Shares one token request among concurrent callers. A caller's abort does not cancel it. */
+function singleFlight(
+  fetchToken: (signal: AbortSignal) => Promise<Token>,
 ): (signal: AbortSignal) => Promise<Token> {
-  let asking: Promise<Token> | null = null
+  let inFlight: Promise<Token> | null = null
   return () =>
-    (asking ??= askedInTime(ask).finally(() => {
-      asking = null
+    (inFlight ??= askedInTime(fetchToken).finally(() => {
+      inFlight = null
     }))
 }
 
-/** Asks by Microsoft's package, in the order of its DefaultAzureCredential. */
-function askPackage(): (signal: AbortSignal) => Promise<Token> {
+/** Fetches tokens with DefaultAzureCredential. */
+function sdkTokenSource(): (signal: AbortSignal) => Promise<Token> {
   const load = async (): Promise<DefaultAzureCredential> => {
     const identity = await import('@azure/identity')
     return new identity.DefaultAzureCredential({ retryOptions: RETRIES })
@@ -114,43 +114,46 @@ function askPackage(): (signal: AbortSignal) => Promise<Token> {
       return { token, endsMs }
     } catch (error) {
       const statuses = statusesIn(error)
-      const isRefusal = statuses.length === 0 || statuses.some((one) => REFUSALS.includes(one))
-      const told = isRefusal
+      const isRefusal = statuses.length === 0 || statuses.some((value) => REFUSALS.includes(value))
+      const failure = isRefusal
         ? { status: 401, code: 'CannotAuthenticate' }
         : { status: 503, code: NO_TOKEN }
-      throw new AnswerError(told, bareCause(error))
+      throw new AnswerError(failure, bareCause(error))
     }
   }
 }
 
-/** How a service says that it knows the caller, or his request, and gives him nothing. */
+/** Statuses with which a token service permanently rejects the caller or the request. */
 const REFUSALS: readonly number[] = [400, 401, 403]
 
 /**
- * Statuses of answers in an error of the package, which wraps and gathers them; 0 for a connection
- * that failed. None where no identity was found at all.
+ * Collects the HTTP statuses from a nested @azure/identity error. A connection failure counts as 0.
+ * The result is empty if no identity was found.
  */
 function statusesIn(error: unknown, depth = 0): number[] {
   if (typeof error !== 'object' || error === null || depth > 8) return []
   const { statusCode, status, code, errorCode, cause, errors } = error as {
     readonly [name: string]: unknown
   }
-  const own = [statusCode, status].filter((one) => typeof one === 'number' && one >= 400)
-  const isLost =
+  const own = [statusCode, status].filter((value) => typeof value === 'number' && value >= 400)
+  const isNetworkError =
     errorCode === 'network_error' || /^(E[A-Z]+|REQUEST_SEND_ERROR)$/.test(String(code))
   const inner = [cause, ...(Array.isArray(errors) ? (errors as unknown[]) : [])]
   return [
     ...(own as number[]),
-    ...(isLost && code !== 'ENOENT' ? [0] : []),
-    ...inner.flatMap((one) => statusesIn(one, depth + 1)),
+    ...(isNetworkError && code !== 'ENOENT' ? [0] : []),
+    ...inner.flatMap((value) => statusesIn(value, depth + 1)),
   ]
 }
 
-/** Asks for what the machine is known as. */
-function askMachine(environment: Environment, http: Http): (signal: AbortSignal) => Promise<Token> {
+/** Fetches managed identity tokens from the Instance Metadata Service (IMDS). */
+function imdsTokenSource(
+  environment: Environment,
+  http: Http,
+): (signal: AbortSignal) => Promise<Token> {
   const query = queryOf({ 'api-version': '2018-02-01', ...resourceFor(environment) })
   return (signal) =>
-    tokenFrom(http, AbortSignal.any([signal, AbortSignal.timeout(MACHINE_MS)]), {
+    tokenFrom(http, AbortSignal.any([signal, AbortSignal.timeout(IMDS_TIMEOUT_MS)]), {
       method: 'GET',
       url: `http://169.254.169.254/metadata/identity/oauth2/token?${query}`,
       headers: { metadata: 'true' },

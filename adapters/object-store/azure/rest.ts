@@ -1,5 +1,5 @@
-// Azure Blob Storage by its REST protocol, for Workers, where Microsoft's SDK does not run. Who
-// sends the requests comes from outside; who asks is proved by WebCrypto.
+// Implements AzureApi over REST for Workers, where Microsoft's SDK does not run. The caller
+// supplies the HTTP client. auth.ts authorizes the requests.
 import { millisOf, pathOf, queryOf, textOfAnswer, utf8 } from '../shared/http.ts'
 import { base64, type Http, type HttpAnswer, type HttpRequest } from '../shared/http.ts'
 import { AnswerError } from '../shared/failure.ts'
@@ -7,48 +7,51 @@ import { childrenOf, parseXml, textOf } from '../shared/xml.ts'
 import { bareEtag, type AzureApi, type AzureBlob, type AzureConditions } from './api.ts'
 import { authorize, signedUrl, type AzureCredentials } from './auth.ts'
 
-/** Which container, and how it is reached. */
+/** Location and credentials of a container. */
 export interface AzurePlace {
   readonly account: string
   readonly container: string
-  /** Of the blob service: `https://account.blob.core.windows.net` if absent. */
+  /** The blob service URL. Defaults to `https://account.blob.core.windows.net`. */
   readonly endpoint?: string
   readonly credentials: AzureCredentials
 }
 
-/** What the requests are sent by. */
+/** Dependencies of the REST client. */
 export interface AzureParts {
   readonly http: Http
-  /** The MD5 of bytes; null where the runtime has none. */
+  /** Computes an MD5, or returns null if the runtime lacks MD5. */
   md5(bytes: Uint8Array): Promise<Uint8Array | null>
 }
 
-/** The requests over `http`. */
-export function restApi({ http, md5 }: AzureParts, place: AzurePlace): AzureApi {
-  const { account, container, credentials } = place
-  const endpoint = place.endpoint ?? `https://${account}.blob.core.windows.net`
+/** Creates an AzureApi that sends its requests through `http`. */
+export function restApi({ http, md5 }: AzureParts, location: AzurePlace): AzureApi {
+  const { account, container, credentials } = location
+  const endpoint = location.endpoint ?? `https://${account}.blob.core.windows.net`
   const base = `${endpoint.replace(/\/$/, '')}/${container}`
   const urlOf = (key: string): string => `${base}/${pathOf(key)}`
   const send = async (request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> => {
-    const answer = await http.send(await authorize(credentials, request, signal), signal)
-    if (answer.status >= 200 && answer.status < 300) return answer
-    throw new AnswerError({ status: answer.status, code: answer.header('x-ms-error-code') ?? '' })
+    const response = await http.send(await authorize(credentials, request, signal), signal)
+    if (response.status >= 200 && response.status < 300) return response
+    throw new AnswerError({
+      status: response.status,
+      code: response.header('x-ms-error-code') ?? '',
+    })
   }
   return {
     md5,
-    put: async (key, bytes, how, signal) => {
+    put: async (key, bytes, options, signal) => {
       const headers = {
         'x-ms-blob-type': 'BlockBlob',
         'content-type': 'application/octet-stream',
-        ...sumHeader(how.md5),
-        ...conditionHeaders(how.conditions),
+        ...md5Header(options.md5),
+        ...conditionHeaders(options.conditions),
       }
       const request = { method: 'PUT', url: urlOf(key), headers, body: [bytes] } as const
       return etagOf(await send(request, signal))
     },
     putBlock: async (key, { id, bytes, md5 }, signal) => {
       const url = `${urlOf(key)}?${queryOf({ comp: 'block', blockid: id })}`
-      await send({ method: 'PUT', url, headers: sumHeader(md5), body: [bytes] }, signal)
+      await send({ method: 'PUT', url, headers: md5Header(md5), body: [bytes] }, signal)
     },
     commit: async (key, ids, conditions, signal) => {
       const list = ids.map((id) => `<Uncommitted>${id}</Uncommitted>`).join('')
@@ -62,17 +65,19 @@ export function restApi({ http, md5 }: AzureParts, place: AzurePlace): AzureApi 
       return etagOf(await send({ method: 'PUT', url, headers, body: [xml] }, signal))
     },
     get: async (key, range, signal) => {
-      const asked = range && { 'x-ms-range': `bytes=${String(range.from)}-${String(range.to - 1)}` }
-      const request = { method: 'GET', url: urlOf(key), headers: asked ?? {} } as const
-      const answer = await send(request, signal)
-      return { bytes: answer.bytes, etag: etagOf(answer) }
+      const rangeHeader = range && {
+        'x-ms-range': `bytes=${String(range.from)}-${String(range.to - 1)}`,
+      }
+      const request = { method: 'GET', url: urlOf(key), headers: rangeHeader ?? {} } as const
+      const response = await send(request, signal)
+      return { bytes: response.bytes, etag: etagOf(response) }
     },
     head: async (key, signal) => {
-      const answer = await send({ method: 'HEAD', url: urlOf(key), headers: {} }, signal)
+      const response = await send({ method: 'HEAD', url: urlOf(key), headers: {} }, signal)
       return {
-        size: Number(answer.header('content-length') ?? 0),
-        etag: etagOf(answer),
-        modifiedMs: millisOf(answer.header('last-modified')),
+        size: Number(response.header('content-length') ?? 0),
+        etag: etagOf(response),
+        modifiedMs: millisOf(response.header('last-modified')),
       }
     },
     list: async ({ prefix, cursor, limit }, signal) => {
@@ -96,8 +101,8 @@ export function restApi({ http, md5 }: AzureParts, place: AzurePlace): AzureApi 
   }
 }
 
-function pageOf(answer: HttpAnswer): Awaited<ReturnType<AzureApi['list']>> {
-  const root = parseXml(textOfAnswer(answer))
+function pageOf(response: HttpAnswer): Awaited<ReturnType<AzureApi['list']>> {
+  const root = parseXml(textOfAnswer(response))
   const blobs = childrenOf(root, 'Blobs').flatMap((blobs) => childrenOf(blobs, 'Blob'))
   const objects = blobs.map((blob): AzureBlob & { readonly key: string } => {
     const [properties = blob] = childrenOf(blob, 'Properties')
@@ -112,9 +117,9 @@ function pageOf(answer: HttpAnswer): Awaited<ReturnType<AzureApi['list']>> {
   return { objects, next: next === '' ? null : next }
 }
 
-const etagOf = (answer: HttpAnswer): string => bareEtag(answer.header('etag'))
+const etagOf = (response: HttpAnswer): string => bareEtag(response.header('etag'))
 
-const sumHeader = (md5: Uint8Array | null): Readonly<Record<string, string>> =>
+const md5Header = (md5: Uint8Array | null): Readonly<Record<string, string>> =>
   md5 === null ? {} : { 'content-md5': base64(md5) }
 
 const conditionHeaders = ({

@@ -1,10 +1,9 @@
-// Azure Blob Storage as an object store of block blobs, whoever sends its requests: the SDK for
-// brokers, our own REST for Workers, both behind the AzureApi. The container checks the MD5 of what
-// it takes.
+// The object store driver for Azure block blobs. It works over any AzureApi: the SDK on brokers,
+// REST in Workers. The service verifies the MD5 of uploads.
 //
-// A lost race to create is 409, a stale ETag 412. Blocks belong to the blob's name, not to an
-// upload: who commits first discards what others have sent, who then find their list invalid.
-// Azure forgets blocks that nobody commits after a week, so there are no uploads to drop.
+// Losing a create race returns 409, and a stale ETag 412. Staged blocks belong to the blob name,
+// not to an upload, so the first commit discards other writers' blocks and invalidates their block
+// lists. Azure deletes uncommitted blocks after a week, so there is no `dropUploads`.
 import type {
   GetOptions,
   ListOptions,
@@ -34,23 +33,23 @@ import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { AzureApi, AzureConditions } from './api.ts'
 
-/** How a store behaves; all has a default. */
+/** Upload options of an Azure store. */
 export interface AzureStoreOptions {
-  /** Bytes of a block, a multiple of 1 MiB; 8 MiB if absent. */
+  /** Block size, a multiple of 1 MiB. Defaults to 8 MiB. */
   readonly partBytes?: number
-  /** Blocks that are sent at the same time; 2 if absent. */
+  /** Blocks uploaded concurrently. Defaults to 2. */
   readonly partsAtOnce?: number
 }
 
 const BLOCKS_MAX = 50_000
 
-/** The store over `api`, a container of an account. */
+/** Creates an ObjectStore for one container. */
 export function azureStore(
   api: AzureApi,
-  place: { readonly account: string; readonly container: string },
+  location: { readonly account: string; readonly container: string },
   options: AzureStoreOptions,
 ): ObjectStore {
-  const store = new AzureStore(api, place, options)
+  const store = new AzureStore(api, location, options)
   const sign = api.sign?.bind(api)
   return sign === undefined ? store : withSign(store, sign)
 }
@@ -203,8 +202,11 @@ class AzureStore implements ObjectStore {
     condition: PutCondition | undefined,
     signal: AbortSignal,
   ): Promise<{ readonly token: string; readonly checked: boolean }> {
-    const how = { md5: await this.#api.md5(bytes), conditions: conditionsOf(condition) }
-    return { token: await this.#api.put(key, bytes, how, signal), checked: how.md5 !== null }
+    const options = { md5: await this.#api.md5(bytes), conditions: conditionsOf(condition) }
+    return {
+      token: await this.#api.put(key, bytes, options, signal),
+      checked: options.md5 !== null,
+    }
   }
 
   async #putBlocks(
@@ -227,12 +229,12 @@ class AzureStore implements ObjectStore {
       const token = await this.#api.commit(key, ids, conditionsOf(condition), signal)
       return { token, checked }
     } catch (error) {
-      return this.#discarded(key, condition, error, signal)
+      return this.#throwCommitError(key, condition, error, signal)
     }
   }
 
-  /** Tells a lost race from blocks that are gone: whoever committed has discarded ours. */
-  async #discarded(
+  /** Rethrows a commit error. If a competing commit broke the condition, throws a 412 instead. */
+  async #throwCommitError(
     key: string,
     condition: PutCondition | undefined,
     error: unknown,
@@ -263,6 +265,6 @@ const unlessAbsent = (error: unknown): void => {
 const isLost = (error: unknown, condition: PutCondition): boolean =>
   means(error, 'lost') || (condition.kind === 'match' ? isAbsent(error) : isNoOverwrite(error))
 
-/** A SAS that may create but not write is refused where there is an object. */
+/** Azure returns this error if the blob exists and the SAS allows Create but not Write. */
 const isNoOverwrite = (error: unknown): boolean =>
   error instanceof AnswerError && error.code === 'UnauthorizedBlobOverwrite'

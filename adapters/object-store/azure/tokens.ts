@@ -1,49 +1,49 @@
-// Tokens of Entra ID over plain HTTP, for runtimes where Microsoft's own package is too large or
-// does not run: for a client secret, for a token that a cluster has put in a file, and for the
-// identity that App Service, Functions or Container Apps give what they run. Nothing of Node.
+// Fetches Entra ID tokens without Node APIs, for runtimes where @azure/identity is too large or
+// does not run. Supports client secrets, federated token files, and the managed identity of App
+// Service, Functions and Container Apps.
 //
-// Between calls only values are kept: in a Worker a request ends with whoever began it, and who
-// waits for it waits for ever.
+// The cache holds values, never promises. A Worker cancels I/O when the request that started it
+// ends, so another request that awaited the promise would hang.
 import { AnswerError } from '../shared/failure.ts'
 import { queryOf, textOfAnswer, utf8, type Http, type HttpRequest } from '../shared/http.ts'
 
-/** Where variables are read. */
+/** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>
 
-/** A token and when it ends, in ms since 1970. */
+/** An access token and its expiry in Unix milliseconds. */
 export interface Token {
   readonly token: string
   readonly endsMs: number
 }
 
-/** What tokens are asked for. */
+/** The OAuth scope of Azure Storage. */
 export const SCOPE = 'https://storage.azure.com/.default'
 const RESOURCE = 'https://storage.azure.com/'
-const EARLY_MS = 5 * 60_000
-const ANSWER_MS = 10_000
-/** How long Microsoft's packages may take for a token or a key: some of them never give up. */
-const PACKAGE_MS = 30_000
+const REFRESH_MARGIN_MS = 5 * 60_000
+const TIMEOUT_MS = 10_000
+/** Timeout for token and key requests through Microsoft's SDKs, some of which have none. */
+const SDK_TIMEOUT_MS = 30_000
 
 /**
- * The last token of `ask`, or another when it is about to end. One that could not be renewed yet is
- * used to its end.
+ * Caches a token and refreshes it shortly before it expires. If the refresh fails, the old token
+ * stays in use until its expiry.
  */
 export function keptToken(
-  ask: (signal: AbortSignal) => Promise<Token>,
+  request: (signal: AbortSignal) => Promise<Token>,
 ): (signal: AbortSignal) => Promise<string> {
-  let last: Token | null = null
+  let cached: Token | null = null
   return async (signal) => {
-    if (last !== null && last.endsMs - EARLY_MS > Date.now()) return last.token
+    if (cached !== null && cached.endsMs - REFRESH_MARGIN_MS > Date.now()) return cached.token
     try {
-      last = await ask(signal)
+      cached = await request(signal)
     } catch (error) {
-      if (last === null || last.endsMs <= Date.now()) throw error
+      if (cached === null || cached.endsMs <= Date.now()) throw error
     }
-    return last.token
+    return cached.token
   }
 }
 
-/** How a token may be asked for with what `environment` names; null where it names nothing. */
+/** Returns a token fetcher for the identity in `environment`, or null if none is configured. */
 export function tokenSource(
   environment: Environment,
   http: Http,
@@ -85,63 +85,63 @@ export function tokenSource(
     })
 }
 
-/** What a machine's identity is asked for: a token for storage, of the identity that is named. */
+/** Builds the query parameters of a managed identity request for a storage token. */
 export const resourceFor = (environment: Environment): Readonly<Record<string, string>> => {
   const client = environment['AZURE_CLIENT_ID']
   return { resource: RESOURCE, ...(client !== undefined && { client_id: client }) }
 }
 
 /**
- * Asks for a token. Services that give them answer 404 and 410 while they are updated, and nothing
- * at all while they start, so that only an answer that speaks of the caller is a refusal.
+ * Sends a token request. Token services return 404 or 410 during updates and do not respond during
+ * startup, so those failures are retriable.
  */
 export async function tokenFrom(
   http: Http,
   signal: AbortSignal,
   request: HttpRequest,
 ): Promise<Token> {
-  const timed = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)])
-  const answer = await http.send(request, timed).catch((error: unknown) => {
+  const timed = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)])
+  const response = await http.send(request, timed).catch((error: unknown) => {
     throw signal.aborted ? error : new AnswerError({ status: 503, code: NO_TOKEN }, error)
   })
-  const { status } = answer
+  const { status } = response
   if (status !== 200) {
     const isRefusal = status >= 400 && status < 500 && !TRANSIENT.includes(status)
     if (isRefusal) throw new AnswerError({ status: 401, code: 'CannotAuthenticate' })
     throw new AnswerError({ status: status >= 500 ? status : 503, code: NO_TOKEN })
   }
-  const token = readToken(textOfAnswer(answer))
+  const token = readToken(textOfAnswer(response))
   if (token === null) throw new AnswerError({ status: 503, code: NO_TOKEN })
   return token
 }
 
 /**
- * What `ask` gives, for those whom many wait for. Fails after 30 s, also where `ask` does not heed
- * the signal: the next one then asks anew.
+ * Runs a request that many callers share. Fails after 30 s even if the request ignores its signal,
+ * so that the next caller can start a new one.
  */
-export function askedInTime<T>(ask: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const signal = AbortSignal.timeout(PACKAGE_MS)
-  const late = Promise.withResolvers<never>()
+export function askedInTime<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const signal = AbortSignal.timeout(SDK_TIMEOUT_MS)
+  const timeout = Promise.withResolvers<never>()
   signal.addEventListener('abort', () =>
-    late.reject(new AnswerError({ status: 503, code: NO_TOKEN }, signal.reason)),
+    timeout.reject(new AnswerError({ status: 503, code: NO_TOKEN }, signal.reason)),
   )
-  return Promise.race([ask(signal), late.promise])
+  return Promise.race([request(signal), timeout.promise])
 }
 
-/** What it is called when the service that gives tokens gives none now. */
+/** The error code for a temporarily unavailable token service. */
 export const NO_TOKEN = 'NoTokenNow'
 const TRANSIENT: readonly number[] = [404, 408, 410, 425, 429]
 
-/** The token in an answer; null where there is none. */
+/** Parses a token response. Returns null if it contains no token. */
 function readToken(text: string): Token | null {
   try {
-    const told = JSON.parse(text) as Readonly<Record<string, unknown>>
-    const { access_token: token, expires_in: seconds, expires_on: time } = told
+    const json = JSON.parse(text) as Readonly<Record<string, unknown>>
+    const { access_token: token, expires_in: seconds, expires_on: time } = json
     if (typeof token !== 'string' || token === '') return null
     if (Number(seconds) > 0) return { token, endsMs: Date.now() + Number(seconds) * 1000 }
-    // App Service and Container Apps tell only this: seconds since 1970, once a date in words.
+    // App Service and Container Apps send only expires_on: Unix seconds, or formerly a date.
     const endsMs = Number(time) > 0 ? Number(time) * 1000 : Date.parse(String(time))
-    // One whose end is not told is used, and asked for again the next time.
+    // A token without an expiry is used once.
     return { token, endsMs: endsMs > 0 ? endsMs : Date.now() }
   } catch {
     return null

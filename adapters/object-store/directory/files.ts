@@ -1,16 +1,16 @@
-// What a directory store needs of files: names that no key can have, directories that are durable,
-// a walk in the order of the keys. Paths are absolute; nothing here knows conditions or tokens.
+// File system helpers for the directory store: reserved file names, directory syncs, and a tree
+// walk in key order. Path arguments are absolute. Conditional writes are in ../local.ts.
 import type { BigIntStats, Dirent } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import * as path from 'node:path'
 
-/** What the store's own files begin with; no segment of a key may. */
+/** Prefix of the store's internal files. No key segment may start with it. */
 export const OWN = '~'
 
-/** An upload's file: it lies beside the object that it will become. */
+/** Returns a unique name for an upload's temporary file, which is created next to its target. */
 export const uploadName = (name: string): string => `${OWN}${crypto.randomUUID()}~${name}`
 
-/** The object's name in the name of an upload's file; null for anything else. */
+/** Extracts the object name from an `uploadName`. Returns null for other names. */
 export const uploadedName = (name: string): string | null =>
   /^~[0-9a-f-]{36}~(.+)$/.exec(name)?.[1] ?? null
 
@@ -18,7 +18,7 @@ export const uploadedName = (name: string): string | null =>
 export const codeOf = (error: unknown): string =>
   (error as { readonly code?: string } | null)?.code ?? ''
 
-/** What the promise gives, or null when there is no such path. */
+/** Awaits a file operation. Returns null if the path does not exist. */
 export async function orAbsent<T>(promise: Promise<T>): Promise<T | null> {
   try {
     return await promise
@@ -28,11 +28,11 @@ export async function orAbsent<T>(promise: Promise<T>): Promise<T | null> {
   }
 }
 
-/** Changes with every write: it is another file, and its time never that of the one before. */
+/** Derives a version token. Each write changes it, because the new file has a later mtime. */
 export const tokenOf = (stats: BigIntStats): string =>
   `${stats.mtimeNs.toString(36)}-${stats.ino.toString(36)}-${stats.size.toString(36)}`
 
-/** Makes the entries of a directory durable, and of every one above it up to `root`. */
+/** Syncs `directory` and its ancestors up to `root`. */
 export async function syncUpwards(root: string, directory: string): Promise<void> {
   for (let at = directory; ; at = path.dirname(at)) {
     const handle = await fs.open(at, 'r')
@@ -51,7 +51,7 @@ export async function removeEmpty(root: string, directory: string): Promise<void
     try {
       await fs.rmdir(at)
     } catch {
-      return // not empty, or somebody else has removed it
+      return // not empty, or already removed
     }
   }
 }
@@ -62,9 +62,9 @@ interface Entry {
 }
 
 /**
- * Paths of files below `root`, relative, with `/`, in ascending order of their bytes: those that
- * begin with `prefix` and come after `after`. `own` asks for the store's own files instead of the
- * objects. Holds one directory of each level in memory. What goes away meanwhile is left out.
+ * Yields the files under `root` that start with `prefix` and sort after `after`, as relative paths
+ * in byte order. With `own` it yields internal files instead of objects. Keeps one directory per
+ * level in memory and skips directories that are deleted concurrently.
  */
 export async function* walk(
   root: string,
@@ -74,7 +74,7 @@ export async function* walk(
   for (const { name, isDirectory } of await entriesOf(path.join(root, below))) {
     const found = below + name
     if (isDirectory) {
-      // Compared as far as both reach: a folder may hold the prefix, or be in it.
+      // Compare the common length, because the prefix may be longer or shorter than this path.
       const length = Math.min(found.length, prefix.length)
       if (found.slice(0, length) !== prefix.slice(0, length)) continue
       if (found < after.slice(0, found.length)) continue
@@ -91,7 +91,7 @@ interface WalkOptions {
   readonly own?: boolean
 }
 
-/** A folder sorts as its files do, by its name and a slash: `a-b` comes before `a/b`. */
+/** Lists entries in key order. Directories get a trailing slash, so `a-b` sorts before `a/b`. */
 async function entriesOf(directory: string): Promise<readonly Entry[]> {
   const found: readonly Dirent[] =
     (await orAbsent(fs.readdir(directory, { withFileTypes: true }))) ?? []

@@ -1,38 +1,38 @@
-// A short lock between processes of one machine that the kernel takes back when its holder dies.
-// Node has no flock; SQLite takes fcntl locks on its file, and an exclusive transaction on an empty
-// database writes nothing. SQLite also keeps several connections of one process apart, which plain
-// POSIX locks do not. Nobody waits inside of SQLite: that would block the thread.
+// An inter-process lock that the kernel releases when its holder dies. Node has no flock, so this
+// uses an exclusive transaction on an empty SQLite database, which takes an fcntl lock and writes
+// nothing. Unlike plain POSIX locks, SQLite also excludes other connections of the same process.
+// Waiters poll with backoff, because SQLite's busy timeout would block the thread.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { DatabaseSync } from 'node:sqlite'
 
 const WAIT_MS_FIRST = 1
 const WAIT_MS_MAX = 50
 
-/** A lock that many may want; its holders take turns. */
+/** A mutex for short critical sections, shared by the processes of one machine. */
 export class DirectoryLock {
   readonly #path: string
   #database: DatabaseSync | null = null
   #last: Promise<unknown> = Promise.resolve()
 
-  /** `path` is made on first use; nothing else may open it. */
+  /** Creates `path` on first use. No other code may open that file. */
   constructor(path: string) {
     this.#path = path
   }
 
-  /** Runs `task` while nobody else holds the lock; throws the signal's reason while it waits. */
+  /** Runs `task` under the lock. Throws the signal's reason if aborted while waiting. */
   with<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(() => this.#alone(signal, task))
-    this.#last = turn.catch(() => {})
-    return turn
+    const result = this.#last.then(() => this.#runLocked(signal, task))
+    this.#last = result.catch(() => {})
+    return result
   }
 
-  /** Gives the file back. Nobody may hold the lock. */
+  /** Closes the lock file. The lock must not be held. */
   close(): void {
     this.#database?.close()
     this.#database = null
   }
 
-  async #alone<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
+  async #runLocked<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     if (this.#database === null) {
       const sqlite = await import('node:sqlite')
       this.#database ??= new sqlite.DatabaseSync(this.#path)

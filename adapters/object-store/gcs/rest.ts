@@ -1,45 +1,46 @@
-// Google Cloud Storage by its JSON API, for Workers, where Google's SDK does not run. Who sends the
-// requests, and by which tokens, comes from outside.
+// Implements GcsApi over the JSON API for Workers, where Google's SDK does not run. The caller
+// supplies the HTTP client and the access tokens.
 import { encodeStrictly, pathOf, queryOf, textOfAnswer } from '../shared/http.ts'
 import type { Http, HttpAnswer, HttpRequest } from '../shared/http.ts'
 import { gcsFailure, type GcsApi, type GcsObject } from './api.ts'
 import { signedUrl, type GcsSigner } from './sign.ts'
 import { putResumably, putWhole, type GcsUpload } from './upload.ts'
 
-/** Which bucket, and how it is reached. */
+/** Location of a bucket. */
 export interface GcsPlace {
   readonly bucket: string
-  /** `https://storage.googleapis.com` if absent. */
+  /** Defaults to `https://storage.googleapis.com`. */
   readonly endpoint?: string
 }
 
-/** What the requests are sent by. */
+/** Dependencies of the REST client. */
 export interface GcsParts {
   readonly http: Http
-  /** A token that is good for a while; null where nobody asks for one. */
+  /** Returns a valid access token, or null for anonymous access. */
   token(signal: AbortSignal): Promise<string | null>
   crc32c(bytes: Uint8Array, seed: number): number
-  /** Who signs URLs; absent where nobody can. */
+  /** Provides the URL signer. Absent if the credentials cannot sign. */
   readonly signer?: () => Promise<GcsSigner>
 }
 
 const FIELDS = 'name,size,generation,updated'
 
-/** The requests over `parts.http`. */
-export function restApi(parts: GcsParts, place: GcsPlace): GcsApi {
-  const { http, signer } = parts
-  const { bucket } = place
-  const endpoint = (place.endpoint ?? 'https://storage.googleapis.com').replace(/\/$/, '')
+/** Creates a GcsApi that sends its requests through `deps.http`. */
+export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
+  const { http, signer } = deps
+  const { bucket } = location
+  const endpoint = (location.endpoint ?? 'https://storage.googleapis.com').replace(/\/$/, '')
   const objects = `${endpoint}/storage/v1/b/${bucket}/o`
   const urlOf = (key: string): string => `${objects}/${encodeStrictly(key)}`
   const send = async (request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> => {
-    const token = await parts.token(signal)
-    const proof = token === null ? {} : { authorization: `Bearer ${token}` }
-    const headers = { ...request.headers, ...proof }
-    const answer = await http.send({ ...request, headers }, signal)
+    const token = await deps.token(signal)
+    const authHeaders = token === null ? {} : { authorization: `Bearer ${token}` }
+    const headers = { ...request.headers, ...authHeaders }
+    const response = await http.send({ ...request, headers }, signal)
     // 308 asks for the next part of a resumable upload.
-    if ((answer.status >= 200 && answer.status < 300) || answer.status === 308) return answer
-    throw answerFailure(answer)
+    if ((response.status >= 200 && response.status < 300) || response.status === 308)
+      return response
+    throw answerFailure(response)
   }
   const uploadTo = (
     key: string,
@@ -52,21 +53,21 @@ export function restApi(parts: GcsParts, place: GcsPlace): GcsApi {
     send: (request, other = signal) => send(request, other),
   })
   return {
-    crc32c: (bytes, seed) => parts.crc32c(bytes, seed),
+    crc32c: (bytes, seed) => deps.crc32c(bytes, seed),
     putWhole: (key, bytes, { crc32c, condition }, signal) =>
       putWhole(uploadTo(key, condition, signal), bytes, crc32c),
-    putParts: (key, source, how, signal) =>
-      putResumably(uploadTo(key, how.condition, signal), source, how, signal),
+    putParts: (key, source, options, signal) =>
+      putResumably(uploadTo(key, options.condition, signal), source, options, signal),
     get: async (key, range, signal) => {
-      const asked = range && { range: `bytes=${String(range.from)}-${String(range.to - 1)}` }
+      const rangeHeader = range && { range: `bytes=${String(range.from)}-${String(range.to - 1)}` }
       const url = `${urlOf(key)}?alt=media`
-      const answer = await send({ method: 'GET', url, headers: asked ?? {} }, signal)
-      return { bytes: answer.bytes, generation: answer.header('x-goog-generation') ?? '' }
+      const response = await send({ method: 'GET', url, headers: rangeHeader ?? {} }, signal)
+      return { bytes: response.bytes, generation: response.header('x-goog-generation') ?? '' }
     },
     head: async (key, signal) => {
       const url = `${urlOf(key)}?fields=${FIELDS}`
-      const answer = await send({ method: 'GET', url, headers: {} }, signal)
-      return JSON.parse(textOfAnswer(answer)) as GcsObject
+      const response = await send({ method: 'GET', url, headers: {} }, signal)
+      return JSON.parse(textOfAnswer(response)) as GcsObject
     },
     list: async ({ prefix, cursor, limit }, signal) => {
       const query = queryOf({
@@ -74,8 +75,8 @@ export function restApi(parts: GcsParts, place: GcsPlace): GcsApi {
         ...(cursor === undefined ? {} : { pageToken: cursor }),
       })
       const url = `${objects}?${query}`
-      const answer = await send({ method: 'GET', url, headers: {} }, signal)
-      const page = JSON.parse(textOfAnswer(answer)) as {
+      const response = await send({ method: 'GET', url, headers: {} }, signal)
+      const page = JSON.parse(textOfAnswer(response)) as {
         readonly items?: readonly GcsObject[]
         readonly nextPageToken?: string
       }
@@ -86,7 +87,7 @@ export function restApi(parts: GcsParts, place: GcsPlace): GcsApi {
       await send({ method: 'DELETE', url: `${urlOf(key)}${query}`, headers: {} }, signal)
     },
     ...(signer !== undefined && {
-      // Anybody with a signature reads at the address of the XML API.
+      // Signed URLs address the XML API.
       sign: async (key, seconds) =>
         signedUrl(await signer(), `${endpoint}/${bucket}/${pathOf(key)}`, seconds),
     }),
@@ -94,16 +95,16 @@ export function restApi(parts: GcsParts, place: GcsPlace): GcsApi {
   }
 }
 
-/** What an answer that is no success means. */
-export function answerFailure(answer: HttpAnswer): Error {
-  const message = textOfAnswer(answer)
+/** Converts an error response to a ResponseError. */
+export function answerFailure(response: HttpAnswer): Error {
+  const message = textOfAnswer(response)
   let reason = ''
   try {
-    const told = JSON.parse(message) as { error?: { errors?: readonly { reason?: unknown }[] } }
-    const first = told.error?.errors?.[0]?.reason
+    const json = JSON.parse(message) as { error?: { errors?: readonly { reason?: unknown }[] } }
+    const first = json.error?.errors?.[0]?.reason
     if (typeof first === 'string') reason = first
   } catch {
-    // Not every answer is JSON: a proxy's, or that of a download.
+    // Errors from proxies and downloads may not be JSON.
   }
-  return gcsFailure({ status: answer.status, reason, message })
+  return gcsFailure({ status: response.status, reason, message })
 }

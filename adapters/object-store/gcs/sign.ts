@@ -1,27 +1,29 @@
-// Signed URLs of Google Cloud Storage, version 4: a canonical request, hashed, signed by the RSA
-// key of a service account, wherever that key lies.
+// Builds V4 signed URLs for Google Cloud Storage. A service account's RSA key signs the hash of a
+// canonical request.
 // https://cloud.google.com/storage/docs/authentication/signatures
 import { encodeStrictly, hex, queryOf, utf8 } from '../shared/http.ts'
 
-/** A service account that signs. */
+/** Signs text as a service account. */
 export interface GcsSigner {
-  /** Its e-mail address. */
+  /** The service account's email address. */
   readonly account: string
   /** RSASSA-PKCS1-v1_5 with SHA-256. */
   sign(text: string): Promise<Uint8Array>
 }
 
-/** Longest that a URL holds which Google signs itself, by signBlob: its keys change. */
-const LENT_SECONDS = 43_200
+/** Maximum lifetime of a URL signed through signBlob, because Google rotates those keys. */
+const SIGN_BLOB_SECONDS_MAX = 43_200
 
 /**
- * For how many seconds a URL can hold that is to hold for `wanted`, by the client of Google's
- * library that has it signed: one with a key of its own does that itself.
+ * Caps a URL lifetime in seconds. An auth client with a private key signs locally and needs no cap.
+ * Other clients use signBlob.
  */
 export const signedSeconds = (client: object, wanted: number): number =>
-  'key' in client && typeof client.key === 'string' ? wanted : Math.min(wanted, LENT_SECONDS)
+  'key' in client && typeof client.key === 'string'
+    ? wanted
+    : Math.min(wanted, SIGN_BLOB_SECONDS_MAX)
 
-/** A URL that reads one object for a while; `url` is that of the object, without a query. */
+/** Signs a read URL. `url` is the object's URL without a query string. */
 export async function signedUrl(
   signer: GcsSigner,
   url: string,

@@ -1,11 +1,10 @@
-// Google Cloud Storage as an object store, whoever sends its requests: the SDK for brokers, our own
-// REST for Workers, both behind the GcsApi. The token of an object is its generation, 0 when there
-// is none.
+// The object store driver for Google Cloud Storage. It works over any GcsApi: the SDK on brokers,
+// REST in Workers. An object's token is its generation.
 //
-// Small bodies go in one request with their CRC-32C, which Google compares. Large ones go through
-// a resumable upload, one part after the other while the next is read; the object then says its
-// CRC-32C, and one that is not ours is deleted again. Google forgets uploads after a week, and
-// takes about one write a second to the same key.
+// A small body goes in one request with a CRC-32C that Google verifies. A large body uses a
+// resumable upload. The driver then checks the CRC-32C that Google reports and deletes the object
+// on a mismatch. Google discards unfinished uploads after a week and allows about one write per
+// second to a key.
 import type {
   GetOptions,
   ListOptions,
@@ -35,16 +34,16 @@ import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
 import { sendBody } from '../shared/parts.ts'
 import type { GcsApi, GcsObject } from './api.ts'
 
-/** How a store behaves; all has a default. */
+/** Upload options of a GCS store. */
 export interface GcsStoreOptions {
-  /** Bytes that are sent at once, a multiple of 1 MiB; 8 MiB if absent. */
+  /** Part size, a multiple of 1 MiB. Defaults to 8 MiB. */
   readonly partBytes?: number
 }
 
 const REWRITE_MS = 1_000
 const SIGN_SECONDS_MAX = 604_800
 
-/** The store over `api`, a bucket called `bucket`. */
+/** Creates an ObjectStore for one bucket. */
 export function gcsStore(api: GcsApi, bucket: string, options: GcsStoreOptions): ObjectStore {
   const store = new GcsStore(api, bucket, options)
   const sign = api.sign?.bind(api)
@@ -194,8 +193,8 @@ class GcsStore implements ObjectStore {
     signal: AbortSignal,
   ): Promise<string> {
     const crc32c = crcText(this.#api.crc32c(bytes, 0))
-    const how = { crc32c, condition: generationOf(condition) }
-    return this.#verified(key, await this.#api.putWhole(key, bytes, how, signal), crc32c)
+    const options = { crc32c, condition: generationOf(condition) }
+    return this.#verify(key, await this.#api.putWhole(key, bytes, options, signal), crc32c)
   }
 
   async #putParts(
@@ -205,19 +204,21 @@ class GcsStore implements ObjectStore {
     signal: AbortSignal,
   ): Promise<string> {
     let crc = 0
-    const how = {
+    const options = {
       partBytes: this.#partBytes,
       condition: generationOf(condition),
-      taken: (bytes: Uint8Array) => {
+      onPart: (bytes: Uint8Array) => {
         crc = this.#api.crc32c(bytes, crc)
       },
     }
-    const object = await this.#api.putParts(key, source, how, signal)
-    return this.#verified(key, object, crcText(crc))
+    const object = await this.#api.putParts(key, source, options, signal)
+    return this.#verify(key, object, crcText(crc))
   }
 
-  /** The generation of an object that has our bytes; another one is deleted again. */
-  async #verified(key: string, object: GcsObject, crc32c: string): Promise<string> {
+  /**
+   * Returns the object's generation. On a checksum mismatch, deletes that generation and throws.
+   */
+  async #verify(key: string, object: GcsObject, crc32c: string): Promise<string> {
     const generation = String(object.generation)
     if (object.crc32c === crc32c) return generation
     await this.#api.delete(key, generation, AbortSignal.timeout(10_000)).catch(() => {})
@@ -247,7 +248,7 @@ const unlessAbsent = (error: unknown): void => {
   if (!isAbsent(error)) throw error
 }
 
-/** What is missing when an object is put or a bucket listed can only be the bucket. */
+/** Maps a 404 from a put or a listing to NoSuchBucket, since neither needs an existing object. */
 function missing(action: StoreAction, error: unknown): unknown {
   const isBucket = error instanceof AnswerError && error.status === 404 && error.code === 'notFound'
   if (!isBucket || action === 'read' || action === 'delete') return error

@@ -1,16 +1,16 @@
-// The requests of S3 that the store makes, as one implementation of them is asked for each: the
-// SDK of AWS, or aws4fetch over fetch. ETags come and go without quotes but for those that the
-// caller sets. Everything that is no success is an AnswerError.
+// The S3 requests that store.ts needs. ../s3.ts implements them with the AWS SDK, and
+// ../fetch-s3.ts with aws4fetch. ETags are unquoted, except that `ifMatch` is sent verbatim. An
+// error response throws a ResponseError.
 import type { Into } from '../shared/http.ts'
 
-/** Conditions of a put or of the completion of an upload, as HTTP's headers hold them. */
+/** HTTP preconditions for PutObject and CompleteMultipartUpload. */
 export interface S3Conditions {
   readonly ifNoneMatch?: '*'
-  /** An ETag, with quotes or without, as the store likes it. */
+  /** An ETag, quoted or not as the server requires. */
   readonly ifMatch?: string
 }
 
-/** What is known of an object. */
+/** Object metadata. */
 export interface S3Head {
   readonly size: number
   readonly etag: string
@@ -22,46 +22,46 @@ export interface S3Listed extends S3Head {
   readonly key: string
 }
 
-/** An upload that was begun and neither completed nor aborted. */
+/** An incomplete multipart upload. */
 export interface S3Upload {
   readonly key: string
   readonly uploadId: string
   readonly begunMs: number
 }
 
-/** One upload, to say which. */
+/** Identifies a multipart upload. */
 export interface S3UploadId {
   readonly key: string
   readonly uploadId: string
 }
 
-/** What a store says of a part that was put. */
+/** The result of UploadPart. */
 export interface S3PutPart {
   readonly etag: string
-  /** Its CRC-32C in base64, if the store has compared that. */
+  /** The part's CRC-32C in base64, if the server verified it. */
   readonly crc32c?: string
 }
 
-/** A part that was put: numbered from 1. */
+/** An uploaded part. Numbers start at 1. */
 export interface S3Part extends S3PutPart {
   readonly number: number
 }
 
-/** Keys from after `marker` of a prefix. */
+/** Parameters for one page of a listing. */
 export interface S3Listing {
   readonly prefix: string
-  /** As the page before gave it. */
+  /** The continuation token from the previous page. */
   readonly cursor: string | undefined
   readonly limit: number
 }
 
-/** Where a listing of uploads goes on. */
+/** The position at which a listing of uploads continues. */
 export interface S3UploadMarker {
   readonly key: string
   readonly uploadId: string
 }
 
-/** The requests; all end when their signal is aborted. */
+/** An S3 client. Aborting the signal cancels a request. */
 export interface S3Api {
   put(
     key: string,
@@ -69,7 +69,7 @@ export interface S3Api {
     conditions: S3Conditions,
     signal: AbortSignal,
   ): Promise<string>
-  /** `range` is HTTP's: `bytes=0-9`. */
+  /** `range` is an HTTP Range value such as `bytes=0-9`. */
   get(
     key: string,
     range: string | undefined,
@@ -82,7 +82,7 @@ export interface S3Api {
     signal: AbortSignal,
   ): Promise<{ readonly objects: readonly S3Listed[]; readonly next: string | null }>
   deleteOne(key: string, signal: AbortSignal): Promise<void>
-  /** At most 1,000 keys; throws the first failure. */
+  /** Deletes at most 1,000 keys. Throws the first failure. */
   deleteMany(keys: readonly string[], signal: AbortSignal): Promise<void>
   beginUpload(key: string, signal: AbortSignal): Promise<string>
   putPart(
@@ -91,7 +91,7 @@ export interface S3Api {
     bytes: Uint8Array,
     signal: AbortSignal,
   ): Promise<S3PutPart>
-  /** The ETag of the object; empty where the store does not tell it. */
+  /** Returns the object's ETag, or '' if the server omits it. */
   completeUpload(
     upload: S3UploadId,
     parts: readonly S3Part[],

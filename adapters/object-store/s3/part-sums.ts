@@ -1,31 +1,31 @@
-// How an S3 store comes to check the parts of an upload. Every store compares the SHA-256 that a
-// request is signed with, but making it costs three times as much as a CRC-32C, and holds the
-// thread up for as long as the whole part takes. So where nobody can alter the bytes on their way,
-// parts are sent with a signed CRC-32C in place of that hash. A store that has compared it says so;
-// one that does not say so, or refuses, gets hashed bodies from then on. An upload that was begun
-// for sums takes no part without one, so after a refusal the whole upload begins anew.
+// Chooses the checksum for S3 upload parts. Every server verifies the SHA-256 in the signature, but
+// it costs three times as much as CRC-32C and blocks the thread for the whole part. Over TLS or
+// loopback, parts therefore carry a signed CRC-32C instead.
+//
+// A server that verifies the CRC echoes it. If it does not, or rejects it, all later parts use
+// SHA-256. An upload created with CRC-32C requires it on every part, so a rejection restarts it.
 import { base64 } from '../shared/http.ts'
 import { AnswerError, means } from '../shared/failure.ts'
 import type { Crc32c } from '../shared/native-crc32c.ts'
 
-/** Bytes that are summed in one turn of the event loop. */
+/** Bytes to checksum per event-loop turn. */
 const TURN_BYTES = 1 << 20
 
-/** Whether what goes to `endpoint` is safe from others on its way; AWS's own, if absent, is. */
+/** Whether `endpoint` uses TLS or loopback. Undefined means AWS, which uses TLS. */
 export function isSafeWay(endpoint: string | undefined): boolean {
   if (endpoint === undefined) return true
   const { protocol, hostname } = new URL(endpoint)
   return protocol === 'https:' || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname)
 }
 
-/** What `part` fails with when only another upload can take the part. */
+/** The error code with which `part` asks the caller to restart the upload. */
 export const UPLOAD_UNFIT = 'UploadUnfit'
 
-/** The sums of the parts of one store's uploads. */
+/** Tracks whether one store supports CRC-32C part checksums. */
 export class PartSums {
   readonly #crc32c: Crc32c
-  /** Uploads that were begun for sums and have not ended. */
-  readonly #summed = new Set<string>()
+  /** Ids of the active uploads that were created with CRC-32C. */
+  readonly #crcUploads = new Set<string>()
   #state: 'on' | 'ignored' | 'off'
 
   constructor(crc32c: Crc32c, isOn: boolean) {
@@ -33,27 +33,27 @@ export class PartSums {
     this.#state = isOn ? 'on' : 'off'
   }
 
-  /** The sum as S3 wants it: big-endian, in base64. */
+  /** Computes a CRC-32C in S3's encoding: big-endian, in base64. */
   async of(bytes: Uint8Array): Promise<string> {
-    let sum = 0
+    let crc = 0
     for (let at = 0; at < bytes.length; at += TURN_BYTES) {
       if (at > 0) await new Promise((resolve) => setImmediate(resolve))
-      sum = this.#crc32c(bytes.subarray(at, at + TURN_BYTES), sum)
+      crc = this.#crc32c(bytes.subarray(at, at + TURN_BYTES), crc)
     }
     const four = new Uint8Array(4)
-    new DataView(four.buffer).setUint32(0, sum)
+    new DataView(four.buffer).setUint32(0, crc)
     return base64(four)
   }
 
-  /** Begins an upload, for sums if the store takes those. Returns its id. */
-  async begin(summed: () => Promise<string>, plain: () => Promise<string>): Promise<string> {
+  /** Creates an upload, with CRC-32C if the store accepts it. Returns the upload id. */
+  async begin(withCrc32c: () => Promise<string>, plain: () => Promise<string>): Promise<string> {
     if (this.#state === 'on') {
       try {
-        const id = await summed()
-        this.#summed.add(id)
+        const id = await withCrc32c()
+        this.#crcUploads.add(id)
         return id
       } catch (error) {
-        if (!isRefusal(error)) throw error
+        if (!isUnsupported(error)) throw error
       }
     }
     const id = await plain()
@@ -62,36 +62,39 @@ export class PartSums {
   }
 
   /**
-   * Sends a part of upload `id` by `summed`, which gives null where the store has not compared the
-   * sum, and then by `hashed`. Throws UPLOAD_UNFIT when the store refuses sums: the next upload
-   * will have none.
+   * Sends a part of upload `id`. Falls back to `withSha256` if `withCrc32c` returns null, meaning
+   * that the store ignored the checksum. Throws UPLOAD_UNFIT if the store rejects CRC-32C.
    */
-  async part<T>(id: string, summed: () => Promise<T | null>, hashed: () => Promise<T>): Promise<T> {
-    if (!this.#summed.has(id) || this.#state === 'ignored') return hashed()
+  async part<T>(
+    id: string,
+    withCrc32c: () => Promise<T | null>,
+    withSha256: () => Promise<T>,
+  ): Promise<T> {
+    if (!this.#crcUploads.has(id) || this.#state === 'ignored') return withSha256()
     try {
-      const sent = await summed()
+      const sent = await withCrc32c()
       if (sent !== null) return sent
     } catch (error) {
-      if (!isRefusal(error)) throw error
+      if (!isUnsupported(error)) throw error
       this.#state = 'off'
       throw new AnswerError({ status: 0, code: UPLOAD_UNFIT }, error)
     }
-    const sent = await hashed()
+    const sent = await withSha256()
     this.#state = 'ignored'
     return sent
   }
 
-  /** An upload has ended. */
+  /** Forgets a completed or aborted upload. */
   ended(id: string): void {
-    this.#summed.delete(id)
+    this.#crcUploads.delete(id)
   }
 }
 
 /**
- * Whether a store does not take sums, or not such a signature. One that found another sum has
- * compared it, and one that was too slow may take the next.
+ * Whether the store rejected CRC-32C or the unsigned payload. A checksum mismatch or a timeout does
+ * not count, since neither shows a lack of support.
  */
-const isRefusal = (error: unknown): boolean =>
+const isUnsupported = (error: unknown): boolean =>
   means(error, 'refused') ||
   means(error, 'denied') ||
   (error instanceof AnswerError && error.code === 'SignatureDoesNotMatch')

@@ -1,44 +1,44 @@
-// How long a signed URL of S3 holds: never longer than the credentials that signed it. Keys of
-// users last until somebody deletes them, those of an assumed role, a web identity or a machine end
-// with their session, after an hour as a rule. A provider gives the same session out until its last
-// minutes, so one that is too short for a URL is asked to be renewed first.
+// Caps the lifetime of presigned S3 URLs, which expire with the credentials that signed them. User
+// keys never expire. Sessions of roles, web identities and instances usually last an hour.
+// Providers cache a session until its last minutes, so this module forces a refresh when a URL
+// would outlive it.
 import { AnswerError } from '../shared/failure.ts'
 
-/** What of credentials matters here. */
+/** The credential fields that determine expiry. */
 export interface Lifetime {
-  /** Present where they belong to a session. */
+  /** Set for temporary credentials. */
   readonly sessionToken?: string
   readonly expiration?: Date
 }
 
-/** Longest that S3 lets a URL hold, in seconds. */
+/** S3's maximum lifetime for a presigned URL. */
 const SECONDS_MAX = 604_800
-/** What is promised for a session whose end nobody has told: the usual length of one. */
+/** The assumed lifetime of a session with unknown expiry. */
 const UNKNOWN_SECONDS = 3_600
-/** Sessions are renewed no more often, whatever URLs are asked for. */
+/** Minimum interval between forced refreshes. */
 const RENEW_MS = 60_000
 
-/** The credentials that sign. */
+/** Tracks the expiry of the signing credentials. */
 export class Session {
-  readonly #credentials: (isRenewed: boolean) => Promise<Lifetime>
+  readonly #credentials: (forceRefresh: boolean) => Promise<Lifetime>
   #renewedMs = -Infinity
   #renewing: Promise<Lifetime> | null = null
 
-  /** `credentials` gives those that sign next, renewed before if that is wanted and possible. */
-  constructor(credentials: (isRenewed: boolean) => Promise<Lifetime>) {
+  /** `credentials` returns the signing credentials, refreshed first if requested and possible. */
+  constructor(credentials: (forceRefresh: boolean) => Promise<Lifetime>) {
     this.#credentials = credentials
   }
 
-  /** For how many seconds a URL can hold that is to hold for `wanted`. */
+  /** Returns the possible URL lifetime, at most `wanted` seconds. Throws if the session expired. */
   async seconds(wanted: number): Promise<number> {
-    const most = Math.min(wanted, SECONDS_MAX)
-    const known = secondsOf(await this.#credentials(false), most)
-    const left = known < most ? secondsOf(await this.#renewed(), most) : known
+    const limit = Math.min(wanted, SECONDS_MAX)
+    const known = secondsOf(await this.#credentials(false), limit)
+    const left = known < limit ? secondsOf(await this.#refresh(), limit) : known
     if (left >= 1) return left
     throw new AnswerError({ status: 400, code: 'ExpiredToken' })
   }
 
-  async #renewed(): Promise<Lifetime> {
+  async #refresh(): Promise<Lifetime> {
     if (this.#renewing !== null) return this.#renewing
     if (Date.now() - this.#renewedMs < RENEW_MS) return this.#credentials(false)
     this.#renewedMs = Date.now()

@@ -1,10 +1,10 @@
-// S3 as an object store, whoever sends its requests: conditions, ranges, uploads in parts, and how
-// S3-compatible servers differ. Three differences matter.
-//
-// Ceph takes an ETag of If-Match only without quotes, others may want them: when a swap fails
-// although the object has the token, the other form is tried, and kept if it works. Ceph ignores
-// conditions when parts are joined: the object is looked at just before, which leaves a moment
-// that only unique keys close. Some delete only one object at a time: then it is one at a time.
+// The object store driver for S3. It works over any S3Api and handles three differences between
+// S3-compatible servers:
+// - Ceph needs an unquoted ETag in If-Match, while others may need quotes. If a swap fails although
+//   the token matches, the driver tries the other form and remembers it.
+// - Ceph ignores conditions on multipart completion, so the driver checks the object first. That
+//   leaves a race, which only unique keys avoid.
+// - Some servers lack DeleteObjects. The driver then deletes keys individually.
 import type {
   GetOptions,
   ListOptions,
@@ -35,20 +35,20 @@ import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { S3Api, S3Conditions, S3Head, S3Part, S3UploadId } from './api.ts'
 import { UPLOAD_UNFIT } from './part-sums.ts'
 
-/** How an S3 store behaves; all has a default. */
+/** Upload options of an S3 store. */
 export interface S3StoreOptions {
-  /** Bytes of a part of an upload, a multiple of 1 MiB and at least 5 MiB; 8 MiB if absent. */
+  /** Part size, a multiple of 1 MiB and at least 5 MiB. Defaults to 8 MiB. */
   readonly partBytes?: number
-  /** Parts that are sent at the same time; 2 if absent. */
+  /** Parts uploaded concurrently. Defaults to 2. */
   readonly partsAtOnce?: number
-  /** Whether the bucket says itself that puts were checked: yes if absent. */
+  /** The value of `checked` in put results. Defaults to true. */
   readonly checksPuts?: boolean
 }
 
 const PARTS_MAX = 10_000
 const KEYS_PER_DELETE = 1_000
 
-/** The store over `api`, a bucket called `bucket`. */
+/** Creates an ObjectStore for one bucket. `credentials` is the hint for authentication errors. */
 export function s3Store(
   api: S3Api,
   bucket: string,
@@ -64,7 +64,7 @@ class S3Store implements ObjectStore {
   readonly #limits: PartLimits
   readonly #checked: boolean
   readonly #calls = new Calls()
-  /** Whether If-Match wants the ETag's quotes. */
+  /** Whether the server needs a quoted ETag in If-Match. */
   #quotes = false
   #deletesMany = true
 
@@ -216,7 +216,7 @@ class S3Store implements ObjectStore {
     }
   }
 
-  /** Sends a request under a condition, with the ETag in the form that this store takes. */
+  /** Sends a conditional request with the ETag form that this server accepts. */
   async #conditionally(
     key: string,
     condition: PutCondition | undefined,
@@ -268,15 +268,15 @@ class S3Store implements ObjectStore {
         parts.push({ number, ...(await this.#api.putPart(upload, number, bytes, signal)) })
       })
       parts.sort((a, b) => a.number - b.number)
-      return await this.#join(upload, parts, condition, signal)
+      return await this.#completeUpload(upload, parts, condition, signal)
     } catch (error) {
-      // The signal may be what ended it: parts that nobody will join cost money all the same.
+      // Orphaned parts are billed. Use a fresh signal, since the caller's may be aborted.
       await this.#api.abortUpload(upload, AbortSignal.timeout(10_000)).catch(() => {})
       throw error
     }
   }
 
-  async #join(
+  async #completeUpload(
     upload: S3UploadId,
     parts: readonly S3Part[],
     condition: PutCondition | undefined,
@@ -313,13 +313,13 @@ class S3Store implements ObjectStore {
 const isAbsent = (error: unknown): boolean => means(error, 'missing')
 
 /**
- * Whether a condition did not hold. S3's 409 while another request is under way says nothing of
- * that: neither may have written anything, and the put is to be sent again.
+ * Whether the put's condition failed. S3's 409 for concurrent requests does not count: both may
+ * have failed, so the put must be retried.
  */
 const isLost = (error: unknown, condition: PutCondition): boolean =>
   means(error, 'lost') || (condition.kind === 'match' && isAbsent(error))
 
-/** Whether a server does not know the request that deletes many at once. */
+/** Whether the server lacks support for DeleteObjects. */
 const isUnknownRequest = ({ status, code }: AnswerError): boolean =>
   status === 501 || status === 405 || code === 'NotImplemented' || code === 'MissingContentMD5'
 

@@ -1,13 +1,12 @@
-// A stream of Node into one array: the bytes are copied once, from where the socket left them to
-// where their reader will have them. Anything between would cost another copy of every byte.
+// Reads a Node stream into one array. If the length is known, each chunk is copied exactly once,
+// straight into the destination buffer.
 import type { Readable } from 'node:stream'
 import { AnswerError } from './failure.ts'
 import type { Into } from './http.ts'
 
 /**
- * All the bytes of `stream`, which are `length` if that is known; then they come to lie in `into`
- * if they are no more than that may take. Throws AnswerError when there are fewer or more, or when
- * the stream fails; ends it when the signal is aborted.
+ * Reads all of `stream`. Uses memory from `into` if `length` is known and fits. Throws
+ * ResponseError on a length mismatch or a premature close. An abort destroys the stream.
  */
 export async function collect(
   stream: Readable,
@@ -15,29 +14,29 @@ export async function collect(
   signal: AbortSignal,
   into?: Into,
 ): Promise<Uint8Array> {
-  const abandon = (): unknown => stream.destroy(signal.reason as Error)
-  signal.addEventListener('abort', abandon)
+  const onAbort = (): unknown => stream.destroy(signal.reason as Error)
+  signal.addEventListener('abort', onAbort)
   const fits = into !== undefined && length !== undefined && length <= into.bytesMax
-  const lent = fits && length > 0 ? into.memory.take(length) : null
+  const borrowed = fits && length > 0 ? into.memory.take(length) : null
   try {
-    if (signal.aborted) abandon()
-    return await allOf(stream, length, lent)
+    if (signal.aborted) onAbort()
+    return await readAll(stream, length, borrowed)
   } catch (error) {
-    // It has ended: nothing writes to what was lent any more.
-    if (lent !== null) into?.memory.give(lent)
+    // The stream has ended, so the buffer is safe to release.
+    if (borrowed !== null) into?.memory.give(borrowed)
     throw error
   } finally {
-    signal.removeEventListener('abort', abandon)
+    signal.removeEventListener('abort', onAbort)
   }
 }
 
-function allOf(
+function readAll(
   stream: Readable,
   length: number | undefined,
-  lent: Uint8Array | null,
+  borrowed: Uint8Array | null,
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
-    let into = lent ?? new Uint8Array(length ?? 0)
+    let into = borrowed ?? new Uint8Array(length ?? 0)
     let filled = 0
     stream.on('data', (chunk: Uint8Array) => {
       if (filled + chunk.length > into.length) {

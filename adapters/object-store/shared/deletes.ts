@@ -1,15 +1,15 @@
-// Deletes for services that take one key a request.
+// Bulk deletion for services that accept only one key per request.
 
-const AT_ONCE = 16
+const CONCURRENCY = 16
 
-/** Calls `one` for each key, a few at a time. After a failure it throws, though some go on. */
+/** Deletes keys with bounded concurrency. Throws the first error while other workers continue. */
 export async function deleteEach(
   keys: readonly string[],
-  one: (key: string) => Promise<void>,
+  deleteKey: (key: string) => Promise<void>,
 ): Promise<void> {
   const rest = keys.values()
   const worker = async (): Promise<void> => {
-    for (const key of rest) await one(key)
+    for (const key of rest) await deleteKey(key)
   }
-  await Promise.all(Array.from({ length: Math.min(AT_ONCE, keys.length) }, worker))
+  await Promise.all(Array.from({ length: Math.min(CONCURRENCY, keys.length) }, worker))
 }

@@ -1,136 +1,140 @@
-// What went wrong, in the port's words: one sentence with the action, the cause and what to do. One
-// map for all providers, by the code that a store gives first and by the HTTP status after it. No
-// message holds a secret or a signed URL: only the store's name, the key and the code are in it.
+// Converts provider errors to OperatingErrors that state the action, the cause and the remedy.
+// error-classes.ts classifies them for all providers. Messages contain only the store URL, the key
+// and the error code, never a secret or a signed URL.
 import { AssertionError } from '../../../src/base/assert.ts'
 import { OperatingError, type OperatingErrorKind } from '../../../src/base/errors.ts'
 import { meaningOf, type Meaning } from './meaning.ts'
 import { SourceError, unwrapSource } from './parts.ts'
 
-/** What an operation does to a bucket. */
+/** The kind of store operation, for error messages. */
 export type StoreAction = 'write' | 'read' | 'list' | 'delete' | 'sign'
 
-/** An answer that is no success. */
+/** An error response from a store, or a failure to get any response. */
 export class AnswerError extends Error {
   override name = 'AnswerError'
-  /** HTTP's status; 0 when there was no answer. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number
-  /** What the provider calls it: `NoSuchBucket`; a system call's code; may be empty. */
+  /** The provider's error code, such as `NoSuchBucket`, or a system error code. May be empty. */
   readonly code: string
 
-  constructor(answer: { readonly status: number; readonly code: string }, cause?: unknown) {
-    const { status, code } = answer
+  constructor(response: { readonly status: number; readonly code: string }, cause?: unknown) {
+    const { status, code } = response
     const text = status === 0 ? 'no answer' : `status ${String(status)}`
     super(code === '' ? text : `${text}, ${code}`, cause === undefined ? undefined : { cause })
     this.status = status
     this.code = code
   }
 
-  /** What it means, whichever provider has said it. */
+  /** The provider-independent class of this error. */
   get meaning(): Meaning {
     return meaningOf(this.status, this.code)
   }
 }
 
-/** Whether `error` is an answer of that meaning. */
-export const means = (error: unknown, meaning: Meaning): boolean =>
-  error instanceof AnswerError && error.meaning === meaning
+/** Whether `error` is a ResponseError of the given class. */
+export const means = (error: unknown, errorClass: Meaning): boolean =>
+  error instanceof AnswerError && error.meaning === errorClass
 
 /**
- * What may be kept of an SDK's error as a cause: its name and words. Its request has credentials
- * in it, and so may an address that it repeats.
+ * Copies only the name and message of an SDK error, with query strings removed. The original's
+ * request and URLs can contain credentials.
  */
 export function bareCause(error: unknown): Error {
   const { name, message } = (error ?? {}) as { readonly name?: unknown; readonly message?: unknown }
-  const words = typeof message === 'string' ? message : ''
-  const cause = new Error(words.replace(/\?[^\s"']*/g, ''))
+  const text = typeof message === 'string' ? message : ''
+  const cause = new Error(text.replace(/\?[^\s"']*/g, ''))
   if (typeof name === 'string') cause.name = name
   return cause
 }
 
-/** How a provider calls things. */
+/** Provider-specific wording for error messages. */
 export interface StoreWords {
   /** Scheme and bucket. */
   readonly url: string
   readonly bucket: 'bucket' | 'container'
-  /** What to check when the store does not know who asks. */
+  /** Advice for authentication failures. */
   readonly credentials: string
-  /** What must be granted for each action. */
+  /** The permission that each action requires. */
   readonly permission: Readonly<Record<StoreAction, string>>
 }
 
-/** What an action is called, with the object that it is about. */
-export const doing = (words: StoreWords, action: StoreAction, key: string): string =>
-  `${action} ${words.url}/${key}`
+/** Describes an operation for messages, for example `write s3://bucket/key`. */
+export const doing = (hints: StoreWords, action: StoreAction, key: string): string =>
+  `${action} ${hints.url}/${key}`
 
-/** What the port says of `error`, which came of an action on `key`. */
+/** Converts an error from `action` on `key` to the error that the port specifies. */
 export function storeError(
-  words: StoreWords,
+  hints: StoreWords,
   action: StoreAction,
   key: string,
   error: unknown,
 ): unknown {
   if (error instanceof SourceError) return unwrapSource(error)
   if (error instanceof OperatingError || error instanceof AssertionError) return error
-  const answer = error instanceof AnswerError ? error : new AnswerError(unanswered(error), error)
-  const [kind, why] = judge(words, action, answer)
-  return new OperatingError(kind, `Cannot ${doing(words, action, key)}: ${why}`, error, why)
+  const response =
+    error instanceof AnswerError ? error : new AnswerError(transportFailure(error), error)
+  const [kind, reason] = explain(hints, action, response)
+  return new OperatingError(kind, `Cannot ${doing(hints, action, key)}: ${reason}`, error, reason)
 }
 
-function judge(
-  words: StoreWords,
+function explain(
+  hints: StoreWords,
   action: StoreAction,
-  answer: AnswerError,
+  response: AnswerError,
 ): readonly [OperatingErrorKind, string] {
-  const { status, code } = answer
-  const told = code === '' ? `status ${String(status)}` : code
-  switch (answer.meaning) {
+  const { status, code } = response
+  const detail = code === '' ? `status ${String(status)}` : code
+  switch (response.meaning) {
     case 'noBucket':
-      return ['refused', `there is no such ${words.bucket} (${told}); create it or name another`]
+      return ['refused', `there is no such ${hints.bucket} (${detail}); create it or name another`]
     case 'unknownCaller':
       return [
         'refused',
-        `the store does not accept the credentials (${told}); ${words.credentials}`,
+        `the store does not accept the credentials (${detail}); ${hints.credentials}`,
       ]
     case 'noToken':
-      return ['retry', `the service that gives the credentials gives none now (${told})`]
+      return ['retry', `the service that gives the credentials gives none now (${detail})`]
     case 'wrongClock':
-      return ['refused', `the clocks differ (${told}); set this one right`]
+      return ['refused', `the clocks differ (${detail}); set this one right`]
     case 'elsewhere':
-      return ['refused', `the ${words.bucket} is elsewhere (${told}); name its region or endpoint`]
+      return [
+        'refused',
+        `the ${hints.bucket} is elsewhere (${detail}); name its region or endpoint`,
+      ]
     case 'altered':
-      return ['retry', `the bytes were altered on their way (${told})`]
+      return ['retry', `the bytes were altered on their way (${detail})`]
     case 'gone':
-      return ['retry', `its upload is gone (${told})`]
+      return ['retry', `its upload is gone (${detail})`]
     case 'busy':
-      return ['retry', `the store is busy (${told})`]
+      return ['retry', `the store is busy (${detail})`]
     case 'full':
       return [
         'retry',
-        `the ${words.bucket} has no room left (${told}); free some or raise its quota`,
+        `the ${hints.bucket} has no room left (${detail}); free some or raise its quota`,
       ]
     case 'kept':
-      return ['refused', `a retention rule or hold forbids it (${told}); the archive needs none`]
+      return ['refused', `a retention rule or hold forbids it (${detail}); the archive needs none`]
     case 'frozen':
       return [
         'refused',
-        `it lies in cold storage (${told}); restore it, and end the rule that moved it`,
+        `it lies in cold storage (${detail}); restore it, and end the rule that moved it`,
       ]
     case 'disabled':
-      return ['refused', `the provider does not serve the account (${told}); see its notices`]
+      return ['refused', `the provider does not serve the account (${detail}); see its notices`]
     case 'networkRules':
       return [
         'refused',
-        `access denied (${told}); check credentials and the account's network rules`,
+        `access denied (${detail}); check credentials and the account's network rules`,
       ]
     case 'denied':
       return [
         'refused',
-        `access denied (${told}); give the credentials ${words.permission[action]}`,
+        `access denied (${detail}); give the credentials ${hints.permission[action]}`,
       ]
     case 'unreachable':
       return [
         'retry',
-        `the store cannot be reached (${told}); check its endpoint and the way to it`,
+        `the store cannot be reached (${detail}); check its endpoint and the way to it`,
       ]
     case 'spent':
       return [
@@ -142,13 +146,13 @@ function judge(
     case 'refused':
       return [
         'refused',
-        `the store refuses it (${told}); check the ${words.bucket} and its endpoint`,
+        `the store refuses it (${detail}); check the ${hints.bucket} and its endpoint`,
       ]
   }
 }
 
-/** An error of the network or of a library, which has no status. */
-function unanswered(error: unknown): { readonly status: number; readonly code: string } {
+/** Derives a code for a network or library error, which has no HTTP status. */
+function transportFailure(error: unknown): { readonly status: number; readonly code: string } {
   const { code, name, message, cause } = (error ?? {}) as {
     readonly code?: unknown
     readonly name?: unknown
@@ -160,6 +164,6 @@ function unanswered(error: unknown): { readonly status: number; readonly code: s
   }
   if (typeof code === 'string' && code !== '') return { status: 0, code }
   if (name === 'CredentialsProviderError') return { status: 0, code: name }
-  if (cause !== undefined && cause !== null) return unanswered(cause)
+  if (cause !== undefined && cause !== null) return transportFailure(cause)
   return { status: 0, code: typeof name === 'string' && name !== 'Error' ? name : '' }
 }

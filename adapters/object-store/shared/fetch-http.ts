@@ -1,31 +1,36 @@
-// HTTP by fetch, for Workers and wherever else there is nothing of Node. It waits for no silence:
-// runtimes at the edge end requests by themselves.
+// The Http client for Workers and other runtimes without Node APIs. It sets no timeout, because
+// edge runtimes enforce their own.
 import { AnswerError } from './failure.ts'
 import { bodyLength, type Http } from './http.ts'
 
-/** Sends by the runtime's own fetch. */
+/** Creates a client on the global `fetch`. */
 export function fetchHttp(): Http {
   return {
     send: async (request, signal) => {
       const { method, url, headers } = request
-      const answer = await fetch(url, {
+      const response = await fetch(url, {
         ...{ method, headers, signal, redirect: 'manual' },
-        ...(request.body === undefined ? {} : { body: joined(request.body) }),
+        ...(request.body === undefined ? {} : { body: concatBody(request.body) }),
       })
-      const bytes = new Uint8Array(await answer.arrayBuffer())
-      const told = answer.headers.get('content-length')
-      const isEncoded = answer.headers.has('content-encoding')
-      if (told !== null && !isEncoded && method !== 'HEAD' && Number(told) !== bytes.length) {
+      const bytes = new Uint8Array(await response.arrayBuffer())
+      const contentLength = response.headers.get('content-length')
+      const isEncoded = response.headers.has('content-encoding')
+      if (
+        contentLength !== null &&
+        !isEncoded &&
+        method !== 'HEAD' &&
+        Number(contentLength) !== bytes.length
+      ) {
         throw new AnswerError({ status: 0, code: 'TooFewBytes' })
       }
-      return { status: answer.status, header: (name) => answer.headers.get(name), bytes }
+      return { status: response.status, header: (name) => response.headers.get(name), bytes }
     },
     close: () => {},
   }
 }
 
-/** One body of all pieces; a single one is sent as it is. */
-export function joined(pieces: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
+/** Concatenates the body. A single chunk is not copied. */
+function concatBody(pieces: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   const [first] = pieces
   if (pieces.length === 1 && first !== undefined) return first as Uint8Array<ArrayBuffer>
   const all = new Uint8Array(bodyLength(pieces))

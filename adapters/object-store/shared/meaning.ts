@@ -1,34 +1,33 @@
-// What an answer that is no success means, for all providers in one place: by the code that a store
-// gives first, and by the HTTP status where the code is unknown. A status alone misleads: Google
-// and Azure also say 412 of writes that no condition has stopped, S3 says 400 of a request that was
-// too slow, and 409 of a write that did not happen and may be sent again.
+// Classifies the errors of all providers by error code, falling back to the HTTP status. The status
+// alone is ambiguous. Google and Azure return 412 for more than failed conditions. S3 returns 400
+// for a slow request and 409 for a write that can be retried.
 //
 // https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html
 // https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes
 // https://cloud.google.com/storage/docs/json_api/v1/status-codes
 // https://developers.cloudflare.com/r2/api/error-codes
 
-/** What an answer means for whoever asked. */
+/** A provider-independent class of store errors. */
 export type Meaning =
-  | 'lost' // the condition of a put did not hold: nothing was written, for good
+  | 'lost' // the put's condition failed and nothing was written
   | 'missing' // there is no such object
   | 'noBucket'
   | 'unknownCaller' // the credentials are not accepted
-  | 'noToken' // the service that gives credentials gives none now
+  | 'noToken' // the token service is temporarily unavailable
   | 'wrongClock'
-  | 'altered' // the bytes that came were others
+  | 'altered' // checksum mismatch
   | 'elsewhere' // another region or endpoint has the bucket
-  | 'gone' // somebody has given up the upload, or begun to write the same key
-  | 'busy' // may succeed later, all other things being the same
-  | 'full' // no room is left
-  | 'kept' // a rule or hold of the bucket forbids to change the object
-  | 'frozen' // the object was moved to storage that is not read at once
-  | 'disabled' // the provider serves the account no more
-  | 'networkRules' // what Azure says to a network that is kept out, and Azurite to another key
+  | 'gone' // the upload was aborted, or displaced by another upload to the key
+  | 'busy' // transient; the same request may succeed later
+  | 'full' // out of space or quota
+  | 'kept' // a retention rule or legal hold protects the object
+  | 'frozen' // the object is in cold storage
+  | 'disabled' // the provider has disabled the account
+  | 'networkRules' // blocked by Azure's firewall; on Azurite, a wrong key
   | 'denied'
-  | 'unreachable' // there was no answer
-  | 'spent' // a Worker has sent all that it may for one request
-  | 'refused' // anything else that a repeat does not mend
+  | 'unreachable' // no response
+  | 'spent' // a Worker has reached its subrequest limit
+  | 'refused' // any other permanent error
 
 const CODES: Readonly<Record<string, string>> = {
   lost: 'PreconditionFailed ConditionNotMet TargetConditionNotMet conditionNotMet BlobAlreadyExists',
@@ -67,25 +66,25 @@ const CODES: Readonly<Record<string, string>> = {
   networkRules: 'AuthorizationFailure',
   denied: 'AccessDenied UnauthorizedBlobOverwrite',
   spent: 'TooManySubrequests',
-  // Azure's 409 is for many things, most of which stay as they are, and S3 says some of its 400 in
-  // an answer that had begun well.
+  // These are permanent although their status can look retriable. Azure uses 409 for many permanent
+  // errors, and S3 reports some bad requests inside a 200 response.
   refused:
     'EntityTooLarge EntityTooSmall InvalidArgument InvalidPartOrder InvalidRequest MalformedXML ' +
     'BlobOperationNotSupported BlockCountExceedsLimit FeatureVersionMismatch InvalidBlobType ' +
     'ResourceTypeMismatch SnapshotsPresent NotImplemented MethodNotAllowed',
 }
 
-const MEANINGS: ReadonlyMap<string, Meaning> = new Map(
-  Object.entries(CODES).flatMap(([meaning, codes]) =>
-    codes.split(' ').map((code) => [code, meaning as Meaning] as const),
+const CLASS_BY_CODE: ReadonlyMap<string, Meaning> = new Map(
+  Object.entries(CODES).flatMap(([errorClass, codes]) =>
+    codes.split(' ').map((code) => [code, errorClass as Meaning] as const),
   ),
 )
 
-/** What an answer means; status 0 is that of none, whose code is a system call's or a library's. */
+/** Classifies an error. Status 0 means no response; `code` is then a system or library code. */
 export const meaningOf = (status: number, code: string): Meaning =>
-  MEANINGS.get(code) ?? meaningOfStatus(status, code)
+  CLASS_BY_CODE.get(code) ?? classifyStatus(status, code)
 
-function meaningOfStatus(status: number, code: string): Meaning {
+function classifyStatus(status: number, code: string): Meaning {
   if (status === 0) return 'unreachable'
   if (status >= 300 && status < 400) return 'elsewhere'
   if (status === 401) return 'unknownCaller'

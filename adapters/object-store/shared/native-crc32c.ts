@@ -1,15 +1,15 @@
-// CRC-32C by the processor's instruction where the add-on for it loads, else in JavaScript.
-import { crc32c as inScript } from '../../../src/base/crc32c.ts'
+// Loads the hardware-accelerated CRC-32C add-on, with a JavaScript fallback.
+import { crc32c as fallback } from '../../../src/base/crc32c.ts'
 
 /** CRC-32C of bytes, continued from `seed`. */
 export type Crc32c = (bytes: Uint8Array, seed: number) => number
 
-/** The quickest there is. */
+/** Returns the fastest available implementation. */
 export async function nativeCrc32c(): Promise<Crc32c> {
   try {
     const { crc32c } = await import('@node-rs/crc32')
     return (bytes, seed) => crc32c(bytes, seed)
   } catch {
-    return inScript
+    return fallback
   }
 }

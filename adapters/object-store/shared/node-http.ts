@@ -1,5 +1,6 @@
-// HTTP by node:http: connections that are kept, bodies written as they are, answers collected into
-// one array. Several times cheaper per byte than fetch, which passes every body through a stream.
+// The Http client for brokers, on node:http with keep-alive connections. It writes bodies without
+// copying and collects each response into one array. This costs several times less CPU per byte
+// than fetch, which passes every body through a web stream.
 import * as http from 'node:http'
 import * as https from 'node:https'
 import { collect } from './collect.ts'
@@ -8,10 +9,9 @@ import { AnswerError } from './failure.ts'
 import { bodyLength, type Http, type HttpAnswer, type HttpRequest } from './http.ts'
 
 const SOCKETS_MAX = 128
-/** Longest silence of a connection. */
-const SILENCE_MS = 30_000
+const SOCKET_TIMEOUT_MS = 30_000
 
-/** Connections of one store. */
+/** Creates a client with its own connection pools. */
 export function nodeHttp(): Http {
   const options = { keepAlive: true, maxSockets: SOCKETS_MAX }
   const direct = new DirectHttp()
@@ -19,12 +19,12 @@ export function nodeHttp(): Http {
   return {
     send: async (request, signal) => {
       const { url, headers, into } = request
-      const answer =
+      const response =
         into === undefined || !readsDirectly
           ? null
           : await direct.get({ url, headers, ...into }, signal)
-      if (answer === null) return send(agents, request, signal)
-      return { ...answer, header: (name) => answer.headers.get(name) ?? null }
+      if (response === null) return send(agents, request, signal)
+      return { ...response, header: (name) => response.headers.get(name) ?? null }
     },
     close: () => {
       direct.close()
@@ -44,28 +44,30 @@ function send(
   const hasBody = request.method === 'PUT' || request.method === 'POST'
   const length = hasBody ? { 'content-length': String(bodyLength(body)) } : {}
   return new Promise((resolve, reject) => {
-    const sent = (isPlain ? http : https).request(url, {
+    const outgoing = (isPlain ? http : https).request(url, {
       method: request.method,
       headers: { ...request.headers, ...length },
       agent: agents[isPlain ? 'http:' : 'https:'],
-      timeout: SILENCE_MS,
+      timeout: SOCKET_TIMEOUT_MS,
       signal,
     })
-    sent.once('timeout', () => sent.destroy(new AnswerError({ status: 0, code: 'ETIMEDOUT' })))
-    sent.once('error', reject)
-    sent.once('response', (answer) => {
-      const told = answer.headers['content-length']
-      const isEmpty = request.method === 'HEAD' || answer.statusCode === 204
-      const expected = isEmpty ? 0 : told === undefined ? undefined : Number(told)
-      collect(answer, expected, signal).then((bytes) => {
+    outgoing.once('timeout', () =>
+      outgoing.destroy(new AnswerError({ status: 0, code: 'ETIMEDOUT' })),
+    )
+    outgoing.once('error', reject)
+    outgoing.once('response', (response) => {
+      const contentLength = response.headers['content-length']
+      const isEmpty = request.method === 'HEAD' || response.statusCode === 204
+      const expected = isEmpty ? 0 : contentLength === undefined ? undefined : Number(contentLength)
+      collect(response, expected, signal).then((bytes) => {
         const header = (name: string): string | null => {
-          const value = answer.headers[name]
+          const value = response.headers[name]
           return Array.isArray(value) ? value.join(', ') : (value ?? null)
         }
-        resolve({ status: answer.statusCode ?? 0, header, bytes })
+        resolve({ status: response.statusCode ?? 0, header, bytes })
       }, reject)
     })
-    for (const piece of body) sent.write(piece)
-    sent.end()
+    for (const piece of body) outgoing.write(piece)
+    outgoing.end()
   })
 }

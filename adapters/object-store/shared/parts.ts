@@ -1,54 +1,49 @@
-// Bodies that are read while they are sent. A few workers take the next part each, read it and hand
-// it on, so that no more than `partBytes × atOnce` bytes are in memory, and reads begin in
-// ascending order. What the source itself fails with reaches the caller of `put` unchanged: it says
-// more about the cause than any sentence of a store.
+// Streams an upload body in parts. A few workers each read and send the next part, so reads start
+// in ascending order and at most `partBytes × atOnce` bytes are in memory. An error from the source
+// reaches the caller of `put` unchanged, because it best describes the cause.
 //
-// Everything that a source gives is recycled, whatever comes of the put: a source may have memory
-// that no garbage collector counts. An adapter must therefore settle its promise only after the
-// request has ended. A request that failed may still be sending, but the store has refused it.
+// Every buffer is recycled, whether or not the put succeeds, because sources may use memory that
+// the garbage collector does not track. An adapter must therefore settle its promise only after the
+// request has ended. A failed request may still be sending, but the store has rejected it.
 import { assert } from '../../../src/base/assert.ts'
 import { asError } from '../../../src/base/errors.ts'
 import type { ObjectSource } from '../../../src/ports/object-store.ts'
 
-/** What reads of a source begin at multiples of, in bytes. */
-export const PART_ALIGNMENT = 1 << 20
+/** Source reads start at multiples of this many bytes. */
+const PART_ALIGNMENT = 1 << 20
 
-/** How a body is cut. */
+/** Controls how a body is split into parts. */
 export interface PartLimits {
   /** Bytes of each part but the last; a multiple of 1 MiB. */
   readonly partBytes: number
-  /** Parts that are read and sent at the same time. */
+  /** Parts in flight at a time. */
   readonly atOnce: number
-  /** Most parts that the store takes for one object. */
+  /** The store's limit on parts per object. */
   readonly partsMax: number
-  /**
-   * Whether they are sent one after the other, in their order: those that are sent first need not
-   * have been read first. Side by side, if absent.
-   */
+  /** Sends parts one at a time in order, even if reads finish out of order. Defaults to false. */
   readonly inOrder?: boolean
 }
 
 /** One part of a body: `bytes` are `[from, from + bytes.length)` of it. */
 export interface Part {
-  /** From 0. */
+  /** Zero-based. */
   readonly index: number
   readonly from: number
   readonly bytes: Uint8Array
 }
 
-/** What a source failed with, until the wall of the store takes it out again. */
+/** Wraps a source's error so that it is not mistaken for a store error. */
 export class SourceError extends Error {
   override name = 'SourceError'
 }
 
-/** The error that a source threw if that is what `error` is about, else `error`. */
+/** Returns the cause of a SourceError, or any other error unchanged. */
 export const unwrapSource = (error: unknown): unknown =>
   error instanceof SourceError ? error.cause : error
 
 /**
- * Bytes `[from, to)` of a source, which must give them all. Does not wait for a source that is slow
- * to notice that nobody wants it any more: it then throws the signal's reason, and the bytes are
- * recycled when they come.
+ * Reads exactly `[from, to)` from a source. On abort it throws the signal's reason at once and
+ * recycles the bytes when they arrive.
  */
 async function readSource(
   source: ObjectSource,
@@ -57,14 +52,14 @@ async function readSource(
 ): Promise<Uint8Array> {
   if (signal.aborted) throw signal.reason
   const { promise: aborted, reject } = Promise.withResolvers<never>()
-  const abandon = (): void => reject(signal.reason as Error)
-  signal.addEventListener('abort', abandon)
+  const onAbort = (): void => reject(signal.reason as Error)
+  signal.addEventListener('abort', onAbort)
   const read = source.read(from, to).catch((cause: unknown) => {
     throw new SourceError('the source of the bytes failed', { cause })
   })
   try {
     const bytes = await Promise.race([read, aborted])
-    assert(bytes.length === to - from, 'A source gives all the bytes that it is asked for')
+    assert(bytes.length === to - from, 'A source returns the whole requested range')
     return bytes
   } catch (error) {
     read.then(
@@ -73,7 +68,7 @@ async function readSource(
     )
     throw error
   } finally {
-    signal.removeEventListener('abort', abandon)
+    signal.removeEventListener('abort', onAbort)
   }
 }
 
@@ -83,8 +78,8 @@ interface ByteRange {
   readonly to: number
 }
 
-/** Lends bytes `[from, to)` of a source to `use`, and recycles them when that has ended. */
-async function lendPart<T>(
+/** Reads a range, passes it to `use`, and recycles the buffer afterwards. */
+async function withPart<T>(
   source: ObjectSource,
   range: ByteRange,
   signal: AbortSignal,
@@ -98,22 +93,22 @@ async function lendPart<T>(
   }
 }
 
-/** Size of the parts of a body of `size` bytes: larger than usual when there would be too many. */
-export function partBytesFor(size: number, limits: PartLimits): number {
+/** Returns the part size for a body, increased if needed to stay within `partsMax`. */
+function partBytesFor(size: number, limits: PartLimits): number {
   assert(limits.partBytes % PART_ALIGNMENT === 0, 'Parts begin at multiples of 1 MiB')
   const least = Math.ceil(size / limits.partsMax)
   if (least <= limits.partBytes) return limits.partBytes
   return Math.ceil(least / PART_ALIGNMENT) * PART_ALIGNMENT
 }
 
-/** Whose turn it is, by index. */
-class Turns {
+/** Makes concurrent workers proceed in index order. */
+class Sequencer {
   readonly #waiting = new Map<number, PromiseWithResolvers<undefined>>()
   #next = 0
   #failure: Error | null = null
 
-  /** Resolves when all before `index` are done. Throws what one of them failed with. */
-  async of(index: number): Promise<void> {
+  /** Waits for all parts before `index`. Throws if any part has failed. */
+  async waitFor(index: number): Promise<void> {
     if (this.#failure !== null) throw this.#failure
     if (index === this.#next) return
     const turn = Promise.withResolvers<undefined>()
@@ -135,8 +130,8 @@ class Turns {
 }
 
 /**
- * Reads every part of `source` and hands it to `send`, `limits.atOnce` at a time. After a failure
- * none is begun; it throws the first one once all that had begun have ended.
+ * Reads every part of `source` and passes it to `send`, `limits.atOnce` at a time. After a failure
+ * it starts no more parts, waits for those in flight, and throws the first error.
  */
 export async function eachPart(
   source: ObjectSource,
@@ -147,25 +142,25 @@ export async function eachPart(
   const partBytes = partBytesFor(source.size, limits)
   const count = Math.ceil(source.size / partBytes)
   const failures: unknown[] = []
-  const turns = limits.inOrder === true ? new Turns() : null
+  const sequencer = limits.inOrder === true ? new Sequencer() : null
   let next = 0
   const worker = async (): Promise<void> => {
     while (next < count && failures.length === 0) {
       const index = next++
       const from = index * partBytes
       const to = Math.min(source.size, from + partBytes)
-      await lendPart(source, { from, to }, signal, async (bytes) => {
-        await turns?.of(index)
+      await withPart(source, { from, to }, signal, async (bytes) => {
+        await sequencer?.waitFor(index)
         if (signal.aborted) throw signal.reason
         await send({ index, from, bytes })
       })
-      turns?.done()
+      sequencer?.done()
     }
   }
   const guarded = (): Promise<unknown> =>
     worker().catch((error: unknown) => {
       failures.push(error)
-      turns?.fail(error)
+      sequencer?.fail(error)
     })
   await Promise.all(Array.from({ length: Math.min(limits.atOnce, count) }, guarded))
   if (failures.length > 0) throw failures[0]
@@ -173,15 +168,13 @@ export async function eachPart(
 
 /** The two ways to send a body. */
 export interface BodySenders<T> {
-  /** Sends all of it in one request. */
+  /** Sends the body in one request. */
   whole(bytes: Uint8Array): Promise<T>
-  /** Sends it in parts. */
+  /** Sends the body as a multipart upload. */
   parts(source: ObjectSource): Promise<T>
 }
 
-/**
- * Sends a body: in one request what is in memory or has at most `bytesMax` bytes, else in parts.
- */
+/** Sends a body in one request if it is in memory or at most `bytesMax` long, else in parts. */
 export async function sendBody<T>(
   body: Uint8Array | ObjectSource,
   bytesMax: number,
@@ -191,10 +184,10 @@ export async function sendBody<T>(
   if (body instanceof Uint8Array) return senders.whole(body)
   if (body.size > bytesMax) return senders.parts(body)
   if (body.size === 0) return senders.whole(new Uint8Array(0))
-  return lendPart(body, { from: 0, to: body.size }, signal, (bytes) => senders.whole(bytes))
+  return withPart(body, { from: 0, to: body.size }, signal, (bytes) => senders.whole(bytes))
 }
 
-/** A body in memory as a source; its reads are views of it. */
+/** Adapts a body to an ObjectSource. Reads of an in-memory body return views. */
 export const sourceOf = (body: Uint8Array | ObjectSource): ObjectSource =>
   body instanceof Uint8Array
     ? { size: body.length, read: (from, to) => Promise.resolve(body.subarray(from, to)) }

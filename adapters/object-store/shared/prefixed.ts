@@ -1,12 +1,9 @@
-// A part of a bucket as a store of its own: every key is below a prefix that its users never see.
-// The only place that knows of prefixes, so that adapters know buckets alone.
+// Presents a key prefix of a bucket as a separate store. Callers never see the prefix, and adapters
+// deal only with whole buckets.
 import { assert } from '../../../src/base/assert.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 
-/**
- * `store` below `prefix`, which ends with `/`; `store` itself where it is empty. Closing the result
- * closes `store`.
- */
+/** Scopes `store` to `prefix`, which is empty or ends in `/`. Closing the result closes `store`. */
 export function prefixed(store: ObjectStore, prefix: string): ObjectStore {
   if (prefix === '') return store
   assert(prefix.endsWith('/') && !prefix.startsWith('/'), 'A prefix is a folder: a/b/')

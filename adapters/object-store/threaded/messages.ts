@@ -1,21 +1,20 @@
-// What a broker's main thread and the thread of its stores tell each other. Every call has a number
-// and is answered once, by `done` or `failed`. While an object is put the thread asks for its
-// bytes, part by part.
+// The protocol between a broker's main thread and its store thread. Each call has an id and gets
+// exactly one `done` or `failed` reply. During a put the store thread requests the body in parts.
 //
 //   call ──▶ (read ──▶ bytes ──▶ recycle)* ──▶ done | failed        abort may come at any time
 //
-// The last `recycle` of a call that was aborted may follow its end.
+// For an aborted call, the last `recycle` may arrive after the reply.
 import { OperatingError, UsageError, asError } from '../../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../../src/base/errors.ts'
 import type { PutCondition, StoreTraits } from '../../../src/ports/object-store.ts'
 import type { SharedPlace, ToldBytes } from './pieces.ts'
 
-/** One operation of a store, without what cannot be sent. */
+/** A store operation in a form that `postMessage` can clone. */
 export type StoreRequest =
   | {
       readonly op: 'put'
       readonly key: string
-      /** The bytes, or how many there are to be asked for. */
+      /** The body, or the size of a source to fetch with `read` messages. */
       readonly body: ToldBytes | number
       readonly condition: PutCondition | undefined
     }
@@ -23,7 +22,7 @@ export type StoreRequest =
       readonly op: 'get'
       readonly key: string
       readonly range: { readonly from: number; readonly to: number } | undefined
-      /** Where the answer may come to lie. */
+      /** Shared memory to read the object into. */
       readonly into: SharedPlace | null
     }
   | { readonly op: 'head'; readonly key: string }
@@ -38,7 +37,7 @@ export type StoreRequest =
   | { readonly op: 'sign'; readonly key: string; readonly ttlMs: number }
   | { readonly op: 'close' }
 
-/** To the thread of the stores. `store` is the number of the call that has opened it. */
+/** A message to the store thread. `store` is the id of the call that opened the store. */
 export type ToThread = { readonly call: number } & (
   | {
       readonly kind: 'open'
@@ -48,45 +47,45 @@ export type ToThread = { readonly call: number } & (
   | { readonly kind: 'call'; readonly store: number; readonly request: StoreRequest }
   | { readonly kind: 'digest'; readonly bytes: ToldBytes }
   | { readonly kind: 'abort' }
-  /** Answers `read`; null when its source has failed. */
+  /** The reply to `read`. `bytes` is null if the source failed. */
   | { readonly kind: 'bytes'; readonly read: number; readonly bytes: ToldBytes | null }
-  /** That memory is gone; of no call. */
+  /** Releases a shared buffer. It belongs to no call. */
   | { readonly kind: 'forget'; readonly piece: number }
 )
 
-/** From the thread of the stores. */
+/** A message from the store thread. */
 export type FromThread = { readonly call: number } & (
   | { readonly kind: 'done'; readonly value: unknown }
   | { readonly kind: 'failed'; readonly error: ToldError }
-  /** `read` is a number that no other read of this thread has. */
+  /** Requests part of a body. The id `read` is unique within the thread. */
   | { readonly kind: 'read'; readonly read: number; readonly from: number; readonly to: number }
-  /** The thread uses the bytes of that read no more; sent once for each, also after the call. */
+  /** Releases a read's bytes. Sent once per read, even after the call has ended. */
   | { readonly kind: 'recycle'; readonly read: number }
 )
 
-/** What is told of a store that was opened. */
+/** The reply to `open`: the store's traits and optional methods. */
 export interface Opened {
   readonly traits: StoreTraits
   readonly dropsUploads: boolean
   readonly signs: boolean
 }
 
-/** What came of a get: its bytes, or how many of them lie where they were asked to. */
+/** The reply to a get: the bytes, or their count if they were written to `into`. */
 export interface Got {
   readonly bytes: Uint8Array | number
   readonly token: string
 }
 
-/** An error as it is sent. */
+/** An error in a form that `postMessage` can clone. */
 export interface ToldError {
-  /** Null for what is no OperatingError. */
+  /** Null unless the error is an OperatingError or a UsageError. */
   readonly kind: OperatingErrorKind | 'usage' | null
   readonly message: string
   readonly gist: string
   readonly cause: string | null
 }
 
-/** An error as it can be sent. */
+/** Serializes an error for the other thread. */
 export function toldError(caught: unknown): ToldError {
   const error = asError(caught)
   const { message } = error
@@ -95,7 +94,7 @@ export function toldError(caught: unknown): ToldError {
   return { kind: error instanceof UsageError ? 'usage' : null, message, gist: message, cause }
 }
 
-/** The error that was sent. */
+/** Rebuilds an error received from the other thread. */
 export function heardError({ kind, message, gist, cause }: ToldError): Error {
   if (kind === 'usage') return new UsageError(message)
   const reason = cause === null ? undefined : new Error(cause)

@@ -1,63 +1,63 @@
-// Bytes as two threads tell each other of them. Memory that both see is sent once and has a number
-// from then on: each time it is sent anew V8 takes it for so much new memory, and soon collects the
-// whole heap over and over. All other bytes are copied.
+// Passes bytes between threads. A SharedArrayBuffer is posted once and then referenced by id. V8
+// counts every repost as newly allocated memory, which causes constant full garbage collections.
+// Bytes in ordinary buffers are copied.
 
-/** Memory that both threads see, of any length. */
+/** A byte range of a shared buffer. */
 export interface SharedPlace {
   readonly piece: number
   readonly from: number
   readonly length: number
-  /** The piece itself, the first time that it is told of. */
+  /** The buffer itself on first use, null afterwards. */
   readonly buffer: SharedArrayBuffer | null
 }
 
-/** Bytes as they are sent. */
+/** Bytes in a message: a copy or a reference to shared memory. */
 export type ToldBytes = Uint8Array | SharedPlace
 
-/** Whether other threads see these bytes where they lie. */
+/** Whether the bytes are backed by a SharedArrayBuffer. */
 export const isShared = ({ buffer }: Uint8Array): boolean => buffer instanceof SharedArrayBuffer
 
-/** The pieces that this thread has told another of. */
+/** Assigns ids to the shared buffers that this thread sends. */
 export class ToldPieces {
-  readonly #numbers = new WeakMap<SharedArrayBuffer, number>()
-  readonly #gone: FinalizationRegistry<number>
+  readonly #ids = new WeakMap<SharedArrayBuffer, number>()
+  readonly #finalizer: FinalizationRegistry<number>
   #next = 0
 
-  /** `gone` hears of pieces that nobody here has any more: the other thread is to forget them. */
-  constructor(gone: (piece: number) => void) {
-    this.#gone = new FinalizationRegistry(gone)
+  /** `onCollected` runs when a buffer is garbage collected, so the peer can release it too. */
+  constructor(onCollected: (piece: number) => void) {
+    this.#finalizer = new FinalizationRegistry(onCollected)
   }
 
-  /** `bytes` as they can be sent, without whatever else lies around them. */
+  /** Encodes bytes for a message. Copies an unshared view to avoid cloning its whole buffer. */
   tell(bytes: Uint8Array): ToldBytes {
     const { buffer, byteOffset: from, length } = bytes
     if (!(buffer instanceof SharedArrayBuffer)) {
       return length === buffer.byteLength ? bytes : Uint8Array.from(bytes)
     }
-    const known = this.#numbers.get(buffer)
+    const known = this.#ids.get(buffer)
     if (known !== undefined) return { piece: known, from, length, buffer: null }
     const piece = this.#next++
-    this.#numbers.set(buffer, piece)
-    this.#gone.register(buffer, piece)
+    this.#ids.set(buffer, piece)
+    this.#finalizer.register(buffer, piece)
     return { piece, from, length, buffer }
   }
 }
 
-/** The pieces that this thread was told of. */
+/** The shared buffers that this thread has received, by id. */
 export class HeardPieces {
-  readonly #pieces = new Map<number, SharedArrayBuffer>()
+  readonly #buffers = new Map<number, SharedArrayBuffer>()
 
-  /** The bytes that were told of, where they lie. */
-  hear(told: ToldBytes): Uint8Array {
-    if (told instanceof Uint8Array) return told
-    const { piece, from, length, buffer } = told
-    if (buffer !== null) this.#pieces.set(piece, buffer)
-    const known = this.#pieces.get(piece)
-    if (known === undefined) throw new Error('A piece is told of before it is named')
+  /** Resolves bytes from a message without copying them. */
+  hear(encoded: ToldBytes): Uint8Array {
+    if (encoded instanceof Uint8Array) return encoded
+    const { piece, from, length, buffer } = encoded
+    if (buffer !== null) this.#buffers.set(piece, buffer)
+    const known = this.#buffers.get(piece)
+    if (known === undefined) throw new Error('A shared buffer was referenced before it was sent')
     return new Uint8Array(known, from, length)
   }
 
   forget(piece: number): void {
-    this.#pieces.delete(piece)
+    this.#buffers.delete(piece)
   }
 }

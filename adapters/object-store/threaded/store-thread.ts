@@ -1,8 +1,7 @@
-// Object stores on a thread of their own, so that a broker's clients do not wait while it sends,
-// signs, encrypts and hashes what goes to a bucket. The thread starts with the first store that is
-// opened on it and ends with the last one. A store here is the port and nothing more: what it is
-// asked goes there, what it is to send is read here. What fails on the thread for want of sense, a
-// bug, ends the process as it would here.
+// Runs object stores on a worker thread, so that signing, TLS and hashing do not delay a broker's
+// clients. This file is the main thread's side. Its proxy stores forward calls to thread.ts and
+// read upload sources locally. The thread starts with the first store and stops with the last. An
+// uncaught error on it ends the process.
 //
 //   idle ──open()──▶ running ──last store is closed──▶ idle
 import { Worker } from 'node:worker_threads'
@@ -27,124 +26,127 @@ import {
 } from './messages.ts'
 import { ToldPieces, isShared, type SharedPlace } from './pieces.ts'
 
-/** A call that was not answered yet. */
+/** A call that awaits its reply. */
 interface Pending {
   readonly resolve: (value: unknown) => void
   readonly reject: (error: unknown) => void
   readonly source: ObjectSource | null
-  /** What its source has failed with: it says more than what the store makes of that. */
+  /** The source's error, if any. It is more specific than the store's, so it takes precedence. */
   failure: unknown
 }
 
-/** Bytes of a source that the thread uses. */
-interface Lent {
+/** A source buffer that the store thread is using. */
+interface BorrowedBuffer {
   readonly source: ObjectSource
   readonly bytes: Uint8Array
 }
 
-/** Shorter answers are copied: that costs less than memory of whole MiB. */
-const LENT_BYTES_MIN = 64 * 1024
+/** Smaller responses are copied, which is cheaper than borrowing a whole MiB. */
+const SHARED_BYTES_MIN = 64 * 1024
 
-/** What the thread makes anew is small and soon dead: bytes lie in memory that is used again. */
+/** The young generation can be small, because payloads use recycled buffers. */
 const NURSERY_MIB = 6
 
 type WithoutCall<T> = T extends unknown ? Omit<T, 'call'> : never
 
-/** The thread while it runs, and what it knows of this one's memory. */
-interface Life {
+/** The running worker and the shared buffers sent to it. */
+interface ActiveThread {
   readonly worker: Worker
   readonly pieces: ToldPieces
 }
 
-/** The thread of a broker's stores. */
+/** Owns the worker thread that runs a broker's object stores. */
 export class StoreThread {
-  #life: Life | null = null
+  #thread: ActiveThread | null = null
   readonly #pending = new Map<number, Pending>()
-  /** By the number of the read; a call may end before all of its bytes are recycled. */
-  readonly #lent = new Map<number, Lent>()
+  /** Keyed by read id, because a call can end before its buffers are recycled. */
+  readonly #borrowed = new Map<number, BorrowedBuffer>()
   #calls = 0
   #stores = 0
 
   /** Whether any store is open. */
   get isRunning(): boolean {
-    return this.#life !== null
+    return this.#thread !== null
   }
 
-  /** Opens a store there, by its URL and with its errors; see `openObjectStore`. */
+  /** Runs `openObjectStore` on the thread and returns a proxy. Throws the same errors. */
   async open(
     url: string,
     environment: Readonly<Record<string, string | undefined>>,
   ): Promise<ObjectStore> {
-    this.#life ??= this.#start()
+    this.#thread ??= this.#start()
     this.#stores++
-    const { call, answer } = this.#ask({ kind: 'open', url, environment })
+    const { call, answer: reply } = this.#request({ kind: 'open', url, environment })
     try {
-      const opened = (await answer) as Opened
-      return this.#store(call, opened)
+      const opened = (await reply) as Opened
+      return this.#createProxy(call, opened)
     } catch (error) {
-      await this.#ended()
+      await this.#release()
       throw error
     }
   }
 
-  /** `crypto`, with what lies in shared memory hashed on this thread while it runs. */
+  /** Wraps `crypto` so that `digest` hashes shared memory on the store thread, if it is running. */
   hashing(crypto: Crypto): Crypto {
     const digest = async (bytes: Uint8Array): Promise<Uint8Array> => {
-      if (this.#life === null || !isShared(bytes)) return crypto.digest(bytes)
-      const { answer } = this.#ask({ kind: 'digest', bytes: this.#life.pieces.tell(bytes) })
-      return (await answer) as Uint8Array
+      if (this.#thread === null || !isShared(bytes)) return crypto.digest(bytes)
+      const { answer: reply } = this.#request({
+        kind: 'digest',
+        bytes: this.#thread.pieces.tell(bytes),
+      })
+      return (await reply) as Uint8Array
     }
     return { ...crypto, digest }
   }
 
-  #start(): Life {
-    // Beside this file, and like it: a source in a clone, built in a package.
+  #start(): ActiveThread {
+    // The entry point is .ts in a checkout and .js in the built package.
     const name = import.meta.url.endsWith('.ts') ? './thread.ts' : './thread.js'
     const resourceLimits = { maxYoungGenerationSizeMb: NURSERY_MIB }
     const worker = new Worker(new URL(name, import.meta.url), { name: 'stores', resourceLimits })
-    worker.on('message', (message: FromThread) => this.#hear(message))
-    // Whoever waits for a store keeps the process alive, not the thread.
+    worker.on('message', (message: FromThread) => this.#onMessage(message))
+    // The thread alone must not keep the process alive.
     worker.unref()
     const pieces = new ToldPieces((piece) => {
-      if (this.#life?.worker === worker) worker.postMessage({ kind: 'forget', call: -1, piece })
+      if (this.#thread?.worker === worker) worker.postMessage({ kind: 'forget', call: -1, piece })
     })
     return { worker, pieces }
   }
 
-  /** A store has gone. With the last one the thread ends, and whatever it was hashing. */
-  async #ended(): Promise<void> {
+  /** Releases one store. The last release stops the thread and rejects pending digests. */
+  async #release(): Promise<void> {
     this.#stores--
     if (this.#stores > 0) return
     const { worker } = this.#running
-    this.#life = null
+    this.#thread = null
     await worker.terminate()
     const closed = new OperatingError('closed', 'The stores are closed')
     for (const { reject } of this.#pending.values()) reject(closed)
     this.#pending.clear()
-    for (const read of [...this.#lent.keys()]) this.#recycle(read)
+    for (const read of [...this.#borrowed.keys()]) this.#recycle(read)
   }
 
-  get #running(): Life {
-    return must(this.#life, 'A thread that runs')
+  get #running(): ActiveThread {
+    return must(this.#thread, 'A thread that runs')
   }
 
-  #ask(
+  #request(
     message: WithoutCall<ToThread>,
     source: ObjectSource | null = null,
   ): { readonly call: number; readonly answer: Promise<unknown> } {
     const call = this.#calls++
-    const answer = new Promise<unknown>((resolve, reject) => {
+    const reply = new Promise<unknown>((resolve, reject) => {
       this.#pending.set(call, { resolve, reject, source, failure: undefined })
     })
-    this.#tell({ ...message, call })
-    return { call, answer }
+    this.#post({ ...message, call })
+    return { call, answer: reply }
   }
 
-  #tell(message: ToThread): void {
+  #post(message: ToThread): void {
     this.#running.worker.postMessage(message)
   }
 
-  #hear(message: FromThread): void {
+  #onMessage(message: FromThread): void {
     const { call } = message
     if (message.kind === 'recycle') {
       this.#recycle(message.read)
@@ -166,7 +168,7 @@ export class StoreThread {
     }
   }
 
-  /** Reads what a put wants next. */
+  /** Serves the thread's request for a part of an upload source. */
   async #read(
     call: number,
     pending: Pending,
@@ -183,36 +185,36 @@ export class StoreThread {
       if (bytes !== null) source.recycle?.(bytes)
       return
     }
-    if (bytes !== null) this.#lent.set(read, { source, bytes })
-    const told = bytes && this.#running.pieces.tell(bytes)
-    this.#tell({ call, kind: 'bytes', read, bytes: told })
+    if (bytes !== null) this.#borrowed.set(read, { source, bytes })
+    const encoded = bytes && this.#running.pieces.tell(bytes)
+    this.#post({ call, kind: 'bytes', read, bytes: encoded })
   }
 
   #recycle(read: number): void {
-    const lent = this.#lent.get(read)
-    this.#lent.delete(read)
-    lent?.source.recycle?.(lent.bytes)
+    const borrowed = this.#borrowed.get(read)
+    this.#borrowed.delete(read)
+    borrowed?.source.recycle?.(borrowed.bytes)
   }
 
-  #store(store: number, { traits: there, dropsUploads, signs }: Opened): ObjectStore {
-    const traits = { ...there, wantsShared: true }
+  #createProxy(store: number, { traits: remoteTraits, dropsUploads, signs }: Opened): ObjectStore {
+    const traits = { ...remoteTraits, wantsShared: true }
     const calls = new Calls()
-    const ask = async <T>(
+    const send = async <T>(
       signal: AbortSignal,
       request: StoreRequest,
       source?: ObjectSource,
     ): Promise<T> => {
-      const { call, answer } = this.#ask({ kind: 'call', store, request }, source)
-      const abort = (): void => this.#tell({ call, kind: 'abort' })
+      const { call, answer: reply } = this.#request({ kind: 'call', store, request }, source)
+      const abort = (): void => this.#post({ call, kind: 'abort' })
       signal.addEventListener('abort', abort, { once: true })
       try {
-        return (await answer) as T
+        return (await reply) as T
       } finally {
         signal.removeEventListener('abort', abort)
       }
     }
-    const run = <T>(what: string, call: StoreCall | undefined, request: StoreRequest): Promise<T> =>
-      calls.run(`${request.op} ${traits.url}/${what}`, call, (signal) => ask<T>(signal, request))
+    const run = <T>(key: string, call: StoreCall | undefined, request: StoreRequest): Promise<T> =>
+      calls.run(`${request.op} ${traits.url}/${key}`, call, (signal) => send<T>(signal, request))
     let closing: Promise<void> | null = null
     return {
       traits,
@@ -220,17 +222,17 @@ export class StoreThread {
         const { condition } = options ?? {}
         return calls.run(`write ${traits.url}/${key}`, options, (signal) => {
           if (!(body instanceof Uint8Array)) {
-            return ask(signal, { op: 'put', key, body: body.size, condition }, body)
+            return send(signal, { op: 'put', key, body: body.size, condition }, body)
           }
-          const told = this.#running.pieces.tell(body)
-          return ask(signal, { op: 'put', key, body: told, condition })
+          const encoded = this.#running.pieces.tell(body)
+          return send(signal, { op: 'put', key, body: encoded, condition })
         })
       },
       get: (key, options = {}) =>
         calls.run(`read ${traits.url}/${key}`, options, (signal) =>
-          landing(options, (lent) => {
-            const into = lent && (this.#running.pieces.tell(lent) as SharedPlace)
-            return ask(signal, { op: 'get', key, range: options.range, into })
+          readIntoShared(options, (borrowed) => {
+            const into = borrowed && (this.#running.pieces.tell(borrowed) as SharedPlace)
+            return send(signal, { op: 'get', key, range: options.range, into })
           }),
         ),
       head: (key, call) => run(key, call, { op: 'head', key }),
@@ -247,8 +249,8 @@ export class StoreThread {
       close: () => {
         closing ??= (async (): Promise<void> => {
           await calls.close()
-          await this.#ask({ kind: 'call', store, request: { op: 'close' } }).answer
-          await this.#ended()
+          await this.#request({ kind: 'call', store, request: { op: 'close' } }).answer
+          await this.#release()
         })()
         return closing
       },
@@ -257,16 +259,16 @@ export class StoreThread {
 }
 
 /**
- * What `get` reads, in memory of the caller where that can be shared. It is given back when nothing
- * came to lie in it, and only once the thread has done with it.
+ * Runs `get` with a buffer from the caller's memory, if that memory is shared. Releases an unused
+ * buffer, but only after the thread has replied.
  */
-async function landing(
+async function readIntoShared(
   { range, memory }: GetOptions,
   get: (into: Uint8Array | null) => Promise<Got | null>,
 ): Promise<ObjectBytes | null> {
   const length = range === undefined ? 0 : range.to - range.from
-  const lent = memory === undefined || length < LENT_BYTES_MIN ? null : memory.take(length)
-  const into = lent !== null && isShared(lent) ? lent : null
+  const borrowed = memory === undefined || length < SHARED_BYTES_MIN ? null : memory.take(length)
+  const into = borrowed !== null && isShared(borrowed) ? borrowed : null
   let isUsed = false
   try {
     const got = await get(into)
@@ -276,6 +278,6 @@ async function landing(
     isUsed = true
     return { bytes: must(into, 'Memory that was lent').subarray(0, bytes), token }
   } finally {
-    if (lent !== null && !isUsed) memory?.give(lent)
+    if (borrowed !== null && !isUsed) memory?.give(borrowed)
   }
 }

@@ -1,7 +1,6 @@
-// The thread on which the stores of a broker live: their requests, signatures, encryption and
-// checksums, and the hashes of what goes there and comes back. It gives way to the thread that
-// clients wait for, also where there are few processors. Everything it is told comes from
-// `StoreThread`, and it decides nothing.
+// Entry point of the store thread. It performs store requests, including signing, TLS and
+// checksums, and hashes archive data. It runs at low priority so that the main thread stays
+// responsive on machines with few cores. It only executes messages from `StoreThread`.
 import * as crypto from 'node:crypto'
 import { readlinkSync } from 'node:fs'
 import { setPriority } from 'node:os'
@@ -24,44 +23,43 @@ import {
 } from './messages.ts'
 import { HeardPieces } from './pieces.ts'
 
-/** How much it gives way: of a processor that others want as well it gets about a tenth. */
+/** At this niceness the thread gets about a tenth of a contended core. */
 const NICENESS = 10
 
 const port: MessagePort = must(parentPort, 'This is a thread of a broker')
 const stores = new Map<number, ObjectStore>()
 const running = new Map<number, Running>()
 const pieces = new HeardPieces()
-/** Numbers of reads that were given out. */
-let reads = 0
+let nextReadId = 0
 
-/** A call that is under way. */
+/** A call in flight. */
 interface Running {
   readonly abort: AbortController
-  /** Reads of its source that wait for their bytes. */
+  /** Pending source reads, by read id. */
   readonly reads: Map<number, PromiseWithResolvers<Uint8Array>>
 }
 
-giveWay()
+lowerPriority()
 port.on('message', (message: ToThread) => {
   const { call } = message
   switch (message.kind) {
     case 'open':
-      return answer(call, () => open(call, message))
+      return runCall(call, () => open(call, message))
     case 'call': {
       const store = must(stores.get(message.store), 'A store is opened before it is used')
-      return answer(call, (own) => perform(store, message.request, call, own))
+      return runCall(call, (state) => perform(store, message.request, call, state))
     }
     case 'digest':
-      return tell({ call, kind: 'done', value: sha256(pieces.hear(message.bytes)) })
+      return post({ call, kind: 'done', value: sha256(pieces.hear(message.bytes)) })
     case 'abort':
       return running.get(call)?.abort.abort()
     case 'bytes': {
       const read = running.get(call)?.reads.get(message.read)
       if (message.bytes === null) return read?.reject(new Error('The source has failed'))
-      // Heard in any case: a piece is sent once, and named by its number afterwards.
+      // Always decode, because this message may be the only one that carries the shared buffer.
       const bytes = pieces.hear(message.bytes)
-      // The call has ended meanwhile.
-      if (read === undefined) return tell({ call, kind: 'recycle', read: message.read })
+      // The call has already ended.
+      if (read === undefined) return post({ call, kind: 'recycle', read: message.read })
       return read.resolve(bytes)
     }
     case 'forget':
@@ -69,38 +67,38 @@ port.on('message', (message: ToThread) => {
   }
 })
 
-/** Linux has a priority for each thread, under its number; elsewhere there is none to lower. */
-function giveWay(): void {
+/** Lowers this thread's priority. Only Linux supports that, through the thread id. */
+function lowerPriority(): void {
   if (process.platform !== 'linux') return
   const thread = Number(readlinkSync('/proc/thread-self').split('/').pop())
   setPriority(thread, NICENESS)
 }
 
-function tell(message: FromThread, moved: readonly Uint8Array[] = []): void {
+function post(message: FromThread, transfer: readonly Uint8Array[] = []): void {
   port.postMessage(
     message,
-    moved.map(({ buffer }) => buffer as ArrayBuffer),
+    transfer.map(({ buffer }) => buffer as ArrayBuffer),
   )
 }
 
 const sha256 = (bytes: Uint8Array): Uint8Array =>
   Uint8Array.from(crypto.createHash('sha256').update(bytes).digest())
 
-function answer(call: number, work: (own: Running) => Promise<unknown>): void {
-  const own: Running = { abort: new AbortController(), reads: new Map() }
-  running.set(call, own)
-  const end = (message: FromThread, moved?: readonly Uint8Array[]): void => {
+function runCall(call: number, work: (state: Running) => Promise<unknown>): void {
+  const state: Running = { abort: new AbortController(), reads: new Map() }
+  running.set(call, state)
+  const end = (message: FromThread, transfer?: readonly Uint8Array[]): void => {
     running.delete(call)
-    tell(message, moved)
+    post(message, transfer)
   }
-  work(own).then(
-    (value) => end({ call, kind: 'done', value }, movable(value)),
+  work(state).then(
+    (value) => end({ call, kind: 'done', value }, transferables(value)),
     (error: unknown) => end({ call, kind: 'failed', error: toldError(error) }),
   )
 }
 
-/** Bytes of an answer that go with it instead of being copied. */
-function movable(value: unknown): readonly Uint8Array[] {
+/** Returns the buffers of a result that can be transferred instead of copied. */
+function transferables(value: unknown): readonly Uint8Array[] {
   if (typeof value !== 'object' || value === null || !('bytes' in value)) return []
   const { bytes } = value
   const isOwn = bytes instanceof Uint8Array && bytes.length === bytes.buffer.byteLength
@@ -121,13 +119,13 @@ function perform(
   store: ObjectStore,
   request: StoreRequest,
   call: number,
-  own: Running,
+  state: Running,
 ): Promise<unknown> {
-  const { signal } = own.abort
+  const { signal } = state.abort
   switch (request.op) {
     case 'put': {
       const { key, body, condition } = request
-      const source = typeof body === 'number' ? sourceOf(call, own, body) : pieces.hear(body)
+      const source = typeof body === 'number' ? sourceOf(call, state, body) : pieces.hear(body)
       return store.put(key, source, { signal, ...(condition && { condition }) })
     }
     case 'get':
@@ -153,19 +151,23 @@ function perform(
 
 async function get(
   store: ObjectStore,
-  { key, range, into: place }: Extract<StoreRequest, { op: 'get' }>,
+  { key, range, into: shared }: Extract<StoreRequest, { op: 'get' }>,
   signal: AbortSignal,
 ): Promise<Got | null> {
-  const into = place && pieces.hear(place)
-  const options: GetOptions = { signal, ...(range && { range }), ...(into && lent(into)) }
+  const into = shared && pieces.hear(shared)
+  const options: GetOptions = {
+    signal,
+    ...(range && { range }),
+    ...(into && singleBufferMemory(into)),
+  }
   const found = await store.get(key, options)
   if (found === null) return null
   const { bytes, token } = found
   return { token, bytes: into?.buffer === bytes.buffer ? bytes.length : bytes }
 }
 
-/** One piece of memory, for whoever asks first. */
-function lent(piece: Uint8Array): { readonly memory: ObjectMemory } {
+/** Wraps one buffer as an ObjectMemory. Allocates if the buffer is in use or too small. */
+function singleBufferMemory(piece: Uint8Array): { readonly memory: ObjectMemory } {
   let isFree = true
   const take = (bytes: number): Uint8Array => {
     if (!isFree || bytes > piece.length) return new Uint8Array(bytes)
@@ -178,29 +180,29 @@ function lent(piece: Uint8Array): { readonly memory: ObjectMemory } {
   return { memory: { take, give } }
 }
 
-/** The source that the other thread has. */
-function sourceOf(call: number, own: Running, size: number): ObjectSource {
-  const numbers = new Map<Uint8Array, number>()
+/** Creates a proxy for an upload source on the main thread. */
+function sourceOf(call: number, state: Running, size: number): ObjectSource {
+  const readIds = new Map<Uint8Array, number>()
   return {
     size,
     read: async (from, to) => {
-      const read = reads++
-      const coming = Promise.withResolvers<Uint8Array>()
-      own.reads.set(read, coming)
-      tell({ call, kind: 'read', read, from, to })
+      const read = nextReadId++
+      const pending = Promise.withResolvers<Uint8Array>()
+      state.reads.set(read, pending)
+      post({ call, kind: 'read', read, from, to })
       try {
-        const bytes = await coming.promise
-        numbers.set(bytes, read)
+        const bytes = await pending.promise
+        readIds.set(bytes, read)
         return bytes
       } finally {
-        own.reads.delete(read)
+        state.reads.delete(read)
       }
     },
     recycle: (bytes) => {
-      const read = numbers.get(bytes)
+      const read = readIds.get(bytes)
       if (read === undefined) return
-      numbers.delete(bytes)
-      tell({ call, kind: 'recycle', read })
+      readIds.delete(bytes)
+      post({ call, kind: 'recycle', read })
     },
   }
 }

@@ -1,17 +1,17 @@
-// From requests and bytes to money: what was asked of a store, what lies in it for a month, and an
-// estimate before anything is deployed. Pure functions over a price table; amounts are in US
-// dollars, not rounded. Rounding and tables are for whoever prints them.
+// Computes object store costs, both from measured usage and as an estimate for a planned workload.
+// These are pure functions over a price table. Amounts are unrounded US dollars; callers format
+// them.
 import { assert, must } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
 import { PRICES } from './prices.ts'
 import type { StoreId, StorePrices } from './prices.ts'
 
-/** Milliseconds in the month that prices are for: 730 hours, as the stores reckon. */
+/** The providers' billing month of 730 hours. */
 export const MONTH_MS: number = 730 * 3_600_000
 
-/** Requests and bytes to be paid. The counts of a metered store are of this shape. */
+/** Billable requests and bytes. `StoreCounts` satisfies this interface. */
 export interface Usage {
-  /** Requests that puts were made of, parts included. */
+  /** Put requests, counting each request of a multipart upload. */
   readonly putRequests: number
   readonly get: number
   readonly head: number
@@ -20,15 +20,15 @@ export interface Usage {
   readonly bytesDown: number
 }
 
-/** What is paid, by what for. */
+/** A cost breakdown in US dollars. */
 export interface Cost {
-  /** For bytes that lie there. */
+  /** Stored bytes. */
   readonly storage: number
-  /** For puts, parts and listings, and for bytes put where they cost. */
+  /** Puts, parts and listings, plus any per-byte upload fee. */
   readonly puts: number
-  /** For gets and heads, and for bytes got where they cost. */
+  /** Gets and heads, plus any per-byte retrieval fee. */
   readonly gets: number
-  /** For bytes that leave the region. */
+  /** Bytes that leave the region. */
   readonly egress: number
   readonly total: number
 }
@@ -39,12 +39,12 @@ const costOf = (parts: Omit<Cost, 'total'>): Cost => ({
 })
 
 /**
- * What `usage` costs, without storage. `egressFraction` of the bytes that were read, in [0, 1],
- * have left the store's region.
+ * Returns the cost of `usage`, excluding storage. `egressFraction`, in [0, 1], is the share of
+ * downloaded bytes that left the store's region.
  */
 export function usageCost(usage: Usage, prices: StorePrices, egressFraction: number): Cost {
-  assert(egressFraction >= 0, 'A share is not negative')
-  assert(egressFraction <= 1, 'A share is at most all')
+  assert(egressFraction >= 0, 'egressFraction is at least 0')
+  assert(egressFraction <= 1, 'egressFraction is at most 1')
   const upGb = usage.bytesUp / prices.gigabyte
   const downGb = usage.bytesDown / prices.gigabyte
   return costOf({
@@ -55,63 +55,60 @@ export function usageCost(usage: Usage, prices: StorePrices, egressFraction: num
   })
 }
 
-/** What it costs that `bytes` lie in the store for a month. */
+/** Returns the cost of storing `bytes` for a month. */
 export const storageCost = (bytes: number, prices: StorePrices): number =>
   (bytes / prices.gigabyte) * prices.storedGbMonth
 
-/** What is to be estimated. */
+/** The workload to estimate. */
 export interface CostPlan {
-  /** Bytes that producers write in a second, all partitions together, as they are stored. */
+  /** Produce rate over all partitions, in stored bytes. */
   readonly bytesPerSecond: number
-  /** How long they are kept, in ms. */
   readonly retentionMs: number
   /** Size at which a segment is sealed and uploaded. */
   readonly segmentBytes: number
-  /** How often a byte is read from the store on average: 1 is once, 0 never. */
+  /** Average number of times that each byte is read from the store. */
   readonly readFraction: number
   readonly store: StoreId
-  /** Share in [0, 1] of the bytes read that leave the region; all of them if absent. */
+  /** Share of read bytes that leave the region, in [0, 1]. Defaults to 1. */
   readonly egressFraction?: number
-  /** Partitions that the bytes are spread over evenly; 1 if absent. */
+  /** Number of evenly loaded partitions. Defaults to 1. */
   readonly partitions?: number
-  /** Age in ms at which a segment is uploaded though it is not full; never if absent. */
+  /** Age at which a partly filled segment is uploaded. Defaults to never. */
   readonly uploadLagMs?: number
-  /** Bytes of one part of a large upload; 16 MiB if absent. */
+  /** Part size of multipart uploads. Defaults to 16 MiB. */
   readonly partBytes?: number
-  /** Bytes that one read asks for; 1 MiB if absent. */
+  /** Size of one read. Defaults to 1 MiB. */
   readonly readBytes?: number
-  /** The table; the built-in one if absent. */
+  /** Defaults to `PRICES`. */
   readonly prices?: Readonly<Record<StoreId, StorePrices>>
 }
 
-/** What a store would cost in a month, once as much lies in it as ever will. */
+/** The monthly cost of one store in the steady state, when retention is full. */
 export interface CostRow extends Cost {
   readonly store: StoreId
   readonly name: string
-  /** When the prices were looked up: year and month. */
+  /** Year and month of the prices. */
   readonly asOf: string
-  /** Bytes that lie there. */
   readonly storedBytes: number
-  /** Requests in a month: puts, parts and head swaps; gets of readers and of checks. */
+  /** Requests per month. Puts include parts and head swaps. Gets include upload verification. */
   readonly putRequests: number
   readonly getRequests: number
 }
 
-/** An estimate, and what the same would cost elsewhere. */
+/** The estimate for the chosen store and its alternatives. */
 export interface CostEstimate {
   readonly chosen: CostRow
   /** The other stores, the cheapest first. */
   readonly others: readonly CostRow[]
 }
 
-/** Requests that one upload of `size` bytes makes: begin, parts and end, or a single put. */
+/** Counts an upload's requests: a single put, or its parts plus create and complete. */
 export const requestsOfUpload = (size: number, partBytes: number): number =>
   size <= partBytes ? 1 : Math.ceil(size / partBytes) + 2
 
 /**
- * Estimates a month. Of each segment: the upload, one swap of the partition's head and one request
- * that checks it. Reads come in pieces of `readBytes`; those that a cache spares are to be left out
- * of `readFraction`.
+ * Estimates the monthly cost. Each segment costs one upload, one manifest head swap and one
+ * verification request. `readFraction` should exclude cache hits.
  */
 export function planCost(plan: CostPlan): CostEstimate {
   for (const value of [plan.bytesPerSecond, plan.retentionMs, plan.readFraction]) {
@@ -119,7 +116,7 @@ export function planCost(plan: CostPlan): CostEstimate {
     assert(value >= 0, 'A plan has no negative figures')
   }
   assert(plan.segmentBytes > 0, 'A segment has a size')
-  const usage = monthOf(plan)
+  const usage = monthlyUsage(plan)
   const storedBytes = (plan.bytesPerSecond * plan.retentionMs) / 1000
   const rowOf = (prices: StorePrices): CostRow => {
     const spent = usageCost(usage, prices, plan.egressFraction ?? 1)
@@ -145,8 +142,8 @@ export function planCost(plan: CostPlan): CostEstimate {
   }
 }
 
-/** What a month of a plan asks of its store. */
-function monthOf(plan: CostPlan): Usage {
+/** Computes one month of usage. */
+function monthlyUsage(plan: CostPlan): Usage {
   const bytesUp = (plan.bytesPerSecond * MONTH_MS) / 1000
   const bytesDown = bytesUp * plan.readFraction
   const partitions = plan.partitions ?? 1

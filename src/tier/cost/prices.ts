@@ -1,39 +1,38 @@
-// What object stores charge, in US dollars, each row with where that is published and when it was
-// noted, from copies of those pages that may have been older. List prices of the first volume tier
-// in a common region of North America, without free allowances, discounts and taxes: bills are a
-// little lower for little, and lower for a lot. Whoever has other prices passes a table of their
-// own.
+// Object store list prices in US dollars. Each row gives its source and the month it was recorded,
+// from copies of the pages that may have been older. Prices are for the first volume tier in a
+// common North American region. They exclude free allowances, discounts and taxes, so very small
+// and very large deployments pay less. Callers can pass their own table.
 
-/** Stores in the table. */
+/** Identifies a row of the price table. */
 export type StoreId = 's3' | 's3-express' | 'gcs' | 'azure' | 'r2'
 
-/** What one store charges. */
+/** The prices of one store. */
 export interface StorePrices {
   readonly id: StoreId
-  /** For people. */
+  /** Display name. */
   readonly name: string
-  /** Year and month in which the row was noted. */
+  /** Year and month in which the prices were recorded. */
   readonly asOf: string
   readonly source: string
-  /** Bytes in what the store calls a gigabyte: 2^30, or 10^9. */
+  /** Bytes per billed gigabyte: 2^30 or 10^9. */
   readonly gigabyte: number
-  /** For a gigabyte that is stored for a month. */
+  /** Price per gigabyte-month of storage. */
   readonly storedGbMonth: number
-  /** For 1,000 puts, parts of uploads, or listings. */
+  /** Price per 1,000 puts, upload parts or listings. */
   readonly putsPer1000: number
-  /** For 1,000 gets or heads. Deletes are free everywhere. */
+  /** Price per 1,000 gets or heads. Deletes are free in all stores. */
   readonly getsPer1000: number
-  /** For each gigabyte that is put, or got, wherever from. */
+  /** Prices per gigabyte uploaded and retrieved, regardless of the client's location. */
   readonly putGb: number
   readonly gotGb: number
-  /** For each gigabyte that leaves the region towards the internet. */
+  /** Price per gigabyte of internet egress. */
   readonly egressGb: number
 }
 
 const GIB = 2 ** 30
 const GB = 1e9
 
-/** The table. */
+/** The built-in price table. */
 export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
   // us-east-1, first 50 TB. Egress: first 10 TB; none to a machine in the same region.
   s3: {
@@ -49,8 +48,7 @@ export const PRICES: Readonly<Record<StoreId, StorePrices>> = {
     gotGb: 0,
     egressGb: 0.09,
   },
-  // us-east-1, one zone. The bytes of every put and get are charged, from the first on since the
-  // prices of April 2025.
+  // us-east-1, one zone. Since April 2025 every byte of a put or get is charged.
   's3-express': {
     id: 's3-express',
     name: 'Amazon S3 Express One Zone',

@@ -1,5 +1,5 @@
-// Whether conditions are held: the tier has no other lock. Two leaders that do not know of each
-// other must not both create an object, and must not both replace a manifest.
+// Bucket checks for conditional writes, which are the archive's only fencing mechanism. Two leaders
+// that are unaware of each other must not both create an object or both replace a manifest.
 import { OperatingError } from '../../base/errors.ts'
 import type { PutCondition, PutResult } from '../../ports/object-store.ts'
 import type { Verdict } from './finding.ts'
@@ -10,39 +10,39 @@ const RACERS = 10
 
 const ABSENT = { kind: 'absent' } as const
 
-/** Whether only one of many creates an object. */
-export async function checkCreates(probed: Probed): Promise<Verdict> {
-  const key = `${probed.prefix}created`
-  const { winners, rest } = await race(probed, key, ABSENT)
-  if (winners.length !== 1) return raced('may only create', winners.length)
-  if (!(await holds(probed, key, winners[0] ?? -1))) {
+/** Checks that exactly one of many concurrent create-if-absent puts succeeds. */
+export async function checkCreates(context: Probed): Promise<Verdict> {
+  const key = `${context.prefix}created`
+  const { winners, note } = await race(context, key, ABSENT)
+  if (winners.length !== 1) return raceFailure('may only create', winners.length)
+  if (!(await isWrittenBy(context, key, winners[0] ?? -1))) {
     return { verdict: 'no', text: 'the object that was created is not the one that is there' }
   }
-  const again = await patiently(probed, CALL_MS, (call) =>
-    probed.store.put(key, bodyOf(99), { condition: ABSENT, ...call }),
+  const again = await patiently(context, CALL_MS, (call) =>
+    context.store.put(key, bodyOf(99), { condition: ABSENT, ...call }),
   )
-  if (again.outcome === 'ok') return raced('may only create', 2)
-  return { verdict: 'ok', text: `of ${RACERS} puts that may only create one came through${rest}` }
+  if (again.outcome === 'ok') return raceFailure('may only create', 2)
+  return { verdict: 'ok', text: `of ${RACERS} puts that may only create one came through${note}` }
 }
 
-/** Whether only one of many replaces an object whose token it knows, and none with an old one. */
-export async function checkSwaps(probed: Probed): Promise<Verdict> {
-  const { store, prefix } = probed
+/** Checks that exactly one of many concurrent swaps succeeds and that a stale token fails. */
+export async function checkSwaps(context: Probed): Promise<Verdict> {
+  const { store, prefix } = context
   const key = `${prefix}swapped`
-  const first = await patiently(probed, CALL_MS, (call) => store.put(key, bodyOf(50), call))
+  const first = await patiently(context, CALL_MS, (call) => store.put(key, bodyOf(50), call))
   if (first.outcome !== 'ok') return { verdict: 'no', text: 'a put without a condition is refused' }
   const condition = { kind: 'match', token: first.token } as const
-  const { winners, rest } = await race(probed, key, condition)
-  if (winners.length !== 1) return raced('have to match a token', winners.length)
-  if (!(await holds(probed, key, winners[0] ?? -1))) {
+  const { winners, note } = await race(context, key, condition)
+  if (winners.length !== 1) return raceFailure('have to match a token', winners.length)
+  if (!(await isWrittenBy(context, key, winners[0] ?? -1))) {
     return { verdict: 'no', text: 'the object that was swapped in is not the one that is there' }
   }
-  const stale = await patiently(probed, CALL_MS, (call) =>
+  const stale = await patiently(context, CALL_MS, (call) =>
     store.put(key, bodyOf(99), { condition, ...call }),
   )
-  if (stale.outcome === 'ok') return raced('have to match a token', 2)
-  const found = await patiently(probed, CALL_MS, (call) => store.head(key, call))
-  const second = await patiently(probed, CALL_MS, (call) =>
+  if (stale.outcome === 'ok') return raceFailure('have to match a token', 2)
+  const found = await patiently(context, CALL_MS, (call) => store.head(key, call))
+  const second = await patiently(context, CALL_MS, (call) =>
     store.put(key, bodyOf(98), {
       condition: { kind: 'match', token: found?.token ?? '' },
       ...call,
@@ -51,19 +51,19 @@ export async function checkSwaps(probed: Probed): Promise<Verdict> {
   if (second.outcome !== 'ok') {
     return { verdict: 'no', text: 'a put that matches the token of a head is refused' }
   }
-  return { verdict: 'ok', text: `of ${RACERS} puts with the same token one came through${rest}` }
+  return { verdict: 'ok', text: `of ${RACERS} puts with the same token one came through${note}` }
 }
 
-/** What tokens are like, and whether all ways of asking tell the same. */
-export async function checkTokens(probed: Probed): Promise<Verdict> {
-  const { store, prefix } = probed
+/** Checks that put, head, get and list agree on a token. Reports whether it is content-derived. */
+export async function checkTokens(context: Probed): Promise<Verdict> {
+  const { store, prefix } = context
   const key = `${prefix}token`
   const put = (): Promise<PutResult> =>
-    patiently(probed, CALL_MS, (call) => store.put(key, bodyOf(1), call))
+    patiently(context, CALL_MS, (call) => store.put(key, bodyOf(1), call))
   const [first, second] = [await put(), await put()]
-  const head = await patiently(probed, CALL_MS, (call) => store.head(key, call))
-  const got = await patiently(probed, CALL_MS, (call) => store.get(key, call))
-  const page = await patiently(probed, CALL_MS, (call) =>
+  const head = await patiently(context, CALL_MS, (call) => store.head(key, call))
+  const got = await patiently(context, CALL_MS, (call) => store.get(key, call))
+  const page = await patiently(context, CALL_MS, (call) =>
     store.list({ prefix: key, limit: 1, ...call }),
   )
   const [listed] = page.objects
@@ -78,18 +78,18 @@ export async function checkTokens(probed: Probed): Promise<Verdict> {
   return { verdict: 'ok', text: `tokens are ${nature}: ${String(tokens[0])}` }
 }
 
-/** Many puts at once under one condition: who came through, and who did not lose plainly. */
+/** Races puts under one condition. Returns the winners and a note on retriable failures. */
 async function race(
-  probed: Probed,
+  context: Probed,
   key: string,
   condition: PutCondition,
-): Promise<{ readonly winners: readonly number[]; readonly rest: string }> {
+): Promise<{ readonly winners: readonly number[]; readonly note: string }> {
   let busy = 0
   const winners: number[] = []
   const racers = Array.from({ length: RACERS }, async (_, racer) => {
     try {
-      const put = await timely(probed, CALL_MS, (call) =>
-        probed.store.put(key, bodyOf(racer), { condition, ...call }),
+      const put = await timely(context, CALL_MS, (call) =>
+        context.store.put(key, bodyOf(racer), { condition, ...call }),
       )
       if (put.outcome === 'ok') winners.push(racer)
     } catch (error) {
@@ -100,15 +100,15 @@ async function race(
   for (const settled of await Promise.allSettled(racers)) {
     if (settled.status === 'rejected') throw settled.reason
   }
-  return { winners, rest: busy === 0 ? '' : `; ${busy} of the others heard that it is busy` }
+  return { winners, note: busy === 0 ? '' : `; ${busy} of the others heard that it is busy` }
 }
 
-async function holds(probed: Probed, key: string, racer: number): Promise<boolean> {
-  const got = await patiently(probed, CALL_MS, (call) => probed.store.get(key, call))
+async function isWrittenBy(context: Probed, key: string, racer: number): Promise<boolean> {
+  const got = await patiently(context, CALL_MS, (call) => context.store.get(key, call))
   return got?.bytes[0] === racer
 }
 
-const raced = (what: string, winners: number): Verdict => ({
+const raceFailure = (what: string, winners: number): Verdict => ({
   verdict: 'no',
   text:
     `${winners} of ${RACERS} puts that ${what} came through: the store does not hold ` +

@@ -1,16 +1,12 @@
-// What a check of a bucket comes out as: whether the tier can count on something there, in a word
-// for programs and a sentence for people. The sentence names what was seen and, where it is not
-// well, what to do; it never holds a secret.
+// The result of a bucket check: a verdict for programs and a sentence for operators. The sentence
+// states the observation and, for a problem, the remedy. It never contains a secret.
 
-/**
- * What one check found. `no` is what the tier cannot do without, `warn` what somebody should know;
- * the text then says what to do.
- */
+/** The result of one check. `no` means that a required guarantee is missing; `warn` is advisory. */
 export interface Finding {
   readonly check: string
   readonly verdict: 'ok' | 'warn' | 'no'
   readonly text: string
 }
 
-/** A finding before it has the name of its check. */
+/** A finding without the name of its check. */
 export type Verdict = Omit<Finding, 'check'>

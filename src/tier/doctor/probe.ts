@@ -1,9 +1,9 @@
-// What a bucket really does, found out by doing it: every promise that the tier rests on is put to
-// the test under a prefix of its own, which is emptied at the end. Documents and versions of
-// servers are no proof; a proxy, a policy or an old server in between changes what holds.
+// Tests a live bucket for every guarantee that the archive relies on. Documentation is not enough,
+// because a proxy, a policy or an old server can change the behaviour. The probe writes under its
+// own prefix and empties it afterwards.
 //
-// Each check is told as soon as it is done. One that fails ends none of the others, but for the
-// first: without a bucket and credentials there is nothing to ask.
+// Each finding is yielded as soon as it is known. A failed check does not stop the others, unless
+// the bucket cannot be accessed at all.
 import { OperatingError } from '../../base/errors.ts'
 import { checkList, checkRead, checkStamp, checkUrl, checkUploads } from './bytes.ts'
 import { checkCreates, checkSwaps, checkTokens } from './conditions.ts'
@@ -11,8 +11,8 @@ import type { Finding, Verdict } from './finding.ts'
 import { keysBelow, patiently, type Probed } from './probed-store.ts'
 import { checkLarge, checkLatency } from './speed.ts'
 
-/** One promise put to the test; what it throws is a `no`. */
-type Check = (probed: Probed) => Promise<Verdict>
+/** Tests one guarantee. A thrown OperatingError becomes a `no` verdict. */
+type Check = (context: Probed) => Promise<Verdict>
 
 const CALL_MS = 30_000
 
@@ -30,66 +30,63 @@ const CHECKS: readonly (readonly [string, Check])[] = [
   ['latency', checkLatency],
 ]
 
-/**
- * Puts a bucket to the test. What it wrote is removed at the end, also when it is stopped: then it
- * throws `closed` after that.
- */
-export async function* probe(probed: Probed): AsyncGenerator<Finding, void, undefined> {
-  const reached = await checked('bucket', checkBucket, probed)
+/** Runs all checks and deletes the test objects. If aborted, it cleans up and throws `closed`. */
+export async function* probe(context: Probed): AsyncGenerator<Finding, void, undefined> {
+  const reached = await runCheck('bucket', checkBucket, context)
   yield reached
   if (reached.verdict === 'no') return
   let left: number
   try {
-    for (const [check, test] of CHECKS) yield await checked(check, test, probed)
+    for (const [check, test] of CHECKS) yield await runCheck(check, test, context)
   } finally {
-    left = await swept(probed)
+    left = await cleanUp(context)
   }
   if (left === 0) return
-  const where = `${probed.store.traits.url}/${probed.prefix}`
+  const where = `${context.store.traits.url}/${context.prefix}`
   const text = `what was written could not be removed: delete ${where} by other means`
   yield { check: 'cleaning up', verdict: 'warn', text }
 }
 
-async function checked(check: string, test: Check, probed: Probed): Promise<Finding> {
+async function runCheck(check: string, test: Check, context: Probed): Promise<Finding> {
   try {
-    return { check, ...(await test(probed)) }
+    return { check, ...(await test(context)) }
   } catch (error) {
-    if (probed.stopped.aborted || !(error instanceof OperatingError)) throw error
+    if (context.stopped.aborted || !(error instanceof OperatingError)) throw error
     return { check, verdict: 'no', text: error.message }
   }
 }
 
-/** Whether the credentials are good and the bucket is there. */
-async function checkBucket(probed: Probed): Promise<Verdict> {
-  const { store, prefix, clock } = probed
-  const begun = clock.monotonicMs()
-  await patiently(probed, CALL_MS, (call) => store.list({ prefix, limit: 1, ...call }))
-  const ms = Math.round(clock.monotonicMs() - begun)
+/** Checks that the bucket exists and accepts the credentials. */
+async function checkBucket(context: Probed): Promise<Verdict> {
+  const { store, prefix, clock } = context
+  const startMs = clock.monotonicMs()
+  await patiently(context, CALL_MS, (call) => store.list({ prefix, limit: 1, ...call }))
+  const ms = Math.round(clock.monotonicMs() - startMs)
   return { verdict: 'ok', text: `${store.traits.url} answers, the first time after ${ms} ms` }
 }
 
-/** Whether an object can be deleted, and is gone then. */
-async function checkDelete(probed: Probed): Promise<Verdict> {
-  const { store, prefix } = probed
+/** Checks that a delete removes an object and tolerates missing keys. */
+async function checkDelete(context: Probed): Promise<Verdict> {
+  const { store, prefix } = context
   const key = `${prefix}deleted`
-  await patiently(probed, CALL_MS, (call) => store.put(key, new Uint8Array(16), call))
+  await patiently(context, CALL_MS, (call) => store.put(key, new Uint8Array(16), call))
   try {
-    await patiently(probed, CALL_MS, (call) => store.delete([key, `${key}-never-was`], call))
+    await patiently(context, CALL_MS, (call) => store.delete([key, `${key}-never-was`], call))
   } catch (error) {
-    if (!(error instanceof OperatingError) || probed.stopped.aborted) throw error
+    if (!(error instanceof OperatingError) || context.stopped.aborted) throw error
     const text = `${error.message}; without it no retention is held and no topic goes`
     return { verdict: 'no', text }
   }
-  if ((await patiently(probed, CALL_MS, (call) => store.head(key, call))) !== null) {
+  if ((await patiently(context, CALL_MS, (call) => store.head(key, call))) !== null) {
     const text = 'what was deleted is still there; look for a retention lock on the bucket'
     return { verdict: 'no', text }
   }
   return { verdict: 'ok', text: 'what is deleted is gone, what never was is no error' }
 }
 
-/** Removes all that was written; returns how many objects are left, -1 if that is not known. */
-async function swept({ store, prefix, clock }: Probed): Promise<number> {
-  // Whoever stops the probe wants its objects gone all the same.
+/** Deletes the test objects. Returns the number that remain, or -1 if unknown. */
+async function cleanUp({ store, prefix, clock }: Probed): Promise<number> {
+  // Cleanup must run even after the probe was aborted.
   const unstoppable = { store, clock, stopped: new AbortController().signal }
   try {
     const keys = await keysBelow(unstoppable, prefix, 1_000)

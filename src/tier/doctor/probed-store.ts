@@ -1,44 +1,43 @@
-// A store that is being looked at: an operation that the store is too busy for is asked again a
-// few times, and one that gets no answer is given up. Unlike the tier's own layers it hedges
-// nothing and hides nothing: what a probe sees is what the store did.
+// The context and request helpers of the bucket checks. Requests get a timeout and a few retries.
+// The checks bypass the hedging and other layers in ../store, so they observe the store's real
+// behaviour.
 import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore, StoreCall } from '../../ports/object-store.ts'
 
 const ATTEMPTS = 4
-const PAUSE_MS = 250
+const BACKOFF_MS = 250
 const LIST_MS = 30_000
-/** A probe writes far fewer; a store whose pages never end is not followed for ever. */
+/** Stops a listing whose pages never end. A probe writes far fewer keys. */
 const KEYS_MAX = 1_000
 
-/** What a probe works with. */
+/** The store under test and the probe's dependencies. */
 export interface Probed {
   readonly store: ObjectStore
   readonly clock: Clock
-  /** Every key that is written begins like this, and nothing else does. */
+  /** The key prefix reserved for this probe. */
   readonly prefix: string
-  /** Unpredictable bytes. */
   randomBytes(count: number): Uint8Array
-  /** Reads a URL as anybody would; absent where that cannot be tried. */
+  /** Fetches a URL without credentials. If absent, signed URLs are not read back. */
   readonly readUrl?: (
     url: string,
   ) => Promise<{ readonly status: number; readonly bytes: Uint8Array }>
-  /** Aborted when nobody wants to know any more. */
+  /** Aborts the probe. */
   readonly stopped: AbortSignal
 }
 
-/** Runs `task` once, for at most `limitMs`; then it fails with `retry`. */
+/** Runs `task` once. Throws `retry` if it takes longer than `limitMs`. */
 export async function timely<T>(
   { clock, stopped }: Pick<Probed, 'clock' | 'stopped'>,
   limitMs: number,
   task: (call: StoreCall) => Promise<T>,
 ): Promise<T> {
-  const late = new AbortController()
-  const cancel = clock.after(limitMs, () => late.abort())
+  const timeout = new AbortController()
+  const cancel = clock.after(limitMs, () => timeout.abort())
   try {
-    return await task({ signal: AbortSignal.any([late.signal, stopped]) })
+    return await task({ signal: AbortSignal.any([timeout.signal, stopped]) })
   } catch (error) {
-    if (!late.signal.aborted || stopped.aborted) throw error
+    if (!timeout.signal.aborted || stopped.aborted) throw error
     const seconds = String(limitMs / 1000)
     throw new OperatingError('retry', `The store did not answer within ${seconds} s`, error)
   } finally {
@@ -46,20 +45,20 @@ export async function timely<T>(
   }
 }
 
-/** The same, again after a pause while the store says that it is busy. */
+/** Runs `task` with a timeout per attempt, and retries `retry` errors with backoff. */
 export async function patiently<T>(
-  probed: Pick<Probed, 'clock' | 'stopped'>,
+  context: Pick<Probed, 'clock' | 'stopped'>,
   limitMs: number,
   task: (call: StoreCall) => Promise<T>,
 ): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await timely(probed, limitMs, task)
+      return await timely(context, limitMs, task)
     } catch (error) {
       const isBusy = error instanceof OperatingError && error.kind === 'retry'
-      if (!isBusy || attempt === ATTEMPTS || probed.stopped.aborted) throw error
+      if (!isBusy || attempt === ATTEMPTS || context.stopped.aborted) throw error
     }
-    await pause(probed.clock, PAUSE_MS * 2 ** attempt)
+    await pause(context.clock, BACKOFF_MS * 2 ** attempt)
   }
 }
 
@@ -69,9 +68,9 @@ export const pause = (clock: Clock, delayMs: number): Promise<void> =>
     clock.after(delayMs, resolve)
   })
 
-/** Every key below `prefix` in the order told, `limit` a page. */
+/** Lists the keys under `prefix` in the store's order, `limit` per page. */
 export async function keysBelow(
-  probed: Pick<Probed, 'store' | 'clock' | 'stopped'>,
+  context: Pick<Probed, 'store' | 'clock' | 'stopped'>,
   prefix: string,
   limit: number,
 ): Promise<string[]> {
@@ -79,8 +78,8 @@ export async function keysBelow(
   let cursor: string | null = null
   do {
     const from: { cursor?: string } = cursor === null ? {} : { cursor }
-    const page = await patiently(probed, LIST_MS, (call) =>
-      probed.store.list({ prefix, limit, ...from, ...call }),
+    const page = await patiently(context, LIST_MS, (call) =>
+      context.store.list({ prefix, limit, ...from, ...call }),
     )
     keys.push(...page.objects.map(({ key }) => key))
     cursor = page.next

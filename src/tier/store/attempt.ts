@@ -1,111 +1,110 @@
-// One attempt at a request: it ends when it is answered, when its time is up or when its caller no
-// longer wants it, whichever is first, even if the store below ignores the signal. What it leaves
-// behind can no longer read the caller's source.
+// Runs a single attempt of a store request. The attempt settles on the response, the deadline or
+// the caller's abort, even if the underlying store ignores its signal. SharedSource keeps an
+// abandoned attempt from reading the caller's upload source.
 import { assert } from '../../base/assert.ts'
 import { asError, OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectSource, ObjectStore } from '../../ports/object-store.ts'
 
-/** How long an attempt may last, and who may end it. */
+/** The deadline and cancellation of an attempt. */
 export interface AttemptLimits {
   readonly clock: Clock
-  /** Who is asked, for the error: "The object store s3://bucket". */
+  /** Names the store in errors, for example "The object store s3://bucket". */
   readonly who: string
-  /** Monotonic time at which it fails with `retry`. */
+  /** Monotonic time at which the attempt fails with `retry`. */
   readonly untilMs: number
-  /** Ends it with the signal's reason, or with `closed` where that is no OperatingError. */
+  /** Aborts the attempt. It throws the reason if that is an OperatingError, otherwise `closed`. */
   readonly signal?: AbortSignal | undefined
-  /** Told when the time was up. */
+  /** Called if the deadline expires. */
   readonly timedOut?: () => void
 }
 
-/** How errors name a store. */
+/** Returns a store's name for error messages. */
 export const nameOf = ({ traits }: Pick<ObjectStore, 'traits'>): string =>
   `The object store ${traits.url}`
 
-/** Calls `start` with a signal of its own, which is aborted when the attempt ends without it. */
+/** Runs `start` with a new signal, which is aborted unless the attempt succeeds. */
 export function attemptWithin<T>(
   limits: AttemptLimits,
   start: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const { clock, signal } = limits
   return new Promise((resolve, reject) => {
-    const own = new AbortController()
+    const controller = new AbortController()
     let ended = false
-    const end = (act: () => void): void => {
+    const end = (settle: () => void): void => {
       if (ended) return
       ended = true
       cancel()
-      signal?.removeEventListener('abort', abandon)
-      act()
+      signal?.removeEventListener('abort', onAbort)
+      settle()
     }
-    const giveUp = (error: Error): void => {
+    const fail = (error: Error): void => {
       reject(error)
-      own.abort(error)
+      controller.abort(error)
     }
-    const abandon = (): void => end(() => giveUp(givenUpBy(signal?.reason)))
+    const onAbort = (): void => end(() => fail(abortError(signal?.reason)))
     const startedMs = clock.monotonicMs()
     const cancel = clock.after(Math.max(limits.untilMs - startedMs, 0), () => {
       end(() => {
         limits.timedOut?.()
         const afterMs = Math.round(clock.monotonicMs() - startedMs)
         const message = `${limits.who} has not answered within ${afterMs} ms`
-        giveUp(new OperatingError('retry', message, undefined, `${limits.who} does not answer`))
+        fail(new OperatingError('retry', message, undefined, `${limits.who} does not answer`))
       })
     })
     if (signal?.aborted === true) {
-      abandon()
+      onAbort()
       return
     }
-    signal?.addEventListener('abort', abandon)
-    start(own.signal).then(
+    signal?.addEventListener('abort', onAbort)
+    start(controller.signal).then(
       (value) => end(() => resolve(value)),
-      // What it left running, other parts of an upload say, ends as well.
-      (error: unknown) => end(() => giveUp(asError(error))),
+      // Also abort any work that is still running, such as other upload parts.
+      (error: unknown) => end(() => fail(asError(error))),
     )
   })
 }
 
-/** Why whoever waited gave up. Most signals have a reason of the runtime's own. */
-const givenUpBy = (reason: unknown): Error =>
+/** Converts an abort reason, usually the runtime's AbortError, to an OperatingError. */
+const abortError = (reason: unknown): Error =>
   reason instanceof OperatingError
     ? reason
     : new OperatingError('closed', 'Nobody waits for the answer any more', reason)
 
 /**
- * A source that many attempts read, some of which were given up. A put may end while reads of its
- * source are under way; who wants to close what they read wraps it in one of these, and waits for
- * `quiet`.
+ * An upload source shared by several attempts. A put can settle while reads are in flight, so the
+ * owner must await `drain` before closing the underlying resource.
  */
 export class SharedSource implements ObjectSource {
   readonly size: number
   readonly #source: ObjectSource
   #reading = 0
   #ended = false
-  readonly #quiet: (() => void)[] = []
+  readonly #drainWaiters: (() => void)[] = []
 
   constructor(source: ObjectSource) {
     this.size = source.size
     this.#source = source
   }
 
-  /** The source for one attempt: no read begins once its signal is aborted. */
+  /** Returns a view for one attempt. It rejects new reads once `signal` is aborted. */
   forAttempt(signal: AbortSignal): ObjectSource {
     const read = (from: number, to: number): Promise<Uint8Array> =>
-      signal.aborted ? Promise.reject(givenUp(from)) : this.read(from, to)
+      signal.aborted ? Promise.reject(putAbortedError(from)) : this.read(from, to)
     return { size: this.size, read, recycle: (bytes) => this.recycle(bytes) }
   }
 
-  /** Bytes `[from, to)`. Throws `closed` once the source has ended. */
+  /** Reads `[from, to)`. Throws `closed` after `end`. */
   async read(from: number, to: number): Promise<Uint8Array> {
-    if (this.#ended) throw givenUp(from)
+    if (this.#ended) throw putAbortedError(from)
     this.#reading++
     try {
       return await this.#source.read(from, to)
     } finally {
       this.#reading--
       assert(this.#reading >= 0, 'A read ends once')
-      if (this.#reading === 0) for (const resolve of this.#quiet.splice(0)) resolve()
+      if (this.#reading === 0) for (const resolve of this.#drainWaiters.splice(0)) resolve()
     }
   }
 
@@ -113,20 +112,20 @@ export class SharedSource implements ObjectSource {
     this.#source.recycle?.(bytes)
   }
 
-  /** Lets no read begin any more. */
+  /** Rejects all further reads. */
   end(): void {
     this.#ended = true
   }
 
-  /** Lets no read begin any more, and resolves once none is under way. */
+  /** Rejects all further reads and waits for those in flight. */
   async quiet(): Promise<void> {
     this.end()
     if (this.#reading === 0) return
     await new Promise<void>((resolve) => {
-      this.#quiet.push(resolve)
+      this.#drainWaiters.push(resolve)
     })
   }
 }
 
-const givenUp = (from: number): OperatingError =>
+const putAbortedError = (from: number): OperatingError =>
   new OperatingError('closed', `Cannot read bytes from ${from}: the put was given up`)

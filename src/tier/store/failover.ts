@@ -1,6 +1,6 @@
-// Several stores that have the same objects, read as one: from the first that is well, and from the
-// next one when that has no answer, no object, or none in time. A store that has failed is asked
-// last for a while. Only reads are shared; whatever else is done is done to the first.
+// Read failover across a primary store and its mirrors. A get goes to the first healthy store and
+// moves to the next on an error, a missing object or a slow response. A store that failed is tried
+// last for a while. All other operations go to the primary.
 import { must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -18,46 +18,46 @@ import type {
   StoreTraits,
 } from '../../ports/object-store.ts'
 
-/** How long a store that has failed is asked last, in ms. */
-const ILL_MS = 30_000
-/** How long the first store may take before the next is asked too, in ms. */
+/** How long a failed store is tried last. */
+const UNHEALTHY_MS = 30_000
+/** Delay before a read is also sent to the next store. */
 const HEDGE_MS = 1_000
 
-/** Whether a store answers; one for all who use it. */
+/** The health of one store, shared by all its readers. */
 export class StoreHealth {
-  #illUntilMs = -Infinity
+  #unhealthyUntilMs = -Infinity
 
-  /** Whether it has failed lately. */
+  /** Whether the store has failed recently. */
   isIll(nowMs: number): boolean {
-    return nowMs < this.#illUntilMs
+    return nowMs < this.#unhealthyUntilMs
   }
 
   failed(nowMs: number): void {
-    this.#illUntilMs = nowMs + ILL_MS
+    this.#unhealthyUntilMs = nowMs + UNHEALTHY_MS
   }
 
   answered(): void {
-    this.#illUntilMs = -Infinity
+    this.#unhealthyUntilMs = -Infinity
   }
 }
 
-/** One of several stores. */
+/** The primary store or one of its mirrors. */
 export interface Replica {
   readonly name: string
   readonly store: ObjectStore
   readonly health: StoreHealth
 }
 
-/** What reads of several stores work with. */
+/** Dependencies of a FailoverStore. */
 export interface FailoverDeps {
   readonly clock: Clock
-  /** The stores, the one with the original first; asked at every read. */
+  /** Returns the stores, primary first. Called for every read. */
   replicas(): readonly Replica[]
-  /** A store lacks an object that another has, or has other bytes of it. */
+  /** Reports an object that is missing or corrupt in store `name` but was read from another. */
   damaged(name: string, key: string): void
 }
 
-/** Several stores as one. */
+/** An ObjectStore whose gets fail over to mirrors. */
 export class FailoverStore implements ObjectStore {
   readonly #deps: FailoverDeps
 
@@ -66,78 +66,78 @@ export class FailoverStore implements ObjectStore {
   }
 
   get traits(): StoreTraits {
-    return this.#first.traits
+    return this.#primary.traits
   }
 
-  get #first(): ObjectStore {
-    return must(this.#deps.replicas()[0], 'A first store').store
+  get #primary(): ObjectStore {
+    return must(this.#deps.replicas()[0], 'There is a primary store').store
   }
 
-  /** Reads from whichever store has it; null when none has. Throws what the first one said. */
+  /** Reads from any store with the object. Otherwise throws the first error, or returns null. */
   async get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    const replicas = this.#inOrder()
-    const first = must(replicas[0], 'A first store')
+    const replicas = this.#healthyFirst()
+    const first = must(replicas[0], 'There is a primary store')
     if (replicas.length === 1) return first.store.get(key, options)
     return this.#race(key, replicas, options)
   }
 
   /**
-   * Reads again what was not sound: from each store in turn, until `isSound` takes what one has;
-   * null when none has it.
+   * Rereads corrupt data from each store in turn until `isValid` accepts a copy. Returns null if no
+   * copy is valid or there are no mirrors.
    */
   async getSound(
     key: string,
     options: GetOptions,
-    isSound: (bytes: Uint8Array) => Promise<boolean>,
+    isValid: (bytes: Uint8Array) => Promise<boolean>,
   ): Promise<ObjectBytes | null> {
-    const unsound: string[] = []
-    const replicas = this.#inOrder()
+    const invalid: string[] = []
+    const replicas = this.#healthyFirst()
     if (replicas.length === 1) return null
     for (const { name, store, health } of replicas) {
       try {
         const found = await store.get(key, options)
-        if (found !== null && (await isSound(found.bytes))) {
-          for (const bad of unsound) this.#deps.damaged(bad, key)
+        if (found !== null && (await isValid(found.bytes))) {
+          for (const bad of invalid) this.#deps.damaged(bad, key)
           return found
         }
-        unsound.push(name)
+        invalid.push(name)
       } catch (error) {
-        if (!this.#isPassing(error, health)) throw error
+        if (!this.#shouldFailOver(error, health)) throw error
       }
     }
     return null
   }
 
   put(key: string, body: Uint8Array | ObjectSource, options?: PutOptions): Promise<PutResult> {
-    return this.#first.put(key, body, options)
+    return this.#primary.put(key, body, options)
   }
 
   head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    return this.#first.head(key, call)
+    return this.#primary.head(key, call)
   }
 
   list(options: ListOptions): Promise<ObjectPage> {
-    return this.#first.list(options)
+    return this.#primary.list(options)
   }
 
   delete(keys: readonly string[], call?: StoreCall): Promise<void> {
-    return this.#first.delete(keys, call)
+    return this.#primary.delete(keys, call)
   }
 
-  /** The stores belong to others. */
+  /** Does nothing, because the caller owns the underlying stores. */
   close(): Promise<void> {
     return Promise.resolve()
   }
 
-  #inOrder(): Replica[] {
+  #healthyFirst(): Replica[] {
     const nowMs = this.#deps.clock.monotonicMs()
     const replicas = this.#deps.replicas()
-    const ill = replicas.filter(({ health }) => health.isIll(nowMs))
-    return [...replicas.filter((one) => !ill.includes(one)), ...ill]
+    const unhealthy = replicas.filter(({ health }) => health.isIll(nowMs))
+    return [...replicas.filter((replica) => !unhealthy.includes(replica)), ...unhealthy]
   }
 
-  /** Whether another store may do better; remembers that this one did not. */
-  #isPassing(error: unknown, health: StoreHealth): boolean {
+  /** Whether to try the next store. Marks this one unhealthy after `retry` or `refused`. */
+  #shouldFailOver(error: unknown, health: StoreHealth): boolean {
     if (!(error instanceof OperatingError) || error.kind === 'closed') return false
     if (error.kind === 'retry' || error.kind === 'refused') {
       health.failed(this.#deps.clock.monotonicMs())
@@ -145,49 +145,49 @@ export class FailoverStore implements ObjectStore {
     return true
   }
 
-  /** Asks one after the other, the next as soon as one fails or is late; the first answer wins. */
+  /** Starts the next store's read whenever one fails or is slow. The first copy found wins. */
   #race(
     key: string,
     replicas: readonly Replica[],
     options: GetOptions,
   ): Promise<ObjectBytes | null> {
     const { clock } = this.#deps
-    const enough = new AbortController()
+    const settled = new AbortController()
     const signal =
       options.signal === undefined
-        ? enough.signal
-        : AbortSignal.any([options.signal, enough.signal])
+        ? settled.signal
+        : AbortSignal.any([options.signal, settled.signal])
     const absent: string[] = []
-    /** Stores that have not answered, and when each was asked. */
+    /** Start times of the reads in flight. */
     const waiting = new Map<StoreHealth, number>()
     let failure: Error | null = null
-    let asked = 0
-    let answers = 0
-    let late: Cancel = () => undefined
+    let started = 0
+    let finished = 0
+    let cancelHedge: Cancel = () => undefined
     const { promise, resolve, reject } = Promise.withResolvers<ObjectBytes | null>()
     const settle = (end: () => void): void => {
-      late()
-      enough.abort()
+      cancelHedge()
+      settled.abort()
       end()
     }
-    const askNext = (): void => {
-      late()
-      const replica = replicas[asked]
+    const startNext = (): void => {
+      cancelHedge()
+      const replica = replicas[started]
       if (replica === undefined) return
-      asked++
-      if (asked < replicas.length) late = clock.after(HEDGE_MS, askNext)
+      started++
+      if (started < replicas.length) cancelHedge = clock.after(HEDGE_MS, startNext)
       const { name, store, health } = replica
       waiting.set(health, clock.monotonicMs())
       store.get(key, { ...options, signal }).then(
         (found) => {
           waiting.delete(health)
           health.answered()
-          answers++
+          finished++
           if (found !== null) {
-            // One that is late would hold up each read to come as well.
+            // Mark slow stores unhealthy, or they would delay every later read too.
             const nowMs = clock.monotonicMs()
-            for (const [late, askedMs] of waiting) {
-              if (nowMs - askedMs >= HEDGE_MS) late.failed(nowMs)
+            for (const [slow, startedMs] of waiting) {
+              if (nowMs - startedMs >= HEDGE_MS) slow.failed(nowMs)
             }
             settle(() => resolve(found))
             for (const bad of absent) this.#deps.damaged(bad, key)
@@ -198,9 +198,9 @@ export class FailoverStore implements ObjectStore {
         },
         (error: unknown) => {
           waiting.delete(health)
-          answers++
-          if (enough.signal.aborted) return
-          if (!this.#isPassing(error, health)) {
+          finished++
+          if (settled.signal.aborted) return
+          if (!this.#shouldFailOver(error, health)) {
             settle(() => reject(asError(error)))
             return
           }
@@ -210,10 +210,11 @@ export class FailoverStore implements ObjectStore {
       )
     }
     const failed = (): void => {
-      if (asked < replicas.length) askNext()
-      else if (answers === asked) settle(() => (failure === null ? resolve(null) : reject(failure)))
+      if (started < replicas.length) startNext()
+      else if (finished === started)
+        settle(() => (failure === null ? resolve(null) : reject(failure)))
     }
-    askNext()
+    startNext()
     return promise
   }
 }

@@ -1,59 +1,58 @@
-// Reads that are asked for twice when the first answer is late (Dean and Barroso, "The Tail at
-// Scale", 2013): after the 95th percentile of recent reads of a similar size a second request goes
-// out, the first good answer is taken and the other request is ended. A budget keeps a store that
-// is slow as a whole from being asked for everything twice.
+// Hedged reads (Dean and Barroso, "The Tail at Scale", 2013). If a read exceeds the p95 latency of
+// recent reads of similar size, a second request is sent. The first success wins and the other
+// request is aborted. A budget keeps hedging from doubling the load on a uniformly slow store.
 import { asError, OperatingError } from '../../base/errors.ts'
 import { assert } from '../../base/assert.ts'
 import { KiB } from '../../base/units.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 
-/** How reads are hedged. */
+/** The hedging policy. */
 export interface HedgeOptions {
-  /** What is waited before the second request while too few reads have been seen, in ms. */
+  /** The hedge delay until enough latencies have been sampled. */
   readonly firstMs: number
-  /** No second request goes out earlier than this, in ms. */
+  /** The minimum hedge delay. */
   readonly leastMs: number
-  /** Share of reads that may be asked for twice, in (0, 1]: 0.05. */
+  /** Maximum share of reads that are hedged, in (0, 1]. */
   readonly shareMax: number
 }
 
-/** What a hedging counts. */
+/** Hedging metrics. */
 export interface HedgeCounts {
-  /** Second requests that were sent. */
+  /** Hedge requests sent. */
   readonly hedges: Counter
-  /** Those of them whose answer was taken. */
+  /** Hedge requests whose response was used. */
   readonly hedgesWon: Counter
 }
 
-/** Sends a read, whose signal is aborted once its answer is not wanted. */
+/** Starts a read. The signal is aborted when its result is no longer needed. */
 export type Start<T> = (signal: AbortSignal) => Promise<T>
 
-/** Second requests that may follow each other at once, after a time without any. */
+/** Maximum number of hedges that the budget can accumulate. */
 const BURST = 10
 
-/** Latencies of one size class that are remembered, and how many must be before they count. */
+/** Latency samples kept per size class, and the minimum needed for a percentile. */
 const SAMPLES = 128
-const SAMPLES_LEAST = 16
-/** Latencies between two looks at the percentile. */
+const SAMPLES_MIN = 16
+/** The percentile is recomputed after this many samples. */
 const REFRESH = 8
 
-/** The 95th percentile of the last reads. */
+/** Tracks the p95 latency over a sliding window of reads. */
 class RecentLatencies {
   readonly #samples = new Float64Array(SAMPLES)
   #count = 0
   #p95Ms = -1
 
-  /** In ms; -1 while too few are known. */
+  /** -1 until there are enough samples. */
   get p95Ms(): number {
     return this.#p95Ms
   }
 
   add(latencyMs: number): void {
     this.#samples[this.#count++ % SAMPLES] = latencyMs
-    if (this.#count < SAMPLES_LEAST || this.#count % REFRESH !== 0) return
-    const known = this.#samples.subarray(0, Math.min(this.#count, SAMPLES)).toSorted()
-    this.#p95Ms = known[Math.ceil(known.length * 0.95) - 1] ?? -1
+    if (this.#count < SAMPLES_MIN || this.#count % REFRESH !== 0) return
+    const sorted = this.#samples.subarray(0, Math.min(this.#count, SAMPLES)).toSorted()
+    this.#p95Ms = sorted[Math.ceil(sorted.length * 0.95) - 1] ?? -1
   }
 }
 
@@ -62,28 +61,28 @@ export class Hedging {
   readonly #clock: Clock
   readonly #options: HedgeOptions
   readonly #counts: HedgeCounts
-  /** By size class: up to 64 KiB, then each twice the last; the first is of unknown size. */
+  /** Latencies by size class: unknown size, up to 64 KiB, then doubling. */
   readonly #recent: RecentLatencies[] = Array.from({ length: 10 }, () => new RecentLatencies())
-  /** Second requests that may be sent. At most 1 + `shareMax` × reads are, in all. */
+  /** Hedges currently allowed. The total never exceeds 1 + `shareMax` × reads. */
   #budget = 1
 
   constructor(clock: Clock, options: HedgeOptions, counts: HedgeCounts) {
-    assert(options.shareMax > 0, 'Some reads may be hedged')
-    assert(options.shareMax <= 1, 'No more reads are hedged than there are')
+    assert(options.shareMax > 0, 'shareMax is positive')
+    assert(options.shareMax <= 1, 'shareMax is at most 1')
     this.#clock = clock
     this.#options = options
     this.#counts = counts
   }
 
-  /** What a read of `size` bytes (-1: unknown) is waited for before a second request, in ms. */
+  /** Returns the hedge delay for a read of `size` bytes, where -1 means unknown. */
   delayMs(size: number): number {
     const p95Ms = this.#recentOf(size).p95Ms
     return Math.max(p95Ms < 0 ? this.#options.firstMs : p95Ms, this.#options.leastMs)
   }
 
   /**
-   * Calls `start` once, or twice when the first call is late. Fails when all that were started
-   * have; at once when one fails with what the other would meet as well, or `signal` is aborted.
+   * Calls `start`, and calls it again if the first call is slow. Rejects when all started calls
+   * have failed. Rejects at once on abort, or on an error that would affect both calls.
    */
   run<T>(size: number, signal: AbortSignal, start: Start<T>): Promise<T> {
     this.#budget = Math.min(this.#budget + this.#options.shareMax, BURST)
@@ -95,16 +94,16 @@ export class Hedging {
       const running = new Map<number, AbortController>()
       let cancel: Cancel = () => {}
       let ended = false
-      const end = (act: () => void): void => {
+      const end = (settle: () => void): void => {
         ended = true
         cancel()
-        signal.removeEventListener('abort', abandon)
-        act()
-        const late = new OperatingError('closed', 'Cannot go on reading: there is an answer')
-        for (const controller of running.values()) controller.abort(late)
+        signal.removeEventListener('abort', onAbort)
+        settle()
+        const cancelled = new OperatingError('closed', 'Read cancelled: no longer needed')
+        for (const controller of running.values()) controller.abort(cancelled)
       }
-      const abandon = (): void => {
-        // Too late is a latency as well, of at least so much.
+      const onAbort = (): void => {
+        // Record a timeout as a lower bound on the latency.
         const reason = asError(signal.reason)
         const timedOut = reason instanceof OperatingError && reason.kind === 'retry'
         if (timedOut && running.has(0)) recent.add(elapsedMs(startedMs))
@@ -118,24 +117,24 @@ export class Hedging {
           (value) => {
             running.delete(index)
             if (ended) return
-            // How long one that is cut short would have taken is not known. The budget keeps these
-            // so few that the percentile sinks to the 90th at worst.
+            // The aborted request's latency is unknown. The budget keeps such cases so rare that
+            // the estimate drops to the p90 at worst.
             recent.add(elapsedMs(launchedMs))
             if (index === 1) this.#counts.hedgesWon.value++
             end(() => resolve(value))
           },
           (error: unknown) => {
             running.delete(index)
-            if (ended || (running.size > 0 && isOfOneRequest(error))) return
+            if (ended || (running.size > 0 && isTransient(error))) return
             end(() => reject(asError(error)))
           },
         )
       }
       if (signal.aborted) {
-        abandon()
+        onAbort()
         return
       }
-      signal.addEventListener('abort', abandon)
+      signal.addEventListener('abort', onAbort)
       cancel = this.#clock.after(this.delayMs(size), () => {
         if (!running.has(0) || !this.#spend()) return
         this.#counts.hedges.value++
@@ -160,6 +159,6 @@ export class Hedging {
   }
 }
 
-/** A failure that a second request of the same read need not meet. */
-const isOfOneRequest = (error: unknown): boolean =>
+/** Whether the other request of a hedged read may still succeed after this error. */
+const isTransient = (error: unknown): boolean =>
   error instanceof OperatingError && (error.kind === 'retry' || error.kind === 'corrupt')

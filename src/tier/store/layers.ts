@@ -1,5 +1,5 @@
-// A store as the tier uses it: counted, by topic, and repeated where that may help. The numbers are
-// of the kind that object stores ask of their clients; nothing else of the program knows them.
+// Assembles the layers around a raw object store: retries and hedging on top of per-topic metering.
+// The retry policy is defined only here and follows the providers' guidance for clients.
 import { MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -9,22 +9,22 @@ import { metered, type MeteredStore } from './metered.ts'
 import { retrying, type RetryingStore } from './retrying.ts'
 import type { StoreMetrics } from './store-metrics.ts'
 
-/** Topics whose requests are counted apart. */
+/** Maximum number of topics metered separately. */
 const SCOPES_MAX = 1_000
-/** What adapters send in one part of a large object. */
+/** The adapters' default part size, used to count multipart requests. */
 const PART_BYTES = 8 * MiB
 
-/** A store with all that stands before it. */
+/** A store with metering and retries. */
 export interface LayeredStore {
-  /** For what belongs to no topic. */
+  /** The store for objects that belong to no topic. */
   readonly store: RetryingStore
-  /** Every request that was really made. */
+  /** Counts every request sent, including retries and hedges. */
   readonly meter: MeteredStore
-  /** The same store for the objects of one topic. */
+  /** Returns a view whose requests are attributed to one topic. */
   storeOf(topicId: string): ObjectStore
 }
 
-/** Puts counting and repeating before `raw`, which is closed with it. */
+/** Wraps `raw` with metering and retries. Closing the resulting store closes `raw`. */
 export function layered(
   raw: ObjectStore,
   ports: {

@@ -1,7 +1,6 @@
-// A store that counts what is asked of it: requests by operation and outcome, bytes both ways,
-// time, and the topic that each was for. It stands below what repeats requests, so that it sees
-// those that are paid for. Counts are plain numbers, which tests and the cost report read; the same
-// go to the telemetry.
+// Meters an object store: requests by operation, outcome and topic, bytes in both directions, and
+// latency. It sits below the retry layer so that it sees every billable request. The counts go to
+// telemetry and are also plain numbers for tests and the cost report.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -20,12 +19,12 @@ import type {
 } from '../../ports/object-store.ts'
 import type { OneStoreMetrics, StoreMetrics, StoreOperation } from './store-metrics.ts'
 
-/** The scope of requests that are for no topic. */
-export const NO_SCOPE = '-'
-/** The scope of topics that came after the table was full. */
-export const OTHER_SCOPES = 'other'
+/** The scope of requests that belong to no topic. */
+const NO_SCOPE = '-'
+/** The shared scope of topics beyond `scopesMax`. */
+const OTHER_SCOPES = 'other'
 
-/** What was asked of a store, each counted when it was begun. */
+/** Usage of a store. Requests are counted when they start. */
 export interface StoreCounts {
   readonly put: number
   readonly get: number
@@ -33,10 +32,10 @@ export interface StoreCounts {
   readonly list: number
   readonly delete: number
   readonly dropUploads: number
-  /** Requests that puts were made of: a large one goes up in parts, each of which is paid for. */
+  /** Billable put requests, counting each request of a multipart upload. */
   readonly putRequests: number
   readonly keysDeleted: number
-  /** Bytes of objects, of requests that were answered. */
+  /** Object bytes of completed requests. */
   readonly bytesUp: number
   readonly bytesDown: number
   /** Requests that ended with an error. */
@@ -45,46 +44,46 @@ export interface StoreCounts {
 
 type Tally = { -readonly [K in keyof StoreCounts]: StoreCounts[K] }
 
-/** What a metered store is made of. */
+/** Options of `metered`. */
 export interface MeteredOptions {
   readonly clock: Clock
   readonly metrics: StoreMetrics
-  /** Label of this store in metrics, unlike that of any other. */
+  /** The store's metric label. Must be unique. */
   readonly name: string
-  /** Topics that are told apart; those beyond are counted together. */
+  /** Maximum number of topics metered separately. Further topics share one scope. */
   readonly scopesMax: number
-  /** Requests that the store below makes of a put of `size` bytes; 1 if absent. */
+  /** Returns the number of requests that a put of `size` bytes needs. Defaults to 1. */
   readonly requestsOfPut?: (size: number) => number
 }
 
-/** A store that counts. */
+/** An ObjectStore that records its usage. */
 export interface MeteredStore extends ObjectStore {
-  /** All requests of all scopes. They go on counting. */
+  /** Live totals over all scopes. */
   readonly counts: StoreCounts
-  /** Requests without an answer. */
+  /** Requests in flight. */
   readonly running: number
   /**
-   * The same store, whose requests are for topic `scope`. The same one when asked again; it lives
-   * as long as this, and its `close` does nothing.
+   * Returns a view that attributes its requests to topic `scope`. Views are cached up to
+   * `scopesMax`. A view shares this store's lifetime, and its `close` does nothing.
    */
   scoped(scope: string): ObjectStore
-  /** What each scope has asked for, those without a topic first. */
+  /** Yields the counts of each scope, starting with the scope for no topic. */
   scopes(): Iterable<readonly [scope: string, counts: StoreCounts]>
 }
 
-/** Counts the requests to `store`, which is closed with it. */
+/** Wraps `store` with metering. Closing the result closes `store`. */
 export function metered(store: ObjectStore, options: MeteredOptions): MeteredStore {
-  assert(options.scopesMax >= 1, 'At least one topic is told apart')
+  assert(options.scopesMax >= 1, 'scopesMax is at least 1')
   const meter = new Meter(options)
-  const own = new ScopedView(meter, store, meter.scope(NO_SCOPE), () => store.close())
+  const root = new ScopedView(meter, store, meter.scope(NO_SCOPE), () => store.close())
   const views = new Map<string, ObjectStore>()
-  return Object.assign(own, {
+  return Object.assign(root, {
     scoped: (name: string): ObjectStore => {
       const known = views.get(name)
       if (known !== undefined) return known
       const scope = views.size < options.scopesMax ? name : OTHER_SCOPES
       const view = new ScopedView(meter, store, meter.scope(scope), async () => {})
-      // Views of topics beyond the table are cheap and not kept.
+      // Do not cache overflow views. They are cheap, and the map must stay bounded.
       if (scope === name) views.set(name, view)
       return view
     },
@@ -92,7 +91,7 @@ export function metered(store: ObjectStore, options: MeteredOptions): MeteredSto
   })
 }
 
-/** What one scope has asked for. */
+/** The usage of one scope. */
 interface Scope {
   readonly name: string
   readonly tally: Tally
@@ -138,10 +137,10 @@ class Meter {
     for (const { name, tally } of this.#scopes.values()) yield [name, tally]
   }
 
-  /** Adds to a count of the scope and of all. */
-  add(scope: Scope, what: keyof StoreCounts, count: number): void {
-    scope.tally[what] += count
-    this.total[what] += count
+  /** Adds to a scope's count and to the total. */
+  add(scope: Scope, field: keyof StoreCounts, count: number): void {
+    scope.tally[field] += count
+    this.total[field] += count
   }
 
   bytes(scope: Scope, direction: 'up' | 'down', count: number): void {
@@ -150,7 +149,7 @@ class Meter {
     this.#metrics.scopeBytes(scope.name, direction).value += count
   }
 
-  /** Sends a request and counts what comes of it, in the word that `outcome` has for it. */
+  /** Sends and meters a request. `outcome` maps its result to a metric label. */
   async run<T>(
     scope: Scope,
     operation: StoreOperation,
@@ -161,26 +160,26 @@ class Meter {
     this.#metrics.scopeRequests(scope.name, operation).value++
     this.running++
     const startedMs = this.#clock.monotonicMs()
-    let word = 'failed'
+    let label = 'failed'
     try {
       const value = await send()
-      word = outcome(value)
+      label = outcome(value)
       return value
     } catch (error) {
-      if (error instanceof OperatingError) word = error.kind
+      if (error instanceof OperatingError) label = error.kind
       this.add(scope, 'failed', 1)
       throw error
     } finally {
       this.running--
       assert(this.running >= 0, 'A request ends once')
-      this.#metrics.requests(operation, word).value++
+      this.#metrics.requests(operation, label).value++
       this.#metrics.seconds(operation).observe((this.#clock.monotonicMs() - startedMs) / 1000)
     }
   }
 }
 
-const found = (value: unknown): string => (value === null ? 'absent' : 'ok')
-const done = (): string => 'ok'
+const okOrAbsent = (value: unknown): string => (value === null ? 'absent' : 'ok')
+const alwaysOk = (): string => 'ok'
 
 class ScopedView implements ObjectStore {
   readonly dropUploads?: (prefix: string, beforeMs: number, call?: StoreCall) => Promise<number>
@@ -198,7 +197,12 @@ class ScopedView implements ObjectStore {
     const { dropUploads, sign } = store
     if (dropUploads !== undefined) {
       this.dropUploads = (prefix, beforeMs, call) =>
-        meter.run(scope, 'dropUploads', () => dropUploads.call(store, prefix, beforeMs, call), done)
+        meter.run(
+          scope,
+          'dropUploads',
+          () => dropUploads.call(store, prefix, beforeMs, call),
+          alwaysOk,
+        )
     }
     if (sign !== undefined) this.sign = (key, ttlMs) => sign.call(store, key, ttlMs)
   }
@@ -231,22 +235,22 @@ class ScopedView implements ObjectStore {
 
   async get(key: string, options?: GetOptions): Promise<ObjectBytes | null> {
     const send = (): Promise<ObjectBytes | null> => this.#store.get(key, options)
-    const got = await this.#meter.run(this.#scope, 'get', send, found)
+    const got = await this.#meter.run(this.#scope, 'get', send, okOrAbsent)
     if (got !== null) this.#meter.bytes(this.#scope, 'down', got.bytes.length)
     return got
   }
 
   head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    return this.#meter.run(this.#scope, 'head', () => this.#store.head(key, call), found)
+    return this.#meter.run(this.#scope, 'head', () => this.#store.head(key, call), okOrAbsent)
   }
 
   list(options: ListOptions): Promise<ObjectPage> {
-    return this.#meter.run(this.#scope, 'list', () => this.#store.list(options), done)
+    return this.#meter.run(this.#scope, 'list', () => this.#store.list(options), alwaysOk)
   }
 
   async delete(keys: readonly string[], call?: StoreCall): Promise<void> {
     const send = (): Promise<void> => this.#store.delete(keys, call)
-    await this.#meter.run(this.#scope, 'delete', send, done)
+    await this.#meter.run(this.#scope, 'delete', send, alwaysOk)
     this.#meter.add(this.#scope, 'keysDeleted', keys.length)
   }
 

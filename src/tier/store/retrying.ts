@@ -1,13 +1,12 @@
-// A store that repeats what may succeed later: with backoff, a limit for each attempt, a deadline
-// for the whole call, and second requests for reads that are late. Only `retry` is repeated.
+// Adds retries with backoff, attempt timeouts, call deadlines and hedged reads to an object store.
+// Only errors of kind `retry` are retried.
 //
-// A put under a condition may have happened though its answer was lost, and its repeat is then
-// refused because of its own success. Whether it was cannot be told here: that takes the bytes'
-// meaning. So `exists` and `conflict` stay what they are, and say with `mayBeOwn` that an earlier
-// attempt may have been the one. Whoever puts conditionally writes a nonce and reads the object
-// before giving up, also without `mayBeOwn`: some stores refuse while another put is merely on its
-// way. And what was given up may still happen, after the call has failed or a repeat of it has
-// succeeded: a put or a delete can take effect late.
+// A conditional put can succeed and lose its response, so that its retry fails the condition. This
+// layer cannot detect that. It returns `exists` or `conflict` with `mayBeOwn` set. Callers must
+// write a nonce and read the object back before conceding, even without `mayBeOwn`, because some
+// stores reject a put while another is merely in flight.
+//
+// An abandoned put or delete can still take effect after the call has failed or succeeded.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { withRetries } from '../../flow/backoff.ts'
@@ -30,7 +29,7 @@ import { attemptWithin, nameOf, SharedSource } from './attempt.ts'
 import { Hedging } from './hedging.ts'
 import type { HedgeCounts, HedgeOptions } from './hedging.ts'
 
-/** How calls are repeated. */
+/** The retry policy and its dependencies. */
 export interface RetryingOptions {
   readonly clock: Clock
   /** A float in [0, 1), for the jitter. */
@@ -38,46 +37,45 @@ export interface RetryingOptions {
   readonly telemetry: Telemetry
   /** Label of this store in metrics. */
   readonly name: string
-  /** Attempts in all, the first included. */
+  /** Maximum attempts per call, including the first. */
   readonly attemptsMax: number
-  /** Longest wait before the second attempt in ms; it doubles from there. */
+  /** Maximum backoff before the second attempt. It doubles with each retry. */
   readonly baseMs: number
-  /** No wait is longer, in ms. */
+  /** Upper limit of the backoff. */
   readonly maxMs: number
-  /** How long one attempt may last, in ms, without the time that its bytes may take. */
+  /** Timeout of one attempt, excluding transfer time. */
   readonly attemptMs: number
-  /** How long a call may last that comes without a deadline, in ms, without that of its bytes. */
+  /** Timeout of a call without a deadline, excluding transfer time. */
   readonly callMs: number
-  /** How slowly bytes may travel: so much time is added to what an attempt may take. */
+  /** Timeouts are extended by the transfer time at this rate. */
   readonly bytesPerSecondMin: number
-  /** How reads are hedged; null: they are not. */
+  /** The hedging policy for reads. Null disables hedging. */
   readonly hedge: HedgeOptions | null
 }
 
-/** By when a call must be over. */
+/** An optional deadline for a call, including its retries. */
 export interface Deadline {
-  /** Monotonic time of the store's clock at which it fails with `retry`. */
+  /** Monotonic time, on the store's clock, at which the call fails with `retry`. */
   readonly deadlineMs?: number
 }
 
-/** What came of a put that may have been tried several times. */
+/** The result of a put. `mayBeOwn` means that an earlier attempt may have written the object. */
 export type RetriedPut =
   | Extract<PutResult, { readonly outcome: 'ok' }>
   | { readonly outcome: 'exists' | 'conflict'; readonly mayBeOwn?: true }
 
-/** What the repeating did so far. */
+/** Retry and hedging metrics. */
 export interface RetryCounts extends HedgeCounts {
   /** Attempts beyond the first of a call. */
   readonly retries: Counter
-  /** Attempts that were not answered in time. */
+  /** Attempts that timed out. */
   readonly timeouts: Counter
 }
 
 /**
- * A store that repeats. A call ends by its deadline, and at once with `closed` when its signal is
- * aborted. Reads of a source may be under way when its put has ended, but none begins any more.
- * The bytes of a put must not change after it either: an attempt that was given up may still send
- * them.
+ * An ObjectStore with retries. A call settles by its deadline, or at once with `closed` on abort.
+ * After a put settles, source reads may still be in flight, but no new ones start. The body must
+ * stay unchanged even then, because an abandoned attempt may still be sending it.
  */
 export interface RetryingStore extends ObjectStore {
   put(
@@ -85,23 +83,23 @@ export interface RetryingStore extends ObjectStore {
     body: Uint8Array | ObjectSource,
     options?: PutOptions & Deadline,
   ): Promise<RetriedPut>
-  /** Reads an object. One that is large is read in ranges: without, time is given for 1 MiB. */
+  /** Reads an object. Use ranges for large objects: without one, the timeout assumes 1 MiB. */
   get(key: string, options?: GetOptions & Deadline): Promise<ObjectBytes | null>
   head(key: string, call?: StoreCall & Deadline): Promise<ObjectInfo | null>
   list(options: ListOptions & Deadline): Promise<ObjectPage>
   delete(keys: readonly string[], call?: StoreCall & Deadline): Promise<void>
   /**
-   * The same over another view of the same store, one that counts for a topic say. It shares what
-   * is known of latencies and budgets, lives as long as this, and its `close` does nothing.
+   * Applies this retry layer to another view of the same store, such as a per-topic meter. The
+   * result shares this store's latency samples, budget and lifetime. Its `close` does nothing.
    */
   over(store: ObjectStore): RetryingStore
   readonly counts: RetryCounts
 }
 
-/** Repeats the calls of `store`, which is closed with it. */
+/** Wraps `store` with retries. Closing the result closes `store`. */
 export function retrying(store: ObjectStore, options: RetryingOptions): RetryingStore {
   assert(options.attemptsMax >= 1, 'A call is tried at least once')
-  assert(options.bytesPerSecondMin > 0, 'Bytes travel')
+  assert(options.bytesPerSecondMin > 0, 'bytesPerSecondMin is positive')
   const retrier = new Retrier(options, nameOf(store))
   const closeAll = async (): Promise<void> => {
     await retrier.close()
@@ -110,30 +108,30 @@ export function retrying(store: ObjectStore, options: RetryingOptions): Retrying
   return new RetriedView(retrier, store, closeAll)
 }
 
-/** Bytes that a read without a range is given time for. */
+/** The assumed size of a read without a range, for its timeout. */
 const UNKNOWN_BYTES = 1024 * 1024
 
 interface Call extends StoreCall, Deadline {
-  readonly what: string
+  readonly operation: string
   readonly bytes: number
 }
 
-/** What all views of a store share. */
+/** The retry state shared by all views of a store. */
 class Retrier {
   readonly counts: RetryCounts
   readonly hedging: Hedging | null
   readonly #options: RetryingOptions
-  readonly #who: string
+  readonly #storeName: string
   readonly #running = new Map<AbortController, Promise<unknown>>()
   #closed = false
 
-  /** `who` names the store in errors. */
-  constructor(options: RetryingOptions, who: string) {
+  /** `storeName` appears in error messages. */
+  constructor(options: RetryingOptions, storeName: string) {
     const { telemetry, name } = options
     const counter = (metric: string, help: string): Counter =>
       telemetry.counter(metric, help, { store: name })
     this.#options = options
-    this.#who = who
+    this.#storeName = storeName
     this.counts = {
       retries: counter(
         'stratalog_store_retries_total',
@@ -156,30 +154,30 @@ class Retrier {
       options.hedge === null ? null : new Hedging(options.clock, options.hedge, this.counts)
   }
 
-  /** Repeats `attempt` within the limits of the call. */
+  /** Retries `attempt` within the call's limits. */
   async run<T>(
     call: Call,
     attempt: (signal: AbortSignal, number: number) => Promise<T>,
   ): Promise<T> {
-    if (this.#closed) throw new OperatingError('closed', `Cannot ${call.what}: closed`)
+    if (this.#closed) throw new OperatingError('closed', `Cannot ${call.operation}: closed`)
     const controller = new AbortController()
-    const abandon = (): void => {
+    const onAbort = (): void => {
       const cause: unknown = call.signal?.reason
-      controller.abort(new OperatingError('closed', `Cannot ${call.what}: given up`, cause))
+      controller.abort(new OperatingError('closed', `Cannot ${call.operation}: given up`, cause))
     }
-    if (call.signal?.aborted === true) abandon()
-    call.signal?.addEventListener('abort', abandon)
-    const running = this.#repeat(call, controller.signal, attempt)
+    if (call.signal?.aborted === true) onAbort()
+    call.signal?.addEventListener('abort', onAbort)
+    const running = this.#retry(call, controller.signal, attempt)
     this.#running.set(controller, running)
     try {
       return await running
     } finally {
       this.#running.delete(controller)
-      call.signal?.removeEventListener('abort', abandon)
+      call.signal?.removeEventListener('abort', onAbort)
     }
   }
 
-  /** Ends every call with `closed`, and refuses those that come. */
+  /** Fails all current and future calls with `closed`. */
   async close(): Promise<void> {
     this.#closed = true
     const closed = new OperatingError('closed', 'Cannot wait for the object store: closed')
@@ -188,14 +186,14 @@ class Retrier {
     await Promise.allSettled(running.map(([, promise]) => promise))
   }
 
-  async #repeat<T>(
+  async #retry<T>(
     call: Call,
     signal: AbortSignal,
     attempt: (signal: AbortSignal, number: number) => Promise<T>,
   ): Promise<T> {
     const { clock, random, attemptsMax, baseMs, maxMs, attemptMs, callMs } = this.#options
     const bytesMs = (call.bytes / this.#options.bytesPerSecondMin) * 1000
-    // Time for the bytes twice: a large put can be repeated once.
+    // Allow twice the transfer time, so that a large put can be retried once.
     const deadlineMs = call.deadlineMs ?? clock.monotonicMs() + callMs + 2 * bytesMs
     const limits = { firstMs: baseMs, waitMsMax: maxMs, attemptsMax, deadlineMs }
     let attempts = 0
@@ -207,13 +205,13 @@ class Retrier {
         const timedOut = (): void => {
           this.counts.timeouts.value++
         }
-        const within = { clock, who: this.#who, untilMs, signal, timedOut }
-        return attemptWithin(within, (own) => attempt(own, number))
+        const within = { clock, who: this.#storeName, untilMs, signal, timedOut }
+        return attemptWithin(within, (attemptSignal) => attempt(attemptSignal, number))
       })
     } catch (error) {
       if (!(error instanceof OperatingError) || error.kind !== 'retry') throw error
       const tries = attempts === 1 ? '1 attempt' : `${attempts} attempts`
-      const message = `Cannot ${call.what}: given up after ${tries}: ${error.message}`
+      const message = `Cannot ${call.operation}: given up after ${tries}: ${error.message}`
       throw new OperatingError('retry', message, error, error.gist)
     }
   }
@@ -256,7 +254,7 @@ class RetriedView implements RetryingStore {
     const source = body instanceof Uint8Array ? null : new SharedSource(body)
     const size = body instanceof Uint8Array ? body.length : body.size
     let attempts = 0
-    const call = { ...options, what: `put ${key}`, bytes: size }
+    const call = { ...options, operation: `put ${key}`, bytes: size }
     const put = (signal: AbortSignal, number: number): Promise<PutResult> => {
       attempts = number
       const sent = body instanceof Uint8Array ? body : (source?.forAttempt(signal) ?? body)
@@ -274,13 +272,13 @@ class RetriedView implements RetryingStore {
   get(key: string, options: GetOptions & Deadline = {}): Promise<ObjectBytes | null> {
     const { range, memory } = options
     const size = range === undefined ? -1 : range.to - range.from
-    const call = { ...options, what: `get ${key}`, bytes: size < 0 ? UNKNOWN_BYTES : size }
-    const asked: GetOptions = {
+    const call = { ...options, operation: `get ${key}`, bytes: size < 0 ? UNKNOWN_BYTES : size }
+    const forwarded: GetOptions = {
       ...(range === undefined ? {} : { range }),
       ...(memory === undefined ? {} : { memory }),
     }
     const get = (signal: AbortSignal): Promise<ObjectBytes | null> =>
-      this.#store.get(key, { ...asked, signal })
+      this.#store.get(key, { ...forwarded, signal })
     const { hedging } = this.#retrier
     return this.#retrier.run(
       call,
@@ -289,7 +287,7 @@ class RetriedView implements RetryingStore {
   }
 
   head(key: string, call: StoreCall & Deadline = {}): Promise<ObjectInfo | null> {
-    return this.#retrier.run({ ...call, what: `head ${key}`, bytes: 0 }, (signal) =>
+    return this.#retrier.run({ ...call, operation: `head ${key}`, bytes: 0 }, (signal) =>
       this.#store.head(key, { signal }),
     )
   }
@@ -297,14 +295,14 @@ class RetriedView implements RetryingStore {
   list(options: ListOptions & Deadline): Promise<ObjectPage> {
     const { prefix, cursor, limit } = options
     const page = cursor === undefined ? { prefix, limit } : { prefix, cursor, limit }
-    return this.#retrier.run({ ...options, what: `list ${prefix}`, bytes: 0 }, (signal) =>
+    return this.#retrier.run({ ...options, operation: `list ${prefix}`, bytes: 0 }, (signal) =>
       this.#store.list({ ...page, signal }),
     )
   }
 
   delete(keys: readonly string[], call: StoreCall & Deadline = {}): Promise<void> {
-    const what = `delete ${keys.length} objects, ${keys[0] ?? 'none'} first`
-    return this.#retrier.run({ ...call, what, bytes: 0 }, (signal) =>
+    const operation = `delete ${keys.length} objects, ${keys[0] ?? 'none'} first`
+    return this.#retrier.run({ ...call, operation, bytes: 0 }, (signal) =>
       this.#store.delete(keys, { signal }),
     )
   }
@@ -314,20 +312,20 @@ class RetriedView implements RetryingStore {
   }
 
   #dropUploads(prefix: string, beforeMs: number, call: StoreCall & Deadline = {}): Promise<number> {
-    const what = `drop uploads below ${prefix}`
+    const operation = `drop uploads below ${prefix}`
     return this.#retrier.run(
-      { ...call, what, bytes: 0 },
+      { ...call, operation, bytes: 0 },
       async (signal) => (await this.#store.dropUploads?.(prefix, beforeMs, { signal })) ?? 0,
     )
   }
 
   #sign(key: string, ttlMs: number): Promise<string> {
-    return this.#retrier.run({ what: `sign ${key}`, bytes: 0 }, async () =>
-      must(await this.#store.sign?.(key, ttlMs), 'A store that can sign goes on to'),
+    return this.#retrier.run({ operation: `sign ${key}`, bytes: 0 }, async () =>
+      must(await this.#store.sign?.(key, ttlMs), 'The store supports signing'),
     )
   }
 }
 
-/** What of a put's options the port knows. */
+/** Selects the put options to forward to the underlying store. */
 const portOptions = ({ condition }: PutOptions): PutOptions =>
   condition === undefined ? {} : { condition }

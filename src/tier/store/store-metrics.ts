@@ -1,15 +1,15 @@
-// The metrics of all object stores of a program: what was asked of each, what came of it, how long
-// it took, and for whom. One per program, because a gauge has one reader.
+// Object store metrics: requests, outcomes, latency and bytes, by store and by topic. A program has
+// one instance for all its stores, because a gauge can have only one callback.
 import { assert } from '../../base/assert.ts'
 import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 import type { Counter, Histogram, Telemetry } from '../../ports/telemetry.ts'
 
-/** Operations of the port that are requests to a store. */
+/** The port operations that send requests to a store. */
 export type StoreOperation = 'put' | 'get' | 'head' | 'list' | 'delete' | 'dropUploads'
 
 /** The metrics of one store. */
 export interface OneStoreMetrics {
-  /** Requests by what came of them. */
+  /** Counts requests by operation and outcome. */
   requests(operation: StoreOperation, outcome: string): Counter
   seconds(operation: StoreOperation): Histogram
   bytes(direction: 'up' | 'down'): Counter
@@ -17,7 +17,7 @@ export interface OneStoreMetrics {
   scopeBytes(scope: string, direction: 'up' | 'down'): Counter
 }
 
-/** Registers metrics of stores by their names. */
+/** Registers the metrics of each named store. */
 export class StoreMetrics {
   readonly #telemetry: Telemetry
   readonly #running = new Map<string, () => number>()
@@ -31,9 +31,9 @@ export class StoreMetrics {
     )
   }
 
-  /** The metrics of the store called `store`; `running` tells its open requests. */
+  /** Registers a store and returns its metrics. `running` reports its requests in flight. */
   of(store: string, running: () => number): OneStoreMetrics {
-    assert(!this.#running.has(store), 'A store has a name of its own')
+    assert(!this.#running.has(store), 'Store names are unique')
     this.#running.set(store, running)
     const telemetry = this.#telemetry
     return {
