@@ -1,6 +1,7 @@
 // The entropy decoders of zstd: Finite State Entropy (FSE) and Huffman (RFC 8878, sections 4.1 and
 // 4.2). Both read their bit streams backwards. Block structure is handled in unzstd.ts.
 import { FormatError } from '../../src/base/errors.ts'
+import type { HuffmanTable } from './codes.ts'
 
 /** Reads a bit stream backwards. The highest set bit of the last byte is an end mark, not data. */
 export class BackwardBits {
@@ -125,12 +126,6 @@ export function readFseTable(
   if (total !== 1 << accuracy) throw new FormatError('A zstd table has invalid probabilities')
   if (end > bytes.length) throw new FormatError('A zstd table is cut off')
   return { table: fseTable(probabilities, accuracy), end }
-}
-
-/** A Huffman table indexed by the next `bits` bits. An entry is `symbol * 16 + code length`. */
-export interface HuffmanTable {
-  readonly bits: number
-  readonly table: Uint16Array
 }
 
 const HUFFMAN_BITS_MAX = 11

@@ -8,6 +8,7 @@ import {
   gzipMemberFollows,
 } from '../../src/base/codecs/gzip-header.ts'
 import { copyMatch } from '../../src/base/codecs/lz4.ts'
+import { basesOf, type HuffmanTable, type OutputCursor } from './codes.ts'
 
 /** Longest code of a Huffman table. */
 const CODE_BITS_MAX = 15
@@ -22,12 +23,6 @@ const DISTANCES = basesOf(DISTANCE_BITS, 1)
 const LENGTH_ORDER = [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15]
 
 const END_OF_BLOCK = 256
-
-/** A Huffman table indexed by the next `bits` bits. An entry is `symbol * 16 + code length`. */
-interface Codes {
-  readonly bits: number
-  readonly table: Uint16Array
-}
 
 /**
  * Decompresses all gzip members into `out`. Returns the bytes written, or -1 if `out` is too small.
@@ -76,7 +71,7 @@ class BitInput {
   }
 
   /** Decodes one Huffman symbol. */
-  symbol({ bits, table }: Codes): number {
+  symbol({ bits, table }: HuffmanTable): number {
     this.#fill(bits)
     const entry = table[this.#buffer & ((1 << bits) - 1)] as number
     const length = entry & 15
@@ -140,13 +135,9 @@ function copyStoredBlock(input: BitInput, out: Uint8Array, to: number): number {
 /** Decodes one compressed block. Returns the end position in `out`, or -1 on overflow. */
 function decodeBlock(
   input: BitInput,
-  symbols: Codes,
-  distances: Codes,
-  {
-    out,
-    start,
-    to: from,
-  }: { readonly out: Uint8Array; readonly start: number; readonly to: number },
+  symbols: HuffmanTable,
+  distances: HuffmanTable,
+  { out, start, to: from }: OutputCursor,
 ): number {
   let to = from
   for (;;) {
@@ -171,7 +162,7 @@ function decodeBlock(
 }
 
 /** Reads the literal/length and distance tables of a dynamic block. */
-function readCodes(input: BitInput): readonly [Codes, Codes] {
+function readCodes(input: BitInput): readonly [HuffmanTable, HuffmanTable] {
   const symbols = input.take(5) + 257
   const distances = input.take(5) + 1
   const count = input.take(4) + 4
@@ -196,7 +187,7 @@ function readCodes(input: BitInput): readonly [Codes, Codes] {
 }
 
 /** Builds a canonical Huffman table from code lengths. Length 0 marks an unused symbol. */
-function codesOf(lengths: Uint8Array): Codes {
+function codesOf(lengths: Uint8Array): HuffmanTable {
   const counts = new Uint16Array(CODE_BITS_MAX + 2)
   for (const length of lengths)
     if (length > 0) counts[length + 1] = (counts[length + 1] as number) + 1
@@ -224,14 +215,6 @@ function reversed(code: number, length: number): number {
   let result = 0
   for (let i = 0; i < length; i++) result |= ((code >>> i) & 1) << (length - 1 - i)
   return result
-}
-
-function basesOf(bits: readonly number[], first: number): number[] {
-  let next = first
-  return bits.map((extra) => {
-    next += 1 << extra
-    return next - (1 << extra)
-  })
 }
 
 const FIXED = [

@@ -4,6 +4,7 @@
 import { FormatError } from '../../src/base/errors.ts'
 import { copyMatch } from '../../src/base/codecs/lz4.ts'
 import type { ZstdFrame } from '../../src/base/codecs/zstd-frames.ts'
+import { basesOf, type HuffmanTable, type OutputCursor } from './codes.ts'
 import {
   BackwardBits,
   constantTable,
@@ -12,7 +13,6 @@ import {
   readHuffman,
   readHuffmanTable,
   type FseTable,
-  type HuffmanTable,
 } from './entropy.ts'
 
 const BLOCK_BYTES_MAX = 128 * 1024
@@ -107,11 +107,7 @@ export function unzstdInto(
 function decodeBlock(
   block: Uint8Array,
   context: FrameContext,
-  {
-    out,
-    start,
-    to: from,
-  }: { readonly out: Uint8Array; readonly start: number; readonly to: number },
+  { out, start, to: from }: OutputCursor,
 ): number {
   const literals = readLiterals(block, context)
   let at = literals.end
@@ -291,14 +287,6 @@ function distance(value: number, literal: number, recent: FrameContext['recent']
   recent[1] = recent[0]
   recent[0] = back
   return back
-}
-
-function basesOf(bits: readonly number[], first: number): number[] {
-  let next = first
-  return bits.map((extra) => {
-    next += 2 ** extra
-    return next - 2 ** extra
-  })
 }
 
 const uint24 = (bytes: Uint8Array, at: number): number =>

@@ -21,7 +21,7 @@ import {
 } from '@azure/storage-blob'
 import { UsageError } from '../../src/base/errors.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import { bareEtag, type AzureApi, type AzureConditions } from './azure/api.ts'
+import type { AzureApi, AzureConditions } from './azure/api.ts'
 import type { AzureCredentials } from './azure/auth.ts'
 import { Delegation } from './azure/delegation.ts'
 import { credentialsOf, parseConnectionString, type Environment } from './azure/identity.ts'
@@ -29,6 +29,7 @@ import type { AzurePlace } from './azure/rest.ts'
 import { azureStore, type AzureStoreOptions } from './azure/store.ts'
 import { collect } from './shared/collect.ts'
 import { AnswerError, bareCause } from './shared/failure.ts'
+import { bareEtag } from './shared/http.ts'
 import { nodeHttp } from './shared/node-http.ts'
 
 const SOCKETS_MAX = 128

@@ -1,20 +1,21 @@
 // S3 for Workers, without Node APIs. aws4fetch signs requests, fetch sends them, and shared/xml.ts
 // parses responses. Every request carries the SHA-256 of its body, which the server verifies.
 import { AwsClient } from 'aws4fetch'
+import { hex } from '../../src/base/bytes.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import { bareEtag, type S3Api, type S3Conditions, type S3PutPart } from './s3/api.ts'
+import type { S3Api, S3Conditions, S3PutPart } from './s3/api.ts'
 import { Session } from './s3/session.ts'
 import { s3Store, type S3StoreOptions } from './s3/store.ts'
 import { AnswerError } from './shared/failure.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
 import {
-  hex,
+  bareEtag,
+  base64,
   millisOf,
   pathOf,
   queryOf,
   textOfAnswer,
   utf8,
-  base64,
   type HttpAnswer,
   type HttpRequest,
 } from './shared/http.ts'

@@ -17,7 +17,13 @@ import { signedSeconds } from './gcs/sign.ts'
 import { gcsStore, type GcsStoreOptions } from './gcs/store.ts'
 import { putResumably } from './gcs/upload.ts'
 import { AnswerError, bareCause } from './shared/failure.ts'
-import { encodeStrictly, type HttpAnswer, type HttpRequest, type Into } from './shared/http.ts'
+import {
+  encodeStrictly,
+  rangeHeader,
+  type HttpAnswer,
+  type HttpRequest,
+  type Into,
+} from './shared/http.ts'
 import { nativeCrc32c, type Crc32c } from './shared/native-crc32c.ts'
 import { nodeHttp } from './shared/node-http.ts'
 import { SourceError } from './shared/parts.ts'
@@ -82,7 +88,7 @@ class SdkApi implements GcsApi {
   async putParts(
     key: string,
     source: ObjectSource,
-    { partBytes, condition, taken }: Parameters<GcsApi['putParts']>[2],
+    { partBytes, condition, onPart }: Parameters<GcsApi['putParts']>[2],
     signal: AbortSignal,
   ): Promise<GcsObject> {
     const { apiEndpoint } = this.#storage
@@ -92,7 +98,7 @@ class SdkApi implements GcsApi {
       condition: condition === undefined ? {} : { ifGenerationMatch: condition },
       send: (request: HttpRequest, other = signal) => this.#send(request, other),
     }
-    return putResumably(upload, source, { partBytes, taken }, signal)
+    return putResumably(upload, source, { partBytes, onPart }, signal)
   }
 
   async get(
@@ -101,7 +107,7 @@ class SdkApi implements GcsApi {
     signal: AbortSignal,
     into?: Into,
   ): Promise<{ readonly bytes: Uint8Array; readonly generation: string }> {
-    const headers = range && { range: `bytes=${String(range.from)}-${String(range.to - 1)}` }
+    const headers = range && { range: rangeHeader(range) }
     const object = `storage/v1/b/${this.#bucket.name}/o/${encodeStrictly(key)}`
     const url = `${this.#storage.apiEndpoint}/${object}?alt=media`
     const request = { method: 'GET', url, headers: headers ?? {}, ...(into && { into }) } as const

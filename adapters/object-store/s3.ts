@@ -21,14 +21,14 @@ import {
 } from '@aws-sdk/client-s3'
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import { bareEtag, type S3Api, type S3PutPart } from './s3/api.ts'
+import type { S3Api, S3PutPart } from './s3/api.ts'
 import { PartSums, isSafeWay } from './s3/part-sums.ts'
 import { Session } from './s3/session.ts'
 import { s3Store, type S3StoreOptions } from './s3/store.ts'
 import { collect } from './shared/collect.ts'
 import { DirectHttp, readsDirectly, type DirectAnswer } from './shared/direct-http.ts'
 import { AnswerError } from './shared/failure.ts'
-import { encodeStrictly } from './shared/http.ts'
+import { bareEtag, encodeStrictly } from './shared/http.ts'
 import { nativeCrc32c } from './shared/native-crc32c.ts'
 
 /** Location, credentials and upload options of a bucket. */

@@ -41,7 +41,7 @@ describe('parseXml()', () => {
     '<html><body>Bad gateway<br></body></html>',
     '<a>'.repeat(17) + '</a>'.repeat(17),
   ])('refuses %s', (document) => {
-    expect(() => parseXml(document)).toThrow('the answer')
+    expect(() => parseXml(document)).toThrow('the response')
   })
 
   it('refuses or reads any bytes, and always ends', () => {
@@ -51,7 +51,7 @@ describe('parseXml()', () => {
         try {
           parseXml(pieces.join(''))
         } catch (error) {
-          expect(String(error)).toContain('the answer')
+          expect(String(error)).toContain('the response')
         }
       }),
       { numRuns: 2_000 },

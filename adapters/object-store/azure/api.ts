@@ -63,7 +63,3 @@ export interface AzureApi {
   sign?(key: string, ttlMs: number): Promise<string>
   close(): void
 }
-
-/** An ETag without its quotes. */
-export const bareEtag = (etag: string | null | undefined): string =>
-  (etag ?? '').replace(/^"|"$/g, '')

@@ -1,10 +1,18 @@
 // Implements AzureApi over REST for Workers, where Microsoft's SDK does not run. The caller
 // supplies the HTTP client. auth.ts authorizes the requests.
-import { millisOf, pathOf, queryOf, textOfAnswer, utf8 } from '../shared/http.ts'
+import {
+  bareEtag,
+  millisOf,
+  pathOf,
+  queryOf,
+  rangeHeader,
+  textOfAnswer,
+  utf8,
+} from '../shared/http.ts'
 import { base64, type Http, type HttpAnswer, type HttpRequest } from '../shared/http.ts'
 import { AnswerError } from '../shared/failure.ts'
 import { childrenOf, parseXml, textOf } from '../shared/xml.ts'
-import { bareEtag, type AzureApi, type AzureBlob, type AzureConditions } from './api.ts'
+import type { AzureApi, AzureBlob, AzureConditions } from './api.ts'
 import { authorize, signedUrl, type AzureCredentials } from './auth.ts'
 
 /** Location and credentials of a container. */
@@ -65,10 +73,8 @@ export function restApi({ http, md5 }: AzureParts, location: AzurePlace): AzureA
       return etagOf(await send({ method: 'PUT', url, headers, body: [xml] }, signal))
     },
     get: async (key, range, signal) => {
-      const rangeHeader = range && {
-        'x-ms-range': `bytes=${String(range.from)}-${String(range.to - 1)}`,
-      }
-      const request = { method: 'GET', url: urlOf(key), headers: rangeHeader ?? {} } as const
+      const headers = range && { 'x-ms-range': rangeHeader(range) }
+      const request = { method: 'GET', url: urlOf(key), headers: headers ?? {} } as const
       const response = await send(request, signal)
       return { bytes: response.bytes, etag: etagOf(response) }
     },

@@ -13,23 +13,20 @@ import type {
   ObjectSource,
   ObjectStore,
   PutCondition,
-  PutOptions,
   PutResult,
-  StoreCall,
   StoreTraits,
 } from '../../../src/ports/object-store.ts'
-import { Calls } from '../shared/calls.ts'
 import { deleteEach } from '../shared/deletes.ts'
 import {
-  AnswerError,
-  doing,
-  means,
-  storeError,
-  type StoreAction,
-  type StoreWords,
-} from '../shared/failure.ts'
-import { base64, intoOf, utf8 } from '../shared/http.ts'
-import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
+  infoFromEtag,
+  isMissing,
+  nullIfMissing,
+  storeFromDriver,
+  type PutTarget,
+  type StoreDriver,
+} from '../shared/driver.ts'
+import { AnswerError, means, type StoreWords } from '../shared/failure.ts'
+import { base64, utf8, type Into } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { AzureApi, AzureConditions } from './api.ts'
 
@@ -49,34 +46,15 @@ export function azureStore(
   location: { readonly account: string; readonly container: string },
   options: AzureStoreOptions,
 ): ObjectStore {
-  const store = new AzureStore(api, location, options)
-  const sign = api.sign?.bind(api)
-  return sign === undefined ? store : withSign(store, sign)
+  return storeFromDriver(new AzureDriver(api, location, options))
 }
 
-/** Where nothing can sign the store has no `sign` at all. */
-function withSign(store: AzureStore, sign: NonNullable<AzureApi['sign']>): ObjectStore {
-  return {
-    traits: store.traits,
-    put: (key, body, options) => store.put(key, body, options),
-    get: (key, options) => store.get(key, options),
-    head: (key, call) => store.head(key, call),
-    list: (options) => store.list(options),
-    delete: (keys, call) => store.delete(keys, call),
-    sign: (key, ttlMs) => {
-      assertKey(key)
-      return store.run('sign', key, undefined, () => sign(key, ttlMs))
-    },
-    close: () => store.close(),
-  }
-}
-
-class AzureStore implements ObjectStore {
+class AzureDriver implements StoreDriver {
   readonly traits: StoreTraits
+  readonly hints: StoreWords
+  readonly sign?: (key: string, ttlMs: number) => Promise<string>
   readonly #api: AzureApi
   readonly #limits: PartLimits
-  readonly #words: StoreWords
-  readonly #calls = new Calls()
 
   constructor(
     api: AzureApi,
@@ -85,12 +63,13 @@ class AzureStore implements ObjectStore {
   ) {
     const url = `az://${account}/${container}`
     this.#api = api
+    if (api.sign !== undefined) this.sign = api.sign.bind(api)
     this.#limits = {
       partBytes: options.partBytes ?? 8 << 20,
       atOnce: options.partsAtOnce ?? 2,
       partsMax: BLOCKS_MAX,
     }
-    this.#words = {
+    this.hints = {
       url,
       bucket: 'container',
       credentials: 'check the account and its key, SAS or identity',
@@ -106,101 +85,52 @@ class AzureStore implements ObjectStore {
     this.traits = { kind: 'azure', url, ...conditions, rewriteMs: 0 }
   }
 
-  put(key: string, body: Uint8Array | ObjectSource, options: PutOptions = {}): Promise<PutResult> {
-    assertKey(key)
-    return this.run('write', key, options, async (signal) => {
-      const { condition } = options
-      try {
-        const sent = await sendBody(body, this.#limits.partBytes, signal, {
-          whole: (bytes) => this.#putWhole(key, bytes, condition, signal),
-          parts: (source) => this.#putBlocks(key, source, condition, signal),
-        })
-        return { outcome: 'ok', ...sent }
-      } catch (error) {
-        if (condition !== undefined && isLost(error, condition)) {
-          return { outcome: condition.kind === 'absent' ? 'exists' : 'conflict' }
-        }
-        throw error
-      }
+  async put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult> {
+    const sent = await sendBody(body, this.#limits.partBytes, target.signal, {
+      whole: (bytes) => this.#putWhole(bytes, target),
+      parts: (source) => this.#putBlocks(source, target),
     })
+    return { outcome: 'ok', ...sent }
   }
 
-  get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    assertKey(key)
-    return this.run('read', key, options, async (signal) => {
-      const { range } = options
-      try {
-        if (!isEmptyRange(range)) {
-          const { bytes, etag } = await this.#api.get(key, range, signal, intoOf(options))
-          return { bytes, token: etag }
-        }
-      } catch (error) {
-        if (isAbsent(error)) return null
-        if (!(error instanceof AnswerError && error.status === 416)) throw error
-      }
-      const found = await this.#find(key, signal)
-      return found && { bytes: new Uint8Array(0), token: found.token }
-    })
+  isConditionFailure(error: unknown, condition: PutCondition): boolean {
+    if (means(error, 'lost')) return true
+    return condition.kind === 'match' ? isMissing(error) : isNoOverwrite(error)
   }
 
-  head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    assertKey(key)
-    return this.run('read', key, call, (signal) => this.#find(key, signal))
-  }
-
-  list(options: ListOptions): Promise<ObjectPage> {
-    assertListing(options)
-    const { prefix, cursor, limit } = options
-    return this.run('list', prefix, options, async (signal) => {
-      const page = await this.#api.list({ prefix, cursor, limit }, signal)
-      const objects = page.objects.map(({ key, size, etag, modifiedMs }) => {
-        return { key, size, token: etag, modifiedMs }
-      })
-      return { objects, next: page.next }
-    })
-  }
-
-  delete(keys: readonly string[], call?: StoreCall): Promise<void> {
-    for (const key of keys) assertKey(key)
-    return this.run('delete', keys[0] ?? '', call, (signal) =>
-      deleteEach(keys, (key) => this.#api.delete(key, signal).catch(unlessAbsent)),
-    )
-  }
-
-  async close(): Promise<void> {
-    await this.#calls.close()
-    this.#api.close()
-  }
-
-  /** Runs one operation, with its failures in the port's words. */
-  run<T>(
-    action: StoreAction,
+  async get(
     key: string,
-    call: StoreCall | undefined,
-    task: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    return this.#calls.run(doing(this.#words, action, key), call, (signal) =>
-      task(signal).catch((error: unknown) => {
-        throw storeError(this.#words, action, key, error)
-      }),
-    )
+    range: GetOptions['range'],
+    signal: AbortSignal,
+    into?: Into,
+  ): Promise<ObjectBytes> {
+    const { bytes, etag } = await this.#api.get(key, range, signal, into)
+    return { bytes, token: etag }
   }
 
-  async #find(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
-    try {
-      const { size, etag, modifiedMs } = await this.#api.head(key, signal)
-      return { size, token: etag, modifiedMs }
-    } catch (error) {
-      if (isAbsent(error)) return null
-      throw error
+  head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    return this.#api.head(key, signal).then(infoFromEtag, nullIfMissing)
+  }
+
+  async list({ prefix, cursor, limit }: ListOptions, signal: AbortSignal): Promise<ObjectPage> {
+    const { objects, next } = await this.#api.list({ prefix, cursor, limit }, signal)
+    return {
+      objects: objects.map((object) => ({ key: object.key, ...infoFromEtag(object) })),
+      next,
     }
   }
 
+  async delete(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    await deleteEach(keys, (key) => this.#api.delete(key, signal).catch(nullIfMissing))
+  }
+
+  close(): void {
+    this.#api.close()
+  }
+
   async #putWhole(
-    key: string,
     bytes: Uint8Array,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
+    { key, condition, signal }: PutTarget,
   ): Promise<{ readonly token: string; readonly checked: boolean }> {
     const options = { md5: await this.#api.md5(bytes), conditions: conditionsOf(condition) }
     return {
@@ -210,10 +140,8 @@ class AzureStore implements ObjectStore {
   }
 
   async #putBlocks(
-    key: string,
     source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
+    { key, condition, signal }: PutTarget,
   ): Promise<{ readonly token: string; readonly checked: boolean }> {
     const upload = crypto.randomUUID()
     const ids: string[] = []
@@ -241,7 +169,7 @@ class AzureStore implements ObjectStore {
     signal: AbortSignal,
   ): Promise<never> {
     if (!(error instanceof AnswerError && error.code === 'InvalidBlockList')) throw error
-    const found = await this.#find(key, signal)
+    const found = await this.head(key, signal)
     const isMet = condition?.kind === 'absent' ? found === null : found?.token === condition?.token
     if (condition !== undefined && !isMet) {
       throw new AnswerError({ status: 412, code: 'ConditionNotMet' }, error)
@@ -255,15 +183,6 @@ function conditionsOf(condition: PutCondition | undefined): AzureConditions {
   if (condition.kind === 'absent') return { ifNoneMatch: '*' }
   return { ifMatch: condition.token }
 }
-
-const isAbsent = (error: unknown): boolean => means(error, 'missing')
-
-const unlessAbsent = (error: unknown): void => {
-  if (!isAbsent(error)) throw error
-}
-
-const isLost = (error: unknown, condition: PutCondition): boolean =>
-  means(error, 'lost') || (condition.kind === 'match' ? isAbsent(error) : isNoOverwrite(error))
 
 /** Azure returns this error if the blob exists and the SAS allows Create but not Write. */
 const isNoOverwrite = (error: unknown): boolean =>

@@ -1,6 +1,6 @@
 // Implements GcsApi over the JSON API for Workers, where Google's SDK does not run. The caller
 // supplies the HTTP client and the access tokens.
-import { encodeStrictly, pathOf, queryOf, textOfAnswer } from '../shared/http.ts'
+import { encodeStrictly, pathOf, queryOf, rangeHeader, textOfAnswer } from '../shared/http.ts'
 import type { Http, HttpAnswer, HttpRequest } from '../shared/http.ts'
 import { gcsFailure, type GcsApi, type GcsObject } from './api.ts'
 import { signedUrl, type GcsSigner } from './sign.ts'
@@ -59,9 +59,9 @@ export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
     putParts: (key, source, options, signal) =>
       putResumably(uploadTo(key, options.condition, signal), source, options, signal),
     get: async (key, range, signal) => {
-      const rangeHeader = range && { range: `bytes=${String(range.from)}-${String(range.to - 1)}` }
+      const headers = range && { range: rangeHeader(range) }
       const url = `${urlOf(key)}?alt=media`
-      const response = await send({ method: 'GET', url, headers: rangeHeader ?? {} }, signal)
+      const response = await send({ method: 'GET', url, headers: headers ?? {} }, signal)
       return { bytes: response.bytes, generation: response.header('x-goog-generation') ?? '' }
     },
     head: async (key, signal) => {

@@ -1,7 +1,8 @@
 // Builds V4 signed URLs for Google Cloud Storage. A service account's RSA key signs the hash of a
 // canonical request.
 // https://cloud.google.com/storage/docs/authentication/signatures
-import { encodeStrictly, hex, queryOf, utf8 } from '../shared/http.ts'
+import { hex } from '../../../src/base/bytes.ts'
+import { encodeStrictly, queryOf, utf8 } from '../shared/http.ts'
 
 /** Signs text as a service account. */
 export interface GcsSigner {

@@ -14,23 +14,18 @@ import type {
   ObjectSource,
   ObjectStore,
   PutCondition,
-  PutOptions,
   PutResult,
-  StoreCall,
   StoreTraits,
 } from '../../../src/ports/object-store.ts'
-import { Calls } from '../shared/calls.ts'
 import { deleteEach } from '../shared/deletes.ts'
 import {
-  AnswerError,
-  doing,
-  means,
-  storeError,
-  type StoreAction,
-  type StoreWords,
-} from '../shared/failure.ts'
-import { base64, intoOf, millisOf } from '../shared/http.ts'
-import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
+  nullIfMissing,
+  storeFromDriver,
+  type PutTarget,
+  type StoreDriver,
+} from '../shared/driver.ts'
+import { AnswerError, means, type StoreAction, type StoreWords } from '../shared/failure.ts'
+import { crcBase64, millisOf, type Into } from '../shared/http.ts'
 import { sendBody } from '../shared/parts.ts'
 import type { GcsApi, GcsObject } from './api.ts'
 
@@ -45,41 +40,26 @@ const SIGN_SECONDS_MAX = 604_800
 
 /** Creates an ObjectStore for one bucket. */
 export function gcsStore(api: GcsApi, bucket: string, options: GcsStoreOptions): ObjectStore {
-  const store = new GcsStore(api, bucket, options)
-  const sign = api.sign?.bind(api)
-  return sign === undefined ? store : withSign(store, sign)
+  return storeFromDriver(new GcsDriver(api, bucket, options))
 }
 
-/** Without somebody who signs, the store has no `sign` at all. */
-function withSign(store: GcsStore, sign: NonNullable<GcsApi['sign']>): ObjectStore {
-  return {
-    traits: store.traits,
-    put: (key, body, options) => store.put(key, body, options),
-    get: (key, options) => store.get(key, options),
-    head: (key, call) => store.head(key, call),
-    list: (options) => store.list(options),
-    delete: (keys, call) => store.delete(keys, call),
-    sign: (key, ttlMs) => {
-      assertKey(key)
-      const seconds = Math.min(Math.max(1, Math.ceil(ttlMs / 1000)), SIGN_SECONDS_MAX)
-      return store.run('sign', key, undefined, () => sign(key, seconds))
-    },
-    close: () => store.close(),
-  }
-}
-
-class GcsStore implements ObjectStore {
+class GcsDriver implements StoreDriver {
   readonly traits: StoreTraits
+  readonly hints: StoreWords
+  readonly sign?: (key: string, ttlMs: number) => Promise<string>
   readonly #api: GcsApi
   readonly #partBytes: number
-  readonly #words: StoreWords
-  readonly #calls = new Calls()
 
   constructor(api: GcsApi, bucket: string, options: GcsStoreOptions) {
     const url = `gs://${bucket}`
     this.#api = api
+    const sign = api.sign?.bind(api)
+    if (sign !== undefined) {
+      this.sign = (key, ttlMs) =>
+        sign(key, Math.min(Math.max(1, Math.ceil(ttlMs / 1000)), SIGN_SECONDS_MAX))
+    }
     this.#partBytes = options.partBytes ?? 8 << 20
-    this.#words = {
+    this.hints = {
       url,
       bucket: 'bucket',
       credentials: 'check GOOGLE_APPLICATION_CREDENTIALS or the service account',
@@ -95,114 +75,64 @@ class GcsStore implements ObjectStore {
     this.traits = { kind: 'gcs', url, ...conditions, rewriteMs: REWRITE_MS }
   }
 
-  put(key: string, body: Uint8Array | ObjectSource, options: PutOptions = {}): Promise<PutResult> {
-    assertKey(key)
-    return this.run('write', key, options, async (signal) => {
-      const { condition } = options
-      if (condition?.kind === 'match' && !/^[1-9]\d*$/.test(condition.token)) {
-        return { outcome: 'conflict' }
-      }
-      try {
-        const generation = await sendBody(body, this.#partBytes, signal, {
-          whole: (bytes) => this.#putWhole(key, bytes, condition, signal),
-          parts: (source) => this.#putParts(key, source, condition, signal),
-        })
-        return { outcome: 'ok', token: generation, checked: true }
-      } catch (error) {
-        if (condition !== undefined && means(error, 'lost')) {
-          return { outcome: condition.kind === 'absent' ? 'exists' : 'conflict' }
-        }
-        throw error
-      }
+  async put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult> {
+    const { condition, signal } = target
+    if (condition?.kind === 'match' && !/^[1-9]\d*$/.test(condition.token)) {
+      return { outcome: 'conflict' }
+    }
+    const generation = await sendBody(body, this.#partBytes, signal, {
+      whole: (bytes) => this.#putWhole(bytes, target),
+      parts: (source) => this.#putParts(source, target),
     })
+    return { outcome: 'ok', token: generation, checked: true }
   }
 
-  get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    assertKey(key)
-    return this.run('read', key, options, async (signal) => {
-      const { range } = options
-      try {
-        if (!isEmptyRange(range)) {
-          const into = intoOf(options)
-          const { bytes, generation } = await this.#api.get(key, range, signal, into)
-          return { bytes, token: generation }
-        }
-      } catch (error) {
-        if (isAbsent(error)) return null
-        if (!(error instanceof AnswerError && error.status === 416)) throw error
-      }
-      const found = await this.#find(key, signal)
-      return found && { bytes: new Uint8Array(0), token: found.token }
-    })
+  isConditionFailure(error: unknown): boolean {
+    return means(error, 'lost')
   }
 
-  head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    assertKey(key)
-    return this.run('read', key, call, (signal) => this.#find(key, signal))
+  /** Maps a 404 from a put or a listing to NoSuchBucket, since neither needs an existing object. */
+  refineError(action: StoreAction, error: unknown): unknown {
+    const isBucket =
+      error instanceof AnswerError && error.status === 404 && error.code === 'notFound'
+    if (!isBucket || action === 'read' || action === 'delete') return error
+    return new AnswerError({ status: 404, code: 'NoSuchBucket' }, error)
   }
 
-  list(options: ListOptions): Promise<ObjectPage> {
-    assertListing(options)
-    const { prefix, cursor, limit } = options
-    return this.run('list', prefix, options, async (signal) => {
-      const page = await this.#api.list({ prefix, cursor, limit }, signal)
-      const objects = page.objects.map((found) => ({ key: found.name, ...infoOf(found) }))
-      return { objects, next: page.next }
-    })
+  async get(
+    key: string,
+    range: GetOptions['range'],
+    signal: AbortSignal,
+    into?: Into,
+  ): Promise<ObjectBytes> {
+    const { bytes, generation } = await this.#api.get(key, range, signal, into)
+    return { bytes, token: generation }
   }
 
-  delete(keys: readonly string[], call?: StoreCall): Promise<void> {
-    for (const key of keys) assertKey(key)
-    return this.run('delete', keys[0] ?? '', call, (signal) =>
-      deleteEach(keys, (key) => this.#api.delete(key, undefined, signal).catch(unlessAbsent)),
-    )
+  head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    return this.#api.head(key, signal).then(infoOf, nullIfMissing)
   }
 
-  async close(): Promise<void> {
-    await this.#calls.close()
+  async list({ prefix, cursor, limit }: ListOptions, signal: AbortSignal): Promise<ObjectPage> {
+    const { objects, next } = await this.#api.list({ prefix, cursor, limit }, signal)
+    return { objects: objects.map((object) => ({ key: object.name, ...infoOf(object) })), next }
+  }
+
+  async delete(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    await deleteEach(keys, (key) => this.#api.delete(key, undefined, signal).catch(nullIfMissing))
+  }
+
+  close(): void {
     this.#api.close()
   }
 
-  /** Runs one operation, with its failures in the port's words. */
-  run<T>(
-    action: StoreAction,
-    key: string,
-    call: StoreCall | undefined,
-    task: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    return this.#calls.run(doing(this.#words, action, key), call, (signal) =>
-      task(signal).catch((error: unknown) => {
-        throw storeError(this.#words, action, key, missing(action, error))
-      }),
-    )
-  }
-
-  async #find(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
-    try {
-      return infoOf(await this.#api.head(key, signal))
-    } catch (error) {
-      if (isAbsent(error)) return null
-      throw error
-    }
-  }
-
-  async #putWhole(
-    key: string,
-    bytes: Uint8Array,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
-    const crc32c = crcText(this.#api.crc32c(bytes, 0))
+  async #putWhole(bytes: Uint8Array, { key, condition, signal }: PutTarget): Promise<string> {
+    const crc32c = crcBase64(this.#api.crc32c(bytes, 0))
     const options = { crc32c, condition: generationOf(condition) }
     return this.#verify(key, await this.#api.putWhole(key, bytes, options, signal), crc32c)
   }
 
-  async #putParts(
-    key: string,
-    source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async #putParts(source: ObjectSource, { key, condition, signal }: PutTarget): Promise<string> {
     let crc = 0
     const options = {
       partBytes: this.#partBytes,
@@ -212,7 +142,7 @@ class GcsStore implements ObjectStore {
       },
     }
     const object = await this.#api.putParts(key, source, options, signal)
-    return this.#verify(key, object, crcText(crc))
+    return this.#verify(key, object, crcBase64(crc))
   }
 
   /**
@@ -234,23 +164,3 @@ const infoOf = ({ size, generation, updated }: GcsObject): ObjectInfo => ({
 
 const generationOf = (condition: PutCondition | undefined): string | undefined =>
   condition?.kind === 'absent' ? '0' : condition?.token
-
-/** Big-endian bytes of a CRC, in base64. */
-function crcText(crc: number): string {
-  const bytes = new Uint8Array(4)
-  new DataView(bytes.buffer).setUint32(0, crc)
-  return base64(bytes)
-}
-
-const isAbsent = (error: unknown): boolean => means(error, 'missing')
-
-const unlessAbsent = (error: unknown): void => {
-  if (!isAbsent(error)) throw error
-}
-
-/** Maps a 404 from a put or a listing to NoSuchBucket, since neither needs an existing object. */
-function missing(action: StoreAction, error: unknown): unknown {
-  const isBucket = error instanceof AnswerError && error.status === 404 && error.code === 'notFound'
-  if (!isBucket || action === 'read' || action === 'delete') return error
-  return new AnswerError({ status: 404, code: 'NoSuchBucket' }, error)
-}

@@ -107,7 +107,3 @@ export interface S3Api {
   sign(key: string, ttlSeconds: number): Promise<string>
   close(): void
 }
-
-/** An ETag without its quotes. */
-export const bareEtag = (etag: string | null | undefined): string =>
-  (etag ?? '').replace(/^"|"$/g, '')

@@ -4,7 +4,7 @@
 //
 // A server that verifies the CRC echoes it. If it does not, or rejects it, all later parts use
 // SHA-256. An upload created with CRC-32C requires it on every part, so a rejection restarts it.
-import { base64 } from '../shared/http.ts'
+import { crcBase64 } from '../shared/http.ts'
 import { AnswerError, means } from '../shared/failure.ts'
 import type { Crc32c } from '../shared/native-crc32c.ts'
 
@@ -40,9 +40,7 @@ export class PartSums {
       if (at > 0) await new Promise((resolve) => setImmediate(resolve))
       crc = this.#crc32c(bytes.subarray(at, at + TURN_BYTES), crc)
     }
-    const four = new Uint8Array(4)
-    new DataView(four.buffer).setUint32(0, crc)
-    return base64(four)
+    return crcBase64(crc)
   }
 
   /** Creates an upload, with CRC-32C if the store accepts it. Returns the upload id. */

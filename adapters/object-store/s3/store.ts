@@ -14,25 +14,22 @@ import type {
   ObjectSource,
   ObjectStore,
   PutCondition,
-  PutOptions,
   PutResult,
-  StoreCall,
   StoreTraits,
 } from '../../../src/ports/object-store.ts'
-import { Calls } from '../shared/calls.ts'
 import { deleteEach } from '../shared/deletes.ts'
 import {
-  AnswerError,
-  doing,
-  means,
-  storeError,
-  type StoreAction,
-  type StoreWords,
-} from '../shared/failure.ts'
-import { intoOf } from '../shared/http.ts'
-import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
+  infoFromEtag,
+  isMissing,
+  nullIfMissing,
+  storeFromDriver,
+  type PutTarget,
+  type StoreDriver,
+} from '../shared/driver.ts'
+import { AnswerError, means, type StoreWords } from '../shared/failure.ts'
+import { rangeHeader, type Into } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
-import type { S3Api, S3Conditions, S3Head, S3Part, S3UploadId } from './api.ts'
+import type { S3Api, S3Conditions, S3Part, S3UploadId } from './api.ts'
 import { UPLOAD_UNFIT } from './part-sums.ts'
 
 /** Upload options of an S3 store. */
@@ -54,16 +51,15 @@ export function s3Store(
   bucket: string,
   options: S3StoreOptions & { readonly credentials: string },
 ): ObjectStore {
-  return new S3Store(api, bucket, options)
+  return storeFromDriver(new S3Driver(api, bucket, options))
 }
 
-class S3Store implements ObjectStore {
+class S3Driver implements StoreDriver {
   readonly traits: StoreTraits
+  readonly hints: StoreWords
   readonly #api: S3Api
-  readonly #words: StoreWords
   readonly #limits: PartLimits
   readonly #checked: boolean
-  readonly #calls = new Calls()
   /** Whether the server needs a quoted ETag in If-Match. */
   #quotes = false
   #deletesMany = true
@@ -81,7 +77,7 @@ class S3Store implements ObjectStore {
       atOnce: options.partsAtOnce ?? 2,
       partsMax: PARTS_MAX,
     }
-    this.#words = {
+    this.hints = {
       url,
       bucket: 'bucket',
       credentials: options.credentials,
@@ -96,124 +92,74 @@ class S3Store implements ObjectStore {
     this.traits = { kind: 's3', url, createsOnlyIfAbsent: true, swapsByToken: true, rewriteMs: 0 }
   }
 
-  put(key: string, body: Uint8Array | ObjectSource, options: PutOptions = {}): Promise<PutResult> {
-    assertKey(key)
-    return this.#run('write', key, options, async (signal) => {
-      const { condition } = options
-      try {
-        const token = await sendBody(body, this.#limits.partBytes, signal, {
-          whole: (bytes) =>
-            this.#conditionally(key, condition, signal, (conditions) =>
-              this.#api.put(key, bytes, conditions, signal),
-            ),
-          parts: (source) => this.#putParts(key, source, condition, signal),
-        })
-        return { outcome: 'ok', token, checked: this.#checked }
-      } catch (error) {
-        if (condition !== undefined && isLost(error, condition)) {
-          return { outcome: condition.kind === 'absent' ? 'exists' : 'conflict' }
-        }
-        throw error
+  async put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult> {
+    const { key, condition, signal } = target
+    const token = await sendBody(body, this.#limits.partBytes, signal, {
+      whole: (bytes) =>
+        this.#conditionally(key, condition, signal, (conditions) =>
+          this.#api.put(key, bytes, conditions, signal),
+        ),
+      parts: (source) => this.#putParts(source, target),
+    })
+    return { outcome: 'ok', token, checked: this.#checked }
+  }
+
+  /**
+   * Whether the put's condition failed. S3's 409 for concurrent requests does not count: both
+   * may have failed, so the put must be retried.
+   */
+  isConditionFailure(error: unknown, condition: PutCondition): boolean {
+    return means(error, 'lost') || (condition.kind === 'match' && isMissing(error))
+  }
+
+  async get(
+    key: string,
+    range: GetOptions['range'],
+    signal: AbortSignal,
+    into?: Into,
+  ): Promise<ObjectBytes> {
+    const { bytes, etag } = await this.#api.get(key, range && rangeHeader(range), signal, into)
+    return { bytes, token: etag }
+  }
+
+  head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    return this.#api.head(key, signal).then(infoFromEtag, nullIfMissing)
+  }
+
+  async list({ prefix, cursor, limit }: ListOptions, signal: AbortSignal): Promise<ObjectPage> {
+    const { objects, next } = await this.#api.list({ prefix, cursor, limit }, signal)
+    return {
+      objects: objects.map((object) => ({ key: object.key, ...infoFromEtag(object) })),
+      next,
+    }
+  }
+
+  async delete(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    for (let at = 0; at < keys.length; at += KEYS_PER_DELETE) {
+      await this.#deletePage(keys.slice(at, at + KEYS_PER_DELETE), signal)
+    }
+  }
+
+  async dropUploads(prefix: string, beforeMs: number, signal: AbortSignal): Promise<number> {
+    let count = 0
+    let page = await this.#api.listUploads(prefix, null, signal)
+    for (;;) {
+      for (const upload of page.uploads) {
+        if (upload.begunMs >= beforeMs || !upload.key.startsWith(prefix)) continue
+        await this.#api.abortUpload(upload, signal).catch(ignoreNotFound)
+        count++
       }
-    })
-  }
-
-  get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    assertKey(key)
-    return this.#run('read', key, options, async (signal) => {
-      const { range } = options
-      const asked = range && `bytes=${String(range.from)}-${String(range.to - 1)}`
-      try {
-        if (!isEmptyRange(range)) {
-          const { bytes, etag } = await this.#api.get(key, asked, signal, intoOf(options))
-          return { bytes, token: etag }
-        }
-      } catch (error) {
-        if (isAbsent(error)) return null
-        if (!(error instanceof AnswerError && error.status === 416)) throw error
-      }
-      const found = await this.#find(key, signal)
-      return found === null ? null : { bytes: new Uint8Array(0), token: found.etag }
-    })
-  }
-
-  head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    assertKey(key)
-    return this.#run('read', key, call, async (signal) => {
-      const found = await this.#find(key, signal)
-      return found && { size: found.size, token: found.etag, modifiedMs: found.modifiedMs }
-    })
-  }
-
-  list(options: ListOptions): Promise<ObjectPage> {
-    assertListing(options)
-    const { prefix, cursor, limit } = options
-    return this.#run('list', prefix, options, async (signal) => {
-      const page = await this.#api.list({ prefix, cursor, limit }, signal)
-      const objects = page.objects.map(({ key, size, etag, modifiedMs }) => {
-        return { key, size, token: etag, modifiedMs }
-      })
-      return { objects, next: page.next }
-    })
-  }
-
-  delete(keys: readonly string[], call?: StoreCall): Promise<void> {
-    for (const key of keys) assertKey(key)
-    return this.#run('delete', keys[0] ?? '', call, async (signal) => {
-      for (let at = 0; at < keys.length; at += KEYS_PER_DELETE) {
-        await this.#deletePage(keys.slice(at, at + KEYS_PER_DELETE), signal)
-      }
-    })
-  }
-
-  dropUploads(prefix: string, beforeMs: number, call?: StoreCall): Promise<number> {
-    return this.#run('list', prefix, call, async (signal) => {
-      let count = 0
-      let page = await this.#api.listUploads(prefix, null, signal)
-      for (;;) {
-        for (const upload of page.uploads) {
-          if (upload.begunMs >= beforeMs || !upload.key.startsWith(prefix)) continue
-          await this.#api.abortUpload(upload, signal).catch(unlessAbsent)
-          count++
-        }
-        if (page.next === null) return count
-        page = await this.#api.listUploads(prefix, page.next, signal)
-      }
-    })
+      if (page.next === null) return count
+      page = await this.#api.listUploads(prefix, page.next, signal)
+    }
   }
 
   sign(key: string, ttlMs: number): Promise<string> {
-    assertKey(key)
-    return this.#run('sign', key, undefined, () => {
-      return this.#api.sign(key, Math.max(1, Math.ceil(ttlMs / 1000)))
-    })
+    return this.#api.sign(key, Math.max(1, Math.ceil(ttlMs / 1000)))
   }
 
-  async close(): Promise<void> {
-    await this.#calls.close()
+  close(): void {
     this.#api.close()
-  }
-
-  #run<T>(
-    action: StoreAction,
-    key: string,
-    call: StoreCall | undefined,
-    task: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    return this.#calls.run(doing(this.#words, action, key), call, (signal) =>
-      task(signal).catch((error: unknown) => {
-        throw storeError(this.#words, action, key, error)
-      }),
-    )
-  }
-
-  async #find(key: string, signal: AbortSignal): Promise<S3Head | null> {
-    try {
-      return await this.#api.head(key, signal)
-    } catch (error) {
-      if (isAbsent(error)) return null
-      throw error
-    }
   }
 
   /** Sends a conditional request with the ETag form that this server accepts. */
@@ -231,34 +177,24 @@ class S3Store implements ObjectStore {
     try {
       return await send(form(quotes))
     } catch (error) {
-      if (!isLost(error, condition)) throw error
-      if ((await this.#find(key, signal))?.etag !== token) throw error
+      if (!this.isConditionFailure(error, condition)) throw error
+      if ((await this.head(key, signal))?.token !== token) throw error
       const etag = await send(form(!quotes))
       this.#quotes = !quotes
       return etag
     }
   }
 
-  async #putParts(
-    key: string,
-    source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async #putParts(source: ObjectSource, target: PutTarget): Promise<string> {
     try {
-      return await this.#putUpload(key, source, condition, signal)
+      return await this.#putUpload(source, target)
     } catch (error) {
       if (!(error instanceof AnswerError && error.code === UPLOAD_UNFIT)) throw error
-      return this.#putUpload(key, source, condition, signal)
+      return this.#putUpload(source, target)
     }
   }
 
-  async #putUpload(
-    key: string,
-    source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async #putUpload(source: ObjectSource, { key, condition, signal }: PutTarget): Promise<string> {
     const uploadId = await this.#api.beginUpload(key, signal)
     const upload = { key, uploadId }
     try {
@@ -284,8 +220,8 @@ class S3Store implements ObjectStore {
   ): Promise<string> {
     const { key } = upload
     if (condition !== undefined) {
-      const found = await this.#find(key, signal)
-      const holds = condition.kind === 'absent' ? found === null : found?.etag === condition.token
+      const found = await this.head(key, signal)
+      const holds = condition.kind === 'absent' ? found === null : found?.token === condition.token
       if (!holds) throw new AnswerError({ status: 412, code: 'PreconditionFailed' })
     }
     const etag = await this.#conditionally(key, condition, signal, (conditions) =>
@@ -305,24 +241,14 @@ class S3Store implements ObjectStore {
         this.#deletesMany = false
       }
     }
-    await deleteEach(keys, (key) => this.#api.deleteOne(key, signal).catch(unlessAbsent))
+    await deleteEach(keys, (key) => this.#api.deleteOne(key, signal).catch(ignoreNotFound))
   }
 }
-
-/** The object is not there; what is missing may also be its bucket, which is another matter. */
-const isAbsent = (error: unknown): boolean => means(error, 'missing')
-
-/**
- * Whether the put's condition failed. S3's 409 for concurrent requests does not count: both may
- * have failed, so the put must be retried.
- */
-const isLost = (error: unknown, condition: PutCondition): boolean =>
-  means(error, 'lost') || (condition.kind === 'match' && isAbsent(error))
 
 /** Whether the server lacks support for DeleteObjects. */
 const isUnknownRequest = ({ status, code }: AnswerError): boolean =>
   status === 501 || status === 405 || code === 'NotImplemented' || code === 'MissingContentMD5'
 
-const unlessAbsent = (error: unknown): void => {
+const ignoreNotFound = (error: unknown): void => {
   if (!(error instanceof AnswerError && error.status === 404)) throw error
 }

@@ -5,7 +5,7 @@ const CONCURRENCY = 16
 /** Deletes keys with bounded concurrency. Throws the first error while other workers continue. */
 export async function deleteEach(
   keys: readonly string[],
-  deleteKey: (key: string) => Promise<void>,
+  deleteKey: (key: string) => Promise<unknown>,
 ): Promise<void> {
   const rest = keys.values()
   const worker = async (): Promise<void> => {

@@ -1,7 +1,8 @@
 // The Http client for Workers and other runtimes without Node APIs. It sets no timeout, because
 // edge runtimes enforce their own.
+import { concatBytes } from '../../../src/base/bytes.ts'
 import { AnswerError } from './failure.ts'
-import { bodyLength, type Http } from './http.ts'
+import type { Http } from './http.ts'
 
 /** Creates a client on the global `fetch`. */
 export function fetchHttp(): Http {
@@ -33,11 +34,5 @@ export function fetchHttp(): Http {
 function concatBody(pieces: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   const [first] = pieces
   if (pieces.length === 1 && first !== undefined) return first as Uint8Array<ArrayBuffer>
-  const all = new Uint8Array(bodyLength(pieces))
-  let at = 0
-  for (const piece of pieces) {
-    all.set(piece, at)
-    at += piece.length
-  }
-  return all
+  return concatBytes(pieces)
 }

@@ -79,9 +79,20 @@ export function base64(bytes: Uint8Array): string {
 export const unbase64 = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text), (char) => char.charCodeAt(0))
 
-/** Bytes in hexadecimal digits. */
-export const hex = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
+/** Encodes a CRC as S3 and GCS expect: big-endian, in base64. */
+export function crcBase64(crc: number): string {
+  const bytes = new Uint8Array(4)
+  new DataView(bytes.buffer).setUint32(0, crc)
+  return base64(bytes)
+}
+
+/** Removes the quotes from an ETag. */
+export const bareEtag = (etag: string | null | undefined): string =>
+  (etag ?? '').replace(/^"|"$/g, '')
+
+/** Formats the non-empty range `[from, to)` as an HTTP Range value. */
+export const rangeHeader = ({ from, to }: NonNullable<GetOptions['range']>): string =>
+  `bytes=${String(from)}-${String(to - 1)}`
 
 /** Parses an HTTP or ISO 8601 date to Unix milliseconds. Returns -1 if it is invalid. */
 export const millisOf = (text: string | null | undefined): number => {
