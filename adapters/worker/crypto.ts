@@ -1,9 +1,9 @@
 // The Crypto port for Workers. WebCrypto only hashes asynchronously, so the synchronous `sha256` is
 // plain JavaScript. Large inputs should use `digest`, which is many times faster. Nothing runs at
 // import time, because a Worker may not generate random values while it loads.
+import { sha256 } from '@noble/hashes/sha2.js'
 import { crc32c } from '../../src/base/crc32c.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import { sha256 } from './sha256.ts'
 
 /** The limit of one `getRandomValues` call. */
 const RANDOM_BYTES_MAX = 65_536
@@ -11,7 +11,7 @@ const RANDOM_BYTES_MAX = 65_536
 /** The Crypto port on WebCrypto and plain JavaScript. */
 export const createWebCrypto = (): Crypto => ({
   crc32c,
-  sha256,
+  sha256: (bytes) => sha256(bytes),
   digest: async (bytes) =>
     new Uint8Array(await crypto.subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>)),
   randomBytes: (count) => {
