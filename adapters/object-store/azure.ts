@@ -58,8 +58,8 @@ export function openAzureFromEnvironment(
   const parsed = parseConnectionString(text)
   if (parsed.account !== undefined && parsed.account !== account) {
     throw new UsageError(
-      `AZURE_STORAGE_CONNECTION_STRING is of account ${parsed.account}, the store of ${account}; ` +
-        'make them agree',
+      `AZURE_STORAGE_CONNECTION_STRING is for account ${parsed.account}, not ${account}; ` +
+        'correct it or the store URL',
     )
   }
   const found =

@@ -154,7 +154,7 @@ class MemoryStore implements ObjectStore {
     throw new OperatingError(
       'refused',
       `Cannot write memory:${key}: ${String(bytes)} bytes are more than the ` +
-        `${String(this.#bytesMax)} that the store may hold; keep less in it`,
+        `${String(this.#bytesMax)} that the store may hold; delete some objects`,
     )
   }
 }

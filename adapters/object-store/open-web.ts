@@ -71,7 +71,9 @@ export function openWebStore(url: string, secrets: StoreSecrets): ObjectStore {
 function parse(url: string): URL {
   const isStore = /^(s3|gs|az):\/\/[^/?#@]+([/?]|$)/.test(url) && URL.canParse(url)
   if (isStore) return new URL(url)
-  throw new UsageError('STORE is none: write s3://bucket, gs://bucket or az://account/container')
+  throw new UsageError(
+    'STORE is not a valid store URL: write s3://bucket, gs://bucket or az://account/container',
+  )
 }
 
 function azureCredentials(account: string, secrets: StoreSecrets): AzureCredentials {

@@ -1,6 +1,6 @@
-// What the errors that providers document mean for a put that may only create and for a read: the
-// same through their SDKs and through fetch. `exists` and `missing` say that a thing is so for
-// good, `retry` that it may be otherwise next time, `refused` that somebody has to do something.
+// Tests how documented provider errors map for a create-if-absent put and for a read. SDK and fetch
+// adapters must agree. `exists` and `missing` are definitive, `retry` is transient, and `refused`
+// needs an operator.
 import { createServer, type Server } from 'node:http'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openAzureStore } from '../../adapters/object-store/azure.ts'
@@ -15,7 +15,7 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 
 type Row = readonly [status: number, code: string, put: string, get: string]
 
-/** What every request is answered with. */
+/** The server's response to every request. */
 let answer: { status: number; headers?: Record<string, string>; body: string }
 let server: Server
 let endpoint: string
@@ -58,7 +58,7 @@ async function check(store: ObjectStore, [, , put, get]: Row): Promise<void> {
 
 const S3: readonly Row[] = [
   [412, 'PreconditionFailed', 'exists', 'refused'],
-  // Nothing was written by this request, and maybe by no other.
+  // This request wrote nothing, and the competing one may also have failed.
   [409, 'ConditionalRequestConflict', 'retry', 'retry'],
   [409, 'OperationAborted', 'retry', 'retry'],
   [400, 'RequestTimeout', 'retry', 'retry'],
@@ -89,7 +89,7 @@ const S3: readonly Row[] = [
 const AZURE: readonly Row[] = [
   [409, 'BlobAlreadyExists', 'exists', 'refused'],
   [412, 'ConditionNotMet', 'exists', 'refused'],
-  // With a signature that may create and not write.
+  // Returned for a SAS that allows Create but not Write.
   [403, 'UnauthorizedBlobOverwrite', 'exists', 'refused'],
   [412, 'LeaseIdMissing', 'refused', 'refused'],
   [409, 'ContainerBeingDeleted', 'retry', 'retry'],
@@ -113,7 +113,7 @@ const AZURE: readonly Row[] = [
 
 const GCS: readonly Row[] = [
   [412, 'conditionNotMet', 'exists', 'refused'],
-  // Also 412, and no object is there.
+  // A 412 that does not mean the object exists.
   [412, 'orgPolicyConstraintFailed', 'refused', 'refused'],
   [408, 'uploadBrokenConnection', 'retry', 'retry'],
   [409, 'conflict', 'retry', 'retry'],
@@ -177,7 +177,7 @@ describe.each([
     await check(open(), row)
   })
 
-  test('takes a SAS that may only create for a denied one when it replaces', async () => {
+  test('reports access denied when a create-only SAS overwrites a blob', async () => {
     const code = 'UnauthorizedBlobOverwrite'
     answer = { status: 403, headers: { 'x-ms-error-code': code }, body: '' }
     const store = open()

@@ -1,3 +1,4 @@
+// Runs the store contract against the Azure adapters on Azurite.
 import { objectStoreContract } from '../contract/object-store.ts'
 import { openOverFetch } from '../stores/over-fetch.ts'
 import { serverRig } from '../stores/rig.ts'

@@ -1,5 +1,5 @@
-// GETs that read into the reader's memory, against a server that answers as it likes: whole, in
-// pieces, too short, too long, in chunks, or not at all; on one connection after the other.
+// Tests DirectHttp against a raw TCP server whose responses are complete, fragmented, truncated,
+// oversized, chunked or missing. Also covers connection reuse.
 import * as net from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { DirectHttp, type DirectAnswer } from '../../adapters/object-store/shared/direct-http.ts'
@@ -9,7 +9,7 @@ import { patterned } from '../contract/object-store.ts'
 
 const MiB = 1 << 20
 
-/** What the server does with one request on one connection. */
+/** The server's handler for one request. */
 type Answer = (socket: net.Socket, head: string) => void
 
 let server: net.Server
@@ -110,7 +110,7 @@ describe('DirectHttp.get()', () => {
     expect(connections).toBe(8)
   })
 
-  it('gives an answer of an error as it is', async () => {
+  it('returns error responses unchanged', async () => {
     answer = (socket) => socket.write('HTTP/1.1 404 Not Found\r\ncontent-length: 3\r\n\r\nabc')
     const got = await get(10)
     expect([got?.status, Buffer.from(got?.bytes ?? []).toString()]).toEqual([404, 'abc'])
@@ -152,7 +152,7 @@ describe('DirectHttp.get()', () => {
     expect([connections, memory.out]).toEqual([1, 0])
   })
 
-  it('asks again when the server had closed what was kept', async () => {
+  it('retries when the server has closed a pooled connection', async () => {
     answer = sending(patterned(10, 1))
     await get(10)
     const before = [...sockets]
@@ -183,13 +183,13 @@ describe('DirectHttp.get()', () => {
     expect(heads.length).toBe(1)
   })
 
-  it('ends what runs when it is closed', async () => {
+  it('aborts running requests on close', async () => {
     answer = () => http.close()
     expect(await get(10).catch(asError)).toMatchObject({ code: 'ECONNRESET' })
     expect(await get(10).catch(asError)).toMatchObject({ code: 'ECONNRESET' })
   })
 
-  it('sends no header that would end the line', async () => {
+  it('rejects headers that contain line breaks', async () => {
     const request = { url: 'http://127.0.0.1:1/', headers: { a: 'b\r\nc: d' }, memory, bytesMax: 1 }
     const work = http.get(request, new AbortController().signal)
     expect(await work.catch(asError)).toMatchObject({ code: 'ERR_INVALID_CHAR' })

@@ -1,4 +1,4 @@
-// A store without room says so, in the words of every provider, and is not taken for a busy one.
+// Tests that each provider's out-of-space error is reported as a full store, not a busy one.
 import { expect, test } from 'vitest'
 import { AnswerError, storeError } from '../../adapters/object-store/shared/failure.ts'
 

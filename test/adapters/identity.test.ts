@@ -1,3 +1,4 @@
+// Tests Azure and Google authentication against a local token server.
 import { createHash, generateKeyPairSync, verify } from 'node:crypto'
 import * as fs from 'node:fs'
 import { createServer, type Server } from 'node:http'
@@ -19,13 +20,13 @@ interface Asked {
   readonly body: string
 }
 
-/** A server that gives tokens, or whatever it is told to. */
+/** A scripted token server. */
 let server: Server
 let endpoint: string
 let asked: Asked[]
 let answer: (one: Asked) => { readonly status: number; readonly body: object } | null
 
-/** Starts a server that tells what it is asked, and answers as it is told; null: not at all. */
+/** Starts a server that records requests and sends scripted responses. Null sends none. */
 async function listen(): Promise<{ readonly server: Server; readonly endpoint: string }> {
   const server = createServer((request, response) => {
     const chunks: Uint8Array[] = []
@@ -87,7 +88,7 @@ describe('credentialsOf() for Azure', () => {
     })
   })
 
-  it('reads the token that a cluster has put in a file', async () => {
+  it('reads a federated token file', async () => {
     const directory = fs.mkdtempSync(join(tmpdir(), 'identity-'))
     const file = join(directory, 'token')
     fs.writeFileSync(file, 'of the cluster\n')
@@ -97,14 +98,14 @@ describe('credentialsOf() for Azure', () => {
     fs.rmSync(directory, { recursive: true })
   })
 
-  it('asks the service that runs it', async () => {
+  it('fetches a token from the managed identity endpoint', async () => {
     const identity = { IDENTITY_ENDPOINT: `${endpoint}/msi`, IDENTITY_HEADER: 'header' }
     expect((await tokenFor(identity))[0]).toBe('token')
     expect(asked[0]?.headers['x-identity-header']).toBe('header')
     expect(asked[0]?.path).toContain('resource=https%3A%2F%2Fstorage.azure.com%2F')
   })
 
-  it('asks again before the token ends', async () => {
+  it('refreshes a token before it expires', async () => {
     answer = () => ({ status: 200, body: { access_token: 'short', expires_in: 60 } })
     const identity = { IDENTITY_ENDPOINT: `${endpoint}/msi`, IDENTITY_HEADER: 'header' }
     await tokenFor(identity)
@@ -140,7 +141,7 @@ describe('credentialsOf() for Azure', () => {
     http.close()
   })
 
-  it('asks later where nobody answers, and uses a token to its end', async () => {
+  it('retries an unreachable service and uses the old token until it expires', async () => {
     const identity = { IDENTITY_ENDPOINT: `${endpoint}/msi`, IDENTITY_HEADER: 'header' }
     const http = nodeHttp()
     const credentials = credentialsOf(identity, 'account', http)
@@ -150,7 +151,7 @@ describe('credentialsOf() for Azure', () => {
     expect(await credentials.token(signal)).toBe('short')
     answer = () => ({ status: 503, body: {} })
     expect(await credentials.token(signal)).toBe('short')
-    // It starts, and closes connections without a word.
+    // Simulate a service that drops connections while it starts.
     server.removeAllListeners('request').on('request', (request) => request.socket.destroy())
     const gone = await tokenFor(identity).catch((error: unknown) => error)
     expect((gone as AnswerError).meaning).toBe('noToken')
@@ -158,14 +159,14 @@ describe('credentialsOf() for Azure', () => {
   })
 
   describe("by Microsoft's package, for the identity of the process", () => {
-    // The package looks only once where its process gets tokens.
+    // @azure/identity resolves its token endpoint once per process.
     let its: Awaited<ReturnType<typeof listen>>
     beforeAll(async () => {
       its = await listen()
     })
     afterAll(() => stop(its.server))
     beforeEach(() => {
-      // Nothing but the service at this endpoint is asked, the machine's least of all.
+      // Use only the test endpoint, never the machine's metadata service.
       vi.stubEnv('AZURE_TOKEN_CREDENTIALS', 'ManagedIdentityCredential')
       vi.stubEnv('IDENTITY_ENDPOINT', `${its.endpoint}/msi`)
       vi.stubEnv('IDENTITY_HEADER', 'header')
@@ -185,7 +186,7 @@ describe('credentialsOf() for Azure', () => {
       expect(asked[0]?.headers['x-identity-header']).toBe('header')
     })
 
-    it('asks anew once a request has had no answer for long', async () => {
+    it('sends a new request after a timeout', async () => {
       vi.stubEnv('AZURE_CLIENT_ID', 'client-silent')
       const late = new AbortController()
       vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(late.signal)
@@ -209,7 +210,7 @@ describe('credentialsOf() for Azure', () => {
       [404, 'noToken'],
       [503, 'noToken'],
     ])('tells what a %i means', { timeout: 30_000 }, async (status, meaning) => {
-      // The package keeps tokens by the identity that they are of.
+      // @azure/identity caches tokens per identity.
       vi.stubEnv('AZURE_CLIENT_ID', `client-${String(status)}`)
       answer = () => ({ status, body: { error: 'no', error_description: 'no' } })
       const environment = { ...process.env } as Record<string, string>
@@ -239,7 +240,7 @@ describe('service accounts of Google', () => {
     token_uri: `${endpoint}/token`,
   })
 
-  /** Whether the URL is signed as Google documents it, read anew from its documents. */
+  /** Verifies a URL with an independent implementation of Google's documented algorithm. */
   const isSigned = (signed: string, host = new URL(signed).host): boolean => {
     const url = new URL(signed)
     const signature = url.searchParams.get('X-Goog-Signature') ?? ''
@@ -301,7 +302,7 @@ describe('service accounts of Google', () => {
     }
   })
 
-  it('refuses what is no key with a sentence', async () => {
+  it('rejects an invalid key with a clear error', async () => {
     const credentials = { ...key(), private_key: 'nonsense' }
     const store = openFetchGcsStore({ bucket: 'bucket', endpoint, credentials })
     const refused = store.head('k')

@@ -1,3 +1,4 @@
+// Tests the directory store: the contract, key limits and swaps between processes.
 import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +17,7 @@ const contractOn = (name: string, parent: string): void =>
       tokensAlwaysChange: true,
       foldersAreFiles: true,
       close: async () => {
-        // What is left of a suite: its objects, and no upload.
+        // The suite may leave objects behind, but no temporary files.
         const left = fs.readdirSync(root, { recursive: true }).map(String)
         fs.rmSync(root, { recursive: true })
         expect(left.filter((name) => /~.+~/.test(name))).toEqual([])
@@ -62,7 +63,7 @@ describe('openLocalStore()', () => {
     await store.close()
   })
 
-  it('keeps objects for another that opens the directory, and lists none of its own files', async () => {
+  it('persists objects across opens and hides its internal files', async () => {
     const first = await openLocalStore(root)
     const put = await first.put('a/b', patterned(1000, 1))
     await first.close()
@@ -75,7 +76,7 @@ describe('openLocalStore()', () => {
     await second.close()
   })
 
-  it('dropUploads() removes what a process that died has left', async () => {
+  it('dropUploads() removes the uploads of a dead process', async () => {
     const store = await openLocalStore(root)
     await store.put('a/b', patterned(10, 1))
     const left = `~${crypto.randomUUID()}~seg`

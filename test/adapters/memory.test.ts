@@ -1,3 +1,4 @@
+// Tests the in-memory store: the contract and its capacity limit.
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { describe, expect, it } from 'vitest'
 import { kindOf } from '../contract/disk.ts'
@@ -11,7 +12,7 @@ objectStoreContract('openMemoryStore()', async () => ({
 }))
 
 describe('openMemoryStore()', () => {
-  it('refuses what is more than it may hold, and takes it once there is room', async () => {
+  it('rejects puts beyond its capacity until space is freed', async () => {
     const store = openMemoryStore({ bytesMax: 1000 })
     await store.put('a', patterned(600, 1))
     expect(await kindOf(store.put('b', patterned(600, 1)))).toBe('refused')

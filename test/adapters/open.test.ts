@@ -1,3 +1,4 @@
+// Tests store URLs, connection strings, error mapping and key prefixes.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -75,7 +76,9 @@ describe('openObjectStore()', () => {
   it('refuses half of the credentials', async () => {
     await expect(openObjectStore('s3://b', { AWS_ACCESS_KEY_ID: 'a' })).rejects.toThrow('set both')
     const environment = { AZURE_STORAGE_CONNECTION_STRING: 'AccountName=other;AccountKey=a2V5' }
-    await expect(openObjectStore('az://acc/con', environment)).rejects.toThrow('make them agree')
+    await expect(openObjectStore('az://acc/con', environment)).rejects.toThrow(
+      'correct it or the store URL',
+    )
     const google = { GOOGLE_APPLICATION_CREDENTIALS: '/of/somebody/else' }
     await expect(openObjectStore('gs://b', google)).rejects.toThrow('for the whole process')
   })
@@ -118,8 +121,8 @@ describe('storeError()', () => {
     [403, 'userRateLimitExceeded', 'retry', 'the store is busy'],
     [404, 'NoSuchBucket', 'refused', 'there is no such bucket (NoSuchBucket); create it'],
     [301, 'PermanentRedirect', 'refused', 'the bucket is elsewhere'],
-    [400, 'BadDigest', 'retry', 'the bytes were altered on their way'],
-    [404, 'NoSuchUpload', 'retry', 'its upload is gone'],
+    [400, 'BadDigest', 'retry', 'the bytes were altered in transit'],
+    [404, 'NoSuchUpload', 'retry', 'the multipart upload is gone'],
     [503, 'SlowDown', 'retry', 'the store is busy (SlowDown)'],
     [500, '', 'retry', 'the store is busy (status 500)'],
     [403, 'AuthorizationFailure', 'refused', 'access denied (AuthorizationFailure); check cred'],
@@ -132,13 +135,13 @@ describe('storeError()', () => {
     expect(String(error)).toContain(`Cannot write s3://b/p/k: ${why}`)
   })
 
-  it('does not have a Worker go on that may send no more', () => {
+  it('does not retry after the subrequest limit of a Worker', () => {
     const error = storeError(words, 'read', 'k', new Error('Too many subrequests.'))
     expect((error as OperatingError).kind).toBe('refused')
-    expect(String(error)).toContain('ask for the rest in another')
+    expect(String(error)).toContain('fetch the rest in a new request')
   })
 
-  it('finds the code of a failed call however deep it lies', () => {
+  it('finds the error code in a nested cause', () => {
     const inner = Object.assign(new Error('connect'), { code: 'ENOTFOUND' })
     const error = storeError(words, 'read', 'k', new TypeError('fetch', { cause: inner }))
     expect(String(error)).toContain('the store cannot be reached (ENOTFOUND)')

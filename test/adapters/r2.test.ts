@@ -1,3 +1,4 @@
+// Runs the store contract against the R2 binding in Miniflare.
 import { openMiniflare } from '../edge/worker.ts'
 import { openR2Store, type R2Binding } from '../../adapters/object-store/r2.ts'
 import { objectStoreContract } from '../contract/object-store.ts'

@@ -1,5 +1,5 @@
-// What a source gives to a store comes back, whatever comes of the put: it may be memory that no
-// garbage collector counts.
+// Tests that stores recycle every source buffer, whether or not the put succeeds. Sources may use
+// memory that the garbage collector does not track.
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,7 +28,7 @@ const onServer = async (name: StoreServerName, open: Open): Promise<ObjectStore>
   return store
 }
 
-/** Whether sources give memory that threads share, which fetch does not take. */
+/** Whether to use shared memory, which fetch does not accept. */
 const isShared = (name: string): boolean => !name.includes('fetch')
 
 const STORES: readonly (readonly [string, () => Promise<ObjectStore>])[] = [
@@ -48,8 +48,8 @@ const STORES: readonly (readonly [string, () => Promise<ObjectStore>])[] = [
 
 const MiB = 1 << 20
 
-/** A source that knows what of it is used. */
-class Lender implements ObjectSource {
+/** A source that tracks its outstanding buffers. */
+class TrackingSource implements ObjectSource {
   readonly size: number
   readonly #shared: boolean
   readonly out = new Set<Uint8Array>()
@@ -80,19 +80,19 @@ describe.each(STORES)('%s', (name, open) => {
   it.each([100_000, 20 * MiB + 7])('gives back all of a body of %i bytes', async (size) => {
     const store = await open()
     const key = `a/${String(size)}`
-    const allBack = (source: Lender): Promise<unknown> =>
+    const allBack = (source: TrackingSource): Promise<unknown> =>
       vi.waitFor(() => expect([source.given > 0, source.out.size]).toEqual([true, 0]), 5_000)
 
-    const first = new Lender(size, isShared(name))
+    const first = new TrackingSource(size, isShared(name))
     expect(await store.put(key, first)).toMatchObject({ outcome: 'ok' })
     await allBack(first)
 
-    const refused = new Lender(size, isShared(name))
+    const refused = new TrackingSource(size, isShared(name))
     const onlyNew = { condition: { kind: 'absent' } } as const
     expect(await store.put(key, refused, onlyNew)).toEqual({ outcome: 'exists' })
     expect(refused.out.size).toBe(0)
 
-    const abandoned = new Lender(size, isShared(name))
+    const abandoned = new TrackingSource(size, isShared(name))
     const abort = new AbortController()
     abandoned.onRead = async () => {
       abort.abort()
@@ -101,7 +101,7 @@ describe.each(STORES)('%s', (name, open) => {
     expect(await kindOf(store.put(`${key}-2`, abandoned, { signal: abort.signal }))).toBe('closed')
     await allBack(abandoned)
 
-    const failing = new Lender(size, isShared(name))
+    const failing = new TrackingSource(size, isShared(name))
     let reads = 0
     failing.onRead = async () => {
       if (++reads === (size > MiB ? 2 : 1)) throw new Error('the disk has lost these bytes')

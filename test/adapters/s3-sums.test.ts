@@ -1,5 +1,5 @@
-// Parts of uploads go with a sum where the store compares it, and with the hash of their bytes
-// where it does not, or refuses, or where somebody could alter them on their way.
+// Tests the choice of S3 part checksums. Parts use CRC-32C if the store verifies it. They use
+// SHA-256 if the store ignores or rejects the CRC, or if the transport is insecure.
 import { afterEach, describe, expect, it } from 'vitest'
 import { openS3Store } from '../../adapters/object-store/s3.ts'
 import { isSafeWay } from '../../adapters/object-store/s3/part-sums.ts'
@@ -15,7 +15,7 @@ afterEach(() => fake?.stop())
 describe('openS3Store()', () => {
   it.each([
     ['compared', { summed: 6, hashed: 0 }],
-    // All that are on their way when it shows are sent again.
+    // Parts already in flight are resent.
     ['ignored', { summed: 2, hashed: 6 }],
     ['refused', { summed: 2, hashed: 6 }],
   ] as const)('puts parts on a store where sums are %s', async (sums, expected) => {

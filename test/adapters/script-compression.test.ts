@@ -1,5 +1,5 @@
-// The codecs in plain JavaScript hold the contract of the platform's, which compresses for them,
-// and read whatever real compressors write.
+// Runs the compression contract against the JavaScript decoders, using the platform's encoders.
+// Also decodes real gzip and zstd output at several levels.
 import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { createScriptCompression } from '../../adapters/compression/script.ts'
@@ -12,7 +12,7 @@ const script = createScriptCompression()
 
 compressionContract('script', () => ({ ...script, compress }))
 
-/** Bytes with something to find for every part of a compressor. */
+/** Generates data of several kinds to exercise different encodings. */
 function sample(kind: number, length: number): Uint8Array {
   let state = kind + 1
   const noise = (): number => (state = Math.imul(state, 1103515245) + 12345) >>> 16
@@ -47,7 +47,7 @@ describe('createScriptCompression()', () => {
     }
   })
 
-  test('writes uncompressed, and says so for the others', () => {
+  test('writes uncompressed batches and rejects other codecs', () => {
     const bytes = Uint8Array.of(1, 2)
     expect(script.compress('none', bytes)).toBe(bytes)
     for (const codec of CODECS.slice(1)) {

@@ -1,4 +1,4 @@
-// How long signed URLs hold, by who signs them: never longer than the credentials themselves.
+// Tests that signed URLs never outlive their credentials, for each kind of credential.
 import { createServer, type Server } from 'node:http'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { openAzureStore } from '../../adapters/object-store/azure.ts'
@@ -14,7 +14,7 @@ const DAY = 24 * HOUR
 const KEYS = { accessKeyId: 'a', secretAccessKey: 's' }
 const S3 = { bucket: 'b', region: 'us-east-1', endpoint: 'https://s3.example.org' }
 
-/** For how many hours a URL holds that is to hold for `ttlMs`. */
+/** Signs a URL for `ttlMs` and returns its actual lifetime in hours. */
 async function hours(store: ObjectStore, ttlMs: number): Promise<number> {
   const url = (await store.sign?.('k', ttlMs)) ?? ''
   await store.close()
@@ -68,11 +68,11 @@ describe('URLs of S3 by a role that a service gives', () => {
   })
   afterAll(() => new Promise((resolve) => server.close(resolve).closeAllConnections()))
 
-  it('end with its session, which is renewed when it is too short, once for many', async () => {
+  it('expire with the session, and share one refresh if it is too short', async () => {
     for (const name of ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_PROFILE']) {
       vi.stubEnv(name, undefined)
     }
-    // Nothing but this service is asked.
+    // Keep the SDK away from the machine's metadata service.
     vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true')
     vi.stubEnv('AWS_CONFIG_FILE', '/nowhere')
     vi.stubEnv('AWS_SHARED_CREDENTIALS_FILE', '/nowhere')
@@ -90,7 +90,7 @@ describe('URLs of S3 by a role that a service gives', () => {
 })
 
 describe('URLs of Azure', () => {
-  it('hold as long as is asked for by the key of an account', async () => {
+  it('last as long as requested with an account key', async () => {
     const credentials = { kind: 'key', account: 'a', key: 'a2V5' } as const
     const store = openAzureStore({ account: 'a', container: 'c', credentials })
     expect(await hours(store, 30 * DAY)).toBeCloseTo(30 * 24, 1)
@@ -102,7 +102,7 @@ describe('URLs of Azure', () => {
     return { ...named, ...rest, signedStartsOn, signedExpiresOn }
   }
 
-  it('hold as long as the key that an identity is lent, and another is wanted in time', async () => {
+  it('expire with the delegation key, which is renewed in time', async () => {
     const lent: Date[] = []
     const ask = async (startsOn: Date, expiresOn: Date) => {
       lent.push(expiresOn)
@@ -123,7 +123,7 @@ describe('URLs of Azure', () => {
     expect(lent).toHaveLength(2)
   })
 
-  it('are signed again once a request for a key has had no answer for long', async () => {
+  it('can be signed again after a key request times out', async () => {
     const late = new AbortController()
     vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(late.signal)
     let asked = 0
@@ -137,7 +137,7 @@ describe('URLs of Azure', () => {
     expect(hoursOf(await sign())).toBeCloseTo(1, 1)
   })
 
-  it('are not made of a signature that somebody gave: it may allow more than reading', () => {
+  it('never reuse a configured SAS, which may allow more than reading', () => {
     const credentials = { kind: 'sas', sas: 'sig=x' } as const
     expect(openAzureStore({ account: 'a', container: 'c', credentials }).sign).toBeUndefined()
   })
@@ -151,7 +151,7 @@ describe('URLs of Google', () => {
     expect(signedSeconds(client, 604_800)).toBe(seconds)
   })
 
-  it('tell their end', () => {
+  it('include their expiry', () => {
     const url = 'https://h/b/k?X-Goog-Date=20260102T030405Z&X-Goog-Expires=60'
     expect(endOf(url)).toBe(Date.UTC(2026, 0, 2, 3, 5, 5))
     expect(endOf('https://h/b/k')).toBeNull()

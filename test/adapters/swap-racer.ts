@@ -1,5 +1,5 @@
-// Adds one to the number in an object as many times as it is told, by swaps alone: with others that
-// do the same, none of the additions may be lost. Arguments: directory, additions.
+// A child process that increments a counter object by compare-and-swap. Concurrent instances must
+// not lose updates. Arguments: directory, number of increments.
 import { openLocalStore } from '../../adapters/object-store/local.ts'
 
 const [directory = '', times = '0'] = process.argv.slice(2)

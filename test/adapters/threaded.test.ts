@@ -1,4 +1,4 @@
-// Stores on a thread of their own keep the contract, and the thread ends with the last of them.
+// Runs the store contract through StoreThread and tests the thread's lifecycle.
 import { describe, expect, it } from 'vitest'
 import { StoreThread } from '../../adapters/object-store/threaded/store-thread.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
@@ -20,7 +20,7 @@ const shared = (bytes: Uint8Array): Uint8Array => {
 }
 
 describe('StoreThread', () => {
-  it('moves bytes in shared memory without a copy, and gives back what was lent', async () => {
+  it('passes shared memory without copying and releases borrowed buffers', async () => {
     const server = await startStoreServer('fake-s3')
     const own = new StoreThread()
     const store = await own.open(server.url, server.environment)
@@ -82,7 +82,7 @@ describe('StoreThread', () => {
     }
   })
 
-  it('tells what is wrong with a URL as if it were here', async () => {
+  it('propagates the error for an invalid URL', async () => {
     const own = new StoreThread()
     await expect(own.open('s3:///x', {})).rejects.toThrow(/bucket/)
     await expect(own.open('s4://x', {})).rejects.toMatchObject({ name: 'UsageError' })

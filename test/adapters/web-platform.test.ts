@@ -1,4 +1,4 @@
-// Clock and Crypto for Workers hold the contracts of the platform's.
+// Runs the Clock and Crypto contracts against the implementations for Workers.
 import { expect, test } from 'vitest'
 import { createWebCrypto } from '../../adapters/worker/crypto.ts'
 import { createWebClock } from '../../src/platform/web-clock.ts'
@@ -19,7 +19,7 @@ test('createWebCrypto().sha256() agrees with the platform at every length about 
   }
 })
 
-test('createWebCrypto().randomBytes() gives more than the runtime does at once', () => {
+test('createWebCrypto().randomBytes() can exceed the getRandomValues limit', () => {
   const bytes = createWebCrypto().randomBytes(200_000)
   expect(bytes.subarray(199_900).some((byte) => byte !== 0)).toBe(true)
 })

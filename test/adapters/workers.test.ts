@@ -1,3 +1,4 @@
+// Tests that the store adapters for Workers run in workerd without Node.
 import { describe, expect, it } from 'vitest'
 import { runInWorkerd, workerModules } from '../stores/workerd.ts'
 import { workerSteps } from '../stores/worker-steps.ts'

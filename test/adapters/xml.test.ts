@@ -1,9 +1,10 @@
+// Tests the XML parser with valid, malformed and random input.
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { childrenOf, escapeXml, parseXml, textOf } from '../../adapters/object-store/shared/xml.ts'
 
 describe('parseXml()', () => {
-  it('reads what stores answer', () => {
+  it('parses store responses', () => {
     const root = parseXml(
       '\ufeff<?xml version="1.0" encoding="UTF-8"?>\n<ListBucketResult xmlns="http://s3/doc">' +
         '<!-- a page --><Contents><Key>a&amp;b&#x2F;c&#100;</Key><ETag>&quot;e&quot;</ETag>' +
@@ -17,7 +18,7 @@ describe('parseXml()', () => {
     expect(textOf(root, 'Absent')).toBe('')
   })
 
-  it('gives back any text that escapeXml() has taken', () => {
+  it('round-trips any text through escapeXml()', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(textOf(parseXml(`<a><b>${escapeXml(text)}</b></a>`), 'b')).toBe(text)
@@ -44,7 +45,7 @@ describe('parseXml()', () => {
     expect(() => parseXml(document)).toThrow('the response')
   })
 
-  it('refuses or reads any bytes, and always ends', () => {
+  it('terminates on arbitrary input', () => {
     const piece = fc.constantFrom('<a>', '</a>', '<b/>', '&lt;', '&', '<', '>', '<!--', '-->', 'x')
     fc.assert(
       fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {

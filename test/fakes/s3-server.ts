@@ -1,13 +1,13 @@
-// S3 in this process, for tests that npm alone must be able to run: signatures, payload hashes,
-// conditions, ranges, listings and uploads, in memory. Kept honest by the contract suite, which
-// runs the same on Ceph and versitygw; it is no authority on what S3 does.
+// An in-memory S3 server for tests that need only npm. It supports signatures, payload hashes,
+// conditions, ranges, listings and multipart uploads. It is not a reference for S3's behaviour; the
+// same contract suite also runs on Ceph and versitygw.
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { hash } from 'node:crypto'
 import { crc32c } from '@node-rs/crc32'
 import { escapeXml, parseXml, childrenOf, textOf } from '../../adapters/object-store/shared/xml.ts'
 import { isSigned } from './s3-signature.ts'
 
-/** A fake that listens. */
+/** A running fake S3 server. */
 export interface FakeS3 {
   readonly endpoint: string
   stop(): Promise<void>
@@ -22,12 +22,12 @@ interface Held {
 interface Upload {
   readonly key: string
   readonly begun: Date
-  /** Whether it was begun for parts with sums, and takes no others. */
+  /** Whether the upload requires a checksum on every part. */
   readonly isSummed: boolean
   readonly parts: Map<number, Held>
 }
 
-/** A request as it came. */
+/** A received request. */
 export interface Asked {
   readonly method: string
   readonly key: string
@@ -55,11 +55,11 @@ class Refusal extends Error {
 export async function startFakeS3(keys: {
   readonly accessKeyId: string
   readonly secretAccessKey: string
-  /** How long every answer is held back, in ms: what a store far away takes. */
+  /** Delay of every response, to simulate a remote store. */
   readonly delayMs?: number
-  /** What it does with sums of parts; it compares them, if absent. */
+  /** Treatment of part checksums. Defaults to `compared`. */
   readonly sums?: 'compared' | 'ignored' | 'refused'
-  /** Hears of every request. */
+  /** Called for every request. */
   readonly heard?: (asked: Omit<Asked, 'key' | 'body'>) => void
 }): Promise<FakeS3> {
   const bucket = new Bucket(keys.sums ?? 'compared')
@@ -216,7 +216,7 @@ class Bucket {
       }
       const etag = hash('md5', asked.body)
       const held = { bytes: asked.body, etag, modified: new Date() }
-      const headers = { etag: `"${etag}"`, ...this.#summed(asked) }
+      const headers = { etag: `"${etag}"`, ...this.#verifyChecksum(asked) }
       upload.parts.set(Number(asked.query.get('partNumber')), held)
       return { status: 200, headers }
     }
@@ -236,8 +236,8 @@ class Bucket {
     return xml(`<CompleteMultipartUploadResult>${result}</CompleteMultipartUploadResult>`)
   }
 
-  /** Compares a sum that was sent, and says that it has. */
-  #summed({ headers, body }: Asked): Readonly<Record<string, string>> {
+  /** Verifies a request's checksum and returns the header that echoes it. */
+  #verifyChecksum({ headers, body }: Asked): Readonly<Record<string, string>> {
     const told = headers[SUM]
     if (typeof told !== 'string' || this.#sums === 'ignored') return {}
     if (this.#sums === 'refused') throw new Refusal(501, 'NotImplemented')

@@ -1,5 +1,5 @@
-// Whether a request to the fake S3 is signed by its keys: what was signed is signed again by
-// aws4fetch, and the hash of the body is compared. The SDK's own signer thereby meets another one.
+// Verifies requests to the fake S3 by signing them again with aws4fetch and comparing the body
+// hash. This checks the SDK's signer against an independent one.
 import { hash } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { AwsV4Signer } from 'aws4fetch'

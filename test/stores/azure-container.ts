@@ -1,4 +1,4 @@
-// Makes a container on an emulator of a test; the adapters never do, they are given theirs.
+// Creates a container on a test emulator. Adapters never create containers.
 import { authorize } from '../../adapters/object-store/azure/auth.ts'
 
 /** Creates `container`. */

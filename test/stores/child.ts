@@ -1,5 +1,5 @@
-// Servers of tests as child processes: a free port, a wait until it answers, an end that leaves
-// neither process nor file, even when the test run dies first.
+// Runs test servers as child processes. Picks a free port, waits for the server to listen, and
+// cleans up its process and files even if the test run dies first.
 import { spawn, type ChildProcess } from 'node:child_process'
 import * as fs from 'node:fs'
 import { createServer, connect } from 'node:net'
@@ -9,18 +9,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const READY_MS = 30_000
 
-/** A server that runs. */
+/** A running server process. */
 export interface Child {
   stop(): Promise<void>
 }
 
-/** A store that runs. */
+/** A running object store server. */
 export interface StoreServer {
-  /** Of an empty bucket, for `openObjectStore()`. */
+  /** The URL of an empty bucket, for `openObjectStore()`. */
   readonly url: string
-  /** Credentials, by the names that the providers' own tools read. */
+  /** Credentials, as the provider's environment variables. */
   readonly environment: Readonly<Record<string, string>>
-  /** The same with credentials that are wrong; absent where none are looked at. */
+  /** Invalid credentials. Absent if the server does not authenticate. */
   readonly wrongEnvironment?: Readonly<Record<string, string>>
   stop(): Promise<void>
 }
@@ -39,7 +39,7 @@ export const freePort = (): Promise<number> =>
 /** A new empty directory. */
 export const scratch = (name: string): string => fs.mkdtempSync(join(tmpdir(), `store-${name}-`))
 
-/** Starts a server and resolves once something listens on `port`; its last words if it fails. */
+/** Starts a server and waits for `port`. A startup error includes the server's last output. */
 export async function startChild(
   command: readonly [string, ...string[]],
   options: {

@@ -1,6 +1,6 @@
-// What the adapters cost beside the bare SDK: CPU seconds and MB/s up and down on a server of the
-// loopback. Not a test: `node test/stores/cost.ts versitygw`. The CPU is this process's alone; the
-// server runs beside it on the same cores, so the speed says little.
+// Benchmarks the adapters against the bare SDK: CPU seconds and MB/s with a loopback server. Run
+// `node test/stores/cost.ts versitygw`. CPU time covers only this process. The server shares the
+// same cores, so the throughput is only a rough figure.
 import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3'
 import { openFetchS3Store } from '../../adapters/object-store/fetch-s3.ts'
 import { openObjectStore } from '../../adapters/object-store/open.ts'

@@ -1,6 +1,5 @@
-// fake-gcs-server, an emulator of Google Cloud Storage in Go, in memory. It keeps generations and
-// conditions; it looks at no credentials and no signatures. Found on the PATH; test/lanes/stores
-// builds it.
+// Starts fake-gcs-server, an in-memory GCS emulator. It enforces generations and conditions but
+// ignores credentials and signatures. It must be on the PATH; test/lanes/stores builds it.
 import { freePort, startChild, type StoreServer } from './child.ts'
 
 /** Starts fake-gcs-server with one bucket. */

@@ -1,4 +1,4 @@
-// The fake S3 of this process as a server like the others, so that npm alone runs the contract.
+// Wraps the in-process fake S3 as a StoreServer, so the contract suite needs only npm.
 import { startFakeS3 } from '../fakes/s3-server.ts'
 import type { StoreServer } from './child.ts'
 

@@ -1,6 +1,6 @@
-// Ceph's RADOS gateway with a cluster of its own: one monitor, one OSD that keeps everything in
-// memory, the gateway. Debian has all three; test/lanes/stores installs them. The gateway wants
-// cephx, and the OSD the fsid by which the monitor knows it.
+// Starts Ceph's RADOS gateway with one monitor and one in-memory OSD. test/lanes/stores installs
+// the Debian packages. The gateway requires cephx, and the OSD needs the fsid registered with the
+// monitor.
 import { execFile } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'

@@ -1,12 +1,12 @@
-// Rigs of the contract suite on real servers: each opens its bucket by URL, as a broker does, or by
-// an adapter that is made for Workers.
+// Fixtures that run the store contract against servers. Each opens its bucket by URL, with either a
+// broker adapter or a Workers adapter.
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { StoreRig } from '../contract/object-store.ts'
 import { startTamperer, type Tamperer } from './tamper.ts'
 import { startStoreServer, type StoreServer, type StoreServerName } from './server.ts'
 
-/** What the servers are known to do. */
+/** The expected behaviour of each server. */
 const KNOWN: Readonly<Record<StoreServerName, Omit<StoreRig, 'open' | 'close'>>> = {
   azurite: { joinsConditionally: true, tokensAlwaysChange: true, signed: 'checked' },
   'fake-s3': { joinsConditionally: true, tokensAlwaysChange: false, signed: 'checked' },
@@ -30,7 +30,7 @@ export type OpenStore = (
   environment: Readonly<Record<string, string>>,
 ) => Promise<ObjectStore>
 
-/** A rig on a server of its own, below a prefix of its own. */
+/** Starts a server and returns a rig with a unique key prefix. */
 export async function serverRig(
   name: StoreServerName,
   open: OpenStore = openObjectStore,
@@ -38,7 +38,7 @@ export async function serverRig(
   return rigOn(name, await startStoreServer(name), open)
 }
 
-/** A rig on a server that runs, which is stopped with it. */
+/** Returns a rig for a running server. Closing the rig stops the server. */
 export function rigOn(
   name: StoreServerName,
   server: StoreServer,

@@ -1,4 +1,4 @@
-// Makes a bucket on an S3 server of a test; the adapters never do, they are given theirs.
+// Creates a bucket on a test S3 server. Adapters never create buckets.
 import { AwsClient } from 'aws4fetch'
 
 /** Creates `bucket`. */

@@ -1,6 +1,6 @@
-// Real object stores for tests, by name: each starts on a free port of the loopback with a bucket
-// that is empty, and says by which URL and environment `openObjectStore()` reaches it. `azurite`
-// comes with npm and `fake-s3` is ours; the others are programs that test/lanes/stores installs.
+// Starts object store servers by name, each on a free loopback port with an empty bucket. Returns
+// the URL and environment for `openObjectStore()`. `azurite` comes from npm and `fake-s3` from this
+// repository. test/lanes/stores installs the others.
 import { startAzurite } from './azurite.ts'
 import type { StoreServer } from './child.ts'
 import { startFakeGcs } from './fake-gcs.ts'
@@ -21,5 +21,5 @@ const SERVERS = {
 /** The stores that can be started. */
 export type StoreServerName = keyof typeof SERVERS
 
-/** Starts a store; fails with the server's last words when it does not come up. */
+/** Starts a store. A startup error includes the server's last output. */
 export const startStoreServer = (name: StoreServerName): Promise<StoreServer> => SERVERS[name]()

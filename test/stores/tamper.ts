@@ -1,14 +1,14 @@
-// A network that alters one byte of what passes towards a server, once in a while: where it finds
-// a run of asterisks. TLS would notice; a bad cable, a bad proxy or bad memory would not be.
+// A TCP proxy that occasionally corrupts one client-to-server byte inside a run of asterisks. It
+// simulates a faulty cable, proxy or memory outside the protection of TLS.
 import { connect, createServer, type Socket } from 'node:net'
 
-/** What a body must hold to be altered, many in a row. */
+/** Only runs of this byte are corrupted. */
 const TAMPERED = 0x2a
-/** Bytes of a connection between two that are altered. */
+/** Distance between corrupted bytes on a connection. */
 const EVERY_BYTES = 200_000
 const RUN = new Uint8Array(64).fill(TAMPERED)
 
-/** A proxy that runs. */
+/** A running proxy. */
 export interface Tamperer {
   readonly port: number
   /** Bytes that were altered so far. */

@@ -1,6 +1,6 @@
-// What worker.ts says when all is well.
+// The expected output of worker.ts.
 
-/** Its lines; `checked` is whether a put was compared by the store. */
+/** Returns the expected lines. `checked` is whether the store verifies checksums. */
 export const workerSteps = (checked: boolean): string[] => [
   `create ok ${String(checked)}`,
   'again exists',

@@ -1,5 +1,5 @@
-// A Worker that takes a store through what a gateway does with it, and says how each step came out.
-// The contract is held elsewhere; here it is shown that the adapters run without Node.
+// A test Worker that runs a gateway's store operations and reports each result. It shows that the
+// adapters run without Node. The contract suite covers their full behaviour.
 import { openFetchAzureStore } from '../../adapters/object-store/fetch-azure.ts'
 import { openFetchGcsStore } from '../../adapters/object-store/fetch-gcs.ts'
 import { openFetchS3Store } from '../../adapters/object-store/fetch-s3.ts'

@@ -1,6 +1,5 @@
-// The stores that are made for Workers, inside of workerd: the sources as they are, with types
-// stripped, become the modules of a Worker. Its modules are found by following imports, so one that
-// asks for Node's own or for a package that is not meant for Workers is found here.
+// Runs the Workers store adapters in workerd, from sources with their types stripped. Modules are
+// collected by following imports, which catches any import of Node or of an unsupported package.
 import * as fs from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { dirname, join, relative } from 'node:path'
@@ -34,7 +33,7 @@ export function workerModules(): Module[] {
       }
       const known = PACKAGES[specifier]
       if (known === undefined) throw new Error(`${file} imports ${specifier}: not for Workers`)
-      // workerd looks for a bare name beside who asks for it.
+      // workerd resolves a bare specifier relative to the importer.
       add(join(dirname(path), specifier), known)
     }
   }
@@ -42,11 +41,11 @@ export function workerModules(): Module[] {
   return [...modules.values()]
 }
 
-/** What a Worker is asked to do; see worker.ts. */
+/** A request to the test Worker in worker.ts. */
 export type WorkerRequest =
   { readonly kind: 's3' | 'azure' | 'gcs'; readonly options: object } | { readonly kind: 'r2' }
 
-/** Runs worker.ts in workerd; resolves with what it says of each step. */
+/** Runs worker.ts in workerd and returns the result of each step. */
 export async function runInWorkerd(request: WorkerRequest): Promise<readonly string[]> {
   const { miniflare, stop } = openMiniflare({
     modules: workerModules(),

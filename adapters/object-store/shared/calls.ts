@@ -51,11 +51,11 @@ export class Calls {
   async close(): Promise<void> {
     this.#closed = true
     for (const abort of this.#aborts) {
-      abort.abort(new OperatingError('closed', 'Cannot go on: the store is being closed'))
+      abort.abort(new OperatingError('closed', 'Request aborted: the store is being closed'))
     }
     while (this.#running.size > 0) await Promise.allSettled(this.#running)
   }
 }
 
 const abortedError = (operation: string, reason: unknown): OperatingError =>
-  new OperatingError('closed', `Cannot ${operation}: the caller has given it up`, reason)
+  new OperatingError('closed', `Cannot ${operation}: the caller aborted the request`, reason)

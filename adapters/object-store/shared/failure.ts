@@ -93,18 +93,18 @@ function explain(
         `the store does not accept the credentials (${detail}); ${hints.credentials}`,
       ]
     case 'noToken':
-      return ['retry', `the service that gives the credentials gives none now (${detail})`]
+      return ['retry', `the token service is temporarily unavailable (${detail})`]
     case 'wrongClock':
-      return ['refused', `the clocks differ (${detail}); set this one right`]
+      return ['refused', `the clocks differ (${detail}); synchronize this machine's clock`]
     case 'elsewhere':
       return [
         'refused',
         `the ${hints.bucket} is elsewhere (${detail}); name its region or endpoint`,
       ]
     case 'altered':
-      return ['retry', `the bytes were altered on their way (${detail})`]
+      return ['retry', `the bytes were altered in transit (${detail})`]
     case 'gone':
-      return ['retry', `its upload is gone (${detail})`]
+      return ['retry', `the multipart upload is gone (${detail})`]
     case 'busy':
       return ['retry', `the store is busy (${detail})`]
     case 'full':
@@ -117,10 +117,10 @@ function explain(
     case 'frozen':
       return [
         'refused',
-        `it lies in cold storage (${detail}); restore it, and end the rule that moved it`,
+        `the object is in cold storage (${detail}); restore it, and remove its lifecycle rule`,
       ]
     case 'disabled':
-      return ['refused', `the provider does not serve the account (${detail}); see its notices`]
+      return ['refused', `the provider has disabled the account (${detail}); see its notices`]
     case 'networkRules':
       return [
         'refused',
@@ -134,12 +134,12 @@ function explain(
     case 'unreachable':
       return [
         'retry',
-        `the store cannot be reached (${detail}); check its endpoint and the way to it`,
+        `the store cannot be reached (${detail}); check its endpoint and the network`,
       ]
     case 'spent':
       return [
         'refused',
-        'this Worker may send no more for one request; ask for the rest in another',
+        'this Worker has reached its subrequest limit; fetch the rest in a new request',
       ]
     case 'lost':
     case 'missing':

@@ -18,8 +18,8 @@ const RANGES: readonly (readonly [string, number, number])[] = [
   ['inside', 100, 200],
   ['at the start', 0, 1],
   ['cut at the end', SIZE - 10, SIZE + 500],
-  ['behind the end', SIZE, SIZE + 1],
-  ['far behind the end', 5 * SIZE, 6 * SIZE],
+  ['past the end', SIZE, SIZE + 1],
+  ['far past the end', 5 * SIZE, 6 * SIZE],
 ]
 
 /** Checks that whole and range reads return the bytes that were written. */
@@ -30,23 +30,21 @@ export async function checkRead(context: Probed): Promise<Verdict> {
   const put = await patiently(context, CALL_MS, (call) => store.put(key, body, call))
   if (put.outcome !== 'ok') return no('a put without a condition is refused')
   const got = await patiently(context, CALL_MS, (call) => store.get(key, call))
-  if (got === null) return no('what was put is not there; the store answered that it is')
-  if (!same(got.bytes, body)) return no('the bytes that come back are not those that were put')
+  if (got === null) return no('an object is missing after the store acknowledged its put')
+  if (!same(got.bytes, body)) return no('a read returned different bytes than were written')
   const head = await patiently(context, CALL_MS, (call) => store.head(key, call))
-  if (head?.size !== SIZE) return no('a head tells another size than was put')
+  if (head?.size !== SIZE) return no('a head request reports the wrong object size')
   for (const [name, from, to] of RANGES) {
     const range = { from, to }
     const part = await patiently(context, CALL_MS, (call) => store.get(key, { range, ...call }))
     if (part === null || !same(part.bytes, body.subarray(from, to))) {
-      return no(
-        `a range ${name} comes back wrong; the store, or a proxy before it, cannot do ranges`,
-      )
+      return no(`a range ${name} comes back wrong; the store, or a proxy, does not support ranges`)
     }
   }
   const absent = await patiently(context, CALL_MS, (call) => store.get(`${prefix}never-was`, call))
-  if (absent !== null) return no('a key that was never put is there')
+  if (absent !== null) return no('a read of a nonexistent key returned an object')
   const checksums = put.checked ? 'the store compares checksums' : 'it compares no checksums'
-  return ok(`bytes come back as they were put, ranges too; ${checksums}`)
+  return ok(`whole and range reads are correct; ${checksums}`)
 }
 
 /** Measures the skew between the store's clock and the local clock. */
@@ -57,12 +55,12 @@ export async function checkStamp(context: Probed): Promise<Verdict> {
   const now = clock.wallMs()
   const head = await patiently(context, CALL_MS, (call) => store.head(key, call))
   const stamp = head?.modifiedMs ?? -1
-  if (stamp < 0) return warn('the store does not tell when an object was written')
+  if (stamp < 0) return warn('the store does not report modification times')
   const skewMs = stamp - now
   const direction = skewMs < 0 ? 'behind' : 'ahead of'
   const text = `its clock is ${formatDuration(Math.abs(skewMs))} ${direction} ours`
   if (Math.abs(skewMs) <= CLOCK_SKEW_MS_MAX) return ok(text)
-  return warn(`${text}; set ours right: signatures are refused, and grace periods end too soon`)
+  return warn(`${text}; synchronize the clocks: skew breaks signatures and shortens grace periods`)
 }
 
 /** Checks that listings are complete, sorted, and reflect puts and deletes promptly. */
@@ -86,21 +84,20 @@ export async function checkList(context: Probed): Promise<Verdict> {
   }
   const [first = '', ...rest] = keys
   const putMs = await waitForListing(keys)
-  if (putMs < 0)
-    return no('listings are not in the order of bytes; the newest snapshot is not found')
+  if (putMs < 0) return no('listings are not in byte order; the newest snapshot is not found')
   if (putMs === Infinity)
-    return no('what was put is not listed within 10 s; restores would miss it')
+    return no('a new object is not listed within 10 s; restores would miss it')
   const paged = await keysBelow(context, listPrefix, 3)
   if (!same(paged, keys)) return no('a listing of several pages loses or repeats keys')
   const deletedMs = (await tryDelete(context, first)) ? await waitForListing(rest) : 0
-  if (deletedMs === Infinity) return warn('what was deleted is still listed after 10 s')
+  if (deletedMs === Infinity) return warn('a deleted object is still listed after 10 s')
   const lagMs = Math.max(putMs, deletedMs)
   if (lagMs > 2_000) {
     return warn(
       `listings are ${formatDuration(lagMs)} late; a restore may miss the newest snapshot`,
     )
   }
-  return ok('in the order of bytes, page by page; puts and deletions show at once')
+  return ok('in byte order, page by page; puts and deletions show at once')
 }
 
 /** Deletes a key. Returns false if the store refuses, which the delete check reports. */
@@ -118,30 +115,30 @@ async function tryDelete(context: Probed, key: string): Promise<boolean> {
 export async function checkUploads(context: Probed): Promise<Verdict> {
   const { store, prefix } = context
   const drop = store.dropUploads?.bind(store)
-  if (drop === undefined) return ok('the store forgets by itself what was never ended')
+  if (drop === undefined) return ok('the store discards incomplete uploads itself')
   try {
     await patiently(context, CALL_MS, (call) => drop(prefix, 0, call))
   } catch (error) {
     if (!(error instanceof OperatingError) || context.stopped.aborted) throw error
-    return warn(`${error.message}; until then what a crash leaves behind costs money`)
+    return warn(`${error.message}; until then, uploads interrupted by a crash are billed`)
   }
-  return ok('what was begun and never ended can be found and given up')
+  return ok('incomplete uploads can be listed and aborted')
 }
 
 /** Checks that a signed URL can be created and read. */
 export async function checkUrl(context: Probed): Promise<Verdict> {
   const { store, prefix, readUrl } = context
   const sign = store.sign?.bind(store)
-  if (sign === undefined) return ok('not with these credentials, or not here; nothing needs it')
+  if (sign === undefined) return ok('optional; this store or these credentials cannot sign')
   const key = `${prefix}signed`
   const body = context.randomBytes(100)
   await patiently(context, CALL_MS, (call) => store.put(key, body, call))
   try {
     const url = await sign(key, SIGNED_MS)
-    if (readUrl === undefined) return ok('URLs are signed; whether they read was not tried')
+    if (readUrl === undefined) return ok('URLs are signed; reading them was not tested')
     const { status, bytes } = await readUrl(url)
     if (status === 200 && same(bytes, body)) return ok('a signed URL reads without credentials')
-    return warn(`a signed URL is answered with ${status}; look at the bucket's policy`)
+    return warn(`a signed URL is answered with ${status}; check the bucket policy`)
   } catch (error) {
     if (!(error instanceof OperatingError) || context.stopped.aborted) throw error
     return warn(error.message)

@@ -16,13 +16,13 @@ export async function checkCreates(context: Probed): Promise<Verdict> {
   const { winners, note } = await race(context, key, ABSENT)
   if (winners.length !== 1) return raceFailure('may only create', winners.length)
   if (!(await isWrittenBy(context, key, winners[0] ?? -1))) {
-    return { verdict: 'no', text: 'the object that was created is not the one that is there' }
+    return { verdict: 'no', text: 'the stored object is not from the winning create' }
   }
   const again = await patiently(context, CALL_MS, (call) =>
     context.store.put(key, bodyOf(99), { condition: ABSENT, ...call }),
   )
   if (again.outcome === 'ok') return raceFailure('may only create', 2)
-  return { verdict: 'ok', text: `of ${RACERS} puts that may only create one came through${note}` }
+  return { verdict: 'ok', text: `of ${RACERS} puts that may only create one succeeded${note}` }
 }
 
 /** Checks that exactly one of many concurrent swaps succeeds and that a stale token fails. */
@@ -35,7 +35,7 @@ export async function checkSwaps(context: Probed): Promise<Verdict> {
   const { winners, note } = await race(context, key, condition)
   if (winners.length !== 1) return raceFailure('have to match a token', winners.length)
   if (!(await isWrittenBy(context, key, winners[0] ?? -1))) {
-    return { verdict: 'no', text: 'the object that was swapped in is not the one that is there' }
+    return { verdict: 'no', text: 'the stored object is not from the winning swap' }
   }
   const stale = await patiently(context, CALL_MS, (call) =>
     store.put(key, bodyOf(99), { condition, ...call }),
@@ -51,7 +51,7 @@ export async function checkSwaps(context: Probed): Promise<Verdict> {
   if (second.outcome !== 'ok') {
     return { verdict: 'no', text: 'a put that matches the token of a head is refused' }
   }
-  return { verdict: 'ok', text: `of ${RACERS} puts with the same token one came through${note}` }
+  return { verdict: 'ok', text: `of ${RACERS} puts with the same token one succeeded${note}` }
 }
 
 /** Checks that put, head, get and list agree on a token. Reports whether it is content-derived. */
@@ -70,11 +70,11 @@ export async function checkTokens(context: Probed): Promise<Verdict> {
   const tokens = [second.outcome === 'ok' ? second.token : '', head?.token, got?.token]
   const forms = new Set([...tokens, listed?.token ?? tokens[0]])
   if (forms.size !== 1) {
-    const text = `put, head, get and list tell different tokens: ${[...forms].join(', ')}`
+    const text = `put, head, get and list return different tokens: ${[...forms].join(', ')}`
     return { verdict: 'no', text }
   }
   const same = first.outcome === 'ok' && first.token === tokens[0]
-  const nature = same ? 'made of the bytes' : 'new with every put'
+  const nature = same ? 'derived from the content' : 'new with every put'
   return { verdict: 'ok', text: `tokens are ${nature}: ${String(tokens[0])}` }
 }
 
@@ -100,7 +100,7 @@ async function race(
   for (const settled of await Promise.allSettled(racers)) {
     if (settled.status === 'rejected') throw settled.reason
   }
-  return { winners, note: busy === 0 ? '' : `; ${busy} of the others heard that it is busy` }
+  return { winners, note: busy === 0 ? '' : `; ${busy} of the others got a retriable error` }
 }
 
 async function isWrittenBy(context: Probed, key: string, racer: number): Promise<boolean> {
@@ -111,7 +111,7 @@ async function isWrittenBy(context: Probed, key: string, racer: number): Promise
 const raceFailure = (what: string, winners: number): Verdict => ({
   verdict: 'no',
   text:
-    `${winners} of ${RACERS} puts that ${what} came through: the store does not hold ` +
+    `${winners} of ${RACERS} puts that ${what} succeeded: the store does not enforce ` +
     'conditions, and two brokers could overwrite each other; use another store or version',
 })
 

@@ -43,7 +43,7 @@ export async function* probe(context: Probed): AsyncGenerator<Finding, void, und
   }
   if (left === 0) return
   const where = `${context.store.traits.url}/${context.prefix}`
-  const text = `what was written could not be removed: delete ${where} by other means`
+  const text = `the test objects could not be removed: delete ${where} by other means`
   yield { check: 'cleaning up', verdict: 'warn', text }
 }
 
@@ -74,14 +74,14 @@ async function checkDelete(context: Probed): Promise<Verdict> {
     await patiently(context, CALL_MS, (call) => store.delete([key, `${key}-never-was`], call))
   } catch (error) {
     if (!(error instanceof OperatingError) || context.stopped.aborted) throw error
-    const text = `${error.message}; without it no retention is held and no topic goes`
+    const text = `${error.message}; without it retention and topic deletion cannot work`
     return { verdict: 'no', text }
   }
   if ((await patiently(context, CALL_MS, (call) => store.head(key, call))) !== null) {
-    const text = 'what was deleted is still there; look for a retention lock on the bucket'
+    const text = 'a deleted object is still there; look for a retention lock on the bucket'
     return { verdict: 'no', text }
   }
-  return { verdict: 'ok', text: 'what is deleted is gone, what never was is no error' }
+  return { verdict: 'ok', text: 'deletes work, and missing keys are ignored' }
 }
 
 /** Deletes the test objects. Returns the number that remain, or -1 if unknown. */

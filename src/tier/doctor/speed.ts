@@ -26,12 +26,12 @@ export async function checkLarge(context: Probed): Promise<Verdict> {
     patiently(context, LARGE_MS, (call) => store.put(key, source, call)),
   )
   const head = await patiently(context, CALL_MS, (call) => store.head(key, call))
-  if (head?.size !== SIZE) return { verdict: 'no', text: 'an object of several parts is not whole' }
+  if (head?.size !== SIZE) return { verdict: 'no', text: 'a multipart object is incomplete' }
   const [got, downMs] = await timed(clock, () =>
     patiently(context, LARGE_MS, (call) => store.get(key, call)),
   )
   if (got?.bytes.length !== SIZE || got.bytes.some((byte, i) => byte !== body[i])) {
-    return { verdict: 'no', text: 'an object of several parts comes back altered' }
+    return { verdict: 'no', text: 'a multipart object was read back corrupted' }
   }
   const [up, down] = [SIZE / (upMs / 1000), SIZE / (downMs / 1000)]
   const text = `16 MiB in parts: ${formatRate(up)} up, ${formatRate(down)} down`

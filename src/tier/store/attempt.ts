@@ -70,7 +70,7 @@ export function attemptWithin<T>(
 const abortError = (reason: unknown): Error =>
   reason instanceof OperatingError
     ? reason
-    : new OperatingError('closed', 'Nobody waits for the answer any more', reason)
+    : new OperatingError('closed', 'The caller aborted the request', reason)
 
 /**
  * An upload source shared by several attempts. A put can settle while reads are in flight, so the
@@ -128,4 +128,4 @@ export class SharedSource implements ObjectSource {
 }
 
 const putAbortedError = (from: number): OperatingError =>
-  new OperatingError('closed', `Cannot read bytes from ${from}: the put was given up`)
+  new OperatingError('closed', `Cannot read bytes from ${from}: the put was aborted`)

@@ -133,21 +133,15 @@ class Retrier {
     this.#options = options
     this.#storeName = storeName
     this.counts = {
-      retries: counter(
-        'stratalog_store_retries_total',
-        'Requests to the object store that repeated a failed one.',
-      ),
-      timeouts: counter(
-        'stratalog_store_timeouts_total',
-        'Requests to the object store that were given up because no answer came.',
-      ),
+      retries: counter('stratalog_store_retries_total', 'Retries of failed object store requests.'),
+      timeouts: counter('stratalog_store_timeouts_total', 'Object store requests that timed out.'),
       hedges: counter(
         'stratalog_store_hedges_total',
-        'Second requests to the object store for reads whose answer was late.',
+        'Hedge requests sent for slow object store reads.',
       ),
       hedgesWon: counter(
         'stratalog_store_hedges_won_total',
-        'Second requests that were answered before the first.',
+        'Hedge requests that finished before the original request.',
       ),
     }
     this.hedging =
@@ -163,7 +157,7 @@ class Retrier {
     const controller = new AbortController()
     const onAbort = (): void => {
       const cause: unknown = call.signal?.reason
-      controller.abort(new OperatingError('closed', `Cannot ${call.operation}: given up`, cause))
+      controller.abort(new OperatingError('closed', `Cannot ${call.operation}: aborted`, cause))
     }
     if (call.signal?.aborted === true) onAbort()
     call.signal?.addEventListener('abort', onAbort)
@@ -211,7 +205,7 @@ class Retrier {
     } catch (error) {
       if (!(error instanceof OperatingError) || error.kind !== 'retry') throw error
       const tries = attempts === 1 ? '1 attempt' : `${attempts} attempts`
-      const message = `Cannot ${call.operation}: given up after ${tries}: ${error.message}`
+      const message = `Cannot ${call.operation}: failed after ${tries}: ${error.message}`
       throw new OperatingError('retry', message, error, error.gist)
     }
   }

@@ -24,10 +24,8 @@ export class StoreMetrics {
 
   constructor(telemetry: Telemetry) {
     this.#telemetry = telemetry
-    telemetry.gauge(
-      'stratalog_store_requests_running',
-      'Requests to the object store that are not answered.',
-      () => [...this.#running].map(([store, read]) => [{ store }, read()] as const),
+    telemetry.gauge('stratalog_store_requests_running', 'Object store requests in flight.', () =>
+      [...this.#running].map(([store, read]) => [{ store }, read()] as const),
     )
   }
 
@@ -40,13 +38,13 @@ export class StoreMetrics {
       requests: (operation, outcome) =>
         telemetry.counter(
           'stratalog_store_requests_total',
-          'Requests to the object store, by what came of them.',
+          'Object store requests, by operation and outcome.',
           { store, operation, outcome },
         ),
       seconds: (operation) =>
         telemetry.histogram(
           'stratalog_store_request_seconds',
-          'Time from a request to the object store to its answer.',
+          'Latency of object store requests.',
           LATENCY_BUCKETS_S,
           { store, operation },
         ),
@@ -58,7 +56,7 @@ export class StoreMetrics {
       scopeRequests: (scope, operation) =>
         telemetry.counter(
           'stratalog_store_scope_requests_total',
-          'Requests to the object store, by the topic that they were for.',
+          'Object store requests, by topic.',
           { store, scope, operation },
         ),
       scopeBytes: (scope, direction) =>

@@ -1,5 +1,5 @@
-// Redis in all the ways in which it can fail: each costs a few ten milliseconds at most, then
-// nothing, and two lines in the log. What it does when it works is for test/lanes/redis.
+// Tests Redis failure modes. Each may delay a read by tens of milliseconds until the link backs
+// off, and may log two lines. test/lanes/redis covers a healthy server.
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { openRedis, type RedisCache } from '../../../adapters/cache/redis.ts'
 import { createClock } from '../../../src/platform/clock.ts'
@@ -35,7 +35,7 @@ afterEach(async () => {
   cache?.close()
   cache = null
   await server.stop()
-  // The library complains by itself where nobody listens to its errors.
+  // ioredis writes to the console if an error has no listener.
   expect(complaint).not.toHaveBeenCalled()
 })
 
@@ -51,7 +51,7 @@ const isGreeted = (): Promise<unknown> =>
     (all) => all.length > 0,
   )
 
-/** How long a get takes, in ms; it must be a miss. */
+/** Asserts that a get misses and returns its duration in ms. */
 async function miss({ blocks }: RedisCache): Promise<number> {
   const start = performance.now()
   expect(await blocks.get('k#0')).toBe(null)
@@ -59,7 +59,7 @@ async function miss({ blocks }: RedisCache): Promise<number> {
 }
 
 describe('openRedis()', () => {
-  it('gives what Redis has, asks for no more than a block, and takes errors for a miss', async () => {
+  it('returns cached blocks, bounds the read, and treats errors as misses', async () => {
     server.answer = (...asked) => (asked[0] === 'getrange' ? bulk('block') : greeting(...asked))
     const { blocks } = open()
     await until(
@@ -97,14 +97,14 @@ describe('openRedis()', () => {
       expect(new Set(await Promise.all(gets))).toEqual(new Set([null]))
       expect(await quotas.spend('ada', 1, RATES)).toBe(null)
       waited += performance.now() - start
-      // Nothing is sent before the connection is ready, so it is asked until something goes wrong.
+      // Commands are dropped until the connection is ready, so poll until one fails.
       if (i === 0)
         await until(
           async () => (await redis.blocks.get('k#0'), lines.length),
           (count) => count > 0,
         )
     }
-    // Two hundred reads: some deadlines of 30 ms, and then nobody asks.
+    // Only a few of the 200 reads wait for the 30 ms timeout before the link backs off.
     expect(waited).toBeLessThan(3_000)
     for (const use of ['blocks', 'quotas']) {
       const told = lines.filter((line) => line.includes(`"use":"${use}"`))
@@ -112,7 +112,7 @@ describe('openRedis()', () => {
     }
   })
 
-  it('costs nothing when nobody listens, and is back when somebody does', async () => {
+  it('does not wait while Redis is down, and reconnects when it is back', async () => {
     const { port } = server
     await server.stop()
     const redis = open()
@@ -135,7 +135,7 @@ describe('openRedis()', () => {
     ])
   })
 
-  it('says nothing of a connection that was closed because it was idle', async () => {
+  it('does not log the close of an idle connection', async () => {
     server.answer = (...asked) => greeting(...asked) ?? bulk('x')
     const { blocks } = open()
     for (let i = 1; i <= 3; i++) {
@@ -150,7 +150,7 @@ describe('openRedis()', () => {
     expect(lines).toEqual([])
   })
 
-  it('rests longer each time while the connection does not last', async () => {
+  it('backs off further after each short-lived connection', async () => {
     server.answer = (...asked) =>
       asked[0] === 'getrange' ? (server.hangUp(), null) : greeting(...asked)
     const redis = open()
@@ -163,7 +163,7 @@ describe('openRedis()', () => {
     expect(server.connections).toBeLessThan(5)
   })
 
-  it('tells no secret of its URL', async () => {
+  it('never reveals the credentials in its URL', async () => {
     const said = '-ERR unknown command `auth`, with args beginning with: `hunter2`\r\n'
     server.answer = () => said
     open('ada:hunter2@')
@@ -189,7 +189,7 @@ describe('openRedis()', () => {
     }
   })
 
-  it('holds no more than a few blocks that nobody takes', async () => {
+  it('bounds the block writes in flight', async () => {
     server.answer = greeting
     const { blocks } = open()
     // Nothing is sent before the connection is ready.

@@ -1,30 +1,29 @@
-// A server that speaks as much of Redis' protocol as a test wants it to, in order to go wrong: it
-// keeps nothing, and the test says what it answers to which command. What Redis really does is
-// tested with a real one, in test/lanes/redis.
+// A scripted RESP server for injecting Redis failures. It stores nothing, and the test supplies
+// each reply. test/lanes/redis uses a real server.
 import { createServer, type Socket } from 'node:net'
 import { once } from 'node:events'
 
-/** What it says to a command, as it goes over the wire; null: nothing. */
+/** Returns the encoded reply to a command, or null to stay silent. */
 export type Answer = (command: string, socket: Socket) => string | null
 
-/** A server that listens. */
+/** A running RESP server. */
 export interface RespServer {
   readonly port: number
-  /** Commands that came, in order. */
+  /** Commands received, in order. */
   readonly commands: string[]
-  /** Connections that were made. */
+  /** Connections accepted so far. */
   readonly connections: number
   /** May be changed at any time. */
   answer: Answer
-  /** Closes all connections; new ones are still taken. */
+  /** Closes all connections but keeps listening. */
   hangUp(): void
   stop(): Promise<void>
 }
 
-/** A string as an answer. */
+/** Encodes a bulk string reply. */
 export const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`
 
-/** What every connection begins with when all is well; `null` for other commands. */
+/** Replies to the connection handshake. Returns null for other commands. */
 export const greeting: Answer = (command) =>
   command === 'info' ? bulk('redis_version:7.0.0\r\nloading:0\r\n') : null
 

@@ -1,5 +1,5 @@
-// A Worker that has nothing but blocks in the cache of its data centre: what is sent to a path is
-// put under it, and answered once that is done.
+// A test Worker that exposes its block cache over HTTP. It stores a request body under the
+// request's path and responds once the write has finished.
 import { waitUntil } from 'cloudflare:workers'
 import { openWebBlocks, type WebCache } from '../../../adapters/cache/web-blocks.ts'
 

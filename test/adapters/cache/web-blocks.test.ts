@@ -1,3 +1,4 @@
+// Tests the block cache on the Workers Cache API.
 import { Miniflare } from 'miniflare'
 import { expect, it } from 'vitest'
 import { openWebBlocks } from '../../../adapters/cache/web-blocks.ts'
@@ -30,7 +31,7 @@ keptBlocksContract('The Cache API in workerd', async (): Promise<KeptBlocksRig> 
   }
 })
 
-it('openWebBlocks() has nothing while its cache fails, and lets go of what it was lent', async () => {
+it('openWebBlocks() misses and releases buffers while the cache fails', async () => {
   const fails = (): Promise<never> => Promise.reject(new Error('no cache here'))
   const kept: Promise<unknown>[] = []
   const cache = { match: fails, put: fails }
@@ -42,7 +43,7 @@ it('openWebBlocks() has nothing while its cache fails, and lets go of what it wa
   expect([kept.length, done]).toEqual([1, 1])
 })
 
-it('openWebBlocks() takes nothing for a block that is empty or too large', async () => {
+it('openWebBlocks() treats an empty or oversized block as a miss', async () => {
   for (const length of [0, (1 << 20) + 1]) {
     const match = (): Promise<Response> => Promise.resolve(new Response(new Uint8Array(length)))
     const put = (): Promise<void> => Promise.resolve()

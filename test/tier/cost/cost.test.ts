@@ -1,3 +1,4 @@
+// Tests the cost model against provider examples and hand calculations.
 import { describe, expect, it } from 'vitest'
 import { GiB, MiB } from '../../../src/base/units.ts'
 import { MONTH_MS, planCost, requestsOfUpload } from '../../../src/tier/cost/cost.ts'
@@ -53,7 +54,7 @@ describe('usageCost() and storageCost()', () => {
     expect(storageCost(1e9, PRICES.r2)).toBeCloseTo(0.015, 10)
   })
 
-  it('count heads like gets, and nothing for nothing', () => {
+  it('price heads like gets, and zero usage at zero', () => {
     expect(usageCost({ ...none, head: 1000 }, PRICES.s3, 1).gets).toBeCloseTo(0.0004, 10)
     expect(usageCost(none, PRICES.s3, 1).total).toBe(0)
   })
@@ -73,7 +74,7 @@ describe('planCost()', () => {
     const seconds = 730 * 3600
     expect(chosen.storedBytes).toBe(7 * 86_400 * MiB)
     expect(chosen.storage).toBeCloseTo(((7 * 86_400) / 1024) * 0.023, 8)
-    // 20,531 segments of eight parts, a beginning, an end, and a head.
+    // 20,531 segments, each with eight parts, create, complete, and a head swap.
     expect(chosen.putRequests).toBeCloseTo((seconds / 128) * (8 + 2 + 1), 4)
     expect(chosen.puts).toBeCloseTo((chosen.putRequests / 1000) * 0.005, 8)
     expect(chosen.getRequests).toBeCloseTo(seconds + seconds / 128, 4)
@@ -99,7 +100,7 @@ describe('planCost()', () => {
     expect(outside.total / inside.total).toBeGreaterThan(5)
   })
 
-  it('counts what many quiet partitions make of an upload lag', () => {
+  it('counts the uploads that the lag limit forces on quiet partitions', () => {
     const quiet = { ...plan, partitions: 1000, uploadLagMs: 60_000, egressFraction: 0 }
     const { chosen } = planCost(quiet)
     expect(chosen.putRequests).toBeCloseTo(((1000 * MONTH_MS) / 60_000) * 2, 2)
@@ -125,14 +126,14 @@ describe('planCost()', () => {
     }
   })
 
-  it('takes a table of its own', () => {
+  it('accepts a custom price table', () => {
     const free = { ...PRICES.s3, storedGbMonth: 0, putsPer1000: 0, getsPer1000: 0, egressGb: 0 }
     expect(planCost({ ...plan, prices: { ...PRICES, s3: free } }).chosen.total).toBe(0)
   })
 })
 
 describe('requestsOfUpload()', () => {
-  it('is one put up to a part, and beginning, parts and end beyond', () => {
+  it('counts one put for a small object, else the parts plus two', () => {
     expect([0, 10, 11, 20, 21].map((size) => requestsOfUpload(size, 10))).toEqual([1, 1, 4, 4, 5])
   })
 })

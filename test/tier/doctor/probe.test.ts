@@ -1,3 +1,4 @@
+// Tests that the bucket checks pass healthy stores and detect injected faults.
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,16 +24,18 @@ const probing = (store: ObjectStore, stopped = new AbortController().signal) =>
     stopped,
   })
 
-/** What is not well, by check. */
+/** Returns the warnings and failures by check name. */
 const found = async (store: ObjectStore): Promise<Readonly<Record<string, string>>> => {
   const findings: Finding[] = []
   for await (const finding of probing(store)) findings.push(finding)
-  const ill = findings.filter(({ verdict }) => verdict !== 'ok')
-  return Object.fromEntries(ill.map(({ check, verdict, text }) => [check, `${verdict}: ${text}`]))
+  const problems = findings.filter(({ verdict }) => verdict !== 'ok')
+  return Object.fromEntries(
+    problems.map(({ check, verdict, text }) => [check, `${verdict}: ${text}`]),
+  )
 }
 
-/** A healthy store with something wrong. */
-const sick = (ill: (store: ObjectStore) => Partial<ObjectStore>): ObjectStore => {
+/** Creates a store with some methods replaced by faulty ones. */
+const faultyStore = (overrides: (store: ObjectStore) => Partial<ObjectStore>): ObjectStore => {
   const store = openMemoryStore()
   const bound: ObjectStore = {
     traits: store.traits,
@@ -43,7 +46,7 @@ const sick = (ill: (store: ObjectStore) => Partial<ObjectStore>): ObjectStore =>
     delete: (keys, call) => store.delete(keys, call),
     close: () => store.close(),
   }
-  return { ...bound, ...ill(bound) }
+  return { ...bound, ...overrides(bound) }
 }
 
 const refusal = (text: string) => (): Promise<never> =>
@@ -67,9 +70,9 @@ describe('probe()', () => {
     fs.rmSync(directory, { recursive: true })
   })
 
-  it('asks nothing more of a bucket that refuses', async () => {
+  it('stops if the bucket is inaccessible', async () => {
     let puts = 0
-    const store = sick(({ put }) => ({
+    const store = faultyStore(({ put }) => ({
       list: refusal('Cannot list: there is no such bucket; create it'),
       put: (...parameters) => {
         puts++
@@ -82,9 +85,9 @@ describe('probe()', () => {
     expect(puts).toBe(0)
   })
 
-  it('asks again when the store is busy', async () => {
+  it('retries when the store is busy', async () => {
     let lists = 0
-    const store = sick(({ list }) => ({
+    const store = faultyStore(({ list }) => ({
       list: async (options) => {
         if (lists++ === 0) throw new OperatingError('retry', 'Cannot list: the store is busy')
         return list(options)
@@ -93,16 +96,16 @@ describe('probe()', () => {
     expect(await found(store)).toEqual({})
   })
 
-  it('sees that conditions are not held', async () => {
-    const store = sick(({ put }) => ({ put: (key, body) => put(key, body) }))
+  it('detects ignored conditions', async () => {
+    const store = faultyStore(({ put }) => ({ put: (key, body) => put(key, body) }))
     const wrong = await found(store)
-    expect(wrong['create once']).toMatch(/^no: 10 of 10 puts that may only create came through/)
+    expect(wrong['create once']).toMatch(/^no: 10 of 10 puts that may only create succeeded/)
     expect(wrong['swap by token']).toMatch(/^no: 10 of 10 puts that have to match a token/)
   })
 
-  it('sees that a stale token passes, though of those who race one wins', async () => {
+  it('detects an accepted stale token even if the race has one winner', async () => {
     let conflicts = 0
-    const store = sick(({ put }) => ({
+    const store = faultyStore(({ put }) => ({
       put: async (key, body, options) => {
         const result = await put(key, body, options)
         if (result.outcome !== 'conflict' || ++conflicts <= 9) return result
@@ -112,27 +115,29 @@ describe('probe()', () => {
     expect(Object.keys(await found(store))).toEqual(['swap by token'])
   })
 
-  it('sees that nothing may be deleted, and says where the rest lies', async () => {
-    const store = sick(() => ({ delete: refusal('Cannot delete: access denied; grant it') }))
+  it('detects denied deletes and reports the leftover objects', async () => {
+    const store = faultyStore(() => ({ delete: refusal('Cannot delete: access denied; grant it') }))
     const wrong = await found(store)
     expect(Object.keys(wrong)).toEqual(['delete', 'cleaning up'])
     expect(wrong['delete']).toMatch(/^no: Cannot delete: access denied; grant it; without it/)
     expect(wrong['cleaning up']).toContain('delete memory:/doctor-1/ by other means')
   })
 
-  it('sees a clock that is an hour off', async () => {
-    const store = sick(({ head }) => ({
+  it('detects an hour of clock skew', async () => {
+    const store = faultyStore(({ head }) => ({
       head: async (key) => {
         const info = await head(key)
         return info && { ...info, modifiedMs: info.modifiedMs + HOUR_MS }
       },
     }))
     const wrong = await found(store)
-    expect(wrong['clock']).toMatch(/^warn: its clock is 60 min ahead of ours; set ours right/)
+    expect(wrong['clock']).toMatch(
+      /^warn: its clock is 60 min ahead of ours; synchronize the clocks/,
+    )
   })
 
-  it('sees bytes that come back wrong', async () => {
-    const flip = sick(({ get }) => ({
+  it('detects corrupted reads', async () => {
+    const flip = faultyStore(({ get }) => ({
       get: async (key, options) => {
         const got = await get(key, options)
         if (got !== null && got.bytes.length > 5_000) got.bytes[4_000] = 7 ^ (got.bytes[4_000] ?? 0)
@@ -140,24 +145,24 @@ describe('probe()', () => {
       },
     }))
     const wrong = await found(flip)
-    expect(wrong['put and read']).toBe('no: the bytes that come back are not those that were put')
-    expect(wrong['large object']).toBe('no: an object of several parts comes back altered')
+    expect(wrong['put and read']).toBe('no: a read returned different bytes than were written')
+    expect(wrong['large object']).toBe('no: a multipart object was read back corrupted')
   })
 
-  it('sees that ranges are ignored', async () => {
-    const store = sick(({ get }) => ({ get: (key) => get(key) }))
+  it('detects ignored ranges', async () => {
+    const store = faultyStore(({ get }) => ({ get: (key) => get(key) }))
     expect((await found(store))['put and read']).toMatch(/^no: a range inside comes back wrong/)
   })
 
-  it('sees listings in another order, and pages that repeat', async () => {
-    const reversed = sick(({ list }) => ({
+  it('detects unsorted listings and broken pagination', async () => {
+    const reversed = faultyStore(({ list }) => ({
       list: async (options) => {
         const { objects, next } = await list(options)
         return { objects: objects.toReversed(), next }
       },
     }))
-    expect((await found(reversed))['list']).toMatch(/^no: listings are not in the order of bytes/)
-    const losing = sick(({ list }) => ({
+    expect((await found(reversed))['list']).toMatch(/^no: listings are not in byte order/)
+    const losing = faultyStore(({ list }) => ({
       list: async (options) => {
         const { objects, next } = await list(options)
         return { objects: options.cursor === undefined ? objects : objects.slice(1), next }
@@ -166,15 +171,15 @@ describe('probe()', () => {
     expect((await found(losing))['list']).toMatch(/^no: a listing of several pages loses/)
   })
 
-  it('sees tokens that differ by how they are asked for', async () => {
-    const store = sick(({ head }) => ({
+  it('detects tokens that differ between operations', async () => {
+    const store = faultyStore(({ head }) => ({
       head: async (key) => {
         const info = await head(key)
         return info && { ...info, token: `"${info.token}"` }
       },
     }))
     const wrong = await found(store)
-    expect(wrong['tokens']).toMatch(/^no: put, head, get and list tell different tokens/)
+    expect(wrong['tokens']).toMatch(/^no: put, head, get and list return different tokens/)
   })
 
   it('removes what it wrote when it is stopped', async () => {
@@ -184,7 +189,7 @@ describe('probe()', () => {
     await findings.next()
     await findings.next()
     stop.abort()
-    await expect(findings.next()).rejects.toThrow('the caller has given it up')
+    await expect(findings.next()).rejects.toThrow('the caller aborted the request')
     expect((await store.list({ prefix: '', limit: 10 })).objects).toEqual([])
   })
 })

@@ -1,4 +1,4 @@
-// Reads of several stores of which one never answers.
+// Tests read failover when one store never responds.
 import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { must } from '../../../src/base/assert.ts'
@@ -6,7 +6,7 @@ import { FailoverStore, StoreHealth } from '../../../src/tier/store/failover.ts'
 import { Frost, freezing } from '../../broker/frozen.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 
-test('FailoverStore waits a second for a frozen store, and then asks it last', async () => {
+test('FailoverStore waits a second for an unresponsive store, then tries it last', async () => {
   const scheduler = new Scheduler()
   const objects = openMemoryStore()
   await objects.put('key', Uint8Array.of(7))

@@ -1,3 +1,4 @@
+// Tests the timing, error handling and budget of hedged reads.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
@@ -11,9 +12,9 @@ interface Rig {
   readonly scheduler: Scheduler
   readonly hedging: Hedging
   readonly counts: { hedges: { value: number }; hedgesWon: { value: number } }
-  /** Reads once: the nth request is answered after the nth time, with the nth value. */
+  /** Runs one read. Each pair gives the delay and result of one request. */
   read(answers: readonly (readonly [number, unknown])[], size?: number): Promise<unknown>
-  /** Requests that were ended because they were not wanted any more. */
+  /** Counts the aborted requests. */
   aborted(): number
 }
 
@@ -47,13 +48,13 @@ const broken = new OperatingError('retry', 'broken')
 const refused = new OperatingError('refused', 'no')
 
 describe('Hedging', () => {
-  it('asks once when the answer comes in time', async () => {
+  it('does not hedge a fast read', async () => {
     const { scheduler, counts, read, aborted } = make()
     expect(await scheduler.settle(read([[199, 'one']]))).toBe('one')
     expect([counts.hedges.value, aborted(), scheduler.pending]).toEqual([0, 0, 0])
   })
 
-  it('takes the second answer when it is the first to come, and ends the other request', async () => {
+  it('uses the hedge if it finishes first, and aborts the original', async () => {
     const { scheduler, counts, read, aborted } = make()
     const slow = read([
       [5000, 'one'],
@@ -64,7 +65,7 @@ describe('Hedging', () => {
     expect([counts.hedges.value, counts.hedgesWon.value]).toEqual([1, 1])
   })
 
-  it('takes the first answer when it comes after all', async () => {
+  it('uses the original if it finishes before the hedge', async () => {
     const { scheduler, counts, read, aborted } = make()
     const slow = read([
       [220, 'one'],
@@ -98,7 +99,7 @@ describe('Hedging', () => {
     expect([scheduler.nowMs, counts.hedges.value]).toEqual([10, 0])
   })
 
-  it('fails at once with what both would meet', async () => {
+  it('fails at once on an error that would affect both requests', async () => {
     const { scheduler, read, aborted } = make()
     const slow = read([
       [5000, 'one'],
@@ -108,7 +109,7 @@ describe('Hedging', () => {
     expect([scheduler.nowMs, aborted()]).toEqual([250, 1])
   })
 
-  it('learns what is late for reads of each size, and does not unlearn it by hedging', async () => {
+  it('learns a delay per size class that hedging does not erode', async () => {
     const { scheduler, hedging, read } = make()
     const prng = new Prng(4)
     const answer = (): [number, string] => [prng.between(10, 110), 'x']
@@ -124,7 +125,7 @@ describe('Hedging', () => {
     expect(hedging.delayMs(-1)).toBe(200)
   })
 
-  it('sinks to the 90th percentile at worst by what it has cut short', async () => {
+  it('keeps the delay at or above the p90 despite aborted reads', async () => {
     const { scheduler, hedging, read } = make()
     const prng = new Prng(6)
     const took = (): number => (prng.chance(0.12) ? 1000 : 40 + 10 * prng.float())
@@ -137,7 +138,7 @@ describe('Hedging', () => {
     expect(patient).toBeGreaterThan(4000)
   })
 
-  it('takes a read that got no answer in time for a late one', async () => {
+  it('records a timeout as a slow read', async () => {
     const { scheduler, hedging } = make()
     for (let i = 0; i < 32; i++) {
       const abort = new AbortController()
@@ -148,16 +149,16 @@ describe('Hedging', () => {
     expect(hedging.delayMs(KIB)).toBe(3000)
   })
 
-  it('does not wait less than the least', async () => {
+  it('respects the minimum delay', async () => {
     const { scheduler, hedging, read } = make()
     for (let i = 0; i < 50; i++) await scheduler.settle(read([[1, 'x']]))
     expect(hedging.delayMs(KIB)).toBe(20)
   })
 
-  it('does not double what a slow store has to do', async () => {
+  it('does not double the load on a slow store', async () => {
     const { scheduler, counts, read } = make()
     for (let i = 0; i < 100; i++) await scheduler.settle(read([[30, 'x']]))
-    // It grows slower faster than any percentile can tell.
+    // Latency rises faster than the percentile can follow.
     for (let i = 1; i <= 1000; i++) {
       const late: [number, string] = [30 + i * 20, 'x']
       await scheduler.settle(read([late, late]))

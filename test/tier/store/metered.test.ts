@@ -1,3 +1,4 @@
+// Tests the request and byte counts of a metered store.
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { createTelemetry } from '../../../src/platform/telemetry.ts'
@@ -85,7 +86,7 @@ describe('metered()', () => {
     }
   })
 
-  it('tells how many requests are running', async () => {
+  it('reports the requests in flight', async () => {
     const { scheduler, store, sample } = make()
     const both = Promise.all([store.get('a'), store.get('b')])
     expect([store.running, sample('stratalog_store_requests_running', {})]).toEqual([2, 2])
@@ -93,7 +94,7 @@ describe('metered()', () => {
     expect([store.running, sample('stratalog_store_requests_running', {})]).toEqual([0, 0])
   })
 
-  it('attributes requests to scopes, of which it knows a bounded number', async () => {
+  it('attributes requests to a bounded number of scopes', async () => {
     const { scheduler, store, sample } = make()
     const run = async (): Promise<void> => {
       await store.get('x')
@@ -124,7 +125,7 @@ describe('metered()', () => {
     expect([store.counts.put, store.counts.putRequests]).toEqual([1, 5])
   })
 
-  it('sees every attempt from below what retries, for the right topic', async () => {
+  it('attributes every retry to its topic', async () => {
     const { scheduler, bucket, store, telemetry } = make()
     const prng = new Prng(2)
     const retried = retrying(store, {

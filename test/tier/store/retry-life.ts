@@ -1,7 +1,7 @@
-// A seeded life of three clients that retry over one faulty bucket: they append to a shared object
-// by compare-and-swap, create, overwrite, read, list and delete objects of their own. What each was
-// told is checked against the bucket at the end: nothing confirmed is missing or there twice, no
-// call outlives its deadline or its attempts. A flaw can be planted, to show that it is found.
+// A seeded simulation of three retrying clients on a faulty bucket. They append to a shared object
+// by compare-and-swap, and create, overwrite, read, list and delete their own objects. No
+// acknowledged write may be lost or duplicated, and no call may exceed its deadline or attempt
+// limit. Injected flaws prove that the checks work.
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
@@ -11,17 +11,17 @@ import { QuietTelemetry } from '../../log/store-harness.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 
-/** A mistake that a life must bring to light. */
+/** An injected bug that the simulation must detect. */
 export type Flaw = 'none' | 'believes its repeat' | 'never gives up' | 'does not read again'
 
-/** What a life came to. */
+/** The result of one simulation. */
 export interface Life {
   readonly violations: readonly string[]
   readonly bucket: SimBucket
   readonly calls: number
   readonly hedges: number
   readonly failed: number
-  /** Refused puts of which an earlier attempt was the one. */
+  /** Puts whose condition failed because their own earlier attempt had succeeded. */
   readonly own: number
 }
 
@@ -38,7 +38,7 @@ export const LIMITS = {
 const encode = (value: string): Uint8Array => new TextEncoder().encode(value)
 const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
 
-/** Lives once. */
+/** Runs one simulation. */
 export async function live(seed: number, flaw: Flaw = 'none'): Promise<Life> {
   const scheduler = new Scheduler({ shuffle: new Prng(seed + 1) })
   const prng = new Prng(seed)
@@ -79,7 +79,7 @@ export async function live(seed: number, flaw: Flaw = 'none'): Promise<Life> {
   }
 }
 
-/** What is wrong with the shared object. */
+/** Returns the invariant violations in the shared object. */
 function judge(bucket: SimBucket, clients: readonly Client[]): string[] {
   const wrong: string[] = []
   const lines = decode(bucket.peek('head') ?? new Uint8Array(0))
@@ -113,10 +113,10 @@ class Client {
   readonly #scheduler: Scheduler
   readonly #name: string
   readonly #flaw: Flaw
-  /** Requests that the store below was sent since the last call began. */
+  /** Requests sent since the current call began. */
   #sent = 0
   #late = false
-  /** What the client knows of its own objects. */
+  /** The expected contents of this client's objects. */
   readonly #objects = new Map<string, string>()
 
   constructor(bucket: SimBucket, scheduler: Scheduler, prng: Prng, index: number, flaw: Flaw) {
@@ -147,7 +147,7 @@ class Client {
     this.store = retrying(counted, options)
   }
 
-  /** `late` says whether a put or delete that was given up may still happen. */
+  /** `late` is whether an abandoned put or delete can still take effect. */
   async run(late: boolean): Promise<void> {
     this.#late = late
     for (let i = 0; i < 14; i++) {
@@ -161,7 +161,7 @@ class Client {
     await this.store.close()
   }
 
-  /** One line more in the shared object, once and only once. */
+  /** Appends a line to the shared object exactly once. */
   async #append(line: string): Promise<void> {
     this.tried.push(line)
     for (let round = 0; round < 6; round++) {
@@ -208,7 +208,7 @@ class Client {
     if (put === 'failed') return
     const got = await this.#call(() => this.store.get(key))
     if (got === 'failed') return
-    // A store may refuse though nobody was there; what it has is ours or nothing.
+    // A store may reject a create spuriously, so the object is either ours or absent.
     if (got === null && put.outcome === 'ok') this.violations.push(`${key} was created and is gone`)
     if (got !== null && decode(got.bytes) !== value) this.violations.push(`${key} is not ours`)
     if (got !== null && put.outcome !== 'ok') {
@@ -256,7 +256,7 @@ class Client {
     if (text !== value) this.violations.push(`${key} is ${text}, not ${value}, was ${before}`)
   }
 
-  /** Makes a call and judges its length; `failed` when it gave up. */
+  /** Runs a call and checks its limits. Returns `failed` if it ran out of retries. */
   async #call<T>(run: () => Promise<T>): Promise<T | 'failed'> {
     this.calls++
     this.#sent = 0

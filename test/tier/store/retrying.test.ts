@@ -1,3 +1,4 @@
+// Tests retries, deadlines and aborts, directly and in seeded simulations.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
@@ -36,7 +37,7 @@ const make = (change: Partial<RetryingOptions> = {}, below?: ObjectStore): Rig =
   return { scheduler, bucket, store, below: under }
 }
 
-/** A store with nothing that is optional, and nothing in it. */
+/** An empty store without the optional methods. */
 const bare = (): ObjectStore => ({
   traits: make().bucket.traits,
   put: async () => ({ outcome: 'exists' }),
@@ -51,7 +52,7 @@ const text = (value: string): Uint8Array => new TextEncoder().encode(value)
 const absent = { condition: { kind: 'absent' } } as const
 
 describe('retrying()', () => {
-  it('repeats what may succeed later, at most so often, and says how often', async () => {
+  it('retries up to the attempt limit and reports the count', async () => {
     const { scheduler, bucket, store } = make()
     bucket.faults.failNth('get', 1, 'before')
     bucket.faults.failNth('get', 1, 'throttle')
@@ -59,7 +60,7 @@ describe('retrying()', () => {
     expect([bucket.requests.get, store.counts.retries.value]).toEqual([3, 2])
     bucket.faults.window('outage', 0)
     const failing = scheduler.settle(store.head('k'))
-    await expect(failing).rejects.toThrow('Cannot head k: given up after 5 attempts: Cannot head')
+    await expect(failing).rejects.toThrow('Cannot head k: failed after 5 attempts: Cannot head')
     expect(bucket.requests.head).toBe(5)
   })
 
@@ -74,7 +75,7 @@ describe('retrying()', () => {
     expect(calls).toBe(1)
   })
 
-  it('gives an attempt up that is not answered, even one that ignores its signal', async () => {
+  it('times out an attempt even if it ignores its signal', async () => {
     const { scheduler, bucket, store } = make()
     bucket.faults.failNth('get', 1, 'mute')
     await scheduler.settle(store.get('k'))
@@ -88,7 +89,7 @@ describe('retrying()', () => {
     expect(deaf.scheduler.pending).toBe(0)
   })
 
-  it('gives bytes time to travel', async () => {
+  it('extends the timeout by the transfer time', async () => {
     const { scheduler, bucket, store } = make()
     bucket.faults.failNth('put', 1, 'mute')
     await scheduler.settle(store.put('k', new Uint8Array(10 * 1024 * 1024)))
@@ -120,7 +121,7 @@ describe('retrying()', () => {
     }
   })
 
-  it('close() ends what runs, and refuses what comes, and closes what is below', async () => {
+  it('close() aborts running calls, rejects new ones and closes the inner store', async () => {
     const { scheduler, bucket, store, below } = make()
     bucket.faults.window('silence', 0)
     const running = kindOf(store.get('k'))
@@ -132,7 +133,7 @@ describe('retrying()', () => {
     expect(scheduler.pending).toBe(0)
   })
 
-  it('over() is the same above another view, whose close() closes nothing', async () => {
+  it('over() retries on another view, whose close() does nothing', async () => {
     const { scheduler, bucket, store } = make()
     const view = store.over(bucket.connect())
     bucket.faults.failNth('get', 1, 'before')
@@ -144,7 +145,7 @@ describe('retrying()', () => {
     expect(await kindOf(view.get('k'))).toBe('closed')
   })
 
-  it('says that a refused put may be its own when an attempt was lost, and only then', async () => {
+  it('sets mayBeOwn only after an attempt with an unknown outcome', async () => {
     const { scheduler, bucket, store } = make()
     bucket.faults.failNth('put', 1, 'lost')
     const first = await scheduler.settle(store.put('k', text('1'), absent))
@@ -184,7 +185,7 @@ describe('retrying() a put from a source', () => {
     },
   })
 
-  it('reads it again for each attempt', async () => {
+  it('rereads the source for each attempt', async () => {
     const { scheduler, bucket, store } = make()
     const whole = new Prng(2).bytes(9_000_000)
     bucket.faults.failNth('put', 1, 'before')
@@ -196,7 +197,7 @@ describe('retrying() a put from a source', () => {
     expect(Buffer.compare(bucket.peek('k') ?? text(''), whole)).toBe(0)
   })
 
-  it('lets a store that ignores its signal read no more of it', async () => {
+  it('blocks source reads from an aborted attempt', async () => {
     const refused: string[] = []
     const read = async (source: ObjectSource, from: number): Promise<void> => {
       refused.push(await kindOf(source.read(from, from + 1)))
@@ -217,7 +218,7 @@ describe('retrying() a put from a source', () => {
     expect(refused).toEqual(['none', 'closed'])
   })
 
-  it('ends at once when it is given up, and its owner can wait for the reads', async () => {
+  it('rejects at once on abort and lets the owner await pending reads', async () => {
     const { scheduler, store } = make()
     let reading = 0
     let begun = 0
@@ -287,7 +288,7 @@ describe('retrying() over a faulty store, in 400 seeded lives', () => {
     },
   )
 
-  it('does the same again for the same seed', async () => {
+  it('is deterministic for a seed', async () => {
     const [one, two] = [await live(5), await live(5)]
     expect(two.bucket.snapshot()).toEqual(one.bucket.snapshot())
     expect(two.bucket.requests).toEqual(one.bucket.requests)
