@@ -1,10 +1,9 @@
-// Azure Blob Storage as an object store of block blobs, whoever sends its requests: the SDK for
-// brokers, our own REST for Workers, both behind the AzureApi. The container checks the MD5 of what
-// it takes.
+// The object store driver for Azure block blobs. It works over any AzureApi: the SDK on brokers,
+// REST in Workers. The service verifies the MD5 of uploads.
 //
-// A lost race to create is 409, a stale ETag 412. Blocks belong to the blob's name, not to an
-// upload: who commits first discards what others have sent, who then find their list invalid.
-// Azure forgets blocks that nobody commits after a week, so there are no uploads to drop.
+// Losing a create race returns 409, and a stale ETag 412. Staged blocks belong to the blob name,
+// not to an upload, so the first commit discards other writers' blocks and invalidates their block
+// lists. Azure deletes uncommitted blocks after a week, so there is no `dropUploads`.
 import type {
   GetOptions,
   ListOptions,
@@ -14,70 +13,48 @@ import type {
   ObjectSource,
   ObjectStore,
   PutCondition,
-  PutOptions,
   PutResult,
-  StoreCall,
   StoreTraits,
 } from '../../../src/ports/object-store.ts'
-import { Calls } from '../shared/calls.ts'
 import { deleteEach } from '../shared/deletes.ts'
 import {
-  AnswerError,
-  doing,
-  means,
-  storeError,
-  type StoreAction,
-  type StoreWords,
-} from '../shared/failure.ts'
-import { base64, intoOf, utf8 } from '../shared/http.ts'
-import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
+  infoFromEtag,
+  isMissing,
+  nullIfMissing,
+  storeFromDriver,
+  type PutTarget,
+  type StoreDriver,
+} from '../shared/driver.ts'
+import { AnswerError, means, type StoreWords } from '../shared/failure.ts'
+import { base64, utf8, type Into } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { AzureApi, AzureConditions } from './api.ts'
 
-/** How a store behaves; all has a default. */
+/** Upload options of an Azure store. */
 export interface AzureStoreOptions {
-  /** Bytes of a block, a multiple of 1 MiB; 8 MiB if absent. */
+  /** Block size, a multiple of 1 MiB. Defaults to 8 MiB. */
   readonly partBytes?: number
-  /** Blocks that are sent at the same time; 2 if absent. */
+  /** Blocks uploaded concurrently. Defaults to 2. */
   readonly partsAtOnce?: number
 }
 
 const BLOCKS_MAX = 50_000
 
-/** The store over `api`, a container of an account. */
+/** Creates an ObjectStore for one container. */
 export function azureStore(
   api: AzureApi,
-  place: { readonly account: string; readonly container: string },
+  location: { readonly account: string; readonly container: string },
   options: AzureStoreOptions,
 ): ObjectStore {
-  const store = new AzureStore(api, place, options)
-  const sign = api.sign?.bind(api)
-  return sign === undefined ? store : withSign(store, sign)
+  return storeFromDriver(new AzureDriver(api, location, options))
 }
 
-/** Where nothing can sign the store has no `sign` at all. */
-function withSign(store: AzureStore, sign: NonNullable<AzureApi['sign']>): ObjectStore {
-  return {
-    traits: store.traits,
-    put: (key, body, options) => store.put(key, body, options),
-    get: (key, options) => store.get(key, options),
-    head: (key, call) => store.head(key, call),
-    list: (options) => store.list(options),
-    delete: (keys, call) => store.delete(keys, call),
-    sign: (key, ttlMs) => {
-      assertKey(key)
-      return store.run('sign', key, undefined, () => sign(key, ttlMs))
-    },
-    close: () => store.close(),
-  }
-}
-
-class AzureStore implements ObjectStore {
+class AzureDriver implements StoreDriver {
   readonly traits: StoreTraits
+  readonly hints: StoreWords
+  readonly sign?: (key: string, ttlMs: number) => Promise<string>
   readonly #api: AzureApi
   readonly #limits: PartLimits
-  readonly #words: StoreWords
-  readonly #calls = new Calls()
 
   constructor(
     api: AzureApi,
@@ -86,12 +63,13 @@ class AzureStore implements ObjectStore {
   ) {
     const url = `az://${account}/${container}`
     this.#api = api
+    if (api.sign !== undefined) this.sign = api.sign.bind(api)
     this.#limits = {
       partBytes: options.partBytes ?? 8 << 20,
       atOnce: options.partsAtOnce ?? 2,
       partsMax: BLOCKS_MAX,
     }
-    this.#words = {
+    this.hints = {
       url,
       bucket: 'container',
       credentials: 'check the account and its key, SAS or identity',
@@ -107,111 +85,63 @@ class AzureStore implements ObjectStore {
     this.traits = { kind: 'azure', url, ...conditions, rewriteMs: 0 }
   }
 
-  put(key: string, body: Uint8Array | ObjectSource, options: PutOptions = {}): Promise<PutResult> {
-    assertKey(key)
-    return this.run('write', key, options, async (signal) => {
-      const { condition } = options
-      try {
-        const sent = await sendBody(body, this.#limits.partBytes, signal, {
-          whole: (bytes) => this.#putWhole(key, bytes, condition, signal),
-          parts: (source) => this.#putBlocks(key, source, condition, signal),
-        })
-        return { outcome: 'ok', ...sent }
-      } catch (error) {
-        if (condition !== undefined && isLost(error, condition)) {
-          return { outcome: condition.kind === 'absent' ? 'exists' : 'conflict' }
-        }
-        throw error
-      }
+  async put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult> {
+    const sent = await sendBody(body, this.#limits.partBytes, target.signal, {
+      whole: (bytes) => this.#putWhole(bytes, target),
+      parts: (source) => this.#putBlocks(source, target),
     })
+    return { outcome: 'ok', ...sent }
   }
 
-  get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    assertKey(key)
-    return this.run('read', key, options, async (signal) => {
-      const { range } = options
-      try {
-        if (!isEmptyRange(range)) {
-          const { bytes, etag } = await this.#api.get(key, range, signal, intoOf(options))
-          return { bytes, token: etag }
-        }
-      } catch (error) {
-        if (isAbsent(error)) return null
-        if (!(error instanceof AnswerError && error.status === 416)) throw error
-      }
-      const found = await this.#find(key, signal)
-      return found && { bytes: new Uint8Array(0), token: found.token }
-    })
+  isConditionFailure(error: unknown, condition: PutCondition): boolean {
+    if (means(error, 'lost')) return true
+    return condition.kind === 'match' ? isMissing(error) : isNoOverwrite(error)
   }
 
-  head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    assertKey(key)
-    return this.run('read', key, call, (signal) => this.#find(key, signal))
-  }
-
-  list(options: ListOptions): Promise<ObjectPage> {
-    assertListing(options)
-    const { prefix, cursor, limit } = options
-    return this.run('list', prefix, options, async (signal) => {
-      const page = await this.#api.list({ prefix, cursor, limit }, signal)
-      const objects = page.objects.map(({ key, size, etag, modifiedMs }) => {
-        return { key, size, token: etag, modifiedMs }
-      })
-      return { objects, next: page.next }
-    })
-  }
-
-  delete(keys: readonly string[], call?: StoreCall): Promise<void> {
-    for (const key of keys) assertKey(key)
-    return this.run('delete', keys[0] ?? '', call, (signal) =>
-      deleteEach(keys, (key) => this.#api.delete(key, signal).catch(unlessAbsent)),
-    )
-  }
-
-  async close(): Promise<void> {
-    await this.#calls.close()
-    this.#api.close()
-  }
-
-  /** Runs one operation, with its failures in the port's words. */
-  run<T>(
-    action: StoreAction,
+  async get(
     key: string,
-    call: StoreCall | undefined,
-    task: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    return this.#calls.run(doing(this.#words, action, key), call, (signal) =>
-      task(signal).catch((error: unknown) => {
-        throw storeError(this.#words, action, key, error)
-      }),
-    )
+    range: GetOptions['range'],
+    signal: AbortSignal,
+    into?: Into,
+  ): Promise<ObjectBytes> {
+    const { bytes, etag } = await this.#api.get(key, range, signal, into)
+    return { bytes, token: etag }
   }
 
-  async #find(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
-    try {
-      const { size, etag, modifiedMs } = await this.#api.head(key, signal)
-      return { size, token: etag, modifiedMs }
-    } catch (error) {
-      if (isAbsent(error)) return null
-      throw error
+  head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    return this.#api.head(key, signal).then(infoFromEtag, nullIfMissing)
+  }
+
+  async list({ prefix, cursor, limit }: ListOptions, signal: AbortSignal): Promise<ObjectPage> {
+    const { objects, next } = await this.#api.list({ prefix, cursor, limit }, signal)
+    return {
+      objects: objects.map((object) => ({ key: object.key, ...infoFromEtag(object) })),
+      next,
     }
   }
 
+  async delete(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    await deleteEach(keys, (key) => this.#api.delete(key, signal).catch(nullIfMissing))
+  }
+
+  close(): void {
+    this.#api.close()
+  }
+
   async #putWhole(
-    key: string,
     bytes: Uint8Array,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
+    { key, condition, signal }: PutTarget,
   ): Promise<{ readonly token: string; readonly checked: boolean }> {
-    const how = { md5: await this.#api.md5(bytes), conditions: conditionsOf(condition) }
-    return { token: await this.#api.put(key, bytes, how, signal), checked: how.md5 !== null }
+    const options = { md5: await this.#api.md5(bytes), conditions: conditionsOf(condition) }
+    return {
+      token: await this.#api.put(key, bytes, options, signal),
+      checked: options.md5 !== null,
+    }
   }
 
   async #putBlocks(
-    key: string,
     source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
+    { key, condition, signal }: PutTarget,
   ): Promise<{ readonly token: string; readonly checked: boolean }> {
     const upload = crypto.randomUUID()
     const ids: string[] = []
@@ -227,19 +157,19 @@ class AzureStore implements ObjectStore {
       const token = await this.#api.commit(key, ids, conditionsOf(condition), signal)
       return { token, checked }
     } catch (error) {
-      return this.#discarded(key, condition, error, signal)
+      return this.#throwCommitError(key, condition, error, signal)
     }
   }
 
-  /** Tells a lost race from blocks that are gone: whoever committed has discarded ours. */
-  async #discarded(
+  /** Rethrows a commit error. If a competing commit broke the condition, throws a 412 instead. */
+  async #throwCommitError(
     key: string,
     condition: PutCondition | undefined,
     error: unknown,
     signal: AbortSignal,
   ): Promise<never> {
     if (!(error instanceof AnswerError && error.code === 'InvalidBlockList')) throw error
-    const found = await this.#find(key, signal)
+    const found = await this.head(key, signal)
     const isMet = condition?.kind === 'absent' ? found === null : found?.token === condition?.token
     if (condition !== undefined && !isMet) {
       throw new AnswerError({ status: 412, code: 'ConditionNotMet' }, error)
@@ -254,15 +184,6 @@ function conditionsOf(condition: PutCondition | undefined): AzureConditions {
   return { ifMatch: condition.token }
 }
 
-const isAbsent = (error: unknown): boolean => means(error, 'missing')
-
-const unlessAbsent = (error: unknown): void => {
-  if (!isAbsent(error)) throw error
-}
-
-const isLost = (error: unknown, condition: PutCondition): boolean =>
-  means(error, 'lost') || (condition.kind === 'match' ? isAbsent(error) : isNoOverwrite(error))
-
-/** A SAS that may create but not write is refused where there is an object. */
+/** Azure returns this error if the blob exists and the SAS allows Create but not Write. */
 const isNoOverwrite = (error: unknown): boolean =>
   error instanceof AnswerError && error.code === 'UnauthorizedBlobOverwrite'

@@ -1,10 +1,10 @@
-// S3 as an object store, whoever sends its requests: conditions, ranges, uploads in parts, and how
-// S3-compatible servers differ. Three differences matter.
-//
-// Ceph takes an ETag of If-Match only without quotes, others may want them: when a swap fails
-// although the object has the token, the other form is tried, and kept if it works. Ceph ignores
-// conditions when parts are joined: the object is looked at just before, which leaves a moment
-// that only unique keys close. Some delete only one object at a time: then it is one at a time.
+// The object store driver for S3. It works over any S3Api and handles three differences between
+// S3-compatible servers:
+// - Ceph needs an unquoted ETag in If-Match, while others may need quotes. If a swap fails although
+//   the token matches, the driver tries the other form and remembers it.
+// - Ceph ignores conditions on multipart completion, so the driver checks the object first. That
+//   leaves a race, which only unique keys avoid.
+// - Some servers lack DeleteObjects. The driver then deletes keys individually.
 import type {
   GetOptions,
   ListOptions,
@@ -14,57 +14,53 @@ import type {
   ObjectSource,
   ObjectStore,
   PutCondition,
-  PutOptions,
   PutResult,
-  StoreCall,
   StoreTraits,
 } from '../../../src/ports/object-store.ts'
-import { Calls } from '../shared/calls.ts'
 import { deleteEach } from '../shared/deletes.ts'
 import {
-  AnswerError,
-  doing,
-  means,
-  storeError,
-  type StoreAction,
-  type StoreWords,
-} from '../shared/failure.ts'
-import { intoOf } from '../shared/http.ts'
-import { assertKey, assertListing, isEmptyRange } from '../shared/keys.ts'
+  infoFromEtag,
+  isMissing,
+  nullIfMissing,
+  storeFromDriver,
+  type PutTarget,
+  type StoreDriver,
+} from '../shared/driver.ts'
+import { AnswerError, means, type StoreWords } from '../shared/failure.ts'
+import { rangeHeader, type Into } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
-import type { S3Api, S3Conditions, S3Head, S3Part, S3UploadId } from './api.ts'
+import type { S3Api, S3Conditions, S3Part, S3UploadId } from './api.ts'
 import { UPLOAD_UNFIT } from './part-sums.ts'
 
-/** How an S3 store behaves; all has a default. */
+/** Upload options of an S3 store. */
 export interface S3StoreOptions {
-  /** Bytes of a part of an upload, a multiple of 1 MiB and at least 5 MiB; 8 MiB if absent. */
+  /** Part size, a multiple of 1 MiB and at least 5 MiB. Defaults to 8 MiB. */
   readonly partBytes?: number
-  /** Parts that are sent at the same time; 2 if absent. */
+  /** Parts uploaded concurrently. Defaults to 2. */
   readonly partsAtOnce?: number
-  /** Whether the bucket says itself that puts were checked: yes if absent. */
+  /** The value of `checked` in put results. Defaults to true. */
   readonly checksPuts?: boolean
 }
 
 const PARTS_MAX = 10_000
 const KEYS_PER_DELETE = 1_000
 
-/** The store over `api`, a bucket called `bucket`. */
+/** Creates an ObjectStore for one bucket. `credentials` is the hint for authentication errors. */
 export function s3Store(
   api: S3Api,
   bucket: string,
   options: S3StoreOptions & { readonly credentials: string },
 ): ObjectStore {
-  return new S3Store(api, bucket, options)
+  return storeFromDriver(new S3Driver(api, bucket, options))
 }
 
-class S3Store implements ObjectStore {
+class S3Driver implements StoreDriver {
   readonly traits: StoreTraits
+  readonly hints: StoreWords
   readonly #api: S3Api
-  readonly #words: StoreWords
   readonly #limits: PartLimits
   readonly #checked: boolean
-  readonly #calls = new Calls()
-  /** Whether If-Match wants the ETag's quotes. */
+  /** Whether the server needs a quoted ETag in If-Match. */
   #quotes = false
   #deletesMany = true
 
@@ -81,7 +77,7 @@ class S3Store implements ObjectStore {
       atOnce: options.partsAtOnce ?? 2,
       partsMax: PARTS_MAX,
     }
-    this.#words = {
+    this.hints = {
       url,
       bucket: 'bucket',
       credentials: options.credentials,
@@ -96,127 +92,77 @@ class S3Store implements ObjectStore {
     this.traits = { kind: 's3', url, createsOnlyIfAbsent: true, swapsByToken: true, rewriteMs: 0 }
   }
 
-  put(key: string, body: Uint8Array | ObjectSource, options: PutOptions = {}): Promise<PutResult> {
-    assertKey(key)
-    return this.#run('write', key, options, async (signal) => {
-      const { condition } = options
-      try {
-        const token = await sendBody(body, this.#limits.partBytes, signal, {
-          whole: (bytes) =>
-            this.#conditionally(key, condition, signal, (conditions) =>
-              this.#api.put(key, bytes, conditions, signal),
-            ),
-          parts: (source) => this.#putParts(key, source, condition, signal),
-        })
-        return { outcome: 'ok', token, checked: this.#checked }
-      } catch (error) {
-        if (condition !== undefined && isLost(error, condition)) {
-          return { outcome: condition.kind === 'absent' ? 'exists' : 'conflict' }
-        }
-        throw error
-      }
+  async put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult> {
+    const { key, condition, signal } = target
+    const token = await sendBody(body, this.#limits.partBytes, signal, {
+      whole: (bytes) =>
+        this.#conditionally(key, condition, signal, (conditions) =>
+          this.#api.put(key, bytes, conditions, signal),
+        ),
+      parts: (source) => this.#putParts(source, target),
     })
+    return { outcome: 'ok', token, checked: this.#checked }
   }
 
-  get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    assertKey(key)
-    return this.#run('read', key, options, async (signal) => {
-      const { range } = options
-      const asked = range && `bytes=${String(range.from)}-${String(range.to - 1)}`
-      try {
-        if (!isEmptyRange(range)) {
-          const { bytes, etag } = await this.#api.get(key, asked, signal, intoOf(options))
-          return { bytes, token: etag }
-        }
-      } catch (error) {
-        if (isAbsent(error)) return null
-        if (!(error instanceof AnswerError && error.status === 416)) throw error
-      }
-      const found = await this.#find(key, signal)
-      return found === null ? null : { bytes: new Uint8Array(0), token: found.etag }
-    })
+  /**
+   * Whether the put's condition failed. S3's 409 for concurrent requests does not count: both
+   * may have failed, so the put must be retried.
+   */
+  isConditionFailure(error: unknown, condition: PutCondition): boolean {
+    return means(error, 'lost') || (condition.kind === 'match' && isMissing(error))
   }
 
-  head(key: string, call?: StoreCall): Promise<ObjectInfo | null> {
-    assertKey(key)
-    return this.#run('read', key, call, async (signal) => {
-      const found = await this.#find(key, signal)
-      return found && { size: found.size, token: found.etag, modifiedMs: found.modifiedMs }
-    })
-  }
-
-  list(options: ListOptions): Promise<ObjectPage> {
-    assertListing(options)
-    const { prefix, cursor, limit } = options
-    return this.#run('list', prefix, options, async (signal) => {
-      const page = await this.#api.list({ prefix, cursor, limit }, signal)
-      const objects = page.objects.map(({ key, size, etag, modifiedMs }) => {
-        return { key, size, token: etag, modifiedMs }
-      })
-      return { objects, next: page.next }
-    })
-  }
-
-  delete(keys: readonly string[], call?: StoreCall): Promise<void> {
-    for (const key of keys) assertKey(key)
-    return this.#run('delete', keys[0] ?? '', call, async (signal) => {
-      for (let at = 0; at < keys.length; at += KEYS_PER_DELETE) {
-        await this.#deletePage(keys.slice(at, at + KEYS_PER_DELETE), signal)
-      }
-    })
-  }
-
-  dropUploads(prefix: string, beforeMs: number, call?: StoreCall): Promise<number> {
-    return this.#run('list', prefix, call, async (signal) => {
-      let count = 0
-      let page = await this.#api.listUploads(prefix, null, signal)
-      for (;;) {
-        for (const upload of page.uploads) {
-          if (upload.begunMs >= beforeMs || !upload.key.startsWith(prefix)) continue
-          await this.#api.abortUpload(upload, signal).catch(unlessAbsent)
-          count++
-        }
-        if (page.next === null) return count
-        page = await this.#api.listUploads(prefix, page.next, signal)
-      }
-    })
-  }
-
-  sign(key: string, ttlMs: number): Promise<string> {
-    assertKey(key)
-    return this.#run('sign', key, undefined, () => {
-      return this.#api.sign(key, Math.max(1, Math.ceil(ttlMs / 1000)))
-    })
-  }
-
-  async close(): Promise<void> {
-    await this.#calls.close()
-    this.#api.close()
-  }
-
-  #run<T>(
-    action: StoreAction,
+  async get(
     key: string,
-    call: StoreCall | undefined,
-    task: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    return this.#calls.run(doing(this.#words, action, key), call, (signal) =>
-      task(signal).catch((error: unknown) => {
-        throw storeError(this.#words, action, key, error)
-      }),
-    )
+    range: GetOptions['range'],
+    signal: AbortSignal,
+    into?: Into,
+  ): Promise<ObjectBytes> {
+    const { bytes, etag } = await this.#api.get(key, range && rangeHeader(range), signal, into)
+    return { bytes, token: etag }
   }
 
-  async #find(key: string, signal: AbortSignal): Promise<S3Head | null> {
-    try {
-      return await this.#api.head(key, signal)
-    } catch (error) {
-      if (isAbsent(error)) return null
-      throw error
+  head(key: string, signal: AbortSignal): Promise<ObjectInfo | null> {
+    return this.#api.head(key, signal).then(infoFromEtag, nullIfMissing)
+  }
+
+  async list({ prefix, cursor, limit }: ListOptions, signal: AbortSignal): Promise<ObjectPage> {
+    const { objects, next } = await this.#api.list({ prefix, cursor, limit }, signal)
+    return {
+      objects: objects.map((object) => ({ key: object.key, ...infoFromEtag(object) })),
+      next,
     }
   }
 
-  /** Sends a request under a condition, with the ETag in the form that this store takes. */
+  async delete(keys: readonly string[], signal: AbortSignal): Promise<void> {
+    for (let at = 0; at < keys.length; at += KEYS_PER_DELETE) {
+      await this.#deletePage(keys.slice(at, at + KEYS_PER_DELETE), signal)
+    }
+  }
+
+  async dropUploads(prefix: string, beforeMs: number, signal: AbortSignal): Promise<number> {
+    let count = 0
+    let page = await this.#api.listUploads(prefix, null, signal)
+    for (;;) {
+      for (const upload of page.uploads) {
+        if (upload.begunMs >= beforeMs || !upload.key.startsWith(prefix)) continue
+        await this.#api.abortUpload(upload, signal).catch(ignoreNotFound)
+        count++
+      }
+      if (page.next === null) return count
+      page = await this.#api.listUploads(prefix, page.next, signal)
+    }
+  }
+
+  sign(key: string, ttlMs: number): Promise<string> {
+    return this.#api.sign(key, Math.max(1, Math.ceil(ttlMs / 1000)))
+  }
+
+  close(): void {
+    this.#api.close()
+  }
+
+  /** Sends a conditional request with the ETag form that this server accepts. */
   async #conditionally(
     key: string,
     condition: PutCondition | undefined,
@@ -231,34 +177,24 @@ class S3Store implements ObjectStore {
     try {
       return await send(form(quotes))
     } catch (error) {
-      if (!isLost(error, condition)) throw error
-      if ((await this.#find(key, signal))?.etag !== token) throw error
+      if (!this.isConditionFailure(error, condition)) throw error
+      if ((await this.head(key, signal))?.token !== token) throw error
       const etag = await send(form(!quotes))
       this.#quotes = !quotes
       return etag
     }
   }
 
-  async #putParts(
-    key: string,
-    source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async #putParts(source: ObjectSource, target: PutTarget): Promise<string> {
     try {
-      return await this.#putUpload(key, source, condition, signal)
+      return await this.#putUpload(source, target)
     } catch (error) {
       if (!(error instanceof AnswerError && error.code === UPLOAD_UNFIT)) throw error
-      return this.#putUpload(key, source, condition, signal)
+      return this.#putUpload(source, target)
     }
   }
 
-  async #putUpload(
-    key: string,
-    source: ObjectSource,
-    condition: PutCondition | undefined,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async #putUpload(source: ObjectSource, { key, condition, signal }: PutTarget): Promise<string> {
     const uploadId = await this.#api.beginUpload(key, signal)
     const upload = { key, uploadId }
     try {
@@ -268,15 +204,15 @@ class S3Store implements ObjectStore {
         parts.push({ number, ...(await this.#api.putPart(upload, number, bytes, signal)) })
       })
       parts.sort((a, b) => a.number - b.number)
-      return await this.#join(upload, parts, condition, signal)
+      return await this.#completeUpload(upload, parts, condition, signal)
     } catch (error) {
-      // The signal may be what ended it: parts that nobody will join cost money all the same.
+      // Orphaned parts are billed. Use a fresh signal, since the caller's may be aborted.
       await this.#api.abortUpload(upload, AbortSignal.timeout(10_000)).catch(() => {})
       throw error
     }
   }
 
-  async #join(
+  async #completeUpload(
     upload: S3UploadId,
     parts: readonly S3Part[],
     condition: PutCondition | undefined,
@@ -284,8 +220,8 @@ class S3Store implements ObjectStore {
   ): Promise<string> {
     const { key } = upload
     if (condition !== undefined) {
-      const found = await this.#find(key, signal)
-      const holds = condition.kind === 'absent' ? found === null : found?.etag === condition.token
+      const found = await this.head(key, signal)
+      const holds = condition.kind === 'absent' ? found === null : found?.token === condition.token
       if (!holds) throw new AnswerError({ status: 412, code: 'PreconditionFailed' })
     }
     const etag = await this.#conditionally(key, condition, signal, (conditions) =>
@@ -305,24 +241,14 @@ class S3Store implements ObjectStore {
         this.#deletesMany = false
       }
     }
-    await deleteEach(keys, (key) => this.#api.deleteOne(key, signal).catch(unlessAbsent))
+    await deleteEach(keys, (key) => this.#api.deleteOne(key, signal).catch(ignoreNotFound))
   }
 }
 
-/** The object is not there; what is missing may also be its bucket, which is another matter. */
-const isAbsent = (error: unknown): boolean => means(error, 'missing')
-
-/**
- * Whether a condition did not hold. S3's 409 while another request is under way says nothing of
- * that: neither may have written anything, and the put is to be sent again.
- */
-const isLost = (error: unknown, condition: PutCondition): boolean =>
-  means(error, 'lost') || (condition.kind === 'match' && isAbsent(error))
-
-/** Whether a server does not know the request that deletes many at once. */
+/** Whether the server lacks support for DeleteObjects. */
 const isUnknownRequest = ({ status, code }: AnswerError): boolean =>
   status === 501 || status === 405 || code === 'NotImplemented' || code === 'MissingContentMD5'
 
-const unlessAbsent = (error: unknown): void => {
+const ignoreNotFound = (error: unknown): void => {
   if (!(error instanceof AnswerError && error.status === 404)) throw error
 }
