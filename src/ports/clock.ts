@@ -1,24 +1,24 @@
-// Time as the program sees it. Nothing else reads a clock or sets a timer, so the simulator can
-// own time. Deadlines travel; timeouts do not.
+// The Clock port provides time and timers. Core code never reads a system clock or sets a timer
+// directly, so the simulator can control time. Pass absolute deadlines between components instead
+// of timeouts, so that nested calls share one time budget.
+//
+// Implemented by platform/clock.ts and platform/web-clock.ts. Contract: test/contract/clock.ts.
 
-/** Cancels what it was returned for; calling it again, or late, does nothing. */
+/** Cancels a scheduled callback. Does nothing if it has already run or been cancelled. */
 export type Cancel = () => void
 
-/** Wall time, monotonic time, timers and the end of the current turn. */
+/** Reads the time and schedules callbacks. */
 export interface Clock {
-  /** Wall-clock milliseconds since 1970, for timestamps that users see. It may jump. */
+  /** Milliseconds since the Unix epoch, for user-visible timestamps. The value may jump. */
   wallMs(): number
-  /** Monotonic milliseconds with fractions, for durations and deadlines. */
+  /** Fractional milliseconds that never decrease, for durations and deadlines. */
   monotonicMs(): number
-  /**
-   * Calls `run` once, `delayMs` or more from now. An exception from it is a bug and stops the
-   * process.
-   */
+  /** Calls `run` once, at least `delayMs` from now. If `run` throws, the process stops. */
   after(delayMs: number, run: () => void): Cancel
   /**
-   * Calls `run` once all I/O that is ready now has been handed out, before the next wait for I/O.
-   * What a turn plans runs behind the turns of its round. This is what groups the work of many
-   * connections into one journal write and one answer each.
+   * Calls `run` at the end of the current event-loop turn, after all ready I/O has been dispatched.
+   * A callback scheduled from inside `run` runs after those already queued. Group commit uses this
+   * to combine requests from many connections into one journal write.
    */
   turn(run: () => void): void
 }

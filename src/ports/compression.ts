@@ -1,7 +1,9 @@
-// The four codecs of the record batch format, synchronous, with a bound on what may come out.
-// Which library does the work is the platform's choice.
+// The Compression port provides the four codecs of Kafka's record batch format. All calls are
+// synchronous. Decompression takes an output limit, which protects against compression bombs.
+//
+// Implemented by platform/compression.ts. Contract: test/contract/compression.ts.
 
-/** Codec numbers as in the low three bits of a batch's attributes. */
+/** Codec names, indexed by the low three bits of a batch's attributes. */
 export const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
 /** A codec's name. */
@@ -10,16 +12,15 @@ export type Codec = (typeof CODECS)[number]
 /** Compresses and decompresses the records section of a batch. */
 export interface Compression {
   /**
-   * Decompresses `bytes`. Throws FormatError when they are malformed or would give more than
-   * `limit` bytes; never allocates more than `limit` plus 64 KiB. Snappy may be raw or
-   * xerial-framed.
+   * Decompresses `bytes`. Snappy input may be raw or xerial-framed. Throws FormatError if the input
+   * is malformed or the output would exceed `limit` bytes. Allocates at most `limit` plus 64 KiB.
    */
   decompress(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array
   /**
-   * As `decompress`, for batches that a producer sent: takes exactly the framings that Kafka's Java
-   * reader takes, and gives the content that it gives.
+   * The strict form of `decompress`, for batches from producers. It accepts exactly the framings
+   * that Kafka's Java reader accepts and returns the same output.
    */
   decompressProduced(codec: Codec, bytes: Uint8Array, limit: number): Uint8Array
-  /** Compresses `bytes`; snappy comes out xerial-framed as Java clients write it. */
+  /** Compresses `bytes`. Snappy output is xerial-framed, like that of Java clients. */
   compress(codec: Codec, bytes: Uint8Array): Uint8Array
 }

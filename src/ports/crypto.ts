@@ -1,23 +1,26 @@
-// Checksums, hashes and randomness: the parts of the platform that are either fast in native code
-// or must be taken over by the simulator.
+// The Crypto port provides checksums, hashes and randomness. Hashes are behind a port so that a
+// runtime can use native code. Randomness is behind a port so that the simulator can seed it.
+//
+// Implemented by platform/crypto.ts. Contract: test/contract/crypto.ts.
 
-/** Hashing and entropy of one process. */
+/** Computes checksums and hashes, and generates random values. */
 export interface Crypto {
   /**
-   * CRC-32C (Castagnoli) of `bytes`, continued from `seed` (the CRC so far; 0 to begin). Unsigned.
+   * Returns the unsigned CRC-32C (Castagnoli) of `bytes`. To continue a checksum, pass the CRC of
+   * the preceding bytes as `seed`. The default is 0.
    */
   crc32c(bytes: Uint8Array, seed?: number): number
-  /** SHA-256, 32 bytes. */
+  /** Returns the 32-byte SHA-256 hash of `bytes`. */
   sha256(bytes: Uint8Array): Uint8Array
   /**
-   * The same of a large piece, such that clients hardly notice: a MiB takes most of a millisecond.
-   * The bytes must not change until it settles.
+   * Computes SHA-256 without stalling the event loop. Use it for large inputs, since hashing takes
+   * almost 1 ms per MiB. The caller must not modify `bytes` until the promise settles.
    */
   digest(bytes: Uint8Array): Promise<Uint8Array>
-  /** `count` unpredictable bytes. */
+  /** Returns `count` cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array
-  /** A random float in [0, 1), for jitter: not for secrets. */
+  /** Returns a random float in [0, 1) for jitter. It is not cryptographically secure. */
   random(): number
-  /** A random (version 4) UUID as text `8-4-4-4-12`. */
+  /** Returns a random (version 4) UUID in the canonical `8-4-4-4-12` form. */
   uuid(): string
 }

@@ -1,38 +1,45 @@
-// Files, as a log needs them: positional writes that are complete or fail, an explicit sync, and
-// directory entries that are durable only once their directory was synced. A Disk is rooted in one
-// directory; paths are relative, use '/', and never begin with '/' or contain '..'.
+// The Disk port provides positional file I/O with explicit durability. A write either completes or
+// throws. File content is durable after a sync of the file. A new, renamed or removed directory
+// entry is durable after a sync of its directory.
 //
-// Failures are OperatingErrors: `absent` (no such path), `full` (ENOSPC, EDQUOT), `corrupt` (EIO of
-// a read: these bytes are lost for now, and only they), `broken` (any other EIO, a failed sync, a
-// short write that cannot go on), `refused` (permissions, already exists, locked).
+// A Disk is rooted in one directory. Paths are relative to it, use '/' and never contain '..'.
+//
+// Operations throw an OperatingError of one of these kinds:
+//   absent   The path does not exist.
+//   full     The file system has no space (ENOSPC, EDQUOT).
+//   retry    A temporary shortage, for example of file descriptors.
+//   corrupt  A read failed with EIO. Only the requested bytes are affected.
+//   broken   Any other EIO, a failed sync, or a write that makes no progress.
+//   refused  Permission is denied, the file already exists, or the lock is held.
+//
+// Implemented by platform/disk.ts and platform/memory-disk.ts. Contract: test/contract/disk.ts.
 
-/** How a file is opened. */
+/** Options of `Disk.open`. */
 export interface OpenOptions {
   /**
-   * `read`: must exist. `write`: must exist, read and write. `create`: must not exist, read and
-   * write.
+   * `read` opens an existing file read-only. `write` opens an existing file for reading and
+   * writing. `create` does the same for a new file and fails if the file exists.
    */
   readonly mode: 'read' | 'write' | 'create'
   /**
-   * Bypass the page cache where the file system can. Then positions, lengths and buffers passed to
-   * `writeBehind` and `read` must be multiples of `DIRECT_ALIGNMENT`, and buffers must come from
-   * `pageAlignedMemory`. A file system that cannot is used buffered; `DiskFile.direct` tells.
+   * Requests direct I/O, which bypasses the page cache. Positions and lengths passed to
+   * `writeBehind` and `read` must then be multiples of `DIRECT_ALIGNMENT`, and buffers must come
+   * from `pageAlignedMemory`. If the file system lacks direct I/O, the file falls back to buffered
+   * I/O and `DiskFile.direct` is false.
    */
   readonly direct?: boolean
 }
 
-/** What direct I/O asks of positions, lengths and memory addresses, in bytes. */
+/** The alignment in bytes that direct I/O requires of positions, lengths and buffer addresses. */
 export const DIRECT_ALIGNMENT = 4096
 
-/** How memory is made. */
+/** Options of `pageAlignedMemory`. */
 export interface MemoryOptions {
-  /** Whether other threads can be given it; not, if absent. */
+  /** Whether to use a SharedArrayBuffer, which other threads can access. Defaults to false. */
   readonly shared?: boolean
 }
 
-/**
- * Memory whose first byte lies on a page boundary: `size` bytes, a multiple of 64 KiB.
- */
+/** Allocates a page-aligned buffer. `size` must be a multiple of 64 KiB. */
 export function pageAlignedMemory(
   size: number,
   { shared = false }: MemoryOptions = {},
@@ -45,9 +52,9 @@ const SLAB_BYTES = 1 << 20
 let slab: Uint8Array = new Uint8Array(0)
 
 /**
- * Page-aligned memory of zeros for one short use: `size` bytes, a multiple of 4 KiB. Small pieces
- * are cut from one slab after the other, because each aligned allocation costs a tenth of a
- * millisecond; a slab is freed once the last piece of it is forgotten.
+ * Allocates a short-lived, zeroed, page-aligned buffer. `size` must be a multiple of 4 KiB. Small
+ * buffers share a slab, because each aligned allocation costs about 0.1 ms. A slab is
+ * garbage-collected once all of its buffers are unreachable.
  */
 export function pageAlignedPiece(size: number): Uint8Array {
   if (size > SLAB_BYTES / 4) {
@@ -59,62 +66,69 @@ export function pageAlignedPiece(size: number): Uint8Array {
   return piece
 }
 
-/** One open file. Closing it while an operation runs is a bug. */
+/** An open file. The caller must not close it while an operation is in flight. */
 export interface DiskFile {
   readonly path: string
   /** True when the page cache is bypassed and alignment is required. */
   readonly direct: boolean
   /**
-   * Writes all the parts one after the other from position `at` before it returns (loops over
-   * short writes). The bytes are then in the OS, not on the device. Not for direct files.
+   * Writes `parts` contiguously at position `at`, blocking until the OS has accepted every byte.
+   * The data is not durable until `sync`. Not allowed on direct files.
    */
   writeNow(at: number, parts: readonly Uint8Array[]): void
   /**
-   * Writes all of `bytes` at `at` on another thread. The bytes must not change until it settles.
+   * Writes `bytes` at position `at` on another thread. The data is not durable until `sync`. The
+   * caller must not modify `bytes` until the promise settles.
    */
   writeBehind(at: number, bytes: Uint8Array): Promise<void>
   /**
-   * Writes all of `bytes` at `at` and makes them durable, and nothing else of the file: what else
-   * was written and not synced stays so. Not for direct files. A failure is that of a sync.
+   * Writes `bytes` at position `at` and makes only this write durable. Earlier unsynced writes stay
+   * unsynced. A failure counts as a failed sync. Not allowed on direct files.
    */
   writeThrough(at: number, bytes: Uint8Array): Promise<void>
   /**
-   * Reads up to `into.length` bytes from `at`; fewer only at the end of the file. Returns how many.
+   * Fills `into` from position `at` and returns the number of bytes read. The read is short only at
+   * the end of the file.
    */
   read(at: number, into: Uint8Array): Promise<number>
   /** Makes every completed write and the file's size durable (fdatasync). */
   sync(): Promise<void>
-  /** Sets the file's size; growth reads as zeros. Durable after `sync`. */
+  /** Sets the file's size, padding with zeros if it grows. The change is durable after `sync`. */
   truncate(size: number): Promise<void>
-  /** The file's size in bytes. */
+  /** Returns the file's size in bytes. */
   size(): Promise<number>
-  /** Closes the file; a second call does nothing. */
+  /** Closes the file. Idempotent. */
   close(): Promise<void>
 }
 
-/** One directory tree. */
+/** The files and directories under one root directory. */
 export interface Disk {
   open(path: string, options: OpenOptions): Promise<DiskFile>
-  /** Renames a file over `to` if that exists. Durable after `syncDirectory` of both parents. */
+  /** Renames a file, replacing `to` if it exists. Durable after both parents are synced. */
   rename(from: string, to: string): Promise<void>
-  /** Removes a file, or a directory with all that is in it. An absent path is no error. */
+  /** Removes a file, or a directory recursively. Succeeds if the path does not exist. */
   remove(path: string): Promise<void>
-  /** Makes a directory and its parents; one that exists is no error. */
+  /** Creates a directory and any missing parents. Succeeds if the directory exists. */
   makeDirectory(path: string): Promise<void>
-  /** Names in a directory, sorted; directories end with '/'. An absent directory lists as empty. */
+  /**
+   * Returns the sorted entry names of a directory, or an empty list if it does not exist. Names of
+   * subdirectories end with '/'.
+   */
   list(path: string): Promise<readonly string[]>
   /** Makes a directory's entries durable. */
   syncDirectory(path: string): Promise<void>
   /**
-   * Calls `relieve` when the process has no file descriptor left, until the returned function is
-   * called: whoever keeps files open only to be faster closes some. Absent where files need none.
+   * Registers `relieve` to run when the process is out of file descriptors. The callback should
+   * close cached files. Returns a function that unregisters it. Implementations that use no
+   * descriptors omit this method.
    */
   onShortage?(relieve: () => void): () => void
-  /** Bytes the file system still has for this process. */
+  /** Returns the free space available to this process, in bytes. */
   freeBytes(): Promise<number>
   /**
-   * Takes an exclusive lock named by `path` that dies with the process; throws `refused` with the
-   * holder's pid when another live process has it. Returns the release.
+   * Acquires the exclusive lock at `path` and returns a function that releases it. The lock also
+   * ends when the process exits. Throws `refused` with the holder's pid if another process holds
+   * it.
    */
   lock(path: string): Promise<() => Promise<void>>
 }

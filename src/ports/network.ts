@@ -1,63 +1,73 @@
-// Byte streams. The transport owns receive buffers and hands out borrowed views: a handler must
-// take what it needs before it returns. Writes queue in order; the writer learns the queue's depth
-// and when it has drained, and decides itself when to stop reading.
+// The Network port provides TCP-like byte streams. The transport owns the receive buffers, so a
+// handler must copy any bytes it keeps. Writes are queued in order. Backpressure is the handler's
+// job: it watches `queuedBytes` and `onDrain`, and pauses reading when the queue is too long.
+//
+// Implemented by platform/network.ts. Contract: test/contract/network.ts.
 
-/** What the owner of a connection reacts to. Calls never nest and never come after `onClose`. */
+/** Receives a connection's events. Calls are never reentrant and never follow `onClose`. */
 export interface ConnectionHandler {
-  /** Bytes arrived. The view is valid only until this call returns. */
+  /** Delivers received bytes. The view is valid only until this call returns. */
   onBytes(view: Uint8Array): void
   /**
-   * Where the transport should put the next bytes, or null for its own shared buffer. A handler
-   * that knows the rest of a large frame gives that frame's memory and saves a copy; `onBytes` is
-   * then called with a view of exactly what was filled. Transports that cannot, ignore it.
-   * Asked after each `onBytes` for the read that follows: the memory stays the transport's until
-   * the next `onBytes` or `onClose`, also across a pause. Not asked before the very first read.
+   * Returns the buffer for the next read, or null to use the transport's shared buffer. A handler
+   * avoids a copy by returning the unfilled part of a large frame. `onBytes` then receives a view
+   * of the bytes that were filled.
+   *
+   * The transport calls this after each `onBytes`, but not before the first read. It owns the
+   * buffer until the next `onBytes` or `onClose`, even while paused. A transport may ignore this
+   * method.
    */
   receiveInto?(): Uint8Array | null
-  /** The write queue has emptied after having been non-empty. */
+  /** Called when the write queue becomes empty. */
   onDrain(): void
-  /** The connection is gone: closed by either side (no error) or broken. Called exactly once. */
+  /** Called exactly once. `error` is undefined if either side closed the connection normally. */
   onClose(error: Error | undefined): void
 }
 
-/** One accepted or opened connection. */
+/** An inbound or outbound connection. */
 export interface Connection {
   /** Peer address as `host:port`, for logs. */
   readonly peer: string
   /**
-   * Queues parts to be written in order. The bytes must not change until `written` is called,
-   * which happens once all of these parts were given to the OS, or the connection closed.
+   * Queues `parts` for sending in order. Calls `written` once the OS has accepted all of them or
+   * the connection has closed. The caller must not modify the bytes until then.
    */
   write(parts: readonly Uint8Array[], written?: () => void): void
-  /** Bytes queued and not yet given to the OS. */
+  /** The number of queued bytes that the OS has not yet accepted. */
   readonly queuedBytes: number
-  /** Stops and resumes reading. Bytes already read may still be handed out after `pause`. */
+  /** Stops reading until `resume`. Bytes that were already read may still be delivered. */
   pause(): void
   resume(): void
-  /** Sends what is queued, then closes. */
+  /** Flushes the write queue, then closes the connection. */
   end(): void
-  /** Closes at once and drops what is queued. */
+  /** Closes the connection immediately and discards the write queue. */
   destroy(): void
 }
+
+/** A host name or IP address, and a port. */
+export interface Address {
+  readonly host: string
+  readonly port: number
+}
+
+/** Creates the handler of a new connection. Called before any bytes are delivered. */
+export type Accept = (connection: Connection) => ConnectionHandler
 
 /** A listening socket. */
 export interface Listener {
   readonly host: string
   readonly port: number
-  /** Stops accepting; open connections stay. */
+  /** Stops accepting connections. Established connections stay open. */
   close(): Promise<void>
 }
 
-/** The network of one process. */
+/** Accepts and opens connections. */
 export interface Network {
-  /** Listens; port 0 picks a free one. Throws `refused` when the address is taken or not ours. */
-  listen(
-    address: { readonly host: string; readonly port: number },
-    accept: (connection: Connection) => ConnectionHandler,
-  ): Promise<Listener>
-  /** Opens a connection. Throws `retry` when nobody answers. */
-  connect(
-    address: { readonly host: string; readonly port: number },
-    open: (connection: Connection) => ConnectionHandler,
-  ): Promise<Connection>
+  /**
+   * Listens on `address` and calls `accept` for each connection. Port 0 selects a free port. Throws
+   * `refused` if the address is in use or not permitted, and `absent` if it is not local.
+   */
+  listen(address: Address, accept: Accept): Promise<Listener>
+  /** Connects to `address`. Throws `retry` if the peer is unreachable. */
+  connect(address: Address, open: Accept): Promise<Connection>
 }

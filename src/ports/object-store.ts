@@ -1,157 +1,164 @@
-// Objects in a bucket, at byte height: whole objects are put under a condition, ranges are read,
-// keys are listed and deleted. Nothing here knows what the bytes mean. One contract suite runs
-// against every implementation.
+// The ObjectStore port provides conditional puts, range reads, listing and deletion on a bucket. It
+// treats objects as opaque bytes.
 //
-// What a caller has to expect is a value: an object that is absent, a condition that did not hold.
-// Everything else is an OperatingError: `retry` (the store is busy, gone or slow: the operation may
-// or may not have happened), `refused` (credentials, permission, no such bucket: its message says
-// what to do), `corrupt` (the bytes that came are not those that the store vouches for), `closed`
-// (the caller's signal was aborted). Implementations do not retry by themselves; a decorator does.
+// Expected outcomes, such as a missing object or a failed precondition, are return values. Other
+// failures throw an OperatingError of one of these kinds:
+//   retry    The store is busy, slow or unreachable. The operation may have taken effect.
+//   refused  Bad credentials, no permission or no such bucket. The message names the remedy.
+//   corrupt  The received bytes do not match the store's checksum.
+//   closed   The caller aborted its signal.
 //
-// A put whose answer was lost may have happened. A repeat then reports `exists` or `conflict` for
-// the caller's own success, so whoever puts conditionally writes a nonce, and reads before giving
-// up.
+// Implementations do not retry. A decorator adds retries. If the response to a conditional put is
+// lost, the retry may report `exists` or `conflict` against the caller's own write. Callers
+// therefore include a nonce in the object and read it back before they treat the put as failed.
+//
+// Contract: test/contract/object-store.ts.
 
 /**
- * The version of an object as its store tells it: an ETag, a generation. Opaque, compared only for
- * equality, and only with one of the same store.
+ * An opaque object version, such as an ETag or a generation. Compare tokens only for equality and
+ * only within one store.
  */
 export type ObjectToken = string
 
-/** Under which condition a put may happen; none overwrites. */
+/** The precondition of a put. A put without one overwrites unconditionally. */
 export type PutCondition =
   { readonly kind: 'absent' } | { readonly kind: 'match'; readonly token: ObjectToken }
 
 /**
- * Bytes that are put without being in memory as a whole. Each read begins at a multiple of
- * 1 MiB and has bytes of its own; reads may run side by side and be repeated, and begin in
- * ascending order the first time.
+ * An upload body that is read on demand instead of held in memory. Each read starts at a multiple
+ * of 1 MiB and returns its own buffer. Reads may be concurrent and may be repeated. First attempts
+ * start in ascending order.
  */
 export interface ObjectSource {
   readonly size: number
-  /** Bytes `[from, to)`. */
+  /** Reads the byte range `[from, to)`. */
   read(from: number, to: number): Promise<Uint8Array>
   /**
-   * Takes back what a read gave, once nobody will look at it any more: only after a request with
-   * it was answered. A store need not, and a source need not care.
+   * Returns a buffer from `read` for reuse. A store may call this only after it has received the
+   * response to the request that sent the buffer. Recycling is optional for both sides.
    */
   recycle?(bytes: Uint8Array): void
 }
 
-/** How an operation may be ended early. */
+/** Options common to all store operations. */
 export interface StoreCall {
-  /** Aborted by a caller who no longer wants the result: it then fails with `closed`, soon. */
+  /** Cancels the operation, which then fails promptly with `closed`. */
   readonly signal?: AbortSignal
 }
 
-/** How an object is put. */
+/** Options of `ObjectStore.put`. */
 export interface PutOptions extends StoreCall {
   readonly condition?: PutCondition
 }
 
 /**
- * What came of a put. `checked` tells that the store itself has compared the bytes with a checksum
- * that was made of them here, so that they need not be read back. `exists` answers a create-only
- * put, `conflict` one that had to match a token, whether or not the object is still there.
+ * The outcome of a put.
+ * - `ok`: the object was written. If `checked` is true, the store verified it against a checksum
+ *   from this process, so the caller need not read it back.
+ * - `exists`: an `absent` condition failed.
+ * - `conflict`: a `match` condition failed because the object was changed or deleted.
  */
 export type PutResult =
   | { readonly outcome: 'ok'; readonly token: ObjectToken; readonly checked: boolean }
   | { readonly outcome: 'exists' | 'conflict' }
 
-/** What is known of an object without its bytes. */
+/** An object's metadata. */
 export interface ObjectInfo {
-  /** In bytes. */
+  /** The size in bytes. */
   readonly size: number
   readonly token: ObjectToken
-  /** When it was written by the store's clock, in ms since 1970; -1 where that is not told. */
+  /** The last write in ms since the Unix epoch, by the store's clock, or -1 if unknown. */
   readonly modifiedMs: number
 }
 
-/** An object, or a part of one. */
+/** The result of `ObjectStore.get`. */
 export interface ObjectBytes {
-  /** The bytes asked for, as far as the object has them. They belong to the caller. */
+  /** The requested range, truncated at the end of the object. The caller owns the bytes. */
   readonly bytes: Uint8Array
   readonly token: ObjectToken
 }
 
-/** Memory that is used again: given out, and given back once nobody looks at it any more. */
+/** A pool of reusable buffers for downloads. */
 export interface ObjectMemory {
-  /** So many bytes, of any content. */
+  /** Returns a buffer of `bytes` bytes with unspecified content. */
   take(bytes: number): Uint8Array
-  /** Takes back what `take` gave, or a view of it that begins where it does. */
+  /** Releases a buffer from `take`. A view with the same start is also accepted. */
   give(bytes: Uint8Array): void
 }
 
-/** How an object is read. */
+/** Options of `ObjectStore.get`. */
 export interface GetOptions extends StoreCall {
-  /** Where the bytes may come to lie; they belong to the caller then as ever. */
+  /** A pool from which the store may allocate the result. The caller still owns the bytes. */
   readonly memory?: ObjectMemory
   /**
-   * Bytes `[from, to)`; the whole object if absent. A range that ends behind the object is cut
-   * there, one that begins behind it is empty.
+   * The byte range `[from, to)` to read. Defaults to the whole object. The range is truncated at
+   * the end of the object, so the result may be empty.
    */
   readonly range?: { readonly from: number; readonly to: number }
 }
 
-/** One line of a listing. */
+/** One entry of a listing. */
 export interface ListedObject extends ObjectInfo {
   readonly key: string
 }
 
-/** Which keys to list. */
+/** Options of `ObjectStore.list`. */
 export interface ListOptions extends StoreCall {
-  /** Only keys that begin like this. */
+  /** Lists only keys with this prefix. */
   readonly prefix: string
-  /** `next` of the page before. */
+  /** The `next` value of the previous page. */
   readonly cursor?: string
-  /** At most so many, 1 to 1,000. */
+  /** The maximum number of objects in the page, from 1 to 1,000. */
   readonly limit: number
 }
 
 /** A page of a listing, in ascending order of the keys' UTF-8 bytes. */
 export interface ObjectPage {
   readonly objects: readonly ListedObject[]
-  /** Where the next page begins; null when there is none. */
+  /** The cursor of the next page, or null on the last page. */
   readonly next: string | null
 }
 
-/** What an implementation can and cannot do. What a bucket really does is for `tier doctor`. */
+/** The capabilities that an implementation declares. `tier doctor` tests the actual bucket. */
 export interface StoreTraits {
   readonly kind: 's3' | 'azure' | 'gcs' | 'r2' | 'file' | 'memory'
-  /** Scheme, bucket and prefix, without any secret: for messages. */
+  /** The scheme, bucket and prefix. It contains no credentials and is safe to log. */
   readonly url: string
-  /** Whether create-only puts are refused by the store itself when there is an object. */
+  /** Whether the store enforces the `absent` condition. */
   readonly createsOnlyIfAbsent: boolean
-  /** Whether puts that must match a token are. */
+  /** Whether the store enforces the `match` condition (compare-and-swap). */
   readonly swapsByToken: boolean
-  /** Least time between two writes of the same key that the store takes gladly, in ms; often 0. */
+  /** The minimum interval between writes to one key that avoids throttling. Often 0. */
   readonly rewriteMs: number
   /**
-   * Whether it copies what it is given, and what it reads, unless that lies in memory that threads
-   * share. It does not care, if absent.
+   * Whether the store must copy bodies that are not in a SharedArrayBuffer, for both uploads and
+   * downloads. Defaults to false.
    */
   readonly wantsShared?: boolean
 }
 
-/** One bucket, or a prefix in it. Keys are ASCII, with no `/` in front, no `.` and no `..`. */
+/**
+ * A bucket, or a prefix within one. Keys are ASCII and have no leading `/` and no `.` or `..`
+ * segments.
+ */
 export interface ObjectStore {
   readonly traits: StoreTraits
-  /** Puts an object: all of it or nothing becomes visible. */
+  /** Writes an object atomically. Readers never see a partial object. */
   put(key: string, body: Uint8Array | ObjectSource, options?: PutOptions): Promise<PutResult>
-  /** Reads an object; null when there is none. */
+  /** Reads an object or a range of it. Returns null if the object does not exist. */
   get(key: string, options?: GetOptions): Promise<ObjectBytes | null>
-  /** What is known of an object; null when there is none. */
+  /** Returns an object's metadata, or null if the object does not exist. */
   head(key: string, call?: StoreCall): Promise<ObjectInfo | null>
   list(options: ListOptions): Promise<ObjectPage>
-  /** Deletes objects; one that is absent is no error. */
+  /** Deletes objects. Missing keys are ignored. */
   delete(keys: readonly string[], call?: StoreCall): Promise<void>
   /**
-   * Gives up uploads below `prefix` that were begun before `beforeMs` and never ended; returns how
-   * many. Absent where the store forgets them by itself.
+   * Aborts incomplete uploads under `prefix` that started before `beforeMs`, and returns their
+   * number. Stores that expire such uploads themselves omit this method.
    */
   dropUploads?(prefix: string, beforeMs: number, call?: StoreCall): Promise<number>
-  /** A URL that reads `key` for `ttlMs` without credentials. Absent where there is none. */
+  /** Returns a presigned URL for reading `key`, valid for `ttlMs`. Omitted if unsupported. */
   sign?(key: string, ttlMs: number): Promise<string>
-  /** Ends what runs and closes connections. */
+  /** Aborts operations in flight and closes connections. */
   close(): Promise<void>
 }

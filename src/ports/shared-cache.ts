@@ -1,40 +1,39 @@
-// What gateways may keep together, outside of all of them: blocks of archived objects, and how much
-// each client has asked for. Everything here may be lost, late or gone at any time. So nothing
-// rejects, a null stands for all that may be wrong, and whoever asks can do without: blocks come
-// from the bucket then, and quotas are counted by each gateway for itself.
+// Ports for state that gateways share through an external cache: blocks of archived objects and
+// per-client quotas. The cache is best-effort and may be slow, lose data or disappear at any time.
+// Methods therefore never reject and return null on any failure. The gateway then reads the block
+// from the bucket or enforces the quota locally.
 import { MiB } from '../base/units.ts'
 
-/** The largest block, in bytes. */
+/** The maximum size of a cached block. */
 export const SHARED_BLOCK_BYTES_MAX: number = MiB
 
-/** Blocks by their keys, in ASCII. What has a key once never has other bytes under it. */
+/** A cache of immutable blocks. Keys are ASCII, and a key is never reused for other content. */
 export interface SharedBlocks {
   /**
-   * A block of 1 to `SHARED_BLOCK_BYTES_MAX` bytes; null when there is none, or none soon enough.
-   * The bytes may be anything: whoever has their hash checks them.
+   * Returns a block of 1 to `SHARED_BLOCK_BYTES_MAX` bytes, or null on a miss or timeout. The
+   * content is untrusted, so the caller must verify it against its hash.
    */
   get(key: string): Promise<Uint8Array | null>
   /**
-   * Keeps a block for a while, if it sees fit. `done` is called once, when nobody looks at the
-   * bytes any more.
+   * Offers a block to the cache, which may drop or evict it. Calls `done` exactly once, when the
+   * caller may reuse `bytes`.
    */
   put(key: string, bytes: Uint8Array, done?: () => void): void
 }
 
-/** How much one client may ask for: two buckets of tokens that fill up all the time. */
+/** A client's rate limits, enforced with two token buckets. All values must be finite. */
 export interface QuotaRates {
-  /** Finite, as the others. */
   readonly requestsPerSecond: number
   readonly bytesPerSecond: number
-  /** Seconds for which somebody who was quiet may do it all at once. */
+  /** The capacity of each bucket, in seconds at the full rate. */
   readonly burstSeconds: number
 }
 
-/** Quotas that hold for all gateways together. */
+/** Quotas enforced across all gateways. */
 export interface SharedQuotas {
   /**
-   * Takes one request of `bytes` from what `name` may do. Returns 0 when it may pass, else the
-   * seconds to wait, and then nothing is taken; null when that cannot be told now.
+   * Charges one request of `bytes` bytes to the client `name`. Returns 0 if the request is allowed.
+   * Otherwise charges nothing and returns the seconds to wait, or null if the cache is unavailable.
    */
   spend(name: string, bytes: number, rates: QuotaRates): Promise<number | null>
 }

@@ -1,30 +1,32 @@
-// What the program tells about itself. Metrics are plain objects that hot paths touch without a
-// look-up; whoever exposes them reads them when asked. Names follow Prometheus: base units,
-// `_total` for counters.
+// The Telemetry port provides metrics and structured logging. Components register a metric once and
+// keep the returned object, so hot paths update it without a lookup. Metric names follow Prometheus
+// conventions: base units, and a `_total` suffix for counters.
+//
+// Implemented by platform/telemetry.ts. Contract: test/contract/telemetry.ts.
 
-/** A number that only grows. Hot paths write `counter.value += n`. */
+/** A monotonically increasing metric. Increment it with `counter.value += n`. */
 export interface Counter {
   value: number
 }
 
 /** A distribution in fixed buckets. */
 export interface Histogram {
-  /** Counts one observation, in the unit of the histogram's name. */
+  /** Records one observation, in the unit that the histogram's name states. */
   observe(value: number): void
 }
 
-/** Fixed labels of one metric instance. */
+/** The labels that identify one series of a metric. */
 export type Labels = Readonly<Record<string, string>>
 
-/** Where metrics are registered and events are logged. */
+/** Registers metrics and logs events. */
 export interface Telemetry {
-  /** The counter of that name and labels; the same one when asked again. */
+  /** Returns the counter with this name and these labels, creating it on first use. */
   counter(name: string, help: string, labels?: Labels): Counter
-  /** The histogram of that name and labels; `buckets` are ascending upper bounds. */
+  /** Like `counter`, for a histogram. `buckets` are ascending upper bounds. */
   histogram(name: string, help: string, buckets: readonly number[], labels?: Labels): Histogram
-  /** A gauge computed when scraped. The last registration of a name wins. */
+  /** Registers a gauge that calls `read` on each scrape. The last registration of a name wins. */
   gauge(name: string, help: string, read: () => number | Iterable<readonly [Labels, number]>): void
-  /** One event worth a line in the log. */
+  /** Logs one event with structured fields. */
   log(
     level: 'debug' | 'info' | 'warn' | 'error',
     event: string,

@@ -1,155 +1,160 @@
-// What a gateway asks of brokers, at the height of record batches: nothing here knows of HTTP, of
-// JSON or of Kafka's requests. Inside a broker it is the broker itself; anywhere else it is the
-// HTTP port of one. One contract suite runs against every implementation.
+// The Upstream port is the gateway's interface to the brokers. It works with record batches and is
+// independent of HTTP, JSON and the Kafka protocol. A gateway inside a broker calls the broker
+// directly. A standalone gateway calls a broker's HTTP listener.
 //
-// What a broker refuses is a KafkaError with its code. Everything else is an OperatingError:
-// `retry` (no broker answers: nothing was appended), `fenced` (the outcome is unknown: it may have
-// been appended), `closed` (the caller's signal was aborted, or the broker stops).
+// If a broker rejects an operation, it throws a KafkaError with the broker's code. Other failures
+// throw an OperatingError of one of these kinds:
+//   retry   No broker is reachable. Nothing was appended.
+//   fenced  The outcome is unknown. The batch may have been appended.
+//   closed  The caller aborted its signal, or the broker is shutting down.
+//
+// Contract: test/contract/upstream.ts.
 
-/** One partition. */
+/** Identifies a partition by topic name and index. */
 export interface Place {
   readonly topic: string
   readonly partition: number
 }
 
-/** How an operation may be ended early. */
+/** Options common to all upstream operations. */
 export interface Call {
   readonly signal?: AbortSignal
   /**
-   * Monotonic time by which a question has its answer or fails with `retry`. ANSWER_MS after it was
-   * asked, if absent, and as much later as it may wait for records. Changes take their time.
+   * The monotonic time at which a query fails with `retry`. Defaults to `QUERY_TIMEOUT_MS` after
+   * the call, plus any long-poll wait. Writes ignore the deadline.
    */
   readonly deadlineMs?: number
-  /** What the caller will read next, where that is known: it may be asked for ahead. */
+  /** A hint about the caller's next read, which the implementation may prefetch. */
   readonly next?: ReadAhead
 }
 
-/** A place in a topic whose id may not be known yet. One object for each request. */
+/** A read position in a topic whose id may still be unknown. Use a new object per request. */
 export interface ReadAhead {
   readonly partition: number
   readonly from: number
 }
 
-/** How long whoever asks waits for an answer, in ms. */
+/** The default timeout of a query. */
 export const ANSWER_MS = 8_000
 
-/** A call whose deadline is settled. */
+/** Call options with a resolved deadline. */
 export interface DueCall extends Call {
   readonly deadlineMs: number
 }
 
-/** `call` with its deadline, for a question that is asked at `nowMs` and may wait for records. */
+/** Fills in the default deadline of a query that starts at `nowMs` and long-polls for `waitMs`. */
 export const dueCall = <C extends Call>(call: C, nowMs: number, waitMs = 0): C & DueCall => ({
   ...call,
   deadlineMs: call.deadlineMs ?? nowMs + waitMs + ANSWER_MS,
 })
 
-/** A topic as a gateway needs it. */
+/** The topic metadata that a gateway needs. */
 export interface TopicInfo {
-  /** Random, never used again: two topics of the same name have different ones. */
+  /** A random id that is never reused. A recreated topic gets a new one. */
   readonly id: string
   readonly name: string
-  /** Partitions are numbered from 0. */
+  /** The partition count. Partitions are numbered from 0. */
   readonly partitions: number
-  /** Settings that differ from the defaults, by Kafka's names. */
+  /** Settings that override the defaults, keyed by their Kafka names. */
   readonly settings: Readonly<Record<string, string>>
 }
 
-/** A topic to be made. */
+/** A topic to create. */
 export interface NewTopicInfo {
   readonly name: string
-  /** As the broker's settings say, if absent. */
+  /** The partition count. Defaults to the broker's setting. */
   readonly partitions?: number
   readonly settings: Readonly<Record<string, string>>
 }
 
-/** An append that the write quorum holds, at the level that the topic's `ack.after` asks for. */
+/** The result of an append that the write quorum acknowledged at the topic's `ack.after` level. */
 export interface Appended {
-  /** Offset of the batch's first record: that of the original, for a duplicate. */
+  /** The offset of the batch's first record. A duplicate reports the original batch's offset. */
   readonly baseOffset: number
-  /** Exclusive end of the batch. */
+  /** The offset after the batch's last record. */
   readonly endOffset: number
-  /** Whether this producer had sent the same sequence before: nothing was appended now. */
+  /** True if the producer had already sent this sequence, so nothing was appended. */
   readonly isDuplicate: boolean
 }
 
-/** Offsets of a partition. Invariant: start ≤ end. */
+/** The readable offset range `[start, end)` of a partition. Invariant: start ≤ end. */
 export interface Bounds {
-  /** First offset that can be read. */
+  /** The first readable offset. */
   readonly start: number
-  /** Exclusive end of what readers may see. */
+  /** The offset after the last record visible to consumers. */
   readonly end: number
-  /** First offset on the disks of brokers, where what is before it is only in the archive. */
+  /** The first offset on broker disks. Set if earlier records exist only in the archive. */
   readonly localStart?: number
-  /** Set where no broker answers and the archive ends there: more may lie behind `end`. */
+  /** True if no broker is reachable and `end` is the archive's end. Newer records may exist. */
   readonly isArchiveEnd?: boolean
 }
 
-/** What to read. */
+/** Parameters of `Upstream.read`. */
 export interface ReadRequest {
-  /** The first batch has the record at this offset, or is the first one behind it. */
+  /** The read starts at the batch that contains this offset, or else at the next batch. */
   readonly from: number
-  /** At most so many bytes of batches, but at least one batch. */
+  /** The maximum size of the result. The first batch is returned even if it is larger. */
   readonly bytesMax: number
-  /** How long to wait for the first batch when there is none yet; 0 answers at once. */
+  /** How long to wait if no batch is available yet. 0 returns immediately. */
   readonly waitMs: number
 }
 
-/** Whole batches of one partition, as they were acknowledged. */
+/** The result of a read: complete batches of one partition, exactly as acknowledged. */
 export interface Batches extends Bounds {
-  /** Borrowed until `release`; each part holds whole batches. */
+  /** Borrowed views, valid until `release`. A batch never spans two parts. */
   readonly parts: readonly Uint8Array[]
-  /** Where to go on: the exclusive end of the last batch, or the offset asked for. */
+  /** The offset after the last batch, or the requested offset if the result is empty. */
   readonly nextOffset: number
-  /** Gives the memory back; called exactly once. */
+  /** Releases the memory of `parts`. The caller must call this exactly once. */
   release(): void
 }
 
-/** Where a consumer group goes on in a partition. */
+/** A consumer group's committed offset in one partition. */
 export interface GroupOffset extends Place {
-  /** The next offset that it reads. */
+  /** The next offset that the group will read. */
   readonly offset: number
-  /** What was noted with it, maybe nothing. */
+  /** The metadata committed with the offset. May be empty. */
   readonly metadata: string
 }
 
-/** The same next to where the partition ends. */
+/** A committed offset together with the partition's end, for computing lag. */
 export interface GroupPosition extends GroupOffset {
-  /** Exclusive end of what readers may see; null where who answers does not know it. */
+  /** The offset after the last record visible to consumers, or null if unknown. */
   readonly end: number | null
 }
 
-/** Brokers, or one of them. */
+/** The broker operations available to a gateway. */
 export interface Upstream {
-  /** All topics but internal ones, by name. */
+  /** Lists all topics except internal ones, sorted by name. */
   topics(call?: Call): Promise<readonly TopicInfo[]>
-  /** Null when there is none of that name. */
+  /** Returns the topic, or null if it does not exist. */
   topic(name: string, call?: Call): Promise<TopicInfo | null>
-  /** Resolves when it can be written to. */
+  /** Creates a topic and resolves once it accepts writes. */
   createTopic(topic: NewTopicInfo, call?: Call): Promise<TopicInfo>
   /**
-   * The topic of that name, made as the brokers' defaults say if there was none; null where they do
-   * not make topics by themselves (`auto.create.topics.enable`) and there is none.
+   * Returns the topic, creating it with the broker's defaults if necessary. Returns null if it does
+   * not exist and `auto.create.topics.enable` is off.
    */
   autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null>
   deleteTopic(name: string, call?: Call): Promise<void>
   /**
-   * Appends one record batch of magic 2, which must not change until it resolves; its producer id,
-   * epoch and sequence de-duplicate it for as long as the log remembers the producer.
+   * Appends one record batch (magic 2). The caller must not modify `batch` until the promise
+   * settles. The log deduplicates by producer id, epoch and sequence while it retains the
+   * producer's state.
    */
   append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended>
   read(from: Place, request: ReadRequest, call?: Call): Promise<Batches>
   bounds(of: Place, call?: Call): Promise<Bounds>
-  /** Offset of the first record at or after a time in ms since 1970; the end when none is. */
+  /** Returns the offset of the first record at or after `timestampMs`, or else the end offset. */
   offsetAt(of: Place, timestampMs: number, call?: Call): Promise<number>
   /**
-   * What a consumer group has committed, by partition, in one topic or, for null, in all. Nothing
-   * for a group that nobody knows.
+   * Returns a group's committed offsets in `topic`, or in all topics if `topic` is null. The result
+   * is sorted by partition and is empty for an unknown group.
    */
   groupOffsets(group: string, topic: string | null, call?: Call): Promise<readonly GroupPosition[]>
   /**
-   * Commits for a group, as Kafka's tools do: refused with KafkaError 25 while it has members, who
-   * commit themselves. Where one partition does not exist, nothing is committed.
+   * Commits offsets on behalf of a group, like Kafka's admin tools. Throws UNKNOWN_MEMBER_ID (25)
+   * if the group has active members. Commits nothing if any partition does not exist.
    */
   commitOffsets(group: string, offsets: readonly GroupOffset[], call?: Call): Promise<void>
 }

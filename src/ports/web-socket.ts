@@ -1,52 +1,55 @@
-// Connections for what only tells, WebSockets and answers without an end: texts go out one by one,
-// and whoever sends them hears when the network has taken each, so that a slow client holds no
-// memory. What clients send is never read; that they sent something is all that is told.
+// The port for server push over WebSockets and streaming HTTP responses. The sender writes one
+// message at a time and waits until the network accepts it, so a slow client cannot make the server
+// buffer data. The server reports that a client sent a message but discards its content.
+//
+// Implemented for each runtime in platform/http.
 
-/** The server's end of a connection that is open. */
+/** The server side of an open push connection. */
 export interface Socket {
   /**
-   * Sends a text in UTF-8, which must stay as it is; never throws. `taken` is called later and
-   * once, when there is room for another; never if the socket closes before.
+   * Sends UTF-8 text, which the caller must not modify afterwards. Never throws. Calls `onReady`
+   * once, asynchronously, when the socket can accept another message. If the socket closes first,
+   * `onReady` is not called.
    */
-  send(text: Uint8Array, taken: () => void): void
+  send(text: Uint8Array, onReady: () => void): void
   /**
-   * Begins to close, with a code of RFC 6455 and at most 123 ASCII letters, which a WebSocket tells
-   * its client. Idempotent.
+   * Starts closing the connection. A WebSocket sends its client the RFC 6455 `code` and the
+   * `reason`, which is limited to 123 ASCII characters. Idempotent.
    */
   close(code: number, reason: string): void
 }
 
-/** Whoever a socket is for. */
+/** Receives a socket's events. */
 export interface SocketUser {
-  /** Called once, before everything else. */
+  /** Called once, before any other event. */
   opened(socket: Socket): void
-  /** The client has sent something. */
+  /** Called when the client sends a message. */
   received(): void
-  /** The socket is closed, whoever closed it, or never opened; called once, and last. */
+  /** Called once, as the last event, when either side closes the socket or it fails to open. */
   closed(): void
 }
 
-/** What a server hands to the app beside a request. */
+/** Runtime-specific capabilities that the HTTP server passes to the app with each request. */
 export interface Upgrading {
   /**
-   * Makes a WebSocket of the request's connection. Gives the answer that the app has to return;
-   * null when the request is no valid handshake. Absent where there cannot be a socket.
+   * Upgrades the connection to a WebSocket. Returns the response that the app must return, or null
+   * if the handshake is invalid. Omitted if the connection cannot be upgraded.
    */
-  readonly upgrade?: (user: SocketUser) => Response | null
+  readonly upgrade?: (handler: SocketUser) => Response | null
   /**
-   * Answers with status 200, `headers` and a body that the user sends piece by piece, for a third
-   * of what a ReadableStream costs. Gives what the app has to return. Absent where streams do well.
+   * Starts a streaming 200 response with `headers`, at a third of the cost of a ReadableStream.
+   * Returns the response that the app must return. Omitted on runtimes with efficient streams.
    */
-  readonly tell?: (headers: Headers, user: SocketUser) => Response
+  readonly tell?: (headers: Headers, handler: SocketUser) => Response
   /**
-   * Calls `done` when the answer has left or was given up: the memory of its body is free then.
-   * Absent where nobody tells that.
+   * Calls `done` once the response has been sent or aborted, so that its body buffer can be reused.
+   * Omitted if the runtime does not report this.
    */
   readonly whenSent?: (done: () => void) => void
 }
 
-/** Largest message that a client may send; above it runtimes close the connection themselves. */
+/** The maximum size of a client message. The runtime closes a connection that exceeds it. */
 export const SOCKET_MESSAGE_BYTES_MAX = 1_024
 
-/** Code and reason of a server that ends: clients come back, here or elsewhere. */
+/** The close code and reason sent at shutdown. Clients should reconnect to any server. */
 export const GOING_AWAY: readonly [number, string] = [1001, 'Come back with the last id']

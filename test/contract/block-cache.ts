@@ -1,4 +1,4 @@
-// What every BlockCache must do, run against memory and against disks, real and simulated.
+// The BlockCache contract. It runs against the memory cache and against real and simulated disks.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { MiB } from '../../src/base/units.ts'
@@ -12,12 +12,12 @@ export interface BlockCacheRig {
   readonly cache: BlockCache & { readonly usedBytes: number }
   /** Lets time pass until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
-  /** Resolves once what was put is where it stays. */
+  /** Resolves once all pending puts are stored. */
   idle(): Promise<void>
   close(): Promise<void>
 }
 
-/** Declares the suite for one implementation; `make` gives a cache of so many bytes. */
+/** Declares the suite for one implementation. `make` creates a cache of the given size. */
 export const blockCacheContract = (
   name: string,
   make: (bytesMax: number) => Promise<BlockCacheRig>,
@@ -37,17 +37,20 @@ export const blockCacheContract = (
       it(criterion, () => rig.run(body(rig.cache)))
     }
 
-    spec('get() gives what was put, at once and later, of every length', async (cache) => {
-      for (const length of [1, 4095, 4096, 4097, MiB - 1, MiB]) {
-        const block = blockOf(length, length)
-        cache.put(`of#${length}`, block)
-        expect(same(await cache.get(`of#${length}`), block)).toBe(true)
-        await rig.idle()
-        expect(same(await cache.get(`of#${length}`), block)).toBe(true)
-      }
-      expect(same(await cache.get('of#1'), blockOf(1, 1))).toBe(true)
-      expect(await cache.get('of#')).toBe(null)
-    })
+    spec(
+      'get() returns blocks of every length, before and after they are stored',
+      async (cache) => {
+        for (const length of [1, 4095, 4096, 4097, MiB - 1, MiB]) {
+          const block = blockOf(length, length)
+          cache.put(`of#${length}`, block)
+          expect(same(await cache.get(`of#${length}`), block)).toBe(true)
+          await rig.idle()
+          expect(same(await cache.get(`of#${length}`), block)).toBe(true)
+        }
+        expect(same(await cache.get('of#1'), blockOf(1, 1))).toBe(true)
+        expect(await cache.get('of#')).toBe(null)
+      },
+    )
 
     spec('put() replaces a block of the same key', async (cache) => {
       cache.put('k#0', blockOf(1))
@@ -61,10 +64,10 @@ export const blockCacheContract = (
       expect(cache.usedBytes).toBeLessThanOrEqual(MiB)
     })
 
-    spec('what is lent is kept as it was, and let go of once', async (cache) => {
+    spec('a borrowed buffer is stored intact and released once', async (cache) => {
       const lent = Array.from({ length: 24 }, (_, i) => ({ bytes: blockOf(i, 50_000), done: 0 }))
       for (const [i, one] of lent.entries()) {
-        // The last ones replace others, of which one may be on its way to the disk.
+        // The last puts overwrite keys whose disk write may still be in flight.
         cache.put(`k#${i % 20}`, one.bytes, () => {
           one.done++
           one.bytes.fill(0xdb)
@@ -85,10 +88,10 @@ export const blockCacheContract = (
       expect(lent.map(({ done }) => done)).toEqual(lent.map(() => 1))
     })
 
-    spec('drop() forgets what begins like its prefix, and nothing else', async (cache) => {
+    spec('drop() removes only keys with the prefix', async (cache) => {
       const keys = [blockKey('a/1.seg', 0), blockKey('a/1.seg', 1), blockKey('a/10.seg', 0)]
       for (const [i, key] of keys.entries()) cache.put(key, blockOf(i, 1000))
-      // Some are written by now, some may not be.
+      // Only some of the blocks may have been written yet.
       expect(await cache.get(keys[0] ?? '')).not.toBe(null)
       cache.drop('a/1.seg#')
       expect(await cache.get(keys[0] ?? '')).toBe(null)
@@ -105,7 +108,7 @@ export const blockCacheContract = (
       expect(cache.usedBytes).toBe(0)
     })
 
-    spec('it stays within its bytes, and keeps as many blocks as it may', async (cache) => {
+    spec('the cache fills its capacity without exceeding it', async (cache) => {
       for (let i = 0; i < 40; i++) {
         cache.put(`k#${i}`, blockOf(i))
         await rig.idle()
@@ -120,7 +123,7 @@ export const blockCacheContract = (
       expect(found).toBe(8)
     })
 
-    spec('a backfill does not wash out what others come back for', async (cache) => {
+    spec('a backfill does not evict frequently read blocks', async (cache) => {
       const read = async (key: string, seed: number): Promise<boolean> => {
         if ((await cache.get(key)) !== null) return true
         cache.put(key, blockOf(seed))
@@ -129,14 +132,14 @@ export const blockCacheContract = (
       }
       let hits = 0
       for (let i = 0; i < 60; i++) {
-        // Its reader takes each block in three pieces.
+        // A backfill reads each block three times, one part at a time.
         for (let piece = 0; piece < 3; piece++) await read(`backfill#${i}`, i)
         for (let hot = 0; hot < 3; hot++) if (await read(`hot#${hot}`, 1000 + hot)) hits++
       }
       expect(hits).toBeGreaterThan(165)
     })
 
-    spec('after close() it is empty for ever', async (cache) => {
+    spec('the cache stays empty after close()', async (cache) => {
       cache.put('k#0', blockOf(1))
       await cache.close()
       await cache.close()
@@ -146,25 +149,25 @@ export const blockCacheContract = (
       cache.drop('k')
     })
 
-    it('never gives anything but what was put last, in seeded lives', async () => {
+    it('returns only the latest value under random operations', async () => {
       for (let seed = 1; seed <= 20; seed++) {
         const life = await make(6 * MiB)
-        await life.run(live(life, new Prng(seed)))
+        await life.run(runRandomOperations(life, new Prng(seed)))
         await life.close()
       }
     })
   })
 }
 
-/** Puts, gets and drops at random, beside each other, and judges every answer. */
-async function live({ cache, idle }: BlockCacheRig, prng: Prng): Promise<void> {
+/** Runs random concurrent puts, gets and drops, and checks every result. */
+async function runRandomOperations({ cache, idle }: BlockCacheRig, prng: Prng): Promise<void> {
   const last = new Map<string, Uint8Array>()
   let hits = 0
   const get = async (key: string): Promise<void> => {
     const before = last.get(key)
     const got = await cache.get(key)
     if (got === null) return
-    // What was put meanwhile may be given as well.
+    // The get may also return a block that was put concurrently.
     expect([before, last.get(key)].some((block) => same(block ?? null, got))).toBe(true)
     hits++
   }

@@ -1,4 +1,4 @@
-// What every Clock must do, run against the real one and the virtual one.
+// The Clock contract. It runs against the real clock and the simulated one.
 import { beforeEach, describe, expect, it } from 'vitest'
 import type { Clock } from '../../src/ports/clock.ts'
 
@@ -25,7 +25,7 @@ export const clockContract = (name: string, makeRig: () => ClockRig): void => {
       for (const ms of [0, 0.4, 1, 2.5, 7]) {
         const from = clock.monotonicMs()
         await pass(ms)
-        // A nanosecond for the rounding of fractions.
+        // Allow a nanosecond of floating-point error.
         expect(clock.monotonicMs() - from).toBeGreaterThanOrEqual(ms - 1e-6)
       }
     })
@@ -60,7 +60,7 @@ export const clockContract = (name: string, makeRig: () => ClockRig): void => {
       cancel()
     })
 
-    it('turn() runs in order, after the current code, and then what a turn plans', async () => {
+    it('turn() runs callbacks asynchronously and in order, nested ones last', async () => {
       const calls: string[] = []
       const last = new Promise<void>((resolve) => {
         clock.turn(() => {

@@ -1,5 +1,5 @@
-// What any Compression must do: give back what went in, refuse what is malformed or too large with
-// a FormatError and nothing else, and accept what other writers of the same formats make.
+// The Compression contract. Data must round-trip, output of other encoders must decode, and
+// malformed or oversized input must throw FormatError and no other error.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
@@ -11,7 +11,7 @@ const hex = (digits: string): Uint8Array =>
     Number.parseInt(pair, 16),
   )
 
-/** Streams that other programs made of `hello hello hello hello`, and of nothing. */
+/** The output of other encoders for `hello hello hello hello` and for empty input. */
 export const FOREIGN: readonly (readonly [string, Codec, Uint8Array, string])[] = [
   ['raw Snappy, one literal', 'snappy', hex('05 10 68656c6c6f'), 'hello'],
   [
@@ -87,13 +87,13 @@ const isFormatError = (run: () => unknown): boolean => {
   }
 }
 
-/** Runs the suite against the Compression that `make` gives. */
+/** Declares the suite for one implementation. */
 export function compressionContract(name: string, make: () => Compression): void {
   describe(`Compression contract: ${name}`, () => {
     const compression = make()
 
     describe.each(CODECS)('%s', (codec) => {
-      test.each(samples())('gives back %s, at a limit that just fits', (_kind, bytes) => {
+      test.each(samples())('round-trips %s at the exact limit', (_kind, bytes) => {
         const packed = compression.compress(codec, bytes)
         expect(Buffer.compare(compression.decompress(codec, packed, bytes.length), bytes)).toBe(0)
       })
@@ -106,7 +106,7 @@ export function compressionContract(name: string, make: () => Compression): void
         expect(isFormatError(() => compression.decompress(codec, packed, 0))).toBe(true)
       })
 
-      test('gives back any bytes, from a view in other bytes', () => {
+      test('round-trips arbitrary bytes from a subarray', () => {
         fc.assert(
           fc.property(fc.uint8Array({ maxLength: 500 }), (bytes) => {
             const packed = compression.compress(codec, bytes)
@@ -128,7 +128,7 @@ export function compressionContract(name: string, make: () => Compression): void
       test('refuses every truncation', () => {
         for (let end = 0; end < packed.length; end++) {
           const cut = packed.subarray(0, end)
-          // Xerial-framed Snappy cut before the first chunk's length is whole: it has no chunks.
+          // A xerial stream truncated inside its first chunk length is valid and empty.
           if (codec === 'snappy' && end >= 16 && end < 20) continue
           expect(
             isFormatError(() => compression.decompress(codec, cut, 10_000)),
@@ -137,7 +137,7 @@ export function compressionContract(name: string, make: () => Compression): void
         }
       })
 
-      test('answers every flipped bit with bytes within the limit or a FormatError', () => {
+      test('stays within the limit or throws FormatError for every bit flip', () => {
         for (let bit = 0; bit < packed.length * 8; bit++) {
           const flipped = Uint8Array.from(packed)
           flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7))
@@ -159,7 +159,7 @@ export function compressionContract(name: string, make: () => Compression): void
         )
       })
 
-      test('refuses a bomb of 64 MiB quickly and before it takes its memory', () => {
+      test('rejects a 64 MiB bomb quickly without allocating it', () => {
         const bomb = compression.compress(codec, new Uint8Array(64 * 1024 * 1024))
         const before = process.memoryUsage()
         const start = performance.now()
@@ -172,13 +172,13 @@ export function compressionContract(name: string, make: () => Compression): void
       })
     })
 
-    test.each(['gzip', 'lz4', 'zstd'] as const)('%s takes frames one after another', (codec) => {
+    test.each(['gzip', 'lz4', 'zstd'] as const)('%s accepts concatenated frames', (codec) => {
       const one = compression.compress(codec, text.encode('first, '))
       const two = compression.compress(codec, text.encode('second'))
       const both = new Uint8Array([...one, ...two])
       const plain = compression.decompress(codec, both, 13)
       expect(new TextDecoder().decode(plain)).toBe('first, second')
-      // Kafka's reader ends at the first LZ4 frame; so does ours where it cannot take all.
+      // Like Kafka, the decoder ignores a malformed LZ4 frame after the first.
       if (codec === 'lz4') return
       expect(isFormatError(() => compression.decompress(codec, both, 12))).toBe(true)
       const cut = both.subarray(0, both.length - 1)

@@ -1,4 +1,4 @@
-// What any Crypto must do, whatever computes it.
+// The Crypto contract, which every implementation must pass.
 import { describe, expect, test } from 'vitest'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import { crc32c } from '../../src/base/crc32c.ts'
@@ -6,7 +6,7 @@ import { crc32c } from '../../src/base/crc32c.ts'
 const hex = (bytes: Uint8Array): string =>
   [...bytes].map((b) => b.toString(16).padStart(2, '0')).join('')
 
-/** Runs the suite against the Crypto that `make` gives. */
+/** Declares the suite for one implementation. */
 export function cryptoContract(name: string, make: () => Crypto): void {
   describe(`Crypto contract: ${name}`, () => {
     const crypto = make()
@@ -29,7 +29,7 @@ export function cryptoContract(name: string, make: () => Crypto): void {
       }
     })
 
-    test('sha256() gives the digest of FIPS 180-2, in memory of its own', () => {
+    test('sha256() returns the FIPS 180-2 digest in a new buffer', () => {
       const digest = crypto.sha256(new TextEncoder().encode('abc'))
       expect(hex(digest)).toBe('ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad')
       expect(digest.constructor).toBe(Uint8Array)
@@ -37,7 +37,7 @@ export function cryptoContract(name: string, make: () => Crypto): void {
       expect(hex(crypto.sha256(new TextEncoder().encode('abc')))).toMatch(/^ba7816bf/)
     })
 
-    test('digest() gives what sha256() does, of views and of nothing too', async () => {
+    test('digest() matches sha256(), including views and empty input', async () => {
       const memory = Uint8Array.from({ length: 3000 }, (_, i) => i * 7)
       for (const view of [memory, memory.subarray(5, 2000), memory.subarray(0, 0)]) {
         const digest = await crypto.digest(view)
@@ -46,7 +46,7 @@ export function cryptoContract(name: string, make: () => Crypto): void {
       }
     })
 
-    test('randomBytes() gives as many as asked, and others each time', () => {
+    test('randomBytes() returns fresh bytes of the requested length', () => {
       expect(crypto.randomBytes(0)).toHaveLength(0)
       expect(crypto.randomBytes(33)).toHaveLength(33)
       expect(hex(crypto.randomBytes(16))).not.toBe(hex(crypto.randomBytes(16)))

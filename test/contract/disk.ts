@@ -1,4 +1,4 @@
-// What every Disk must do, run against the real file system, the memory disk and the simulator.
+// The Disk contract. It runs against the real file system, the memory disk and the simulator.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../src/ports/disk.ts'
@@ -7,14 +7,14 @@ import type { Disk } from '../../src/ports/disk.ts'
 /** One disk under test. */
 export interface DiskRig {
   readonly disk: Disk
-  /** Lets time pass until the promise settles; the real disk needs no help. */
+  /** Advances simulated time, if any, until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
-  /** Files the disk holds open; the contract ends with none. */
+  /** The number of open files. It must be 0 after each test. */
   openFiles(): number
   close(): Promise<void>
 }
 
-/** The kind of a rejection; 'none' when there was none. */
+/** Returns the error kind that the promise rejects with, or 'none' if it resolves. */
 export const kindOf = (promise: Promise<unknown>): Promise<string> =>
   promise.then(
     () => 'none',
@@ -86,7 +86,7 @@ export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): voi
       expect(Buffer.compare(await readAll(disk, 'f'), Buffer.concat(pieces))).toBe(0)
     })
 
-    spec('writeThrough() writes where it is told, beside what others write', async (disk) => {
+    spec('writeThrough() writes at its position without affecting other writes', async (disk) => {
       const file = await disk.open('f', { mode: 'create' })
       file.writeNow(0, [bytes(9000, 1)])
       const through = file.writeThrough(4096, bytes(100, 2))
@@ -120,7 +120,7 @@ export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): voi
       await file.close()
     })
 
-    spec('truncate() cuts for good: growth reads as zeros', async (disk) => {
+    spec('truncate() discards data, and growth reads as zeros', async (disk) => {
       const file = await disk.open('f', { mode: 'create' })
       file.writeNow(0, [bytes(10_000, 3)])
       await file.truncate(5001)
@@ -155,7 +155,7 @@ export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): voi
       await file.close()
     })
 
-    spec('open() tells absent from taken', async (disk) => {
+    spec('open() distinguishes a missing file from an existing one', async (disk) => {
       expect(await kindOf(disk.open('no', { mode: 'read' }))).toBe('absent')
       expect(await kindOf(disk.open('no', { mode: 'write' }))).toBe('absent')
       expect(await kindOf(disk.open('no/f', { mode: 'create' }))).toBe('absent')

@@ -1,22 +1,22 @@
-// What whoever reads expects of any cache of blocks, be it in memory, on a disk, in Redis or in a
-// data centre: it gives what was put, or nothing.
+// The contract shared by all block caches, whether in memory, on disk, in Redis or at the edge. A
+// get returns either the exact bytes that were put or null.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { MiB } from '../../src/base/units.ts'
 import type { BlockCache } from '../../src/tier/read/blocks.ts'
 import { blockOf, same } from './test-blocks.ts'
 
-/** One cache under test, with nothing in it. */
+/** An empty cache under test. */
 export interface KeptBlocksRig {
   readonly cache: Pick<BlockCache, 'get' | 'put'>
   /** Lets time pass until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
-  /** Resolves once what was put is where it stays. */
+  /** Resolves once all pending puts are stored. */
   idle(): Promise<void>
   close(): Promise<void>
 }
 
-/** Keys as gateways have them, which differ in little. */
+/** Realistic gateway keys that differ only slightly. */
 const KEYS = [
   's3://bucket/log|ab/ab0c/0/seg/00000000000000000007-1-00ff.seg#1',
   's3://bucket/log|ab/ab0c/0/seg/00000000000000000007-1-00ff.seg#10',
@@ -42,11 +42,11 @@ export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksR
       it(criterion, () => rig.run(body(rig.cache)))
     }
 
-    spec('get() of what was never put is null', async (cache) => {
+    spec('get() returns null for an unknown key', async (cache) => {
       expect(await cache.get('none#0')).toBe(null)
     })
 
-    spec('get() gives what was put, of every length', async (cache) => {
+    spec('get() returns blocks of every length', async (cache) => {
       const lengths = [1, 4095, 4096, 4097, MiB - 1, MiB]
       for (const length of lengths) cache.put(`of#${length}`, blockOf(length, length))
       await rig.idle()
@@ -55,7 +55,7 @@ export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksR
       }
     })
 
-    spec('keys that differ in little are others', async (cache) => {
+    spec('similar keys do not collide', async (cache) => {
       for (const [i, key] of KEYS.entries()) if (i % 2 === 0) cache.put(key, blockOf(i, 500))
       await rig.idle()
       for (const [i, key] of KEYS.entries()) {
@@ -65,7 +65,7 @@ export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksR
       }
     })
 
-    spec('put() replaces what was damaged', async (cache) => {
+    spec('put() replaces a damaged block', async (cache) => {
       cache.put('k#0', blockOf(1))
       await rig.idle()
       cache.put('k#0', blockOf(2, 5000))
@@ -80,7 +80,7 @@ export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksR
       expect(same(await cache.get('k#0'), large.subarray(30_000, 40_000))).toBe(true)
     })
 
-    spec('what is lent is let go of once, and kept as it was', async (cache) => {
+    spec('a borrowed buffer is stored intact and released once', async (cache) => {
       const lent = Array.from({ length: 8 }, (_, i) => ({ bytes: blockOf(i, 50_000), done: 0 }))
       for (const [i, one] of lent.entries()) {
         cache.put(`k#${i}`, one.bytes, () => {

@@ -1,4 +1,4 @@
-// What every Network must do, run against real sockets and the simulated network.
+// The Network contract. It runs against real sockets and the simulated network.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import type { Connection, ConnectionHandler, Listener, Network } from '../../src/ports/network.ts'
@@ -30,7 +30,7 @@ const signal = <T>(): Signal<T> => {
 
 const quiet: ConnectionHandler = { onBytes: () => {}, onDrain: () => {}, onClose: () => {} }
 
-/** A handler that sends back what it gets, reading no faster than it can answer. */
+/** An echo handler that applies backpressure. */
 const echo = (connection: Connection): ConnectionHandler => ({
   onBytes: (view) => {
     connection.write([new Uint8Array(view)])
@@ -146,7 +146,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
       connection.destroy()
     })
 
-    spec('a paused reader makes the writer queue, and onDrain tells when it is over', async () => {
+    spec('writes to a paused reader are queued until onDrain', async () => {
       const far = signal<Connection>()
       let got = 0
       const total = 20_000_000
@@ -266,7 +266,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
         onDrain: () => {},
         onClose: closed.give,
       }))
-      // More than the far side will ever read: closing on it must not reset the answer away.
+      // The peer never reads this byte. Its close must not cause a reset that drops the response.
       connection.write([new Uint8Array(1)])
       connection.write([new Uint8Array(100_000)])
       expect(await closed.promise).toBe(undefined)
@@ -341,7 +341,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
       expect(await kindOf(rig.network.listen(address, () => quiet))).toBe('refused')
     })
 
-    spec('connect() to nobody is worth a retry, also after the listener has closed', async () => {
+    spec('connect() throws `retry` if there is no listener or it has closed', async () => {
       const address = await listen(() => quiet)
       await listeners[0]?.close()
       await listeners[0]?.close()

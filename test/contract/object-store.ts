@@ -1,5 +1,5 @@
-// What every ObjectStore must do, run against memory, directories, emulators and real servers. One
-// store serves the whole suite, because servers start slowly; each test keeps to keys of its own.
+// The ObjectStore contract. It runs against memory, directories, emulators and real servers.
+// Servers start slowly, so all tests share one store and each uses its own key prefix.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
@@ -7,29 +7,29 @@ import type { ObjectSource, ObjectStore, PutResult } from '../../src/ports/objec
 import { SpoiledMemory } from '../tier/support.ts'
 import { kindOf } from './disk.ts'
 
-/** A store under test, and what its server is known to do. */
+/** A store under test and the known behaviour of its server. */
 export interface StoreRig {
-  /** A bucket, or a prefix, that is empty. May be called several times for the same bucket. */
+  /** Opens an empty bucket or prefix. May be called several times for the same bucket. */
   open(): Promise<ObjectStore>
-  /** The same with credentials that are wrong; absent where there are none. */
+  /** Opens it with invalid credentials. Omitted if the store has no credentials. */
   openWrong?(): Promise<ObjectStore>
-  /** The same over a network that alters asterisks; `altered` counts. Absent without a network. */
+  /** Opens it through a proxy that corrupts asterisks and counts them. Omitted for local stores. */
   openTampered?(): Promise<{ readonly store: ObjectStore; readonly altered: () => number }>
-  /** A bucket that there is not; absent where a store makes its own. */
+  /** Opens a bucket that does not exist. Omitted if the store creates its bucket. */
   openAbsent?(): Promise<ObjectStore>
-  /** Whether reading tells an absent bucket from an absent object; yes if absent. */
+  /** Whether a read distinguishes a missing bucket from a missing object. Defaults to true. */
   readonly tellsBucketWhenRead?: boolean
-  /** Whether bodies of several parts are created under a condition by the store itself. */
+  /** Whether the store enforces conditions on multipart uploads. */
   readonly joinsConditionally: boolean
-  /** Whether the same bytes put again have another token. */
+  /** Whether rewriting identical bytes changes the token. */
   readonly tokensAlwaysChange: boolean
-  /** Whether who loses a race of swaps may hear that the store is busy. */
+  /** Whether the loser of a compare-and-swap race may get `retry`. */
   readonly swapsMayBeBusy?: boolean
-  /** Whether a signed URL is checked; absent where nothing is signed. */
+  /** Whether the server verifies signed URLs. Omitted if the store cannot sign. */
   readonly signed?: 'checked' | 'unchecked'
-  /** Whether a folder takes the name of an object, as in a directory. */
+  /** Whether an object and a folder cannot share a name, as in a file system. */
   readonly foldersAreFiles?: boolean
-  /** Keys that are put to be listed; 1,200 if absent, fewer where a put takes long. */
+  /** The number of keys in the listing test. Defaults to 1,200. Slow stores use fewer. */
   readonly manyKeys?: number
   close(): Promise<void>
 }
@@ -47,7 +47,7 @@ export const patterned = (length: number, seed: number): Uint8Array => {
 const same = (a: Uint8Array | undefined, b: Uint8Array): boolean =>
   a !== undefined && Buffer.compare(a, b) === 0
 
-/** The token of a put that must have gone well. */
+/** Asserts that a put succeeded and returns its token. */
 const tokenOf = (result: PutResult): string => {
   if (result.outcome !== 'ok') throw new Error(`the put came out as ${result.outcome}`)
   return result.token
@@ -55,11 +55,11 @@ const tokenOf = (result: PutResult): string => {
 
 interface WatchedSource extends ObjectSource {
   readonly reads: readonly (readonly [number, number])[]
-  /** Most bytes that were asked for at the same time. */
+  /** The peak number of bytes being read concurrently. */
   readonly pendingMax: () => number
 }
 
-/** A source over bytes that remembers how it was read. */
+/** An ObjectSource that records its reads. */
 const watched = (body: Uint8Array, failAt = Infinity): WatchedSource => {
   const reads: [number, number][] = []
   let pending = 0
@@ -80,8 +80,11 @@ const watched = (body: Uint8Array, failAt = Infinity): WatchedSource => {
   }
 }
 
-/** Runs tasks a few at a time, as a client of a store does. */
-const crowd = async (count: number, task: (index: number) => Promise<unknown>): Promise<void> => {
+/** Runs tasks with bounded concurrency. */
+const runConcurrently = async (
+  count: number,
+  task: (index: number) => Promise<unknown>,
+): Promise<void> => {
   let next = 0
   const worker = async (): Promise<void> => {
     while (next < count) await task(next++)
@@ -118,7 +121,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       await rig?.close()
     })
 
-    /** `at` is a folder of the test's own, with a slash. */
+    /** Declares a test. `at` is its own key prefix, ending in a slash. */
     const spec = (
       criterion: string,
       body: (at: string, context: { skip: (why: string) => void }) => Promise<void>,
@@ -126,7 +129,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       it(criterion, (context) => body(`t${String(++tests)}/`, context))
     }
 
-    spec('put(), get() and head() give back what was put', async (at) => {
+    spec('get() and head() return a stored object', async (at) => {
       const body = patterned(100_000, 1)
       const put = await store.put(`${at}a`, body)
       const got = must(await store.get(`${at}a`), 'it is there')
@@ -215,8 +218,8 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
           store.put(`${at}a`, patterned(5_000, i), { condition }).catch((error: unknown) => error),
         ),
       )
-      const winner = results.findIndex((one) => (one as PutResult).outcome === 'ok')
-      const outcomes = results.map((one) => (one as PutResult).outcome ?? String(one)).sort()
+      const winner = results.findIndex((item) => (item as PutResult).outcome === 'ok')
+      const outcomes = results.map((item) => (item as PutResult).outcome ?? String(item)).sort()
       expect(outcomes).toEqual([...Array.from({ length: 9 }, () => 'exists'), 'ok'])
       expect(same((await store.get(`${at}a`))?.bytes, patterned(5_000, winner))).toBe(true)
     })
@@ -243,11 +246,11 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
           store.put(`${at}a`, patterned(64, i), { condition }).catch((error: unknown) => error),
         ),
       )
-      const winner = results.findIndex((one) => (one as PutResult).outcome === 'ok')
-      const outcomes = results.map((one) => {
-        const isBusy = one instanceof OperatingError && one.kind === 'retry'
+      const winner = results.findIndex((item) => (item as PutResult).outcome === 'ok')
+      const outcomes = results.map((item) => {
+        const isBusy = item instanceof OperatingError && item.kind === 'retry'
         if (isBusy && rig.swapsMayBeBusy === true) return 'conflict'
-        return (one as PutResult).outcome ?? String(one)
+        return (item as PutResult).outcome ?? String(item)
       })
       expect(outcomes.sort()).toEqual([...Array.from({ length: 9 }, () => 'conflict'), 'ok'])
       expect(same((await store.get(`${at}a`))?.bytes, patterned(64, winner))).toBe(true)
@@ -256,10 +259,10 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
     spec('list() orders by bytes and keeps to its prefix', async (at) => {
       const names = ['a', 'a-b', 'a.b', 'a0', 'a_b', 'ab/c', 'ab/d/e', 'ab0', 'b', 'b-/x', 'b/x']
       names.push('0/0-1', '00000000000000000042-7-q.seg', 'z.z/z_z/z-z/head')
-      // A directory cannot hold both an object and a folder of one name; the tier asks for neither.
-      const kept = rig.foldersAreFiles === true ? names.filter((one) => one !== 'b') : names
-      await crowd(kept.length, (i) => store.put(`${at}${kept[i] ?? ''}`, patterned(i, i)))
-      const sorted = kept.map((one) => at + one).sort()
+      // A file system cannot give a file and a folder the same name. The archive never needs to.
+      const kept = rig.foldersAreFiles === true ? names.filter((item) => item !== 'b') : names
+      await runConcurrently(kept.length, (i) => store.put(`${at}${kept[i] ?? ''}`, patterned(i, i)))
+      const sorted = kept.map((item) => at + item).sort()
       for (const limit of [1, 2, 5, 1000]) expect(await keysOf(store, at, limit)).toEqual(sorted)
       for (const part of ['a', 'ab', 'ab/', 'ab/d', 'b', 'zz', '0']) {
         const wanted = sorted.filter((key) => key.startsWith(at + part))
@@ -271,7 +274,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
         const head = must(await store.head(key), 'it was listed')
         expect(info.size).toBe(head.size)
         expect(info.token).toBe(head.token)
-        // Some tell whole seconds in the one and milliseconds in the other.
+        // Some stores report seconds for one call and milliseconds for the other.
         expect(Math.abs(info.modifiedMs - head.modifiedMs)).toBeLessThan(1_000)
       }
     })
@@ -283,7 +286,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
           { length: rig.manyKeys ?? 1_200 },
           (_, i) => `${at}k/${String(i).padStart(5, '0')}`,
         )
-        await crowd(keys.length, (i) => store.put(keys[i] ?? '', Uint8Array.of(i & 255)))
+        await runConcurrently(keys.length, (i) => store.put(keys[i] ?? '', Uint8Array.of(i & 255)))
         await store.put(`${at}l`, Uint8Array.of(1))
         expect(await keysOf(store, `${at}k/`, 1_000)).toEqual(keys)
         expect(await keysOf(store, at, Math.ceil(keys.length * 0.6))).toEqual([...keys, `${at}l`])
@@ -322,7 +325,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(same(end?.bytes, body.subarray(size - 100))).toBe(true)
     })
 
-    spec('put() of a source whose read fails leaves nothing and tells why', async (at) => {
+    spec('put() of a failing source stores nothing and reports the cause', async (at) => {
       const body = patterned(LARGE, 8)
       for (const failAt of [0, 17 * MiB]) {
         await expect(store.put(`${at}a`, watched(body, failAt))).rejects.toThrow(
@@ -337,9 +340,9 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
     })
 
     spec('put() of a source in parts creates once, and swaps by token', async (at) => {
-      const [one, two] = [patterned(LARGE, 9), patterned(LARGE, 10)]
+      const [item, two] = [patterned(LARGE, 9), patterned(LARGE, 10)]
       const condition = { kind: 'absent' } as const
-      const token = tokenOf(await store.put(`${at}a`, watched(one), { condition }))
+      const token = tokenOf(await store.put(`${at}a`, watched(item), { condition }))
       expect(await store.put(`${at}a`, watched(two), { condition })).toEqual({ outcome: 'exists' })
       const wrong = { kind: 'match', token: tokenOf(await store.put(`${at}b`, two)) } as const
       const refused = await store.put(`${at}a`, watched(two), { condition: wrong })
@@ -355,11 +358,11 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       const results = await Promise.all(
         [1, 2, 3].map((i) => store.put(`${at}a`, watched(patterned(LARGE, i)), { condition })),
       )
-      const outcomes = results.map((one) => one.outcome).sort()
+      const outcomes = results.map((item) => item.outcome).sort()
       expect(outcomes).toEqual(['exists', 'exists', 'ok'])
     })
 
-    spec('dropUploads() leaves what is younger, and what is done', async (at, { skip }) => {
+    spec('dropUploads() keeps recent and completed uploads', async (at, { skip }) => {
       if (store.dropUploads === undefined) {
         skip('the store forgets uploads by itself')
         return
@@ -387,7 +390,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(await keysOf(store, at, 10)).toEqual([`${at}a`])
     })
 
-    spec('an aborted signal ends what runs, soon, with closed', async (at) => {
+    spec('an abort promptly fails operations in flight with `closed`', async (at) => {
       const abort = new AbortController()
       const put = store.put(
         `${at}a`,
@@ -404,7 +407,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(await store.head(`${at}a`)).toBeNull()
     })
 
-    spec('a closed store ends what runs and refuses what comes', async (at) => {
+    spec('close() aborts operations in flight and rejects new ones', async (at) => {
       const other = await rig.open()
       const body = patterned(LARGE, 1)
       const reading = Promise.withResolvers<undefined>()
@@ -437,45 +440,40 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(await keysOf(store, at, 10)).toEqual([])
     })
 
-    spec('many reads run side by side', async (at) => {
+    spec('many reads run concurrently', async (at) => {
       const body = patterned(3 * MiB, 4)
       await store.put(`${at}a`, body)
-      await crowd(100, async (i) => {
+      await runConcurrently(100, async (i) => {
         const range = { from: i * 20_000, to: i * 20_000 + 65_536 }
         const got = await store.get(`${at}a`, { range })
         expect(same(got?.bytes, body.subarray(range.from, range.to))).toBe(true)
       })
     })
 
-    spec(
-      'put() of a source takes its parts as they come, and gives back what nobody looks at',
-      async (at) => {
-        const body = patterned(20 * MiB + 3, 9)
-        let out = 0
-        const source: ObjectSource = {
-          size: body.length,
-          read: async (from, to) => {
-            out++
-            // The first parts come last.
-            await new Promise((resolve) =>
-              setTimeout(resolve, from < 16 * MiB ? 60 - from / MiB : 1),
-            )
-            return body.slice(from, to)
-          },
-          recycle: (bytes) => {
-            out--
-            bytes.fill(0xdb)
-          },
-        }
-        const keys = [`${at}a`, `${at}b`]
-        const puts = await Promise.all(keys.map((key) => store.put(key, source)))
-        expect(puts.map(({ outcome }) => outcome)).toEqual(['ok', 'ok'])
-        for (const key of keys) expect(same((await store.get(key))?.bytes, body)).toBe(true)
-        expect(out).toBeGreaterThanOrEqual(0)
-      },
-    )
+    spec('put() accepts source parts in any order and recycles finished buffers', async (at) => {
+      const body = patterned(20 * MiB + 3, 9)
+      let out = 0
+      const source: ObjectSource = {
+        size: body.length,
+        read: async (from, to) => {
+          out++
+          // Make earlier parts finish later.
+          await new Promise((resolve) => setTimeout(resolve, from < 16 * MiB ? 60 - from / MiB : 1))
+          return body.slice(from, to)
+        },
+        recycle: (bytes) => {
+          out--
+          bytes.fill(0xdb)
+        },
+      }
+      const keys = [`${at}a`, `${at}b`]
+      const puts = await Promise.all(keys.map((key) => store.put(key, source)))
+      expect(puts.map(({ outcome }) => outcome)).toEqual(['ok', 'ok'])
+      for (const key of keys) expect(same((await store.get(key))?.bytes, body)).toBe(true)
+      expect(out).toBeGreaterThanOrEqual(0)
+    })
 
-    spec('a range may come to lie in memory that is lent', async (at) => {
+    spec('get() may read a range into a pooled buffer', async (at) => {
       const body = patterned(3 * MiB + 5, 8)
       await store.put(`${at}a`, body)
       const memory = new SpoiledMemory(16 * MiB)
@@ -501,7 +499,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect((await store.get(`${at}a`, { range: behind, memory }))?.bytes.length).toBe(0)
     })
 
-    spec('a read that is given up ends no other', async (at) => {
+    spec('aborting one read does not affect others', async (at) => {
       const body = patterned(24 * MiB, 6)
       await store.put(`${at}a`, body)
       const reads = Array.from({ length: 8 }, async (_, i) => {
@@ -532,9 +530,13 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       const ranged = await fetch(url, { headers: { range: 'bytes=10-19' } })
       expect(same(new Uint8Array(await ranged.arrayBuffer()), body.subarray(10, 20))).toBe(true)
       if (rig.signed === 'unchecked') return
-      const altered = [url.replace('a.b_c-d', 'other'), url.replace(/.(?=$|&)/g, '0'), ask(url)]
-      for (const one of altered) {
-        const refused = await fetch(one)
+      const altered = [
+        url.replace('a.b_c-d', 'other'),
+        url.replace(/.(?=$|&)/g, '0'),
+        withLongerExpiry(url),
+      ]
+      for (const item of altered) {
+        const refused = await fetch(item)
         await refused.body?.cancel()
         expect(refused.status, 'an altered URL').toBeGreaterThanOrEqual(400)
       }
@@ -543,7 +545,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(put.status).toBeGreaterThanOrEqual(400)
     })
 
-    spec('wrong credentials are refused with a sentence', async (at, { skip }) => {
+    spec('wrong credentials are refused with an explanation', async (at, { skip }) => {
       if (rig.openWrong === undefined) {
         skip('the store has no credentials')
         return
@@ -568,7 +570,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
     })
 
     spec(
-      'bytes altered on their way are noticed wherever checked is told',
+      'corruption in transit is detected if the store reports `checked`',
       async (at, { skip }) => {
         if (rig.openTampered === undefined) {
           skip('there is no network')
@@ -599,7 +601,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       },
     )
 
-    spec('an absent bucket is refused with a sentence', async (at, { skip }) => {
+    spec('a missing bucket is refused with an explanation', async (at, { skip }) => {
       if (rig.openAbsent === undefined) {
         skip('the store makes its own')
         return
@@ -623,8 +625,8 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
   })
 }
 
-/** The same URL asking for longer. */
-const ask = (url: string): string =>
+/** Returns the signed URL with its expiry extended. */
+const withLongerExpiry = (url: string): string =>
   url.replace(
     /(X-Amz-Expires=|X-Goog-Expires=|se=)(\d)/,
     (_, name: string, digit: string) => name + (digit === '9' ? '8' : '9'),

@@ -1,17 +1,17 @@
-// What any Telemetry must do that can be read as text, whatever it is made of.
+// The Telemetry contract, for implementations that can render their metrics as text.
 import { describe, expect, test } from 'vitest'
 import fc from 'fast-check'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import type { ParsedFamily } from '../platform/exposition-parser.ts'
 import { parseMetrics } from '../platform/exposition-parser.ts'
 
-/** A telemetry and the text that a scraper would get of it. */
+/** A Telemetry under test and its scrape output. */
 export interface ReadableTelemetry {
   readonly telemetry: Telemetry
   render(format: 'text' | 'openmetrics'): string
 }
 
-/** Runs the suite against the Telemetry that `make` gives. */
+/** Declares the suite for one implementation. */
 export function telemetryContract(name: string, make: () => ReadableTelemetry): void {
   const read = (from: ReadableTelemetry): Map<string, ParsedFamily> =>
     parseMetrics(from.render('text'), 'text')
@@ -32,7 +32,7 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
       ])
     })
 
-    test('a counter nobody touched is there, at 0', () => {
+    test('an unused counter is exported as 0', () => {
       const at = make()
       at.telemetry.counter('b_total', 'B.')
       expect(read(at).get('b_total')?.samples).toEqual([{ name: 'b_total', labels: {}, value: 0 }])
@@ -64,7 +64,7 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
       expect(read(at).get('g')?.samples).toEqual([{ name: 'g', labels: {}, value: 2.5 }])
     })
 
-    test('gauge() may give many series, none, and what is not finite', () => {
+    test('gauge() supports many series, no series and non-finite values', () => {
       const at = make()
       at.telemetry.gauge('many', 'M.', () => [
         [{ p: '0' }, Infinity],
@@ -81,7 +81,7 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
       expect(read(at).get('none')?.samples).toEqual([])
     })
 
-    test('a gauge that throws, at once or half-way, takes nothing else with it', () => {
+    test('a gauge that throws does not affect other metrics', () => {
       const at = make()
       at.telemetry.gauge('bad', 'B.', () => {
         throw new Error('no')
@@ -96,7 +96,7 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
       expect(families.get('good')?.samples[0]?.value).toBe(7)
     })
 
-    test('labels and help come back as they were, whatever they are', () => {
+    test('arbitrary labels and help texts round-trip', () => {
       const text = fc.string({ unit: 'binary', maxLength: 12 })
       fc.assert(
         fc.property(

@@ -1,8 +1,8 @@
-// Blocks that tests put into caches, and how they are told apart.
+// Generates and compares blocks for cache tests.
 import { Prng } from '../../src/base/prng.ts'
 import { MiB } from '../../src/base/units.ts'
 
-/** A block that no other seed gives. */
+/** Returns a block whose content is unique to `seed`. */
 export const blockOf = (seed: number, length: number = MiB): Uint8Array => {
   const block = new Uint8Array(length).fill(seed & 0xff)
   block.set(new Prng(seed).bytes(Math.min(64, length)))
@@ -10,5 +10,5 @@ export const blockOf = (seed: number, length: number = MiB): Uint8Array => {
 }
 
 /** Whether two blocks are the same, without the cost of a deep comparison. */
-export const same = (one: Uint8Array | null, other: Uint8Array | null): boolean =>
-  one !== null && other !== null && Buffer.compare(one, other) === 0
+export const same = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a !== null && b !== null && Buffer.compare(a, b) === 0

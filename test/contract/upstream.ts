@@ -1,5 +1,5 @@
-// What every Upstream must do, run against a broker itself and against one over its HTTP port. The
-// rig's brokers do not make topics by themselves, and its topics have the defaults of a new broker.
+// The Upstream contract. It runs against a broker both in process and over HTTP. The rig must
+// disable topic auto-creation and keep the default topic settings.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -22,7 +22,7 @@ const batchOf = (values: readonly string[], options: BatchOptions = {}): Uint8Ar
     options,
   )
 
-/** Offset and value of all records, and their memory given back. */
+/** Returns the offset and value of each record, and releases the batches. */
 export function taken({ parts, release }: Batches): [number, string][] {
   const records: [number, string][] = []
   for (const part of parts) {
@@ -61,7 +61,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
     })
     afterEach(() => rig.close())
 
-    it('topics() tells all by name, with the settings that differ', async () => {
+    it('topics() lists topics by name with their overridden settings', async () => {
       const settings = { 'retention.ms': '1000' }
       const made = await upstream.createTopic({ name: 'a', partitions: 3, settings })
       expect(made).toEqual({
@@ -77,7 +77,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(await upstream.topic('b')).toBe(null)
     })
 
-    it('createTopic() refuses what cannot be, with its code', async () => {
+    it('createTopic() rejects invalid topics with the right code', async () => {
       const refused = (name: string, more: object = {}): Promise<unknown> =>
         upstream.createTopic({ name, settings: {}, ...more })
       await expect(refused('orders')).rejects.toEqual(kafka(ErrorCode.TOPIC_ALREADY_EXISTS))
@@ -89,13 +89,13 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(await upstream.topic('x')).toBe(null)
     })
 
-    it('autoCreateTopic() makes none where the brokers do not, and tells one that is there', async () => {
+    it('autoCreateTopic() returns only existing topics if auto-creation is off', async () => {
       expect(await upstream.autoCreateTopic('x')).toBe(null)
       expect(await upstream.topic('x')).toBe(null)
       expect(await upstream.autoCreateTopic('orders')).toEqual(await upstream.topic('orders'))
     })
 
-    it('two topics of one name have different ids, and the second none of the first', async () => {
+    it('a recreated topic has a new id and no old records', async () => {
       const first = await upstream.topic('orders')
       await upstream.append(orders, batchOf(['old']))
       await upstream.deleteTopic('orders')
@@ -107,7 +107,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(await upstream.bounds(orders)).toEqual({ start: 0, end: 0 })
     })
 
-    it('append() gives offsets, and readers see at once what it resolved for', async () => {
+    it('append() returns offsets, and the records are readable immediately', async () => {
       const first = await upstream.append(orders, batchOf(['a', 'b']))
       expect(first).toEqual({ baseOffset: 0, endOffset: 2, isDuplicate: false })
       const second = await upstream.append(orders, batchOf(['c']))
@@ -123,7 +123,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(await upstream.bounds({ ...orders, partition: 1 })).toEqual({ start: 0, end: 0 })
     })
 
-    it('append() answers a repeat with the first offsets, from the same bytes', async () => {
+    it('append() returns the original offsets for a duplicate', async () => {
       const producer = { producerId: 7, producerEpoch: 0 }
       const batch = batchOf(['a', 'b'], { ...producer, baseSequence: 0 })
       const asSent = Uint8Array.from(batch)
@@ -145,7 +145,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       )
     })
 
-    it('append() refuses bytes that are no sound batch, and appends nothing of them', async () => {
+    it('append() rejects a malformed batch and appends nothing', async () => {
       const sound = batchOf(['a'])
       const rotten = Uint8Array.from(sound)
       rotten[rotten.length - 1] = (rotten.at(-1) ?? 0) ^ 1
@@ -162,7 +162,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect((await upstream.bounds(orders)).end).toBe(0)
     })
 
-    it('what is asked of a topic or partition that is not there is refused', async () => {
+    it('operations on an unknown topic or partition are rejected', async () => {
       const unknown = kafka(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       for (const nowhere of [
         { topic: 'none', partition: 0 },
@@ -175,7 +175,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       }
     })
 
-    it('read() gives whole batches within bytesMax, but the first whatever its size', async () => {
+    it('read() returns whole batches within bytesMax, and always the first', async () => {
       const large = 'x'.repeat(5_000)
       for (const value of ['a', large, 'b', 'c']) {
         await upstream.append(orders, batchOf([value, `${value}!`]))
@@ -187,13 +187,13 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       const second = await upstream.read(orders, { ...small, from: 2 })
       expect(second.nextOffset).toBe(4)
       expect(taken(second)[0]).toEqual([2, large])
-      // From the middle of a batch: the whole of it comes.
+      // A read from the middle of a batch returns the whole batch.
       const third = await upstream.read(orders, { ...small, from: 5 })
       expect(third.nextOffset).toBe(8)
       expect(taken(third).map(([offset]) => offset)).toEqual([4, 5, 6, 7])
     })
 
-    it('read() at the end is empty, and beyond it refused', async () => {
+    it('read() is empty at the end and rejected beyond it', async () => {
       await upstream.append(orders, batchOf(['a']))
       const atEnd = await upstream.read(orders, { ...READ, from: 1 })
       expect(atEnd).toMatchObject({ parts: [], nextOffset: 1, start: 0, end: 1 })
@@ -217,7 +217,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(taken(await reading)).toEqual([[0, 'a']])
     })
 
-    it('read() ends when its caller gives up, and when the topic goes', async () => {
+    it('read() ends when it is aborted or the topic is deleted', async () => {
       const abort = new AbortController()
       const given = upstream.read(orders, LONG, { signal: abort.signal })
       const waiting = upstream.read(orders, LONG)
@@ -242,7 +242,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(await at(NOW + 2001)).toBe(3)
     })
 
-    it('commitOffsets() and groupOffsets() keep where a group is, by topic and partition', async () => {
+    it('groupOffsets() returns committed offsets by topic and partition', async () => {
       const group = 'shop/ü 100%?'
       expect(await upstream.groupOffsets(group, null)).toEqual([])
       await upstream.createTopic({ name: 'a', settings: {} })
@@ -275,7 +275,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       await expect(upstream.groupOffsets('g', 'none')).rejects.toEqual(unknown)
     })
 
-    it('everybody is told when the broker stops, also who waits', async () => {
+    it('new and waiting calls fail when the broker stops', async () => {
       const waiting = upstream.read(orders, LONG)
       const outcome = waiting.then(
         () => null,
