@@ -1,13 +1,13 @@
-// Bytes against bytes, and as text.
+// Compares, formats and concatenates byte arrays without depending on Node's Buffer.
 
-/** Whether `a` and `b` are the same bytes. */
+/** Whether `a` and `b` have equal content. The comparison is not constant-time. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
   return true
 }
 
-/** Bytes in hexadecimal digits, two for each. */
+/** Formats bytes as lowercase hexadecimal. */
 export const hex = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
 

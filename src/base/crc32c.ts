@@ -1,8 +1,7 @@
-// CRC-32C (Castagnoli, RFC 3720 appendix B.4) in plain JavaScript, sixteen bytes a step. It is the
-// fallback where no native checksum loads, the faster one for short inputs (a native call costs
-// more than 256 bytes of this), and the home of the algebra: joining the checksums of two
-// neighbouring pieces, and mending a checksum after a few bytes changed, without reading the rest.
-// A checksum is an unsigned 32-bit number; 0 begins one. It knows nothing of what it sums.
+// CRC-32C (Castagnoli, RFC 3720 appendix B.4) in plain JavaScript, using slicing-by-16. It is the
+// fallback when no native implementation loads. It is also faster than a native call for inputs up
+// to about 256 bytes. `crc32cCombine` joins or patches checksums without rereading the data.
+// Checksums are unsigned 32-bit numbers.
 import { assert } from './assert.ts'
 
 /** The Castagnoli polynomial, bits reversed. */
@@ -12,17 +11,17 @@ const POLYNOMIAL = 0x82f63b78
 const tables = makeTables()
 
 function makeTables(): Int32Array {
-  const made = new Int32Array(16 * 256)
+  const table = new Int32Array(16 * 256)
   for (let byte = 0; byte < 256; byte++) {
     let value = byte
     for (let bit = 0; bit < 8; bit++) value = value & 1 ? (value >>> 1) ^ POLYNOMIAL : value >>> 1
-    made[byte] = value
+    table[byte] = value
   }
-  for (let at = 256; at < made.length; at++) {
-    const previous = made[at - 256] as number
-    made[at] = (previous >>> 8) ^ (made[previous & 0xff] as number)
+  for (let at = 256; at < table.length; at++) {
+    const previous = table[at - 256] as number
+    table[at] = (previous >>> 8) ^ (table[previous & 0xff] as number)
   }
-  return made
+  return table
 }
 
 /** CRC-32C of `bytes`, continued from `seed` (the checksum so far, 0 to begin). */
@@ -30,7 +29,7 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
   return crc32cRange(bytes, 0, bytes.length, seed)
 }
 
-/** CRC-32C of `bytes[at, end)`, continued from `seed`; makes no view of the range. */
+/** CRC-32C of `bytes[at, end)`, continued from `seed`. Avoids allocating a subarray. */
 export function crc32cRange(bytes: Uint8Array, at: number, end: number, seed = 0): number {
   assert(at >= 0 && at <= end, 'CRC range begins outside the bytes')
   assert(end <= bytes.length, 'CRC range ends outside the bytes')
@@ -65,14 +64,14 @@ export function crc32cRange(bytes: Uint8Array, at: number, end: number, seed = 0
 const powers = makePowers()
 
 function makePowers(): Int32Array {
-  const made = new Int32Array(53)
+  const table = new Int32Array(53)
   let power = 0x40000000 // x^1
   for (let doubling = 0; doubling < 3; doubling++) power = multiply(power, power)
-  for (let k = 0; k < made.length; k++) {
-    made[k] = power
+  for (let k = 0; k < table.length; k++) {
+    table[k] = power
     power = multiply(power, power)
   }
-  return made
+  return table
 }
 
 /** The product of two polynomials over GF(2), modulo the polynomial, bits reversed. */

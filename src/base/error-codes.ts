@@ -1,8 +1,6 @@
-// Kafka's error codes by name, complete for protocol 4.3.
-// A code is a value that travels in responses; what it means for one request is its handler's
-// charge.
+// All error codes of Kafka protocol 4.3. Each API handler decides which codes it returns.
 
-/** Error codes as they stand on the wire. */
+/** The wire value of each error, by name. */
 export const ErrorCode = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -146,5 +144,5 @@ export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode]
 
 const names = new Map<number, string>(Object.entries(ErrorCode).map(([name, code]) => [code, name]))
 
-/** The name of a code, for messages and tables; `ERROR_<n>` when Kafka has none for it. */
+/** Returns a code's name for display, or `ERROR_<n>` for an unknown code. */
 export const errorName = (code: number): string => names.get(code) ?? `ERROR_${code}`

@@ -1,24 +1,24 @@
-// How the rest of the program tells the world's failures apart. The outcome of one partition is a
-// value with an error code, not an exception; `KafkaError` fails a whole request; an
-// `OperatingError` says by its kind what its caller should do. `catch` lives at four walls only:
-// connection, supervisor, adapter, main.
+// Error classes for expected failures. A `KafkaError` fails a whole request, whereas a
+// per-partition failure is returned as a value with an error code. The kind of an `OperatingError`
+// tells the caller how to react. Errors propagate to one of four boundaries: the connection, the
+// supervisor, an adapter or main.
 
-/** What the caller of a failed operation should do. */
+/** Classifies a failure by how the caller should react. */
 export type OperatingErrorKind =
   | 'retry' // may succeed later, nothing was changed
-  | 'fenced' // somebody newer has taken over: stop
-  | 'corrupt' // bytes are not what was written: quarantine, repair, never overwrite
-  | 'closed' // the thing is closing or closed
-  | 'refused' // the request is wrong or not allowed: say so, do not retry
-  | 'full' // no room: refuse writes, keep serving reads
-  | 'absent' // the named thing does not exist
+  | 'fenced' // a newer owner has taken over: stop
+  | 'corrupt' // stored data is damaged: quarantine, repair, never overwrite
+  | 'closed' // the resource is closing or closed
+  | 'refused' // the request is invalid or forbidden: report it, do not retry
+  | 'full' // out of space: reject writes, keep serving reads
+  | 'absent' // the resource does not exist
   | 'broken' // the device failed: its state is unknown, stop acknowledging
 
-/** A failure of the world outside. Text: action, cause, value. Always carries its cause. */
+/** A failure of the environment. The message states the action, the cause and the value. */
 export class OperatingError extends Error {
   override name = 'OperatingError'
   readonly kind: OperatingErrorKind
-  /** What is wrong without whom it befell: the same for all who meet the same trouble. */
+  /** The message without details of the individual operation, for deduplicating log lines. */
   readonly gist: string
 
   constructor(kind: OperatingErrorKind, message: string, cause?: unknown, gist: string = message) {
@@ -28,10 +28,7 @@ export class OperatingError extends Error {
   }
 }
 
-/**
- * Bytes from outside that do not follow their format. The connection or file that sent them is at
- * fault.
- */
+/** Malformed input from a peer or a file. */
 export class FormatError extends Error {
   override name = 'FormatError'
 }
@@ -42,7 +39,7 @@ export class UnservedError extends FormatError {
   readonly apiKey: number
   readonly apiVersion: number
 
-  /** `api` is the API's name, or null for a key without one. */
+  /** `api` is the API's name, or null if the key is unknown. */
   constructor(api: string | null, apiKey: number, apiVersion: number) {
     super(`${api ?? `The API with key ${apiKey}`}, version ${apiVersion}, is not served`)
     this.apiKey = apiKey
@@ -61,15 +58,15 @@ export class KafkaError extends Error {
   }
 }
 
-/** A mistake in how the program was started or configured: one sentence, exit code 2. */
+/** An invalid command line or configuration. The CLI prints the message and exits with code 2. */
 export class UsageError extends Error {
   override name = 'UsageError'
 }
 
-/** What was caught, as an error: it nearly always is one. */
+/** Returns a caught value as an Error, wrapping it if necessary. */
 export const asError = (caught: unknown): Error =>
   caught instanceof Error ? caught : new Error(String(caught))
 
-/** Whether something failed because what it needed was closed meanwhile. */
+/** Whether `error` is an OperatingError of kind `closed`. */
 export const isClosed = (error: unknown): boolean =>
   error instanceof OperatingError && error.kind === 'closed'

@@ -1,15 +1,15 @@
-// Repeatable randomness: sfc32, Chris Doty-Humphrey's small fast counting generator, seeded through
-// splitmix32 so that neighbouring seeds give unrelated streams. For simulations, jitter and
-// sampling; never for secrets.
+// A seeded pseudo-random generator for simulation, jitter and sampling. It is not cryptographically
+// secure. The algorithm is Chris Doty-Humphrey's sfc32. Seeds pass through splitmix32 so that
+// adjacent seeds produce unrelated streams.
 
-/** A stream of pseudo-random numbers that a seed repeats exactly, on every runtime. */
+/** A generator that yields the same sequence for the same seed on every runtime. */
 export class Prng {
   #a: number
   #b: number
   #c: number
   #counter = 1
 
-  /** `seed` is any number; its low 53 bits count. */
+  /** Only the low 53 bits of `seed` are used. */
   constructor(seed: number) {
     const mix = splitmix32((seed >>> 0) ^ Math.imul(Math.floor(seed / 4294967296), 0x9e3779b1))
     this.#a = mix()
@@ -44,8 +44,8 @@ export class Prng {
   }
 
   /**
-   * True in `probability` of all cases. Draws nothing for 0, so that a fault turned off shifts no
-   * stream.
+   * Returns true with the given probability. A probability of 0 consumes no random number, so a
+   * disabled fault does not shift the sequence.
    */
   chance(probability: number): boolean {
     return probability > 0 && this.float() < probability
@@ -58,7 +58,7 @@ export class Prng {
     return bytes
   }
 
-  /** A new stream that depends on this one's state, for a part that draws at a pace of its own. */
+  /** Derives a separate generator, so that one component's usage does not affect another's. */
   fork(): Prng {
     return new Prng(this.uint32() * 2097152 + (this.uint32() >>> 11))
   }

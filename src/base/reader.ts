@@ -1,9 +1,9 @@
-// A cursor over bytes from outside. Every length is checked against what is left before it is
-// used, so that a lying length costs a FormatError and never an allocation. Big-endian, as Kafka's
-// wire is. One DataView per reader; strings are decoded as UTF-8. It knows nothing of messages.
+// A bounds-checked cursor over untrusted bytes. Every length is checked against the remaining input
+// before use, so a bogus length causes a FormatError instead of an allocation. Integers are
+// big-endian and strings are UTF-8, as in the Kafka protocol.
 import { FormatError } from './errors.ts'
 
-// A leading U+FEFF is data here, not a mark to drop: what was written must read back the same.
+// Preserve a leading U+FEFF so that strings round-trip unchanged.
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
 /**
@@ -14,7 +14,7 @@ export class Reader {
   readonly view: DataView
   at: number
   readonly end: number
-  /** List elements that may still be read: one may take a byte here and a hundred in memory. */
+  /** The remaining budget of list elements. One input byte can decode to 100 bytes of heap. */
   elementsLeft: number = Infinity
 
   constructor(bytes: Uint8Array, at = 0, end: number = bytes.length) {
@@ -29,7 +29,7 @@ export class Reader {
     return this.end - this.at
   }
 
-  /** Steps over `count` bytes and returns where they began. */
+  /** Advances by `count` bytes and returns the previous position. */
   take(count: number): number {
     const at = this.at
     if (count < 0 || count > this.end - at) throw new FormatError('Bytes end inside a field')
@@ -37,7 +37,7 @@ export class Reader {
     return at
   }
 
-  /** Counts list elements before they are read. Throws FormatError when they are too many. */
+  /** Charges `elements` to `elementsLeft`. Throws FormatError if the budget is exceeded. */
   spend(elements: number): void {
     this.elementsLeft -= elements
     if (this.elementsLeft < 0) throw new FormatError('A message has too many list elements')
@@ -75,7 +75,7 @@ export class Reader {
     return this.view.getFloat64(this.take(8))
   }
 
-  /** An int64 that must lie within ±2^53: an offset, a time, a size. */
+  /** Reads an int64 such as an offset or timestamp. Throws FormatError outside ±2^53. */
   int64(): number {
     const at = this.take(8)
     const value = this.view.getInt32(at) * 4294967296 + this.view.getUint32(at + 4)
@@ -83,7 +83,7 @@ export class Reader {
     return value
   }
 
-  /** An int64 that is an opaque id: every bit pattern is legal. */
+  /** Reads a full-range int64, for opaque ids. */
   bigInt64(): bigint {
     return this.view.getBigInt64(this.take(8))
   }
@@ -102,7 +102,7 @@ export class Reader {
     throw new FormatError('A varint is longer than 32 bits')
   }
 
-  /** Unsigned LEB128 below 2^53: an offset, a size. */
+  /** Unsigned LEB128 below 2^53. */
   uvarlong(): number {
     let value = 0
     for (let shift = 0; shift < 56; shift += 7) {
@@ -124,7 +124,7 @@ export class Reader {
 
   /** Zigzag varint of at most 64 bits whose value must lie within ±2^53. */
   varlong(): number {
-    // The sign is kept apart from the magnitude: together they would need 54 bits.
+    // Decode sign and magnitude separately, because the zigzag value can need 54 bits.
     let byte = this.uint8()
     const negative = byte % 2 === 1
     let magnitude = (byte & 0x7f) >>> 1

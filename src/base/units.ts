@@ -1,15 +1,15 @@
-// The numbers that must never be mixed up, as branded `number`s: an offset is not an epoch and an
-// epoch is not a term. They are made and advanced only here. 2^53 offsets last 285 years at a
-// million records a second, so `bigint` is not needed; a wire int64 outside ±2^53 is refused by
-// the reader, never wrapped. Bytes and milliseconds are plain numbers named with their unit.
+// Branded number types that keep offsets, leader epochs and Raft terms from being mixed up. Offsets
+// need no `bigint`, because 2^53 offsets last 285 years at a million records per second. Reader
+// rejects a wire int64 outside ±2^53. Sizes and durations are plain numbers with the unit in their
+// name.
 
-/** Position of one record in a partition, counted from 0; -1 stands for "none" on the wire only. */
+/** The zero-based position of a record in a partition. On the wire, -1 means "none". */
 export type Offset = number & { readonly __offset: true }
 
-/** Epoch of a partition's leader: rises with every change of leadership; 0 is the first. */
+/** A partition's leader epoch. It starts at 0 and increases with every change of leader. */
 export type LeaderEpoch = number & { readonly __leaderEpoch: true }
 
-/** Raft term of the metadata quorum: rises with every election; 0 is before the first. */
+/** The Raft term of the metadata quorum. It starts at 0 and increases with every election. */
 export type Term = number & { readonly __term: true }
 
 /** Casts a number already known to be an offset. */

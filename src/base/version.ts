@@ -1,3 +1,3 @@
-// Which version this is: a built package has no package.json where its sources would look for it.
-/** As in package.json. */
+// The release version. It is a constant because built code cannot rely on finding package.json.
+/** Must equal the version in package.json. */
 export const VERSION = '0.1.0'

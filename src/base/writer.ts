@@ -1,5 +1,5 @@
-// The mirror of Reader: a growing buffer of big-endian primitives. A caller that knows the size
-// gives it and pays for no growth; `bytes()` hands out a borrowed view of what was written.
+// Encodes big-endian primitives into a growable buffer. It is the counterpart of Reader. Callers
+// that know the final size can pass it as the capacity to avoid reallocation.
 import { assert } from './assert.ts'
 
 const utf8 = new TextEncoder()
@@ -9,45 +9,45 @@ export class Writer {
   #bytes: Uint8Array
   #view: DataView
   at = 0
-  /** Where the bytes of the list that was noted last stand. */
-  #noted: { readonly list: object; readonly from: number; readonly to: number } | null = null
+  /** The list last passed to `remember`, and the range that holds its encoding. */
+  #remembered: { readonly list: object; readonly from: number; readonly to: number } | null = null
 
   constructor(capacity = 256) {
     this.#bytes = new Uint8Array(capacity)
     this.#view = new DataView(this.#bytes.buffer)
   }
 
-  /** What was written so far: a borrowed view, valid until the next write or `reset`. */
+  /** Returns a borrowed view of the output, valid until the next write or `reset`. */
   bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.at)
   }
 
-  /** A copy of what was written, for a caller that keeps it. */
+  /** Returns a copy of the output, which the caller owns. */
   copy(): Uint8Array {
     return Uint8Array.from(this.bytes())
   }
 
-  /** Forgets what was written and keeps the buffer. */
+  /** Discards the output and keeps the buffer for reuse. */
   reset(): void {
     this.at = 0
-    this.#noted = null
+    this.#remembered = null
   }
 
-  /** Notes that the bytes from `from` on stand for `list`, which must not change until `reset`. */
+  /** Records that `[from, at)` encodes `list`. The list must not change until `reset`. */
   note(list: object, from: number): void {
-    this.#noted = { list, from, to: this.at }
+    this.#remembered = { list, from, to: this.at }
   }
 
-  /** Writes the bytes of `list` again if it is the one noted last; returns whether it did. */
+  /** Appends the encoding of `list` again if it is the remembered list. Returns whether it was. */
   repeat(list: object): boolean {
-    if (this.#noted?.list !== list) return false
-    const { from, to } = this.#noted
+    if (this.#remembered?.list !== list) return false
+    const { from, to } = this.#remembered
     const at = this.reserve(to - from)
     this.#bytes.copyWithin(at, from, to)
     return true
   }
 
-  /** Makes room for `count` bytes and returns where they begin. */
+  /** Reserves `count` bytes and returns their start position. */
   reserve(count: number): number {
     assert(count >= 0, 'Writer reserves a negative count')
     const at = this.at
@@ -56,8 +56,8 @@ export class Writer {
     return at
   }
 
-  #grow(least: number): void {
-    const bytes = new Uint8Array(Math.max(least, this.#bytes.length * 2))
+  #grow(capacityMin: number): void {
+    const bytes = new Uint8Array(Math.max(capacityMin, this.#bytes.length * 2))
     bytes.set(this.#bytes.subarray(0, this.at))
     this.#bytes = bytes
     this.#view = new DataView(bytes.buffer)
@@ -97,7 +97,7 @@ export class Writer {
     this.#view.setUint32(at, value)
   }
 
-  /** Overwrites an int32 written earlier at `at`: for lengths known only afterwards. */
+  /** Overwrites the int32 at `at`, typically a length that was unknown when first written. */
   patchInt32(at: number, value: number): void {
     assert(at + 4 <= this.at, 'Writer patches beyond what was written')
     this.#view.setInt32(at, value)
@@ -149,7 +149,7 @@ export class Writer {
 
   /** Zigzag varint of a safe integer. */
   varlong(value: number): void {
-    // The sign is kept apart from the magnitude: together they would need 54 bits.
+    // Encode sign and magnitude separately, because the zigzag value can need 54 bits.
     const negative = value < 0
     const magnitude = negative ? -value - 1 : value
     const low = (magnitude % 64) * 2 + (negative ? 1 : 0)
@@ -163,11 +163,11 @@ export class Writer {
     this.#bytes.set(bytes, at)
   }
 
-  /** UTF-8 bytes of `text` without a length; returns how many they were. */
+  /** Writes `text` as UTF-8 without a length prefix and returns the number of bytes written. */
   text(text: string): number {
-    const room = this.reserve(text.length * 3)
-    const { written } = utf8.encodeInto(text, this.#bytes.subarray(room, this.at))
-    this.at = room + written
+    const start = this.reserve(text.length * 3)
+    const { written } = utf8.encodeInto(text, this.#bytes.subarray(start, this.at))
+    this.at = start + written
     return written
   }
 

@@ -1,5 +1,5 @@
-// Waiting for whatever comes first, without `Promise.race`: a race adds a reaction to each of its
-// promises, and one that stays pending keeps the results of all races it was ever part of.
+// Waits for the first of several events without `Promise.race`. A race attaches a reaction to every
+// input, so a long-lived pending promise leaks the result of each race it took part in.
 
 /** Settles as `work` does, or resolves to null as soon as `signal` is aborted. */
 export function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T | null> {
@@ -14,7 +14,7 @@ export function orAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T |
   })
 }
 
-/** Results of work that runs side by side, in the order in which they arrive. One reader. */
+/** A single-consumer queue that yields the results of concurrent tasks in completion order. */
 export class Arrivals<T> {
   readonly #arrived: T[] = []
   #wake: () => void = () => undefined
@@ -25,7 +25,7 @@ export class Arrivals<T> {
     this.#wake()
   }
 
-  /** The next result, once there is one; null as soon as `signal` is aborted. */
+  /** Waits for the next result. Returns null as soon as `signal` is aborted. */
   async next(signal: AbortSignal): Promise<T | null> {
     while (this.#arrived.length === 0 && !signal.aborted) {
       await orAborted(new Promise<void>((resolve) => (this.#wake = resolve)), signal)

@@ -1,39 +1,37 @@
-// Waiting between attempts: exponential with full jitter, which spreads a crowd of retries best
-// (Brooker, "Exponential Backoff And Jitter", 2015). Only what is marked `retry` is tried again;
-// everything else, and the last failure, goes to the caller.
+// Retries with exponential backoff and full jitter, which keeps clients from retrying in lockstep
+// (Brooker, "Exponential Backoff And Jitter", 2015). Only OperatingErrors of kind `retry` are
+// retried. Other errors, and the last attempt's error, propagate to the caller.
 import { assert } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 
-/** The limits of a series of attempts. */
+/** A retry policy. */
 export interface BackoffLimits {
-  /** Longest wait before the second attempt; it doubles from there. */
+  /** The maximum delay before the second attempt. It doubles after each further failure. */
   readonly firstMs: number
-  /** No wait is longer. */
+  /** The cap on any single delay. */
   readonly waitMsMax: number
-  /** Attempts in all, the first included. */
+  /** The maximum number of attempts, including the first. */
   readonly attemptsMax: number
   /** Monotonic time after which no further attempt begins. */
   readonly deadlineMs: number
 }
 
-/** What waiting needs: time, and a float in [0, 1) for the jitter. */
+/** Dependencies of `withRetries`. `random` returns a float in [0, 1) for the jitter. */
 export interface BackoffContext {
   readonly clock: Clock
   readonly random: () => number
-  /** Ends the waiting when it is aborted, with its reason. */
+  /** Interrupts a backoff delay, which then throws the abort reason. */
   readonly signal?: AbortSignal
 }
 
-/**
- * Milliseconds to wait after `failures` failed attempts, at least 1: in [0, a bound that doubles).
- */
+/** Returns a random delay below an exponentially growing bound. `failures` must be at least 1. */
 export const backoffMs = (
   failures: number,
   limits: Pick<BackoffLimits, 'firstMs' | 'waitMsMax'>,
   random: () => number,
 ): number => {
-  assert(failures >= 1, 'There is nothing to wait for before a failure')
+  assert(failures >= 1, 'Backoff requires at least one failure')
   const bound = Math.min(limits.firstMs * 2 ** Math.min(failures - 1, 50), limits.waitMsMax)
   return random() * bound
 }
@@ -45,21 +43,21 @@ export const sleep = (clock: Clock, delayMs: number, signal?: AbortSignal): Prom
       reject(signal.reason as Error)
       return
     }
-    const abandon = (): void => {
+    const onAbort = (): void => {
       cancel()
       reject(signal?.reason as Error)
     }
     const cancel = clock.after(delayMs, () => {
-      signal?.removeEventListener('abort', abandon)
+      signal?.removeEventListener('abort', onAbort)
       resolve()
     })
-    signal?.addEventListener('abort', abandon, { once: true })
+    signal?.addEventListener('abort', onAbort, { once: true })
   })
 
 /**
- * Calls `attempt` until it succeeds, fails with something else than OperatingError `retry`, or the
- * limits are reached; then throws its last error. Attempts are numbered from 1. An abort ends a
- * wait between attempts; ending an attempt is its own affair.
+ * Calls `attempt` until it succeeds. Throws its last error if that is not retryable or a limit is
+ * reached. Attempts are numbered from 1. The signal interrupts only the delays, so `attempt` must
+ * handle its own cancellation.
  */
 export const withRetries = async <T>(
   context: BackoffContext,
@@ -70,8 +68,8 @@ export const withRetries = async <T>(
     try {
       return await attempt(number)
     } catch (error) {
-      const again = error instanceof OperatingError && error.kind === 'retry'
-      if (!again || number >= limits.attemptsMax) throw error
+      const isRetryable = error instanceof OperatingError && error.kind === 'retry'
+      if (!isRetryable || number >= limits.attemptsMax) throw error
       const waitMs = backoffMs(number, limits, context.random)
       if (context.clock.monotonicMs() + waitMs > limits.deadlineMs) throw error
       await sleep(context.clock, waitMs, context.signal)

@@ -1,81 +1,81 @@
-// Failures that many meet, or one again and again, told once. A store that is gone is met by every
-// partition, every snapshot and every reader, each with another object in hand: the log hears of it
-// from the first, again when the cause is another one, and in the end how often it was met.
+// Deduplicates the logging of repeated failures. An object store outage, for example, fails every
+// partition, snapshot and reader, each with a different key. The log gets one line per distinct
+// cause, and one line with the failure count when all sources have recovered.
 import { asError, OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 
-/** Causes that are remembered as told; what is beyond makes it forget the others. */
-const TOLD_MAX = 1_000
-/** Those in trouble that are remembered. */
-const TROUBLED_MAX = 100_000
-/** A cause that nobody has met for so long, in ms, is told anew when it comes back. */
+/** The maximum number of remembered causes. Reaching it clears them all. */
+const CAUSES_MAX = 1_000
+/** The maximum number of remembered failing sources. Reaching it clears them all. */
+const SOURCES_MAX = 100_000
+/** A cause is logged again if it recurs after this long without an occurrence. */
 const QUIET_MS = 300_000
 
-/** How the log is told. */
+/** The event names to log. */
 export interface ComplaintWords {
-  /** What fails: "cannot archive". */
+  /** Logged on failure, for example "cannot archive". */
   readonly failing: string
-  /** That nothing is wrong any more: "archiving goes on". */
+  /** Logged once all sources have recovered. */
   readonly over: string
 }
 
-/** What is wrong at present, and what of it the log knows. */
+/** Tracks which sources are failing and logs each distinct cause once. */
 export class Complaints {
   readonly #telemetry: Pick<Telemetry, 'log'>
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  readonly #words: ComplaintWords
-  readonly #troubled = new Set<unknown>()
-  /** When each cause was met last. */
-  readonly #told = new Map<string, number>()
+  readonly #events: ComplaintWords
+  readonly #failing = new Set<unknown>()
+  /** The monotonic time of each cause's latest occurrence. */
+  readonly #lastSeenMs = new Map<string, number>()
   #failures = 0
 
   constructor(
     telemetry: Pick<Telemetry, 'log'>,
     clock: Pick<Clock, 'monotonicMs'>,
-    words: ComplaintWords,
+    events: ComplaintWords,
   ) {
     this.#telemetry = telemetry
     this.#clock = clock
-    this.#words = words
+    this.#events = events
   }
 
-  /** `who` has met `error`. */
-  of(who: unknown, error: unknown, fields: Readonly<Record<string, unknown>>): void {
-    if (this.#troubled.size >= TROUBLED_MAX) this.#troubled.clear()
-    this.#troubled.add(who)
+  /** Records a failure of `source` and logs it unless the same cause occurred recently. */
+  of(source: unknown, error: unknown, fields: Readonly<Record<string, unknown>>): void {
+    if (this.#failing.size >= SOURCES_MAX) this.#failing.clear()
+    this.#failing.add(source)
     this.#failures++
     const cause = causeOf(error)
     const nowMs = this.#clock.monotonicMs()
-    const isTold = nowMs - (this.#told.get(cause) ?? -Infinity) < QUIET_MS
-    if (this.#told.size >= TOLD_MAX) this.#told.clear()
-    this.#told.set(cause, nowMs)
-    if (isTold) return
+    const isRepeat = nowMs - (this.#lastSeenMs.get(cause) ?? -Infinity) < QUIET_MS
+    if (this.#lastSeenMs.size >= CAUSES_MAX) this.#lastSeenMs.clear()
+    this.#lastSeenMs.set(cause, nowMs)
+    if (isRepeat) return
     const level = error instanceof OperatingError && error.kind === 'retry' ? 'warn' : 'error'
     const reason = asError(error).message
-    this.#telemetry.log(level, this.#words.failing, { ...fields, reason })
+    this.#telemetry.log(level, this.#events.failing, { ...fields, reason })
   }
 
-  /** Nothing is wrong with `who`, or it is gone. */
-  over(who: unknown): void {
-    if (!this.#troubled.delete(who) || this.#troubled.size > 0) return
-    this.#telemetry.log('info', this.#words.over, { failures: this.#failures })
-    this.#told.clear()
+  /** Records that `source` has recovered or no longer exists. */
+  over(source: unknown): void {
+    if (!this.#failing.delete(source) || this.#failing.size > 0) return
+    this.#telemetry.log('info', this.#events.over, { failures: this.#failures })
+    this.#lastSeenMs.clear()
     this.#failures = 0
   }
 
-  /** Whether anybody is in trouble. */
+  /** Whether any source is failing. */
   get isAny(): boolean {
-    return this.#troubled.size > 0
+    return this.#failing.size > 0
   }
 
-  /** Whether the log knows of `error` from somebody whose trouble is not over. */
+  /** Whether the cause of `error` has been logged since the last full recovery. */
   isTold(error: OperatingError): boolean {
-    return this.#told.has(causeOf(error))
+    return this.#lastSeenMs.has(causeOf(error))
   }
 }
 
-/** What is the same for all who meet the same trouble: numbers and names of objects are not. */
+/** Returns an error's deduplication key: its summary with numbers and ids masked. */
 function causeOf(error: unknown): string {
   const text = error instanceof OperatingError ? error.gist : asError(error).message
   return text.replace(/[0-9a-f]{8}[0-9a-f-]*|\d+/g, '#')

@@ -1,26 +1,26 @@
-// One task for each of many things, a few at a time.
+// Runs an asynchronous task over a collection with bounded concurrency.
 import { assert } from '../base/assert.ts'
 
 /**
- * Runs `task` for every item, in their order, at most `atOnce` of them at the same time. After a
- * failure no more are begun; it throws the first one, once all that had begun have ended.
+ * Starts `task` for each item in order, with at most `concurrency` tasks in flight. After a failure
+ * it starts no more tasks, waits for those in flight, and throws the first error.
  */
 export async function eachAtOnce<T>(
   items: Iterable<T>,
-  atOnce: number,
+  concurrency: number,
   task: (item: T) => Promise<void>,
 ): Promise<void> {
-  assert(atOnce > 0, 'At least one task runs at a time')
-  const rest = items[Symbol.iterator]()
+  assert(concurrency > 0, 'At least one task runs at a time')
+  const iterator = items[Symbol.iterator]()
   const failures: unknown[] = []
   const worker = async (): Promise<void> => {
     for (;;) {
       if (failures.length > 0) return
-      const next = rest.next()
+      const next = iterator.next()
       if (next.done === true) return
       await task(next.value).catch((error: unknown) => failures.push(error))
     }
   }
-  await Promise.all(Array.from({ length: atOnce }, worker))
+  await Promise.all(Array.from({ length: concurrency }, worker))
   if (failures.length > 0) throw failures[0]
 }

@@ -1,26 +1,25 @@
-// Keeps background work from crowding out what somebody waits for. While the program is busy with
-// that, background work goes on in small pieces, each of which waits until the thread is calm:
-// until a timer fires when it should. On one thread a timer that is late tells how long others
-// wait.
+// Makes background work yield to foreground requests. Under foreground load, background work runs
+// in small steps, and each step waits until the event loop has spare time. Timer lag is the signal:
+// on a single thread, a late timer means that requests are being delayed too.
 import { OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import { sleep } from './backoff.ts'
 
-/** How a pace is kept. */
+/** Options of `Pace`. */
 export interface PaceOptions {
   readonly clock: Clock
-  /** Whether somebody waits for what the program does first. */
+  /** Whether there is foreground load. */
   isBusy(): boolean
 }
 
-/** Pieces take a millisecond or so: producers have the thread for most of the time. */
+/** The probe timer's delay. A step takes about 1 ms, so producers keep most of the thread. */
 const TICK_MS = 4
-/** A tick that takes no longer than this was not held up by anything. */
-const CALM_MS = 6
-/** Ticks after which a piece goes on all the same: what waits has to come to an end. */
+/** The event loop counts as idle if the probe timer fires within this time. */
+const IDLE_TICK_MS = 6
+/** A step runs after this many late probes regardless, which prevents starvation. */
 const TICKS_MAX = 40
 
-/** The pace of background work. */
+/** Throttles background work according to event-loop lag. */
 export class Pace {
   readonly #options: PaceOptions
   #last: Promise<void> = Promise.resolve()
@@ -29,31 +28,31 @@ export class Pace {
     this.#options = options
   }
 
-  /** Whether background work has to be done in small pieces. */
+  /** Whether background work should currently run in small steps. */
   get isBusy(): boolean {
     return this.#options.isBusy()
   }
 
   /**
-   * Resolves when the next piece may begin: at once while nobody is in the way, else one after the
-   * other. Throws `closed` when the signal was aborted meanwhile.
+   * Resolves when the next step may run. Without foreground load it resolves immediately. Otherwise
+   * callers proceed one at a time, and it throws `closed` if `signal` was aborted during the wait.
    */
   async turn(signal?: AbortSignal): Promise<void> {
     if (!this.isBusy) return
-    const mine = this.#last.then(() => this.#calm())
-    this.#last = mine
-    await mine
+    const ready = this.#last.then(() => this.#waitForIdle())
+    this.#last = ready
+    await ready
     if (signal?.aborted === true) {
-      throw new OperatingError('closed', 'Nobody waits for it any more')
+      throw new OperatingError('closed', 'Background work was cancelled')
     }
   }
 
-  async #calm(): Promise<void> {
+  async #waitForIdle(): Promise<void> {
     const { clock } = this.#options
     for (let ticks = 0; ticks < TICKS_MAX; ticks++) {
-      const beganMs = clock.monotonicMs()
+      const startMs = clock.monotonicMs()
       await sleep(clock, TICK_MS)
-      if (clock.monotonicMs() - beganMs <= CALM_MS) return
+      if (clock.monotonicMs() - startMs <= IDLE_TICK_MS) return
     }
   }
 }

@@ -1,14 +1,14 @@
-// Bounded concurrency in units (requests, bytes), first come first served: a large request at the
-// head is not overtaken by small ones behind it, or it might wait for ever. The number of waiters
-// is bounded as well; beyond it the answer is `retry`, so that overload shows at the door.
+// A weighted FIFO semaphore that bounds requests or bytes in flight. Small requests never overtake
+// a large one, which could otherwise starve. The wait queue is bounded too. When it is full,
+// `acquire` throws `retry`, so callers see overload immediately.
 import { assert } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 
 /** The limits of a semaphore. */
 export interface SemaphoreLimits {
-  /** Units that may be held at once. */
+  /** The maximum number of units held at once. */
   readonly unitsMax: number
-  /** Requests that may wait. */
+  /** The maximum length of the wait queue. */
   readonly waitersMax: number
 }
 
@@ -18,54 +18,53 @@ interface Waiter {
   readonly fail: (error: OperatingError) => void
 }
 
-/** Units that are lent and given back. */
+/** Grants units to callers in arrival order. */
 export class Semaphore {
   readonly #limits: SemaphoreLimits
-  /** In the order of arrival: a Set keeps it, and lets a waiter leave from the middle. */
+  /** A Set preserves arrival order and lets an aborted waiter leave from the middle. */
   readonly #waiters = new Set<Waiter>()
   #free: number
   #closed = false
 
   constructor(limits: SemaphoreLimits) {
-    assert(limits.unitsMax > 0, 'A semaphore has units to lend')
-    assert(limits.waitersMax >= 0, 'A semaphore has a bound on waiters')
+    assert(limits.unitsMax > 0, 'unitsMax must be positive')
+    assert(limits.waitersMax >= 0, 'waitersMax must not be negative')
     this.#limits = limits
     this.#free = limits.unitsMax
   }
 
-  /** Units that nobody holds. */
+  /** The number of available units. */
   get free(): number {
     return this.#free
   }
 
-  /** Requests that wait. */
+  /** The number of queued requests. */
   get waiting(): number {
     return this.#waiters.size
   }
 
   /**
-   * Lends `units` (all there are, when more is asked for) once they are free; resolves to the
-   * function that gives them back, which may be called again without effect. Throws `retry` when
-   * too many wait, `closed` after `close`, and the signal's reason once it is aborted.
+   * Waits for `units`, capped at `unitsMax`, and returns an idempotent release function. Throws
+   * `retry` if the queue is full, `closed` after `close`, and the abort reason if `signal` aborts.
    */
   async acquire(units: number, signal?: AbortSignal): Promise<() => void> {
     assert(units > 0, 'A request is for a positive number of units')
     if (this.#closed) throw closedError()
     signal?.throwIfAborted()
-    const lent = Math.min(units, this.#limits.unitsMax)
-    if (this.#waiters.size > 0 || lent > this.#free) await this.#wait(lent, signal)
-    else this.#free -= lent
+    const granted = Math.min(units, this.#limits.unitsMax)
+    if (this.#waiters.size > 0 || granted > this.#free) await this.#wait(granted, signal)
+    else this.#free -= granted
     let held = true
     return () => {
       if (!held) return
       held = false
-      this.#free += lent
-      assert(this.#free <= this.#limits.unitsMax, 'No more is given back than was lent')
+      this.#free += granted
+      assert(this.#free <= this.#limits.unitsMax, 'Released more units than were acquired')
       this.#grant()
     }
   }
 
-  /** Runs `task` while holding `units`; they are given back however it ends. */
+  /** Runs `task` while holding `units`, and releases them even if it throws. */
   async with<T>(units: number, task: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const release = await this.acquire(units, signal)
     try {
@@ -75,7 +74,7 @@ export class Semaphore {
     }
   }
 
-  /** Refuses all who wait and all who come. Units that are lent may still be given back. */
+  /** Rejects all current and future waiters. Holders may still release their units. */
   close(): void {
     this.#closed = true
     const waiters = [...this.#waiters]
@@ -85,32 +84,32 @@ export class Semaphore {
 
   #wait(units: number, signal: AbortSignal | undefined): Promise<void> {
     if (this.#waiters.size >= this.#limits.waitersMax) {
-      throw new OperatingError('retry', `Cannot queue: ${this.#waiters.size} requests wait already`)
+      throw new OperatingError('retry', `Cannot queue: ${this.#waiters.size} requests are waiting`)
     }
     return new Promise((resolve, reject) => {
-      const abandon = (): void => {
+      const onAbort = (): void => {
         this.#waiters.delete(waiter)
         reject(signal?.reason as Error)
-        // The head may have left: those behind it may fit.
+        // If this waiter was at the head, the ones behind it may now fit.
         this.#grant()
       }
       const waiter: Waiter = {
         units,
         grant: () => {
-          signal?.removeEventListener('abort', abandon)
+          signal?.removeEventListener('abort', onAbort)
           resolve()
         },
         fail: (error) => {
-          signal?.removeEventListener('abort', abandon)
+          signal?.removeEventListener('abort', onAbort)
           reject(error)
         },
       }
       this.#waiters.add(waiter)
-      signal?.addEventListener('abort', abandon, { once: true })
+      signal?.addEventListener('abort', onAbort, { once: true })
     })
   }
 
-  /** Serves from the head while it fits. */
+  /** Grants requests from the head of the queue until one does not fit. */
   #grant(): void {
     for (const waiter of this.#waiters) {
       if (waiter.units > this.#free) return

@@ -1,26 +1,26 @@
-// Background work that nobody awaits is handed to a supervisor by name. It is one of the four walls
-// where errors are caught: a task that fails is reported and the process is told to stop, so that
-// none dies unseen (INV-83). It does not restart anything: a task that can recover does so itself.
+// Supervises background tasks that no caller awaits, so that none fails silently (INV-83). A failed
+// task is reported by name to a callback that stops the process. The supervisor never restarts a
+// task. A task that can recover must do so itself.
 //
 //   open ──drain()──▶ draining        (tasks may now also end with OperatingError `closed`)
 import { assert } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 
-/** Told of every task that failed: its name and what it threw. It must not throw. */
+/** Receives the name and error of each failed task. It must not throw. */
 export type TaskFailed = (task: string, error: unknown) => void
 
 /** Watches named promises. */
 export class Supervisor {
-  readonly #failed: TaskFailed
+  readonly #onFailure: TaskFailed
   readonly #running = new Map<Promise<void>, string>()
   #draining = false
 
-  /** `failed` reports and stops the process; it is called once per failed task. */
-  constructor(failed: TaskFailed) {
-    this.#failed = failed
+  /** `onFailure` is called once per failed task. It should log the error and stop the process. */
+  constructor(onFailure: TaskFailed) {
+    this.#onFailure = onFailure
   }
 
-  /** Watches `task`. The name says what it is for: `raft driver`, `upload orders-3`. */
+  /** Watches `task` under a descriptive name, such as `raft driver` or `upload orders-3`. */
   watch(name: string, task: Promise<unknown>): void {
     assert(name !== '', 'A task has a name')
     const watched: Promise<void> = task.then(
@@ -29,25 +29,25 @@ export class Supervisor {
       },
       (error: unknown) => {
         this.#running.delete(watched)
-        if (!this.#isExpected(error)) this.#failed(name, error)
+        if (!this.#isExpected(error)) this.#onFailure(name, error)
       },
     )
     this.#running.set(watched, name)
   }
 
-  /** Starts `task` and watches it; what it throws before its first await counts as well. */
+  /** Starts and watches `task`. A synchronous throw also counts as a failure. */
   run(name: string, task: () => Promise<unknown>): void {
     this.watch(name, Promise.resolve().then(task))
   }
 
-  /** Names of the tasks that have not ended, in the order they were handed over. */
+  /** The names of unfinished tasks, in registration order. */
   get running(): readonly string[] {
     return [...this.#running.values()]
   }
 
   /**
-   * Resolves when every task has ended, also those handed over meanwhile. From now on a task may
-   * end with OperatingError `closed`, which is what work in flight meets when its parts close.
+   * Waits for all tasks, including those added during the wait. From this call on, `closed` errors
+   * are ignored, because tasks in flight get them when their dependencies shut down.
    */
   async drain(): Promise<void> {
     this.#draining = true

@@ -1,4 +1,4 @@
-// CRC-32C against published values, a bit-by-bit reference and its own algebra.
+// Tests CRC-32C against published values and a bitwise reference, and tests combining checksums.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { crc32c, crc32cCombine, crc32cRange } from '../../src/base/crc32c.ts'
@@ -28,7 +28,7 @@ describe('crc32c()', () => {
     expect(crc32c(bytes)).toBe(expected)
   })
 
-  test('agrees with the definition, in pieces too', () => {
+  test('matches the bitwise reference, also incrementally', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(200), (bytes, cut) => {
         const at = Math.min(cut, bytes.length)
@@ -46,7 +46,7 @@ describe('crc32c()', () => {
 })
 
 describe('crc32cCombine()', () => {
-  test('joins the checksums of neighbours', () => {
+  test('combines the checksums of adjacent ranges', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.uint8Array({ maxLength: 300 }), (a, b) => {
         const whole = new Uint8Array([...a, ...b])
@@ -55,7 +55,7 @@ describe('crc32cCombine()', () => {
     )
   })
 
-  test('mends the checksum of bytes whose beginning changed', () => {
+  test('patches a checksum after a prefix changes', () => {
     const whole = Uint8Array.from({ length: 5000 }, (_, i) => i * 7)
     const before = crc32cRange(whole, 0, 40)
     const crc = crc32c(whole)

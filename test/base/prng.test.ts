@@ -1,3 +1,4 @@
+// Tests that the seeded generator is reproducible and uniform.
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 
@@ -14,7 +15,7 @@ describe('Prng', () => {
     expect(new Set(seeds.map((seed) => new Prng(seed).uint32())).size).toBe(seeds.length)
   })
 
-  it('below() is even and stays below', () => {
+  it('below() is uniform and within range', () => {
     const prng = new Prng(5)
     const tally = new Array<number>(10).fill(0)
     for (let i = 0; i < 100_000; i++) {
@@ -24,13 +25,13 @@ describe('Prng', () => {
     for (const count of tally) expect(Math.abs(count - 10_000)).toBeLessThan(500)
   })
 
-  it('chance(0) draws nothing', () => {
+  it('chance(0) consumes no random number', () => {
     const [one, other] = [new Prng(1), new Prng(1)]
     expect(one.chance(0)).toBe(false)
     expect(one.uint32()).toBe(other.uint32())
   })
 
-  it('fork() depends on the state and goes its own way', () => {
+  it('fork() derives a separate stream from the current state', () => {
     const parent = new Prng(1)
     const [first, second] = [parent.fork(), parent.fork()]
     expect(first.uint32()).not.toBe(second.uint32())

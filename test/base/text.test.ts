@@ -1,3 +1,4 @@
+// Tests encoding detection and the errors reported for invalid text.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { TextError, notUtf8At, textOf, toUtf8 } from '../../src/base/text.ts'
@@ -9,7 +10,7 @@ const utf16 = (text: string, isBig = false) =>
     return isBig ? [code >> 8, code & 255] : [code & 255, code >> 8]
   })) // prettier-ignore
 
-describe('notUtf8At()', () => {
+describe('findInvalidUtf8()', () => {
   const decodes = (bytes: Uint8Array): boolean => {
     try {
       new TextDecoder('utf-8', { fatal: true }).decode(bytes)
@@ -64,10 +65,10 @@ describe('toUtf8()', () => {
     ['UTF-16 without a mark', utf16('ab').subarray(2), 1, 'UTF-16 without'],
     ['UTF-16 without a mark, big-endian', utf16('ab', true).subarray(2), 0, 'UTF-16 without'],
     ['UTF-32', Uint8Array.of(0xff, 0xfe, 0, 0, 0x41, 0, 0, 0), 0, 'UTF-32'],
-    ['half a letter', utf16('ab').subarray(0, -1), 4, 'within a letter'],
-    ['half a pair', utf16('a\ud834b'), 4, 'half of a letter'],
-    ['the other half', utf16('a\udd1e'), 4, 'half of a letter'],
-  ])('refuses %s with its place and cause', (_, bytes, at, cause) => {
+    ['a truncated character', utf16('ab').subarray(0, -1), 4, 'within a character'],
+    ['a lone high surrogate', utf16('a\ud834b'), 4, 'a lone surrogate'],
+    ['a lone low surrogate', utf16('a\udd1e'), 4, 'a lone surrogate'],
+  ])('rejects %s with the position and cause', (_, bytes, at, cause) => {
     const failure = (): Error & { at?: number } => {
       try {
         toUtf8(bytes)

@@ -1,3 +1,4 @@
+// Tests the varint encoding of Writer.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Reader } from '../../src/base/reader.ts'

@@ -1,3 +1,4 @@
+// Tests result order, cancellation and memory retention of Arrivals and orAborted.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
@@ -15,7 +16,7 @@ describe('orAborted()', () => {
     await expect(orAborted(Promise.reject(new Error('no')), signal)).rejects.toThrow('no')
   })
 
-  test('gives null when the signal is aborted, before or meanwhile', async () => {
+  test('returns null if aborted before or during the wait', async () => {
     const stop = new AbortController()
     const waiting = orAborted(new Promise(() => undefined), stop.signal)
     stop.abort()
@@ -25,7 +26,7 @@ describe('orAborted()', () => {
 })
 
 describe('Arrivals', () => {
-  test('gives results in their order, those of before included', async () => {
+  test('returns results in order, including those already queued', async () => {
     const { signal } = new AbortController()
     const arrivals = new Arrivals<number>()
     arrivals.add(1)
@@ -36,7 +37,7 @@ describe('Arrivals', () => {
     await expect(third).resolves.toBe(3)
   })
 
-  test('ends its reader when the signal is aborted', async () => {
+  test('returns null when the signal is aborted', async () => {
     const stop = new AbortController()
     const next = new Arrivals<number>().next(stop.signal)
     stop.abort()
@@ -50,7 +51,7 @@ describe('memory', () => {
     return process.memoryUsage().arrayBuffers / MIB
   }
 
-  test('of lines that were read is given back while the input goes on', async () => {
+  test('of consumed lines is freed while the input continues', async () => {
     const before = held()
     let most = 0
     async function* input(): AsyncGenerator<Uint8Array> {
@@ -65,7 +66,7 @@ describe('memory', () => {
     expect(most).toBeLessThan(100)
   })
 
-  test('of results that were taken is given back while other work runs', async () => {
+  test('of consumed results is freed while other work runs', async () => {
     const before = held()
     const { signal } = new AbortController()
     const arrivals = new Arrivals<Uint8Array>()

@@ -1,3 +1,4 @@
+// Tests backoff delays and the retry loop.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
@@ -9,7 +10,7 @@ const limits = { firstMs: 10, waitMsMax: 100, attemptsMax: 5, deadlineMs: Infini
 const retry = (): Promise<never> => Promise.reject(new OperatingError('retry', 'try again'))
 
 describe('backoffMs()', () => {
-  it('doubles its bound up to the limit, and spreads below it', () => {
+  it('doubles its bound up to the cap and jitters below it', () => {
     const bounds = [1, 2, 3, 4, 5, 60, 5000].map((n) => backoffMs(n, limits, () => 0.999999))
     expect(bounds.map(Math.round)).toEqual([10, 20, 40, 80, 100, 100, 100])
     expect(backoffMs(3, limits, () => 0)).toBe(0)
@@ -23,7 +24,7 @@ describe('withRetries()', () => {
     return { scheduler, context: { clock: new SimClock(scheduler), random: () => prng.float() } }
   }
 
-  it('tries again what is worth it, and returns the first success', async () => {
+  it('retries retryable errors and returns the first success', async () => {
     const { scheduler, context } = make()
     const outcome = withRetries(context, limits, (n) => (n < 4 ? retry() : Promise.resolve(n)))
     expect(await scheduler.settle(outcome)).toBe(4)
@@ -41,7 +42,7 @@ describe('withRetries()', () => {
     expect(attempts).toBe(5)
   })
 
-  it('does not repeat what is not worth it', async () => {
+  it('does not retry other errors', async () => {
     const { scheduler, context } = make()
     let attempts = 0
     const outcome = withRetries(context, limits, () => {

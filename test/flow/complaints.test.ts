@@ -1,11 +1,12 @@
+// Tests the deduplication of failure logs.
 import { expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Complaints } from '../../src/flow/complaints.ts'
 
-it('Complaints say a trouble once, whoever meets it, until nothing is wrong any more', () => {
+it('FailureLog logs each cause once until all sources recover', () => {
   const said: string[] = []
   let nowMs = 0
-  const complaints = new Complaints(
+  const failures = new Complaints(
     {
       log: (level, event, fields) =>
         void said.push(`${level} ${event} ${String(fields?.['reason'] ?? fields?.['failures'])}`),
@@ -15,31 +16,31 @@ it('Complaints say a trouble once, whoever meets it, until nothing is wrong any 
   )
   const gone = (key: string): OperatingError =>
     new OperatingError('retry', `Cannot read ${key}: it is gone`, null, 'it is gone')
-  complaints.of('a', gone('x'), {})
-  complaints.of('b', gone('y'), {})
-  complaints.of('a', gone('z'), {})
+  failures.of('a', gone('x'), {})
+  failures.of('b', gone('y'), {})
+  failures.of('a', gone('z'), {})
   expect(said).toEqual(['warn cannot archive Cannot read x: it is gone'])
-  expect(complaints.isTold(gone('w'))).toBe(true)
+  expect(failures.isTold(gone('w'))).toBe(true)
 
-  complaints.of('b', new OperatingError('refused', 'Cannot write y: denied'), {})
-  complaints.over('a')
-  complaints.over('a')
-  complaints.of('a', gone('x'), {})
+  failures.of('b', new OperatingError('refused', 'Cannot write y: denied'), {})
+  failures.over('a')
+  failures.over('a')
+  failures.of('a', gone('x'), {})
   expect(said.slice(1)).toEqual(['error cannot archive Cannot write y: denied'])
 
-  complaints.over('b')
-  complaints.over('a')
+  failures.over('b')
+  failures.over('a')
   expect(said.slice(2)).toEqual(['info archiving goes on 5'])
-  expect(complaints.isTold(gone('w'))).toBe(false)
-  complaints.over('a')
-  complaints.of('b', gone('x'), {})
+  expect(failures.isTold(gone('w'))).toBe(false)
+  failures.over('a')
+  failures.of('b', gone('x'), {})
   expect(said.slice(3)).toEqual(['warn cannot archive Cannot read x: it is gone'])
 
-  // Whoever met it has gone without a word: it is told anew when it comes back later.
-  complaints.of('c', new Error('Nothing after 1234 ms'), {})
-  complaints.of('c', new Error('Nothing after 99 ms'), {})
+  // A cause is logged again after a quiet period, even if its source never recovered.
+  failures.of('c', new Error('Nothing after 1234 ms'), {})
+  failures.of('c', new Error('Nothing after 99 ms'), {})
   expect(said.length).toBe(5)
   nowMs = 600_000
-  complaints.of('d', gone('x'), {})
+  failures.of('d', gone('x'), {})
   expect(said.length).toBe(6)
 })

@@ -1,9 +1,10 @@
+// Tests the concurrency limit and failure handling of forEachConcurrent.
 import { expect, test } from 'vitest'
 import { eachAtOnce } from '../../src/flow/each.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-test('eachAtOnce() does all, in order, and never more at once than it may', async () => {
+test('forEachConcurrent() starts all tasks in order within the limit', async () => {
   const begun: number[] = []
   let running = 0
   let most = 0
@@ -18,7 +19,7 @@ test('eachAtOnce() does all, in order, and never more at once than it may', asyn
   expect(running).toBe(0)
 })
 
-test('eachAtOnce() begins no more after a failure, and waits for what had begun', async () => {
+test('forEachConcurrent() stops after a failure and awaits tasks in flight', async () => {
   const begun: string[] = []
   const ended: string[] = []
   const all = eachAtOnce(['slow', 'bad', 'worse', 'never'], 2, async (item) => {

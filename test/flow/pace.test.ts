@@ -1,10 +1,11 @@
+// Tests how Pace delays background work under simulated event-loop lag.
 import { describe, expect, it } from 'vitest'
 import { asError } from '../../src/base/errors.ts'
 import { Pace } from '../../src/flow/pace.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 
-/** A clock whose timers fire late by what is in the way. */
+/** A clock that simulates event-loop lag by firing timers late. */
 class Thread {
   readonly scheduler = new Scheduler()
   readonly #clock = new SimClock(this.scheduler)
@@ -19,7 +20,7 @@ class Thread {
 }
 
 describe('Pace', () => {
-  it('holds nothing up while nobody waits', async () => {
+  it('does not delay without foreground load', async () => {
     const thread = new Thread()
     thread.lateMs = 50
     const pace = new Pace({ clock: thread.clock, isBusy: () => false })
@@ -27,7 +28,7 @@ describe('Pace', () => {
     expect(thread.scheduler.nowMs).toBe(0)
   })
 
-  it('lets one piece after the other begin while the thread is calm', async () => {
+  it('admits one step at a time while the event loop is idle', async () => {
     const thread = new Thread()
     const pace = new Pace({ clock: thread.clock, isBusy: () => true })
     const beganMs: number[] = []
@@ -36,7 +37,7 @@ describe('Pace', () => {
     expect(beganMs).toEqual([4, 8, 12])
   })
 
-  it('waits while the thread is held up, and not for ever', async () => {
+  it('waits a bounded time while the event loop lags', async () => {
     const thread = new Thread()
     thread.lateMs = 10
     const pace = new Pace({ clock: thread.clock, isBusy: () => true })
@@ -49,7 +50,7 @@ describe('Pace', () => {
     expect(await thread.scheduler.settle(late)).toBeLessThan(1_000)
   })
 
-  it('tells a caller who has gone so', async () => {
+  it('throws `closed` if the caller has aborted', async () => {
     const thread = new Thread()
     const pace = new Pace({ clock: thread.clock, isBusy: () => true })
     const gone = AbortSignal.abort()

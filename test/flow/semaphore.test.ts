@@ -1,3 +1,4 @@
+// Tests the semaphore's fairness, limits and cancellation.
 import { describe, expect, it } from 'vitest'
 import { Semaphore } from '../../src/flow/semaphore.ts'
 import { Prng } from '../../src/base/prng.ts'
@@ -28,7 +29,7 @@ describe('Semaphore', () => {
     expect(semaphore.free).toBe(10)
   })
 
-  it('lends all it has to a request for more', async () => {
+  it('caps an oversized request at its capacity', async () => {
     const semaphore = new Semaphore({ unitsMax: 3, waitersMax: 0 })
     const release = await semaphore.acquire(100)
     expect(semaphore.free).toBe(0)
@@ -62,7 +63,7 @@ describe('Semaphore', () => {
     expect([semaphore.free, semaphore.waiting]).toEqual([4, 0])
   })
 
-  it('with() gives back however the task ends', async () => {
+  it('with() releases on success and on failure', async () => {
     const semaphore = new Semaphore({ unitsMax: 2, waitersMax: 9 })
     expect(await semaphore.with(2, async () => 'done')).toBe('done')
     await expect(
@@ -73,7 +74,7 @@ describe('Semaphore', () => {
     expect(semaphore.free).toBe(2)
   })
 
-  it('never lends more than it has, whatever the order of events', async () => {
+  it('never exceeds its capacity in any order of events', async () => {
     const prng = new Prng(7)
     const semaphore = new Semaphore({ unitsMax: 5, waitersMax: 1000 })
     let held = 0

@@ -1,3 +1,4 @@
+// Tests failure reporting and draining of supervised tasks.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Supervisor } from '../../src/flow/supervisor.ts'
@@ -22,7 +23,7 @@ describe('Supervisor', () => {
     expect(supervisor.running).toEqual([])
   })
 
-  it('drain() waits for tasks that are handed over meanwhile', async () => {
+  it('drain() also waits for tasks added during the wait', async () => {
     const { supervisor } = make()
     const order: string[] = []
     supervisor.run('first', async () => {
@@ -37,7 +38,7 @@ describe('Supervisor', () => {
     expect(order).toEqual(['first', 'second'])
   })
 
-  it('takes `closed` for a failure before drain(), and for an end after', async () => {
+  it('reports `closed` errors before drain() and ignores them afterwards', async () => {
     const closed = (): Promise<never> => Promise.reject(new OperatingError('closed', 'closed'))
     const { supervisor, failures } = make()
     supervisor.run('early', closed)

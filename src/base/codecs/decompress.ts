@@ -1,24 +1,24 @@
-// Chooses the decompressor for a codec. LZ4 and Snappy are our own code on every runtime; gzip and
-// zstd are whatever is fastest where the program runs.
+// Selects the decompressor for a codec. LZ4 and Snappy use the decoders in this folder. Each
+// runtime supplies its fastest gzip and zstd.
 //
-// Producers are held to the framings that Kafka's Java reader takes: a batch that it cannot read
-// would stop every Java consumer at its offset. Stored batches are read more tolerantly, because
-// older releases stored some that Java cannot read.
+// Produced batches must use a framing that Kafka's Java reader accepts, because any other batch
+// would block every Java consumer at its offset. Stored batches are decoded more leniently, because
+// existing logs may contain such batches.
 import { FormatError } from '../errors.ts'
 import { lz4Decompress } from './lz4.ts'
 import { lz4DecompressProduced } from './lz4-produced.ts'
 import { snappyDecompress, snappyDecompressProduced } from './snappy.ts'
 
-/** Decompresses `bytes`; throws FormatError when they would give more than `limit` bytes. */
+/** Decompresses `bytes`. Throws FormatError if the output would exceed `limit` bytes. */
 export type Decompress = (bytes: Uint8Array, limit: number) => Uint8Array
 
-function asTheyAre(bytes: Uint8Array, limit: number): Uint8Array {
+function passThrough(bytes: Uint8Array, limit: number): Uint8Array {
   if (bytes.length > limit) throw new FormatError('Content is larger than allowed')
   return bytes
 }
 
-/** The codecs whose code differs between runtimes. */
-interface OwnCodecs {
+/** The decompressors that each runtime supplies. */
+interface RuntimeCodecs {
   readonly gzip: Decompress
   readonly zstd: Decompress
 }
@@ -29,12 +29,12 @@ type DecompressCodec = (
   limit: number,
 ) => Uint8Array
 
-/** The reading half of the Compression port, given the codecs that differ between runtimes. */
-export function decompressWith(own: OwnCodecs): {
+/** Builds the decompression methods of the Compression port from a runtime's codecs. */
+export function decompressWith(codecs: RuntimeCodecs): {
   readonly decompress: DecompressCodec
   readonly decompressProduced: DecompressCodec
 } {
-  const stored = { ...own, none: asTheyAre, snappy: snappyDecompress, lz4: storedLz4 }
+  const stored = { ...codecs, none: passThrough, snappy: snappyDecompress, lz4: storedLz4 }
   const produced = {
     ...stored,
     snappy: snappyDecompressProduced,
@@ -46,7 +46,7 @@ export function decompressWith(own: OwnCodecs): {
   }
 }
 
-/** All frames, as older releases took them; else the first frame alone, as Kafka reads it. */
+/** Decodes all frames. If that fails, decodes only the first frame, as Kafka does. */
 function storedLz4(bytes: Uint8Array, limit: number): Uint8Array {
   try {
     return lz4Decompress(bytes, limit)

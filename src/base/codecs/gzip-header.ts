@@ -1,16 +1,16 @@
-// The header of a gzip member (RFC 1952), read as Kafka's Java reader does: reserved flags are
-// ignored, the header checksum is verified.
+// Parses the header of a gzip member (RFC 1952). Like Kafka's Java reader, it ignores reserved
+// flags and verifies the header checksum.
 import { FormatError } from '../errors.ts'
 
 const HEADER_BYTES = 10
 const Flag = { headerCrc: 2, extra: 4, name: 8, comment: 16 } as const
 
-/** Bytes of the checksum and size behind a member's content. */
+/** The size of the trailer (CRC-32 and length) that ends a member. */
 export const GZIP_TRAILER_BYTES = 8
 
 /**
- * Returns the position behind the header of the member at `from`. `crc32` sums `bytes[from, end)`.
- * Throws FormatError when the header is malformed or cut off.
+ * Returns the end position of the member header at `from`. `crc32` must return the checksum of
+ * `bytes[from, end)`. Throws FormatError if the header is malformed or truncated.
  */
 export function gzipHeaderEnd(
   bytes: Uint8Array,

@@ -1,14 +1,14 @@
-// Decompresses LZ4 from a producer exactly as Kafka's Java reader does: one frame of version 1 with
-// independent blocks. It ignores the declared content size, the content checksum and bytes behind
-// the frame, because that reader does, and a batch's own CRC covers them. Like lz4.ts it measures
-// first and takes memory afterwards.
+// Decompresses a producer's LZ4 data exactly as Kafka's Java reader does. It accepts one version 1
+// frame with independent blocks. Like that reader, it ignores the declared content size, the
+// content checksum and trailing bytes. The batch CRC covers them anyway. As in lz4.ts, the output
+// is measured before it is allocated.
 import { FormatError } from '../errors.ts'
 import { fillBlock, measureBlock, uint32 } from './lz4.ts'
 import { xxhash32 } from './xxhash32.ts'
 
 const FRAME_MAGIC = 0x184d2204
 const Flag = { independent: 0x20, blockChecksums: 0x10, size: 0x08, checksum: 0x04, reserved: 3 }
-const PLAIN_BLOCK = 0x80000000
+const UNCOMPRESSED_BLOCK = 0x80000000
 
 interface Frame {
   readonly flags: number
@@ -16,7 +16,7 @@ interface Frame {
   readonly blocksAt: number
 }
 
-/** One block of a frame, `bytes[from, end)`, and the size of its content. */
+/** A block at `bytes[from, end)`. `size` is its decompressed size. */
 interface Block {
   readonly from: number
   readonly end: number
@@ -25,8 +25,8 @@ interface Block {
 }
 
 /**
- * The content of the LZ4 frame that `bytes` begin with, in memory of its own. Throws FormatError
- * when Kafka's reader would not take it, or when it would give more than `limit` bytes.
+ * Decompresses the first LZ4 frame into a new buffer. Throws FormatError if Kafka's reader would
+ * reject the frame or the output would exceed `limit` bytes.
  */
 export function lz4DecompressProduced(bytes: Uint8Array, limit: number): Uint8Array {
   const blocks = readBlocks(bytes, readFrame(bytes), limit)
@@ -61,7 +61,7 @@ function readFrame(bytes: Uint8Array): Frame {
   return { flags, blockMax: 1 << (8 + 2 * sizeCode), blocksAt: checkAt + 1 }
 }
 
-/** The blocks up to the end mark. A packed block without content ends the content, as in Kafka. */
+/** Lists the blocks before the end mark. As in Kafka, an empty compressed block ends the frame. */
 function readBlocks(bytes: Uint8Array, frame: Frame, limit: number): Block[] {
   const blocks: Block[] = []
   const checksumBytes = frame.flags & Flag.blockChecksums ? 4 : 0
@@ -69,13 +69,13 @@ function readBlocks(bytes: Uint8Array, frame: Frame, limit: number): Block[] {
   for (let at = frame.blocksAt; ;) {
     if (bytes.length - at < 4) throw new FormatError('An LZ4 frame is cut off')
     const word = uint32(bytes, at)
-    const plain = word >= PLAIN_BLOCK
-    const length = plain ? word - PLAIN_BLOCK : word
+    const plain = word >= UNCOMPRESSED_BLOCK
+    const length = plain ? word - UNCOMPRESSED_BLOCK : word
     const from = at + 4
     const end = from + length
     if (length === 0) {
-      const isCut = frame.flags & Flag.checksum && bytes.length - from < 4
-      if (isCut) throw new FormatError('An LZ4 frame is cut off')
+      const isTruncated = frame.flags & Flag.checksum && bytes.length - from < 4
+      if (isTruncated) throw new FormatError('An LZ4 frame is cut off')
       return blocks
     }
     if (length > frame.blockMax) throw new FormatError('An LZ4 block is above its maximum')

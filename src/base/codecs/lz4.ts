@@ -1,10 +1,10 @@
-// Decompresses LZ4 frames (lz4_Frame_format.md 1.6, lz4_Block_format.md) under a hard bound. A
-// first pass adds up what every sequence will give and checks every length; only then is memory of
-// exactly that size taken, and the second pass copies. So a bomb is refused before it costs
-// memory, and a lying length before anything is written. It takes frames one after another,
-// skippable frames, linked and independent blocks, and the header checksum as old Java clients
-// computed it (KIP-57); not dictionaries, and not the legacy frame of 2013. Producers are held to
-// less: lz4-produced.ts.
+// Decompresses LZ4 frames (lz4_Frame_format.md 1.6, lz4_Block_format.md) with an output limit. The
+// first pass validates every length and computes the output size, so a compression bomb is rejected
+// before any allocation. The second pass fills a buffer of exactly that size.
+//
+// The decoder supports concatenated and skippable frames, linked and independent blocks, and the
+// incorrect header checksum of old Java clients (KIP-57). It does not support dictionaries or the
+// legacy frame format. Produced batches use the stricter lz4-produced.ts.
 import { FormatError } from '../errors.ts'
 import { xxhash32 } from './xxhash32.ts'
 
@@ -12,27 +12,27 @@ const FRAME_MAGIC = 0x184d2204
 const SKIPPABLE_MAGIC = 0x184d2a50
 
 /** Frame flags. */
-const LINKED_OFF = 0x20
+const INDEPENDENT_BLOCKS = 0x20
 const BLOCK_CHECKSUMS = 0x10
 const CONTENT_SIZE = 0x08
 const CONTENT_CHECKSUM = 0x04
 const RESERVED_OR_DICTIONARY = 0x03
 
 /** Set in a block's size when the block is not compressed. */
-const PLAIN_BLOCK = 0x80000000
+const UNCOMPRESSED_BLOCK = 0x80000000
 
 interface Frame {
   readonly flags: number
   readonly blockMax: number
-  /** Where the first block's size stands. */
+  /** The position of the first block's size field. */
   readonly blocksAt: number
-  /** Declared bytes of the content, or -1. */
+  /** The declared decompressed size, or -1 if absent. */
   readonly contentSize: number
 }
 
 /**
- * The content of the LZ4 frames in `bytes`, in memory of its own. Throws FormatError when they are
- * malformed, cut off, have a wrong checksum, or would give more than `limit` bytes.
+ * Decompresses all frames into a new buffer. Throws FormatError if the input is malformed or
+ * truncated, a checksum is wrong, or the output would exceed `limit` bytes.
  */
 export function lz4Decompress(bytes: Uint8Array, limit: number): Uint8Array {
   if (bytes.length === 0) throw new FormatError('An LZ4 frame is missing')
@@ -49,14 +49,14 @@ export function lz4Decompress(bytes: Uint8Array, limit: number): Uint8Array {
         if (size > limit) throw new FormatError('LZ4 content is larger than allowed')
       })
       if (frame.contentSize >= 0 && frame.contentSize !== size - before) {
-        throw new FormatError('An LZ4 frame has another size than it declares')
+        throw new FormatError('An LZ4 frame does not match its declared size')
       }
     }
   }
   return fill(bytes, new Uint8Array(size))
 }
 
-/** The second pass: every length in `bytes` is known to be right, only match offsets are not. */
+/** The second pass. Lengths are already validated, but match offsets are not. */
 function fill(bytes: Uint8Array, out: Uint8Array): Uint8Array {
   let to = 0
   for (let at = 0; at < bytes.length;) {
@@ -67,8 +67,8 @@ function fill(bytes: Uint8Array, out: Uint8Array): Uint8Array {
     }
     const frameTo = to
     at = eachBlock(bytes, frame, (from, end, plain) => {
-      const floor = frame.flags & LINKED_OFF ? to : frameTo
-      if (!plain) to = fillBlock(bytes, from, end, out, to, floor)
+      const windowStart = frame.flags & INDEPENDENT_BLOCKS ? to : frameTo
+      if (!plain) to = fillBlock(bytes, from, end, out, to, windowStart)
       else {
         out.set(bytes.subarray(from, end), to)
         to += end - from
@@ -81,7 +81,7 @@ function fill(bytes: Uint8Array, out: Uint8Array): Uint8Array {
   return out
 }
 
-/** The header of the frame at `at`; null for a skippable frame. */
+/** Parses the frame header at `at`. Returns null for a skippable frame. */
 function readFrame(bytes: Uint8Array, at: number): Frame | null {
   if (bytes.length - at < 7) throw new FormatError('An LZ4 frame header is cut off')
   const magic = uint32(bytes, at)
@@ -99,8 +99,8 @@ function readFrame(bytes: Uint8Array, at: number): Frame | null {
   const checkAt = at + (flags & CONTENT_SIZE ? 14 : 6)
   if (bytes.length <= checkAt) throw new FormatError('An LZ4 frame header is cut off')
   const check = bytes[checkAt] as number
-  const right = (xxhash32(bytes, at + 4, checkAt) >>> 8) & 0xff
-  if (check !== right && check !== ((xxhash32(bytes, at, checkAt) >>> 8) & 0xff)) {
+  const expected = (xxhash32(bytes, at + 4, checkAt) >>> 8) & 0xff
+  if (check !== expected && check !== ((xxhash32(bytes, at, checkAt) >>> 8) & 0xff)) {
     throw new FormatError('An LZ4 frame header has a wrong checksum')
   }
   let contentSize = -1
@@ -117,7 +117,7 @@ function skippableEnd(bytes: Uint8Array, at: number): number {
   return end
 }
 
-/** Calls `block` with the bounds of each block's data; returns where the frame ends. */
+/** Calls `block` with the range of each block's data. Returns the frame's end position. */
 function eachBlock(
   bytes: Uint8Array,
   frame: Frame,
@@ -129,8 +129,8 @@ function eachBlock(
     const word = uint32(bytes, at)
     at += 4
     if (word === 0) break
-    const plain = word >= PLAIN_BLOCK
-    const size = plain ? word - PLAIN_BLOCK : word
+    const plain = word >= UNCOMPRESSED_BLOCK
+    const size = plain ? word - UNCOMPRESSED_BLOCK : word
     const checksumBytes = frame.flags & BLOCK_CHECKSUMS ? 4 : 0
     if (size > frame.blockMax) throw new FormatError('An LZ4 block is above its maximum')
     if (size + checksumBytes > bytes.length - at) throw new FormatError('An LZ4 block is cut off')
@@ -145,7 +145,7 @@ function eachBlock(
   return at
 }
 
-/** The size of what the compressed block `bytes[from, end)` gives; checks every length in it. */
+/** Returns the decompressed size of the block `bytes[from, end)` and validates its lengths. */
 export function measureBlock(bytes: Uint8Array, from: number, end: number): number {
   let at = from
   let size = 0
@@ -179,14 +179,14 @@ export function measureBlock(bytes: Uint8Array, from: number, end: number): numb
   }
 }
 
-/** Decompresses a measured block to `out[to…]`; matches may reach back to `floor`. */
+/** Decompresses a measured block into `out`. Matches must not start before `windowStart`. */
 export function fillBlock(
   bytes: Uint8Array,
   from: number,
   end: number,
   out: Uint8Array,
   start: number,
-  floor: number,
+  windowStart: number,
 ): number {
   let at = from
   let to = start
@@ -202,25 +202,26 @@ export function fillBlock(
     at += literals
     to += literals
     if (at >= end) return to
-    const back = (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
+    const distance = (bytes[at] as number) | ((bytes[at + 1] as number) << 8)
     at += 2
     let match = (token & 15) + 4
     if (match === 19) {
       let more = 255
       while (more === 255) match += more = bytes[at++] as number
     }
-    if (back === 0 || back > to - floor) throw new FormatError('An LZ4 match reaches too far back')
-    to = copyMatch(out, to, back, match)
+    if (distance === 0 || distance > to - windowStart)
+      throw new FormatError('An LZ4 match reaches too far back')
+    to = copyMatch(out, to, distance, match)
   }
 }
 
-/** Repeats `length` bytes from `back` bytes before `to`, overlaps included; returns the end. */
-export function copyMatch(out: Uint8Array, to: number, back: number, length: number): number {
+/** Copies a possibly overlapping match from `distance` bytes before `to`. Returns its end. */
+export function copyMatch(out: Uint8Array, to: number, distance: number, length: number): number {
   const end = to + length
-  if (length <= 64) for (let i = to; i < end; i++) out[i] = out[i - back] as number
+  if (length <= 64) for (let i = to; i < end; i++) out[i] = out[i - distance] as number
   else {
-    // Copies what is there, which doubles what is there, until the match is full.
-    const source = to - back
+    // Each copy doubles the source range available to the next one.
+    const source = to - distance
     for (let i = to; i < end;) {
       const step = Math.min(i - source, end - i)
       out.copyWithin(i, source, source + step)

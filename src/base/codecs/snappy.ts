@@ -1,30 +1,30 @@
-// Decompresses Snappy, raw (format_description.txt) and in xerial's framing as Java clients write
-// it: "\x82SNAPPY\0", two int32 versions, then chunks of an int32 length and raw Snappy. The
-// declared sizes are added up and compared with the bound, and with what the bytes could give at
-// best, before memory of exactly that size is taken. It knows how to frame but not to compress.
+// Decompresses raw Snappy (format_description.txt) and the xerial framing of Java clients. That
+// framing is "\x82SNAPPY\0", two int32 versions, then raw chunks with int32 length prefixes.
+// Declared sizes are checked against the limit and the maximum expansion ratio before the output is
+// allocated. This file also writes the framing, but the caller supplies the compressor.
 import { FormatError } from '../errors.ts'
 import { copyMatch } from './lz4.ts'
 
 const XERIAL_MAGIC = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0)
 const XERIAL_HEADER_BYTES = 16
-/** The version that xerial's framing has always had, and the oldest reader that understands it. */
+/** The value of both header fields: the format version and the minimum compatible version. */
 const XERIAL_VERSION = 1
-/** Bytes before compression of one chunk, as Java clients cut them. */
+/** The uncompressed chunk size that Java clients use. */
 const XERIAL_CHUNK_BYTES = 32 * 1024
-/** Kafka's reader ignores fewer bytes than a chunk's length takes at the end. */
+/** Kafka's reader ignores trailing bytes that are too few to hold a chunk length. */
 const TAIL_BYTES_MAX = 3
-/** More than any Snappy stream expands: its best element turns 3 bytes into 64. */
+/** An upper bound on the expansion ratio. The densest element expands 3 bytes to 64. */
 const EXPANSION_MAX = 22
 
 /**
- * The content of `bytes`, raw or xerial-framed, in memory of its own. Throws FormatError when they
- * are malformed, cut off, or would give more than `limit` bytes.
+ * Decompresses raw or xerial-framed Snappy into a new buffer. Throws FormatError if the input is
+ * malformed or truncated, or the output would exceed `limit` bytes.
  */
 export function snappyDecompress(bytes: Uint8Array, limit: number): Uint8Array {
   return decompressFramed(bytes, limit, false)
 }
 
-/** As `snappyDecompress`, but refuses the framings that Kafka's Java reader refuses. */
+/** Like `snappyDecompress`, but rejects the framings that Kafka's Java reader rejects. */
 export function snappyDecompressProduced(bytes: Uint8Array, limit: number): Uint8Array {
   return decompressFramed(bytes, limit, true)
 }
@@ -52,7 +52,7 @@ function decompressFramed(bytes: Uint8Array, limit: number, strict: boolean): Ui
   return out
 }
 
-/** `bytes` in xerial's framing; `compress` makes raw Snappy of each chunk of 32 KiB. */
+/** Builds a xerial stream, calling `compress` to turn each 32 KiB chunk into raw Snappy. */
 export function xerialFrame(
   bytes: Uint8Array,
   compress: (chunk: Uint8Array) => Uint8Array,
@@ -84,9 +84,8 @@ function isXerial(bytes: Uint8Array, at: number): boolean {
 }
 
 /**
- * Calls `chunk` with the bounds of each chunk's raw Snappy. Streams may follow one another.
- * `strict` refuses what Kafka's reader refuses: chunks without bytes, and versions below 1 except
- * in the first header.
+ * Calls `chunk` with the range of each raw chunk. Streams may be concatenated. Like Kafka's reader,
+ * `strict` rejects empty chunks, and versions below 1 in any header but the first.
  */
 function eachChunk(
   bytes: Uint8Array,
@@ -112,7 +111,7 @@ function eachChunk(
   }
 }
 
-/** The size that raw Snappy in `bytes[from, end)` declares; refused when it cannot be true. */
+/** Returns the size declared by raw Snappy at `bytes[from, end)`. Throws if it is impossible. */
 function declaredSize(bytes: Uint8Array, from: number, end: number): number {
   const prefix = prefixBytes(bytes, from, end)
   let size = 0
@@ -121,7 +120,7 @@ function declaredSize(bytes: Uint8Array, from: number, end: number): number {
   return size
 }
 
-/** How many bytes the declared size takes. */
+/** Returns the length of the varint that holds the declared size. */
 function prefixBytes(bytes: Uint8Array, from: number, end: number): number {
   for (let i = 0; i < 5; i++) {
     if (from + i >= end) break
@@ -163,15 +162,16 @@ function fillRaw(
     const extra = kind === 3 ? 4 : kind
     if (extra > end - at) throw new FormatError('A Snappy copy is cut off')
     let length = (tag >>> 2) + 1
-    let back = littleEndian(bytes, at, extra)
+    let distance = littleEndian(bytes, at, extra)
     at += extra
     if (kind === 1) {
       length = ((tag >>> 2) & 7) + 4
-      back |= (tag >>> 5) << 8
+      distance |= (tag >>> 5) << 8
     }
-    if (back === 0 || back > to - start) throw new FormatError('A Snappy copy reaches too far back')
+    if (distance === 0 || distance > to - start)
+      throw new FormatError('A Snappy copy reaches too far back')
     if (length > stop - to) throw new FormatError('Snappy gives more than it declares')
-    to = copyMatch(out, to, back, length)
+    to = copyMatch(out, to, distance, length)
   }
   if (to !== stop) throw new FormatError('Snappy gives less than it declares')
 }

@@ -1,5 +1,5 @@
-// xxHash32 (Yann Collet's specification, version 0.1.1): the checksum inside LZ4 frames. A plain
-// function over a range of bytes, with nothing allocated but four numbers.
+// xxHash32 (Yann Collet's specification, version 0.1.1), the checksum used in LZ4 frames. It hashes
+// a byte range without allocating.
 import { assert } from '../assert.ts'
 
 const P1 = 0x9e3779b1 | 0

@@ -1,30 +1,32 @@
-// Finds where zstd frames begin and end (RFC 8878 section 3.1) without decompressing them. The
-// zlib modules of Node, Deno and Bun disagree about frames that follow one another and about input
-// that ends too early, and none says so; with the bounds known, each whole frame is handed over by
-// itself. Dictionaries are not used by Kafka; a frame that wants one fails in the decompressor.
+// Finds zstd frame boundaries (RFC 8878 section 3.1) without decompressing. The zlib modules of
+// Node, Deno and Bun silently differ on concatenated frames and truncated input, so callers pass
+// them one complete frame at a time. Kafka does not use dictionaries. A frame that needs one fails
+// in the decompressor.
 import { FormatError } from '../errors.ts'
 
 const FRAME_MAGIC = 0xfd2fb528
 const SKIPPABLE_MAGIC = 0x184d2a50
 const BLOCK_BYTES_MAX = 128 * 1024
-/** Most frames in one section: clients write one, a few write one per flush. */
+/**
+ * The maximum frames per records section. Most clients write one, and a few write one per flush.
+ */
 const FRAMES_MAX = 128
 
-/** One frame with content, in `bytes[from, end)` of the bytes it was found in. */
+/** A data frame at `[from, end)` of the input. */
 export interface ZstdFrame {
   readonly from: number
   readonly end: number
-  /** Where its first block begins. */
+  /** The position of the first block. */
   readonly blocksAt: number
-  /** Most bytes that the content can have: the declared size, or what its blocks allow. */
+  /** An upper bound on the decompressed size, either declared or derived from the blocks. */
   readonly sizeMax: number
   /** Whether `sizeMax` is exactly the declared size of the content. */
   readonly declared: boolean
 }
 
 /**
- * All frames of `bytes`, skippable ones left out. Throws FormatError unless they are all whole, a
- * sane number, and declare no more than `limit` bytes together.
+ * Lists all frames except skippable ones. Throws FormatError if a frame is truncated, there are
+ * more than `FRAMES_MAX`, or the declared sizes total more than `limit` bytes.
  */
 export function zstdFrames(bytes: Uint8Array, limit: number): ZstdFrame[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
