@@ -1,26 +1,26 @@
-// The Clock port over the runtime's own clocks and timers. All `turn` calls of one round of the
-// event loop share one setImmediate, which runs after the round's I/O has been handed out: the
-// cheapest point at which the work of many connections is known. What a turn plans runs behind it,
-// before the loop looks for I/O again.
+// Implements the Clock port for Node, Deno and Bun. All `turn` callbacks of one event-loop
+// iteration share one setImmediate. It fires after the iteration's I/O has been dispatched, which
+// is the cheapest point to batch work from many connections. Callbacks that they schedule run
+// before the loop polls for I/O again.
 import type { Clock } from '../ports/clock.ts'
 import { after } from './web-clock.ts'
 
-/** The process's clock. */
+/** Creates a clock backed by the runtime's timers. */
 export const createClock = (): Clock => new PlatformClock()
 
 class PlatformClock implements Clock {
-  /** Runs at the end of this round; the two arrays are swapped so that none is ever allocated. */
+  /** Callbacks for the end of this turn. It is swapped with `#running` to avoid allocation. */
   #due: (() => void)[] = []
   #running: (() => void)[] = []
-  #planned = false
-  /** Turns of a round of the event loop are running: what they plan still belongs to that round. */
-  #inRound = false
+  #scheduled = false
+  /** True while the setImmediate callback runs. */
+  #inImmediate = false
   readonly #runTurns = (): void => {
-    this.#inRound = true
-    this.#turns()
-    this.#inRound = false
+    this.#inImmediate = true
+    this.#runDue()
+    this.#inImmediate = false
   }
-  readonly #runMore = (): void => this.#turns()
+  readonly #runMore = (): void => this.#runDue()
   readonly after = after
 
   wallMs(): number {
@@ -33,20 +33,20 @@ class PlatformClock implements Clock {
 
   turn(run: () => void): void {
     this.#due.push(run)
-    if (this.#planned) return
-    this.#planned = true
-    // Answers leave with the commit that allows them, not after another round of I/O. What those
-    // plan in turn waits for the next round, so that I/O is never starved.
-    if (this.#inRound) queueMicrotask(this.#runMore)
+    if (this.#scheduled) return
+    this.#scheduled = true
+    // A microtask sends responses right after their commit, without another I/O poll. Callbacks
+    // scheduled from that microtask wait for the next iteration, so I/O is never starved.
+    if (this.#inImmediate) queueMicrotask(this.#runMore)
     else setImmediate(this.#runTurns)
   }
 
-  #turns(): void {
-    const runs = this.#due
+  #runDue(): void {
+    const callbacks = this.#due
     this.#due = this.#running
-    this.#running = runs
-    this.#planned = false
-    for (const run of runs) run()
-    runs.length = 0
+    this.#running = callbacks
+    this.#scheduled = false
+    for (const run of callbacks) run()
+    callbacks.length = 0
   }
 }

@@ -1,9 +1,10 @@
-// The codecs of record batches on Node, Deno and Bun: gzip and zstd by node:zlib, LZ4 and Snappy
-// compressed by WebAssembly and decompressed by our own bounded code, because the library's
-// decompressors take no bound and trap on malformed input. The limit is enforced while
-// decompressing, by every codec; what a compressed stream declares is only a hint for how much
-// memory to take at once, and never believed above the limit. A zstd window of up to 128 MiB is
-// admitted, as libzstd does: only as much of it is touched as comes out.
+// Implements the Compression port for Node, Deno and Bun. gzip and zstd use node:zlib. LZ4 and
+// Snappy compress with a WebAssembly library but decompress with base/codecs, because the library's
+// decoders have no output limit and trap on malformed input.
+//
+// Every codec enforces the limit while decoding. A declared size is only an allocation hint and is
+// capped at the limit. Like libzstd, this accepts zstd windows up to 128 MiB. The decoder touches
+// only as much of a window as it outputs.
 import { Buffer } from 'node:buffer'
 import {
   crc32,
@@ -14,6 +15,7 @@ import {
   zstdDecompressSync,
 } from 'node:zlib'
 import { lz4Compress, snappyCompress } from '@platformatic/wasm-utils'
+import { concatBytes } from '../base/bytes.ts'
 import { decompressWith } from '../base/codecs/decompress.ts'
 import { GZIP_TRAILER_BYTES, gzipHeaderEnd, gzipMemberFollows } from '../base/codecs/gzip-header.ts'
 import { FormatError } from '../base/errors.ts'
@@ -21,18 +23,18 @@ import { xerialFrame } from '../base/codecs/snappy.ts'
 import type { Codec, Compression } from '../ports/compression.ts'
 import { zstdFrames } from '../base/codecs/zstd-frames.ts'
 
-/** Deflate's best: 258 bytes for every two bits. */
+/** Deflate's maximum expansion ratio: 258 bytes per two bits. */
 const DEFLATE_EXPANSION_MAX = 1032
-/** Most gzip members that are decompressed one by one. */
+/** The maximum number of members that `gunzipMembers` accepts. */
 const MEMBERS_MAX = 128
 /** The smallest output buffer worth handing to zlib. */
 const OUTPUT_BYTES_MIN = 1024
-/** Largest output buffer of a frame that is not alone; zlib takes several when it needs more. */
+/** The output chunk size for multi-frame input. zlib allocates more chunks as needed. */
 const SHARED_OUTPUT_BYTES_MAX = 64 * 1024
-/** An LZ4 frame without blocks: the library cannot take empty input at all times. */
+/** An empty LZ4 frame. The library does not reliably handle empty input. */
 const LZ4_EMPTY = Uint8Array.of(0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82, 0, 0, 0, 0)
 
-/** The Compression port on node:zlib and WebAssembly. Stateless; one for the process is enough. */
+/** Creates the codecs. The result is stateless and can be shared. */
 export function createCompression(): Compression {
   return { compress, ...decompressWith({ gzip: gunzip, zstd: unzstd }) }
 }
@@ -42,17 +44,19 @@ function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
     case 'none':
       return bytes
     case 'gzip':
-      return plain(gzipSync(bytes))
+      return asUint8Array(gzipSync(bytes))
     case 'snappy':
       return xerialFrame(bytes, (chunk) => snappyCompress(asBuffer(chunk)))
     case 'lz4':
-      return bytes.length === 0 ? Uint8Array.from(LZ4_EMPTY) : plain(lz4Compress(asBuffer(bytes)))
+      return bytes.length === 0
+        ? Uint8Array.from(LZ4_EMPTY)
+        : asUint8Array(lz4Compress(asBuffer(bytes)))
     case 'zstd':
-      return plain(zstdCompressSync(bytes))
+      return asUint8Array(zstdCompressSync(bytes))
   }
 }
 
-/** zlib refuses some members that Kafka's reader takes; those are read one by one. */
+/** Tries zlib first, then falls back for the members that only Kafka's reader accepts. */
 function gunzip(bytes: Uint8Array, limit: number): Uint8Array {
   try {
     return gunzipAll(bytes, limit)
@@ -62,7 +66,7 @@ function gunzip(bytes: Uint8Array, limit: number): Uint8Array {
   }
 }
 
-/** The members of `bytes` up to the first bytes that are no header of one. */
+/** Decompresses member by member and ignores trailing bytes that are not a gzip header. */
 function gunzipMembers(bytes: Uint8Array, limit: number): Uint8Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const parts: Uint8Array[] = []
@@ -75,28 +79,28 @@ function gunzipMembers(bytes: Uint8Array, limit: number): Uint8Array {
     const end = from + member.packedBytes
     if (bytes.length - end < GZIP_TRAILER_BYTES) throw new FormatError('A gzip member is cut off')
     const { content } = member
-    const isWhole = view.getUint32(end + 4, true) === content.length
-    if (!isWhole || view.getUint32(end, true) !== crc32(content)) {
+    const sizeMatches = view.getUint32(end + 4, true) === content.length
+    if (!sizeMatches || view.getUint32(end, true) !== crc32(content)) {
       throw new FormatError('Gzip content has a wrong checksum or size')
     }
     parts.push(content)
     size += content.length
     at = end + GZIP_TRAILER_BYTES
   } while (gzipMemberFollows(bytes, at, crcOf))
-  return concat(parts, size)
+  return concatBytes(parts)
 }
 
 const crcOf = (bytes: Uint8Array, from: number, end: number): number =>
   crc32(bytes.subarray(from, end))
 
-/** The content of the deflate stream that `bytes` begin with, and how many of them it takes. */
+/** Inflates the deflate stream at the start of `bytes`. Also returns its compressed length. */
 function inflateRaw(
   bytes: Uint8Array,
   limit: number,
 ): { readonly content: Uint8Array; readonly packedBytes: number } {
   try {
-    const options = { ...outputOf(limit, SHARED_OUTPUT_BYTES_MAX), info: true }
-    // The types do not know that `info` changes the result.
+    const options = { ...outputOptions(limit, SHARED_OUTPUT_BYTES_MAX), info: true }
+    // The type declarations omit that `info` changes the return type.
     const result = inflateRawSync(bytes, options) as unknown as {
       readonly buffer: Uint8Array
       readonly engine: { readonly bytesWritten: number }
@@ -110,25 +114,25 @@ function inflateRaw(
 }
 
 /**
- * The last four bytes of a gzip member are its size, so one buffer of that size serves an honest
- * single member. More comes out only of several members, or of a lie: then one buffer of the limit.
+ * Decompresses with zlib, sizing the output from the length in the gzip trailer. That is too small
+ * if there are several members or the length is wrong. A second attempt then uses `limit`.
  */
 function gunzipAll(bytes: Uint8Array, limit: number): Uint8Array {
   if (bytes.length < 18) throw new FormatError('A gzip member is cut off')
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const declared = view.getUint32(bytes.length - 4, true)
-  const likely = Math.min(declared, bytes.length * DEFLATE_EXPANSION_MAX, limit)
-  const first = inflate(bytes, likely)
+  const sizeHint = Math.min(declared, bytes.length * DEFLATE_EXPANSION_MAX, limit)
+  const first = inflate(bytes, sizeHint)
   if (first !== null) return first
-  const second = likely < limit ? inflate(bytes, limit) : null
+  const second = sizeHint < limit ? inflate(bytes, limit) : null
   if (second === null) throw new FormatError('Gzip content is larger than allowed')
   return second.length * 2 < limit ? Uint8Array.from(second) : second
 }
 
-/** The content, or null when it has more than `limit` bytes. */
+/** Returns the decompressed gzip data, or null if it exceeds `limit` bytes. */
 function inflate(bytes: Uint8Array, limit: number): Uint8Array | null {
   try {
-    return bounded(gunzipSync(bytes, outputOf(limit)), limit)
+    return bounded(gunzipSync(bytes, outputOptions(limit)), limit)
   } catch (cause) {
     if (isTooLarge(cause)) return null
     throw new FormatError('Gzip content is malformed', { cause })
@@ -141,31 +145,31 @@ function unzstd(bytes: Uint8Array, limit: number): Uint8Array {
   const parts: Uint8Array[] = []
   let size = 0
   for (const frame of frames) {
-    const most = Math.min(frame.sizeMax, limit - size)
-    const part = unzstdFrame(bytes.subarray(frame.from, frame.end), most, bufferMax)
+    const sizeMax = Math.min(frame.sizeMax, limit - size)
+    const part = unzstdFrame(bytes.subarray(frame.from, frame.end), sizeMax, bufferMax)
     if (part === null) throw new FormatError('Zstd content is larger than allowed')
     if (frame.declared && part.length !== frame.sizeMax) {
-      throw new FormatError('A zstd frame has another size than it declares')
+      throw new FormatError('A zstd frame does not match its declared size')
     }
     parts.push(part)
     size += part.length
   }
   const [only] = parts
-  return only !== undefined && parts.length === 1 ? only : concat(parts, size)
+  return only !== undefined && parts.length === 1 ? only : concatBytes(parts)
 }
 
-/** The content of one whole frame, or null when it has more than `limit` bytes. */
+/** Decompresses one complete frame. Returns null if the output exceeds `limit` bytes. */
 function unzstdFrame(frame: Uint8Array, limit: number, bufferMax: number): Uint8Array | null {
   try {
-    return bounded(zstdDecompressSync(frame, outputOf(limit, bufferMax)), limit)
+    return bounded(zstdDecompressSync(frame, outputOptions(limit, bufferMax)), limit)
   } catch (cause) {
     if (isTooLarge(cause)) return null
     throw new FormatError('Zstd content is malformed', { cause })
   }
 }
 
-/** Output buffers with room for the limit and a byte, so that zlib asks for no second one. */
-function outputOf(
+/** Returns zlib options. One spare byte in the chunk keeps zlib from allocating a second one. */
+function outputOptions(
   limit: number,
   bufferMax = limit + 1,
 ): { maxOutputLength: number; chunkSize: number } {
@@ -173,27 +177,17 @@ function outputOf(
   return { maxOutputLength: Math.max(limit, 1), chunkSize }
 }
 
-/** zlib cannot be told a limit of 0; it gets 1. */
+/** Rechecks the limit, because zlib does not accept a `maxOutputLength` of 0. */
 function bounded(content: Uint8Array, limit: number): Uint8Array | null {
-  return content.length > limit ? null : plain(content)
+  return content.length > limit ? null : asUint8Array(content)
 }
 
 function isTooLarge(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ERR_BUFFER_TOO_LARGE'
 }
 
-function concat(parts: readonly Uint8Array[], size: number): Uint8Array {
-  const whole = new Uint8Array(size)
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
-  }
-  return whole
-}
-
-/** The same memory as a plain Uint8Array: a Buffer's `slice` and printing behave otherwise. */
-function plain(bytes: Uint8Array): Uint8Array {
+/** Returns a plain Uint8Array view, because a Buffer slices and prints differently. */
+function asUint8Array(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 

@@ -1,24 +1,23 @@
-// Checksums, hashes and randomness of the process, by node:crypto and, for CRC-32C, a native
-// add-on that uses the processor's instruction. The add-on may be missing (another platform, no
-// npm); then plain JavaScript does all sums. It also does the short ones where the add-on is there:
-// a native call costs 150-400 ns in Node, Deno and Bun, as much as 256 bytes in JavaScript.
+// Implements the Crypto port with node:crypto. CRC-32C uses an optional native add-on with hardware
+// acceleration, and falls back to JavaScript if the add-on does not load. Short inputs always use
+// JavaScript, because a native call costs 150-400 ns on Node, Deno and Bun.
 import * as nodeCrypto from 'node:crypto'
 import { createRequire } from 'node:module'
 import { crc32c as crc32cInScript } from '../base/crc32c.ts'
 import type { Crypto } from '../ports/crypto.ts'
 
-/** Below this many bytes JavaScript is quicker than a native call. */
+/** Below this size, JavaScript is faster than a native call. */
 const NATIVE_BYTES_MIN = 256
 
 type Crc32c = (bytes: Uint8Array, seed?: number) => number
 
-/** The Crypto port on node:crypto. `native: false` does without the add-on, for tests. */
+/** Creates the Crypto implementation. Tests pass `native: false` to disable the add-on. */
 export function createCrypto(options: { readonly native?: boolean } = {}): Crypto {
   const native = options.native === false ? null : loadNative()
   return {
-    crc32c: native === null ? crc32cInScript : mixed(native),
+    crc32c: native === null ? crc32cInScript : chooseBySize(native),
     sha256,
-    digest: oneATurn(sha256),
+    digest: onePerTurn(sha256),
     randomBytes: (count) => Uint8Array.from(nodeCrypto.randomBytes(count)),
     random: Math.random,
     uuid: nodeCrypto.randomUUID,
@@ -26,10 +25,10 @@ export function createCrypto(options: { readonly native?: boolean } = {}): Crypt
 }
 
 /**
- * Hashes on this thread, one piece in each turn of the event loop. Another thread would have to be
- * given a copy: with the memory for it that costs twice the hash itself (0.7 against 1.2 ms a MiB).
+ * Hashes on the main thread, one input per event-loop turn. A worker thread would need a copy of
+ * the input, which is slower (1.2 ms per MiB against 0.7 ms for the hash).
  */
-function oneATurn(sha256: Crypto['sha256']): Crypto['digest'] {
+function onePerTurn(sha256: Crypto['sha256']): Crypto['digest'] {
   let last: Promise<unknown> = Promise.resolve()
   return (bytes) => {
     const next = last.then(async () => {
@@ -41,18 +40,18 @@ function oneATurn(sha256: Crypto['sha256']): Crypto['digest'] {
   }
 }
 
-/** One call, where the runtime has it, is somewhat quicker for short input than a Hash object. */
+/** Prefers the one-shot API, which is faster than a Hash object for short inputs. */
 const sha256: Crypto['sha256'] =
   typeof nodeCrypto.hash === 'function'
     ? (bytes) => Uint8Array.from(nodeCrypto.hash('sha256', bytes, 'buffer'))
     : (bytes) => Uint8Array.from(nodeCrypto.createHash('sha256').update(bytes).digest())
 
-function mixed(native: Crc32c): Crc32c {
+function chooseBySize(native: Crc32c): Crc32c {
   return (bytes, seed = 0) =>
     bytes.length < NATIVE_BYTES_MIN ? crc32cInScript(bytes, seed) : native(bytes, seed)
 }
 
-/** The add-on's function if it loads and gives the check value of RFC 3720; else null. */
+/** Loads the add-on. Returns null if it is unavailable or fails the CRC-32C check value. */
 function loadNative(): Crc32c | null {
   try {
     const loaded: unknown = createRequire(import.meta.url)('@node-rs/crc32')
@@ -62,6 +61,6 @@ function loadNative(): Crc32c | null {
     const check = crc32c(new TextEncoder().encode('56789'), crc32c(Uint8Array.of(49, 50, 51, 52)))
     return check === 0xe3069283 ? crc32c : null
   } catch {
-    return null // absent or not for this platform: the wall where a missing add-on ends
+    return null // The add-on is not installed or does not support this platform.
   }
 }

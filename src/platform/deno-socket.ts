@@ -1,29 +1,22 @@
-// Connections over Deno's own sockets, one read loop and one write loop each. A read is a promise,
-// so that every connection owns a receive buffer while it waits (Node shares one); `receiveInto` is
-// honoured. Small parts are gathered into one write, because Deno has no vectored one.
+// The TCP transport for Deno. Each connection runs one read loop and one write loop. A pending read
+// holds its buffer, so each connection has its own receive buffer, unlike on Node. `receiveInto` is
+// supported. Small parts are coalesced into one write, because Deno has no vectored write.
 import { asError } from '../base/errors.ts'
 import { assert } from '../base/assert.ts'
 import { KiB } from '../base/units.ts'
-import type { Connection, ConnectionHandler, Listener } from '../ports/network.ts'
+import type { Accept, Address, Connection, ConnectionHandler, Listener } from '../ports/network.ts'
 import { addressText, connectError, listenError } from './network-error.ts'
 
-/** Receive buffer of one connection: what 10,000 idle ones can afford. */
+/** The receive buffer per connection, sized so that 10,000 idle connections are affordable. */
 const RECEIVE_BYTES = 64 * KiB
 
-/** Parts up to this size are copied together into one write. */
+/** The maximum size of a coalesced write. */
 const GATHER_BYTES = 64 * KiB
 
-/** How long a connection that we ended keeps reading (and dropping) after its last byte. */
+/** How long a half-closed connection discards input while it waits for the peer to close. */
 const LINGER_MS = 1000
 
-type Accept = (connection: Connection) => ConnectionHandler
-
-interface Address {
-  readonly host: string
-  readonly port: number
-}
-
-/** What is used of Deno.TcpConn. */
+/** The subset of Deno.TcpConn used here. */
 interface TcpConn {
   readonly remoteAddr: { readonly hostname: string; readonly port: number }
   read(into: Uint8Array): Promise<number | null>
@@ -34,7 +27,7 @@ interface TcpConn {
   setKeepAlive(on: boolean): void
 }
 
-/** What is used of Deno.Listener. */
+/** The subset of Deno.Listener used here. */
 interface TcpListener {
   readonly addr: { readonly port: number }
   accept(): Promise<TcpConn>
@@ -52,7 +45,7 @@ const deno = (): DenoNet => {
   return runtime
 }
 
-/** Listens on one address. Throws `refused` or, where the machine lacks the address, `absent`. */
+/** Listens on one address. Throws `absent` if the address is not local, otherwise `refused`. */
 export const denoListen = async (address: Address, accept: Accept): Promise<Listener> => {
   let listener: TcpListener
   try {
@@ -66,7 +59,7 @@ export const denoListen = async (address: Address, accept: Accept): Promise<List
       try {
         new DenoConnection(await listener.accept()).open(accept)
       } catch (error) {
-        // A connection that broke while it was accepted is its peer's affair.
+        // Ignore connections that fail during accept. A TypeError indicates a bug.
         if (open && error instanceof TypeError) throw error
       }
     }
@@ -80,7 +73,7 @@ export const denoListen = async (address: Address, accept: Accept): Promise<List
   return { host: address.host, port: listener.addr.port, close }
 }
 
-/** Opens a connection. Throws `retry` when nobody answers. */
+/** Opens a connection. Throws `retry` if the peer is unreachable. */
 export const denoConnect = async (address: Address, open: Accept): Promise<Connection> => {
   let conn: TcpConn
   try {
@@ -101,13 +94,13 @@ interface Queued {
 class DenoConnection implements Connection {
   readonly peer: string
   readonly #conn: TcpConn
-  readonly #memory = new Uint8Array(RECEIVE_BYTES)
+  readonly #receiveBuffer = new Uint8Array(RECEIVE_BYTES)
   readonly #queue: Queued[] = []
   #gather: Uint8Array | null = null
   #handler: ConnectionHandler | null = null
   #queuedBytes = 0
   #writing = false
-  /** Set while paused: continues the read loop. */
+  /** Resumes the read loop. Set only while the loop is paused. */
   #wake: (() => void) | null = null
   #paused = false
   /** True once nothing more may be written. */
@@ -121,7 +114,7 @@ class DenoConnection implements Connection {
     this.peer = addressText(conn.remoteAddr.hostname, conn.remoteAddr.port)
   }
 
-  /** Asks for the handler and starts to deliver. */
+  /** Obtains the handler from `accept` and starts reading. */
   open(accept: Accept): void {
     this.#conn.setNoDelay(true)
     this.#conn.setKeepAlive(true)
@@ -145,7 +138,7 @@ class DenoConnection implements Connection {
       this.#queue.push({ bytes, written: i === last ? written : undefined })
     }
     if (last < 0 && written !== undefined) {
-      this.#queue.push({ bytes: this.#memory.subarray(0, 0), written })
+      this.#queue.push({ bytes: this.#receiveBuffer.subarray(0, 0), written })
     }
     if (!this.#writing) void this.#writeLoop()
   }
@@ -165,7 +158,7 @@ class DenoConnection implements Connection {
     if (this.#ended) return
     this.#ended = true
     this.resume()
-    if (!this.#writing) this.#finish()
+    if (!this.#writing) this.#halfClose()
   }
 
   destroy(): void {
@@ -176,7 +169,7 @@ class DenoConnection implements Connection {
     while (!this.#closed) {
       if (this.#paused) await new Promise<void>((resolve) => (this.#wake = resolve))
       const wanted = this.#ended ? null : (this.#handler?.receiveInto?.() ?? null)
-      const memory = wanted === null || wanted.length === 0 ? this.#memory : wanted
+      const memory = wanted === null || wanted.length === 0 ? this.#receiveBuffer : wanted
       let count: number | null
       try {
         count = await this.#conn.read(memory)
@@ -192,7 +185,7 @@ class DenoConnection implements Connection {
     }
   }
 
-  /** The peer has ended: what is queued still goes out, then the connection closes. */
+  /** Handles end of input by flushing the write queue and then closing. */
   #peerEnded(): void {
     this.#ended = true
     if (!this.#writing) this.#close(undefined)
@@ -201,11 +194,11 @@ class DenoConnection implements Connection {
 
   async #writeLoop(): Promise<void> {
     this.#writing = true
-    // What is written in this turn goes out together.
+    // Yield once so that consecutive writes are coalesced.
     await Promise.resolve()
     let backlogged = false
     while (this.#queue.length > 0) {
-      const [bytes, items] = this.#next()
+      const [bytes, items] = this.#dequeue()
       try {
         for (let done = 0; done < bytes.length;) {
           const count = await this.#conn.write(done === 0 ? bytes : bytes.subarray(done))
@@ -224,12 +217,12 @@ class DenoConnection implements Connection {
     this.#writing = false
     if (this.#closed) return
     if (this.#closesWhenWritten) this.#close(undefined)
-    else if (this.#ended) this.#finish()
+    else if (this.#ended) this.#halfClose()
     else if (backlogged) this.#handler?.onDrain()
   }
 
-  /** The next bytes to write and the items they come from, which leave the queue. */
-  #next(): readonly [Uint8Array, readonly Queued[]] {
+  /** Dequeues as many items as fit in one write, and returns their bytes and the items. */
+  #dequeue(): readonly [Uint8Array, readonly Queued[]] {
     const first = this.#queue[0] as Queued
     let count = 0
     let length = 0
@@ -249,8 +242,8 @@ class DenoConnection implements Connection {
     return [this.#gather.subarray(0, length), items]
   }
 
-  /** Tells the peer that no more comes, and waits a moment for it to end too. */
-  #finish(): void {
+  /** Half-closes the connection and gives the peer `LINGER_MS` to close its side. */
+  #halfClose(): void {
     void this.#conn.closeWrite().catch((error: unknown) => this.#close(asError(error)))
     this.#linger = setTimeout(() => this.#close(undefined), LINGER_MS)
   }
@@ -265,7 +258,7 @@ class DenoConnection implements Connection {
     const handler = this.#handler
     this.#handler = null
     const dropped = this.#queue.splice(0)
-    // Never from inside the caller's own call.
+    // Defer the callbacks so that they never run inside the caller's stack.
     queueMicrotask(() => {
       for (const item of dropped) item.written?.()
       handler?.onClose(error)

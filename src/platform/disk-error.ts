@@ -1,5 +1,5 @@
-// What the operating system says when a file operation fails, turned into the kinds the rest of
-// the program acts on. It knows errno names, and nothing of why the operation ran.
+// Translates file system errno codes into the OperatingError kinds of the Disk port. Common
+// failures get a message that explains the cause to an operator.
 import { OperatingError } from '../base/errors.ts'
 import type { OperatingErrorKind } from '../base/errors.ts'
 
@@ -24,7 +24,7 @@ const kinds: Readonly<Record<string, OperatingErrorKind>> = {
   ENOMEM: 'retry',
 }
 
-/** What some of them mean, for whoever has to do something about it. */
+/** Explanations of the errors that an operator can fix. */
 const meanings: Readonly<Record<string, string>> = {
   EACCES: 'this process has no permission',
   EPERM: 'this process has no permission',
@@ -40,8 +40,8 @@ export const errnoOf = (error: unknown): string =>
   error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : ''
 
 /**
- * The OperatingError for a failed system call. `action` reads "create journal/1.wal". What is not
- * known to be harmless counts as `broken`: EIO, and every errno this file has no opinion about.
+ * Wraps a failed system call. `action` is a phrase such as "create journal/1.wal". EIO and all
+ * unlisted codes map to `broken`.
  */
 export const diskError = (action: string, error: unknown): OperatingError => {
   if (error instanceof OperatingError) return error
@@ -51,21 +51,21 @@ export const diskError = (action: string, error: unknown): OperatingError => {
   return new OperatingError(kinds[code] ?? 'broken', `Cannot ${action}: ${why}`, error)
 }
 
-/** Why a directory cannot be used, by the system's code, and what else may be done about it. */
+/** The cause and remedy of an unusable directory, by errno code. */
 const unusable: Readonly<Record<string, readonly [why: string, remedy?: string]>> = {
   EACCES: ['this process may not write there', 'change its owner or its permissions'],
   EPERM: ['this process may not write there', 'change its owner or its permissions'],
   EROFS: ['its file system is mounted read-only', 'mount it for writing'],
-  EEXIST: ['it is a file, or a link that leads nowhere'],
+  EEXIST: ['it is a file, or a dangling link'],
   ENOTDIR: ['a part of its path is a file'],
-  ENOENT: ['a directory above it is gone'],
-  ELOOP: ['its symbolic links lead in a circle'],
+  ENOENT: ['a parent directory is missing'],
+  ELOOP: ['its symbolic links form a loop'],
   ENAMETOOLONG: ['its path is too long'],
   ENOSPC: ['there is no space left to make it', 'free some'],
   EDQUOT: ['the disk quota leaves no space to make it', 'raise it'],
 }
 
-/** The OperatingError for a directory that cannot be used: the cause in words, and what to do. */
+/** Wraps a failure to open a directory. The message states the cause and the remedy. */
 export const directoryError = (path: string, error: unknown): OperatingError => {
   if (error instanceof OperatingError) return error
   const code = errnoOf(error)

@@ -1,11 +1,11 @@
-// One open file over node:fs, the same on Node, Deno and Bun. Synchronous positional writes for the
-// journal, where a hop to another thread costs more than the copy into the page cache; thread-pool
-// writes and reads for segments. Loops over short writes, which no runtime reports as errors.
+// Implements DiskFile with node:fs on Node, Deno and Bun. Journal writes are synchronous, because a
+// thread handoff costs more than the copy into the page cache. Segment reads and writes use the
+// thread pool. All writes loop, because the runtimes do not report short writes as errors.
 //
-//   sound ──EIO on a write, any failed sync──▶ broken        (for ever: no write, no sync after it)
+//   healthy ──EIO on a write, or any failed sync──▶ broken   (all later writes and syncs fail)
 //
-// A failed fsync is never retried: the kernel drops the dirty pages and reports success the next
-// time (the "fsyncgate" of 2018), so that a second answer would be a lie.
+// A failed fsync is never retried. The kernel drops the dirty pages, so a second fsync would report
+// success for lost data ("fsyncgate", 2018).
 import * as fs from 'node:fs'
 import * as fsp from 'node:fs/promises'
 import { assert } from '../base/assert.ts'
@@ -16,62 +16,60 @@ import type { DiskFile } from '../ports/disk.ts'
 import { closeDescriptor } from './descriptors/reserve.ts'
 import { diskError, errnoOf } from './disk-error.ts'
 
-/**
- * Most buffers in one writev call: below IOV_MAX, 1024 on Linux, which two runtimes do not mind.
- */
+/** The maximum buffers per writev. Not every runtime respects IOV_MAX (1024 on Linux) itself. */
 const WRITEV_PARTS_MAX = 1000
 
-/** Largest single read or write call: the kernel stops just below 2 GiB anyhow. */
+/** The maximum size of one read or write call. The kernel's own cap is just below 2 GiB. */
 const CALL_BYTES_MAX = 512 * MiB
 
-/** Where writev is one call per buffer, parts are gathered in memory of this size first. */
+/** The size of the buffer that coalesces parts on runtimes without a real writev. */
 const GATHER_BYTES = 256 * KiB
 
-/** Deno's writev is a write per buffer (3 to 5 times slower for small parts than copying them). */
-const gathers = 'Deno' in globalThis
+/** Deno's writev issues one write per buffer, 3 to 5 times slower than copying small parts. */
+const lacksWritev = 'Deno' in globalThis
 
-/** Lent from one `writeNow` to the next; every use ends before its call returns. */
+/** A scratch buffer for all files. Sharing is safe because `writeNow` is synchronous. */
 let gatherMemory = new Uint8Array(0)
 
-/** Makes a write durable before it returns, without the rest of the file. Absent on Windows. */
+/** Makes each write durable without syncing the rest of the file. 0 on Windows. */
 const O_DSYNC = (fs.constants as Partial<typeof fs.constants>).O_DSYNC ?? 0
 
-/** What a file is made of; `path` is for messages, `full` where the system finds it. */
+/** An open descriptor with its relative `path`, for messages, and its `absolutePath`. */
 export interface OpenFile {
   readonly path: string
-  readonly full: string
+  readonly absolutePath: string
   readonly fd: number
   readonly direct: boolean
 }
 
-/** A DiskFile over a file descriptor, which it owns from now on. */
+/** A DiskFile that takes ownership of a file descriptor. */
 export class PlatformFile implements DiskFile {
   readonly path: string
   readonly direct: boolean
-  readonly #full: string
+  readonly #absolutePath: string
   readonly #fd: number
   #closed = false
-  #running = 0
+  #inFlight = 0
   #broken: OperatingError | null = null
 
   constructor(file: OpenFile) {
     this.path = file.path
     this.direct = file.direct
-    this.#full = file.full
+    this.#absolutePath = file.absolutePath
     this.#fd = file.fd
   }
 
   writeNow(at: number, parts: readonly Uint8Array[]): void {
     assert(!this.direct, 'writeNow is not for direct files')
     assert(Number.isSafeInteger(at) && at >= 0, 'writeNow takes a position')
-    this.#mustBeSound()
+    this.#checkWritable()
     try {
       const [only] = parts
       if (parts.length === 1 && only !== undefined) this.#writeOne(at, only)
-      else if (gathers) this.#writeGathered(at, parts)
+      else if (lacksWritev) this.#writeGathered(at, parts)
       else this.#writeMany(at, parts)
     } catch (error) {
-      throw this.#failed('write to', error)
+      throw this.#translateError('write to', error)
     }
   }
 
@@ -80,7 +78,7 @@ export class PlatformFile implements DiskFile {
     while (done < bytes.length) {
       const length = Math.min(bytes.length - done, CALL_BYTES_MAX)
       const count = fs.writeSync(this.#fd, bytes, done, length, at + done)
-      if (count <= 0) throw stuck(this.path)
+      if (count <= 0) throw noProgressError(this.path)
       done += count
     }
   }
@@ -98,8 +96,8 @@ export class PlatformFile implements DiskFile {
       position += written
       left -= written
       if (left === 0) continue
-      if (written <= 0) throw stuck(this.path)
-      // A short write: finish this group part by part.
+      if (written <= 0) throw noProgressError(this.path)
+      // After a short write, finish this group part by part.
       for (const part of group) {
         if (written >= part.length) {
           written -= part.length
@@ -115,39 +113,39 @@ export class PlatformFile implements DiskFile {
   #writeGathered(at: number, parts: readonly Uint8Array[]): void {
     if (gatherMemory.length === 0) gatherMemory = new Uint8Array(GATHER_BYTES)
     let position = at
-    let held = 0
+    let buffered = 0
     const flush = (): void => {
-      this.#writeOne(position, gatherMemory.subarray(0, held))
-      position += held
-      held = 0
+      this.#writeOne(position, gatherMemory.subarray(0, buffered))
+      position += buffered
+      buffered = 0
     }
     for (const part of parts) {
-      if (part.length > GATHER_BYTES - held) flush()
+      if (part.length > GATHER_BYTES - buffered) flush()
       if (part.length > GATHER_BYTES) {
         this.#writeOne(position, part)
         position += part.length
       } else {
-        gatherMemory.set(part, held)
-        held += part.length
+        gatherMemory.set(part, buffered)
+        buffered += part.length
       }
     }
     flush()
   }
 
   writeBehind(at: number, bytes: Uint8Array): Promise<void> {
-    this.#mustBeAligned(at, bytes)
+    this.#assertAligned(at, bytes)
     return this.#run('write to', async () => {
-      this.#mustBeSound()
+      this.#checkWritable()
       let done = 0
       while (done < bytes.length) {
         const length = Math.min(bytes.length - done, CALL_BYTES_MAX)
         const count = await this.#write(bytes, done, length, at + done)
-        if (count <= 0) throw stuck(this.path)
+        if (count <= 0) throw noProgressError(this.path)
         done += count
-        // A direct write must go on from an aligned position; a few bytes are written twice.
+        // A direct write must resume at an aligned position, so some bytes are written twice.
         if (this.direct && done < bytes.length) {
           const aligned = alignDown(done, DIRECT_ALIGNMENT)
-          if (aligned === done - count) throw stuck(this.path)
+          if (aligned === done - count) throw noProgressError(this.path)
           done = aligned
         }
       }
@@ -155,31 +153,39 @@ export class PlatformFile implements DiskFile {
   }
 
   /**
-   * By a descriptor of its own, because a sync of this one would wait for all that the file has
-   * dirty. Where there is none to be had, that is what is done.
+   * Writes through a separate O_DSYNC descriptor, because a sync would wait for all of the file's
+   * dirty pages. Falls back to a write and a sync if that descriptor cannot be opened.
    */
   async writeThrough(at: number, bytes: Uint8Array): Promise<void> {
     assert(!this.direct, 'writeThrough is not for direct files')
     assert(Number.isSafeInteger(at) && at >= 0, 'A file operation takes a position')
     await this.#run('write through to', async () => {
-      this.#mustBeSound()
+      this.#checkWritable()
       const flags = fs.constants.O_WRONLY | O_DSYNC
-      const through = O_DSYNC === 0 ? null : await fsp.open(this.#full, flags).catch(() => null)
-      if (through === null) {
+      const dsyncFile =
+        O_DSYNC === 0 ? null : await fsp.open(this.#absolutePath, flags).catch(() => null)
+      if (dsyncFile === null) {
         await this.writeBehind(at, bytes)
         return this.sync()
       }
       try {
         for (let done = 0; done < bytes.length;) {
-          const { bytesWritten } = await through.write(bytes, done, bytes.length - done, at + done)
-          if (bytesWritten <= 0) throw stuck(this.path)
+          const { bytesWritten } = await dsyncFile.write(
+            bytes,
+            done,
+            bytes.length - done,
+            at + done,
+          )
+          if (bytesWritten <= 0) throw noProgressError(this.path)
           done += bytesWritten
         }
       } catch (error) {
-        // For want of room it may be tried again: unlike a sync, it then writes again.
-        throw noRoom.has(errnoOf(error)) ? error : this.#break('write through to', error)
+        // A full disk does not break the file. Unlike a repeated sync, a retry rewrites the data.
+        throw NO_SPACE_CODES.has(errnoOf(error))
+          ? error
+          : this.#markBroken('write through to', error)
       } finally {
-        await through.close()
+        await dsyncFile.close()
       }
     })
   }
@@ -194,14 +200,14 @@ export class PlatformFile implements DiskFile {
   }
 
   async read(at: number, into: Uint8Array): Promise<number> {
-    this.#mustBeAligned(at, into)
+    this.#assertAligned(at, into)
     let done = 0
     await this.#run('read from', async () => {
       while (done < into.length) {
         const length = Math.min(into.length - done, CALL_BYTES_MAX)
         const count = await this.#read(into, done, length, at + done)
         done += count
-        // A direct read that is not a whole number of blocks has met the end of the file.
+        // A direct read returns a partial block only at the end of the file.
         if (count === 0 || (this.direct && count % DIRECT_ALIGNMENT !== 0)) return
       }
     })
@@ -219,10 +225,10 @@ export class PlatformFile implements DiskFile {
 
   sync(): Promise<void> {
     return this.#run('sync', () => {
-      this.#mustBeSound()
+      this.#checkWritable()
       return new Promise((resolve, reject) => {
         fs.fdatasync(this.#fd, (error) => {
-          if (error) reject(this.#break('sync', error))
+          if (error) reject(this.#markBroken('sync', error))
           else if (this.#broken === null) resolve()
           else reject(this.#broken)
         })
@@ -233,7 +239,7 @@ export class PlatformFile implements DiskFile {
   truncate(size: number): Promise<void> {
     assert(Number.isSafeInteger(size) && size >= 0, 'truncate takes a size')
     return this.#run('truncate', () => {
-      this.#mustBeSound()
+      this.#checkWritable()
       return new Promise((resolve, reject) => {
         fs.ftruncate(this.#fd, size, (error) => (error ? reject(error) : resolve()))
       })
@@ -256,7 +262,7 @@ export class PlatformFile implements DiskFile {
 
   close(): Promise<void> {
     if (this.#closed) return Promise.resolve()
-    assert(this.#running === 0, 'A file is closed while an operation on it runs')
+    assert(this.#inFlight === 0, 'A file is closed while an operation on it runs')
     this.#closed = true
     return new Promise((resolve, reject) => {
       closeDescriptor(this.#fd, (error) => {
@@ -268,22 +274,22 @@ export class PlatformFile implements DiskFile {
 
   async #run(action: string, operation: () => Promise<void>): Promise<void> {
     assert(!this.#closed, 'A closed file is used')
-    this.#running++
+    this.#inFlight++
     try {
       await operation()
     } catch (error) {
-      throw this.#failed(action, error)
+      throw this.#translateError(action, error)
     } finally {
-      this.#running--
+      this.#inFlight--
     }
   }
 
-  #mustBeSound(): void {
+  #checkWritable(): void {
     assert(!this.#closed, 'A closed file is used')
     if (this.#broken !== null) throw this.#broken
   }
 
-  #mustBeAligned(at: number, bytes: Uint8Array): void {
+  #assertAligned(at: number, bytes: Uint8Array): void {
     assert(Number.isSafeInteger(at) && at >= 0, 'A file operation takes a position')
     if (!this.direct) return
     assert(at % DIRECT_ALIGNMENT === 0, 'A direct operation begins at an aligned position')
@@ -291,13 +297,13 @@ export class PlatformFile implements DiskFile {
     assert(bytes.byteOffset % DIRECT_ALIGNMENT === 0, 'A direct operation uses aligned memory')
   }
 
-  #failed(action: string, error: unknown): OperatingError {
+  #translateError(action: string, error: unknown): OperatingError {
     if (errnoOf(error) !== 'EIO') return diskError(`${action} ${this.path}`, error)
-    if (action !== 'read from') return this.#break(action, error)
+    if (action !== 'read from') return this.#markBroken(action, error)
     return new OperatingError('corrupt', `Cannot ${action} ${this.path}: EIO`, error)
   }
 
-  #break(action: string, error: unknown): OperatingError {
+  #markBroken(action: string, error: unknown): OperatingError {
     this.#broken ??= new OperatingError(
       'broken',
       `Cannot ${action} ${this.path}: ${errnoOf(error) || String(error)}`,
@@ -307,7 +313,7 @@ export class PlatformFile implements DiskFile {
   }
 }
 
-const noRoom = new Set(['ENOSPC', 'EDQUOT'])
+const NO_SPACE_CODES = new Set(['ENOSPC', 'EDQUOT'])
 
-const stuck = (path: string): OperatingError =>
-  new OperatingError('broken', `Cannot write to ${path}: the system takes no more bytes`)
+const noProgressError = (path: string): OperatingError =>
+  new OperatingError('broken', `Cannot write to ${path}: the write made no progress`)

@@ -1,6 +1,6 @@
-// The Disk port over node:fs, one file for Node, Deno and Bun: a directory tree with durable
-// entries. Direct I/O is used where a probe read shows that the file system takes it. It knows
-// nothing of what the files mean.
+// Implements the Disk port with node:fs on Node, Deno and Bun. This file handles paths and
+// directories, and disk-file.ts handles I/O on open files. A file uses direct I/O only if a probe
+// read shows that the file system supports it.
 import * as fs from 'node:fs'
 import * as fsp from 'node:fs/promises'
 import * as nodePath from 'node:path'
@@ -18,8 +18,8 @@ const O_DIRECT = fs.constants.O_DIRECT ?? 0
 const flags = { read: 'r', write: 'r+', create: 'wx+' } as const
 
 /**
- * Opens the directory `root` as a Disk, making it if it does not exist. Throws OperatingError when
- * it cannot, or when it is to be `written` and does not allow that.
+ * Opens the directory `root` as a Disk, creating it if necessary. Throws OperatingError on failure,
+ * or if `written` is set and the directory is not writable.
  */
 export const openDisk = async (
   root: string,
@@ -38,28 +38,28 @@ export const openDisk = async (
 }
 
 /**
- * Makes a directory and those above it; returns the first that was made, or null. Level by level,
- * because the runtimes' own way reports a read-only file system as a path that does not exist.
+ * Creates a directory and its parents. Returns the topmost new directory, or null if none was
+ * created. It avoids recursive mkdir, which misreports a read-only file system as ENOENT.
  */
-async function makePath(full: string): Promise<string | null> {
-  const parent = nodePath.dirname(full)
+async function makePath(absolutePath: string): Promise<string | null> {
+  const parent = nodePath.dirname(absolutePath)
   try {
-    return await makeOne(full)
+    return await makeIfMissing(absolutePath)
   } catch (error) {
-    if (errnoOf(error) !== 'ENOENT' || parent === full) throw error
+    if (errnoOf(error) !== 'ENOENT' || parent === absolutePath) throw error
   }
   const first = await makePath(parent)
-  const made = await makeOne(full)
-  return first ?? made
+  const created = await makeIfMissing(absolutePath)
+  return first ?? created
 }
 
-/** Makes one directory; null if it was there. */
-async function makeOne(full: string): Promise<string | null> {
+/** Creates one directory and returns its path, or null if it already exists. */
+async function makeIfMissing(absolutePath: string): Promise<string | null> {
   try {
-    await fsp.mkdir(full)
-    return full
+    await fsp.mkdir(absolutePath)
+    return absolutePath
   } catch (error) {
-    if ((await fsp.stat(full).catch(() => null))?.isDirectory() === true) return null
+    if ((await fsp.stat(absolutePath).catch(() => null))?.isDirectory() === true) return null
     throw error
   }
 }
@@ -72,18 +72,18 @@ class PlatformDisk implements Disk {
   }
 
   async open(path: string, options: OpenOptions): Promise<DiskFile> {
-    const full = this.#full(path)
+    const absolutePath = this.#resolve(path)
     try {
       const { mode } = options
-      // A new file is made first, so that one without direct I/O is not left half made.
-      const made = mode === 'create' ? await openDescriptor(full, flags.create) : null
-      const directFd = options.direct === true ? await openDirect(full, mode) : null
+      // Create the file without O_DIRECT, because a rejected direct open may still create it.
+      const created = mode === 'create' ? await openDescriptor(absolutePath, flags.create) : null
+      const directFd = options.direct === true ? await openDirect(absolutePath, mode) : null
       if (directFd !== null) {
-        if (made !== null) fs.closeSync(made)
-        return new PlatformFile({ path, full, fd: directFd, direct: true })
+        if (created !== null) fs.closeSync(created)
+        return new PlatformFile({ path, absolutePath, fd: directFd, direct: true })
       }
-      const fd = made ?? (await openDescriptor(full, flags[mode]))
-      return new PlatformFile({ path, full, fd, direct: false })
+      const fd = created ?? (await openDescriptor(absolutePath, flags[mode]))
+      return new PlatformFile({ path, absolutePath, fd, direct: false })
     } catch (error) {
       throw diskError(`${options.mode === 'create' ? 'create' : 'open'} ${path}`, error)
     }
@@ -91,7 +91,7 @@ class PlatformDisk implements Disk {
 
   async rename(from: string, to: string): Promise<void> {
     try {
-      await fsp.rename(this.#full(from), this.#full(to))
+      await fsp.rename(this.#resolve(from), this.#resolve(to))
     } catch (error) {
       throw diskError(`rename ${from} to ${to}`, error)
     }
@@ -100,11 +100,11 @@ class PlatformDisk implements Disk {
   async remove(path: string): Promise<void> {
     assert(path !== '' && path !== '.', 'A disk does not remove its root')
     try {
-      // A file that is being made there at this moment is removed by another try.
-      const full = this.#full(path)
+      // The retries remove files that are created concurrently.
+      const absolutePath = this.#resolve(path)
       const options = { recursive: true, force: true, maxRetries: 3 }
-      const removeNow = (): void => fs.rmSync(full, options)
-      await withDescriptor(() => fsp.rm(full, options), removeNow, false)
+      const removeNow = (): void => fs.rmSync(absolutePath, options)
+      await withDescriptor(() => fsp.rm(absolutePath, options), removeNow, false)
     } catch (error) {
       throw diskError(`remove ${path}`, error)
     }
@@ -112,7 +112,7 @@ class PlatformDisk implements Disk {
 
   async makeDirectory(path: string): Promise<void> {
     try {
-      await makePath(this.#full(path))
+      await makePath(this.#resolve(path))
     } catch (error) {
       throw diskError(`make the directory ${path}`, error)
     }
@@ -120,10 +120,10 @@ class PlatformDisk implements Disk {
 
   async list(path: string): Promise<readonly string[]> {
     try {
-      const full = this.#full(path)
+      const absolutePath = this.#resolve(path)
       const options = { withFileTypes: true } as const
-      const listNow = (): fs.Dirent[] => fs.readdirSync(full, options)
-      const entries = await withDescriptor(() => fsp.readdir(full, options), listNow, false)
+      const listNow = (): fs.Dirent[] => fs.readdirSync(absolutePath, options)
+      const entries = await withDescriptor(() => fsp.readdir(absolutePath, options), listNow, false)
       return entries.map((entry) => entry.name + (entry.isDirectory() ? '/' : '')).sort()
     } catch (error) {
       if (errnoOf(error) === 'ENOENT') return []
@@ -133,7 +133,7 @@ class PlatformDisk implements Disk {
 
   async syncDirectory(path: string): Promise<void> {
     try {
-      await syncOne(this.#full(path))
+      await fsyncDirectory(this.#resolve(path))
     } catch (error) {
       throw diskError(`sync the directory ${path}`, error)
     }
@@ -153,45 +153,48 @@ class PlatformDisk implements Disk {
   }
 
   lock(path: string): Promise<() => Promise<void>> {
-    return lockPath(this.#full(path))
+    return lockPath(this.#resolve(path))
   }
 
-  #full(path: string): string {
+  #resolve(path: string): string {
     assertDiskPath(path)
     return nodePath.join(this.#base, path)
   }
 }
 
-/** Stops on a path that could leave the root. '' and '.' name the root itself. */
-export const assertDiskPath = (path: string): void => {
+/** Asserts that `path` cannot escape the root. '' and '.' refer to the root itself. */
+const assertDiskPath = (path: string): void => {
   assert(!path.startsWith('/'), 'A disk path is relative')
   assert(!path.includes('\0') && !path.includes('\\'), 'A disk path has plain characters')
   for (const name of path.split('/')) assert(name !== '..', 'A disk path stays below its root')
 }
 
-const openDescriptor = (full: string, mode: string | number): Promise<number> =>
+const openDescriptor = (absolutePath: string, mode: string | number): Promise<number> =>
   withDescriptor(
     () =>
       new Promise((resolve, reject) => {
-        fs.open(full, mode, (error, fd) => (error ? reject(error) : resolve(fd)))
+        fs.open(absolutePath, mode, (error, fd) => (error ? reject(error) : resolve(fd)))
       }),
-    () => fs.openSync(full, mode),
+    () => fs.openSync(absolutePath, mode),
   )
 
-/** What the probe reads into; its content means nothing, so that all probes share it. */
+/** The buffer for probe reads. Its content is never used, so all probes share it. */
 let probeMemory: Uint8Array | null = null
 
-/** A descriptor that bypasses the page cache, or null where there is no such thing. */
-const openDirect = async (full: string, mode: OpenOptions['mode']): Promise<number | null> => {
+/** Opens the file with O_DIRECT. Returns null if that fails or is unsupported. */
+const openDirect = async (
+  absolutePath: string,
+  mode: OpenOptions['mode'],
+): Promise<number | null> => {
   if (O_DIRECT === 0) return null
   const access = mode === 'read' ? fs.constants.O_RDONLY : fs.constants.O_RDWR
   let fd: number
   try {
-    fd = await openDescriptor(full, access | O_DIRECT)
+    fd = await openDescriptor(absolutePath, access | O_DIRECT)
   } catch {
     return null
   }
-  // Some file systems (FUSE, network) open with the flag and refuse the first operation.
+  // Some FUSE and network file systems accept the flag but fail the first operation.
   probeMemory ??= pageAlignedMemory(65536)
   const memory = probeMemory
   const works = await new Promise<boolean>((resolve) => {
@@ -202,8 +205,8 @@ const openDirect = async (full: string, mode: OpenOptions['mode']): Promise<numb
   return null
 }
 
-const syncOne = async (full: string): Promise<void> => {
-  const fd = await openDescriptor(full, 'r')
+const fsyncDirectory = async (absolutePath: string): Promise<void> => {
+  const fd = await openDescriptor(absolutePath, 'r')
   try {
     await new Promise<void>((resolve, reject) => {
       fs.fsync(fd, (error) => (error ? reject(error) : resolve()))
@@ -216,7 +219,7 @@ const syncOne = async (full: string): Promise<void> => {
 /** Syncs every directory from `from` up to and including its ancestor `to`. */
 const syncChain = async (from: string, to: string): Promise<void> => {
   for (let at = from; ; at = nodePath.dirname(at)) {
-    await syncOne(at)
+    await fsyncDirectory(at)
     if (at === to || at === nodePath.dirname(at)) return
   }
 }

@@ -1,12 +1,12 @@
-// An HTTP server around one fetch function, on what each runtime does best: node:http by way of
-// @hono/node-server, Bun.serve, Deno.serve. Sizes and times that a client could abuse are limits
-// with names, held here where the runtime does not hold them. Plain HTTP/1.1; TLS is a proxy's.
+// Serves a fetch handler on the runtime's native HTTP server: node:http through @hono/node-server,
+// Bun.serve or Deno.serve. http/guard.ts enforces the size and time limits that a runtime lacks.
+// The server speaks plain HTTP/1.1 and leaves TLS to a proxy.
 //
-//   serving ──close()──▶ draining ──all answered, or graceMs──▶ closed
+//   serving ──close()──▶ draining ──no request in flight, or graceMs──▶ closed
 //
-// Deno.serve waits for ever for the header of a request, and neither it nor Bun.serve limits the
-// number of connections: there a proxy has to. A request that Deno answered before its body was
-// read keeps the process from ending by itself even after `close`.
+// Deno.serve has no header timeout, and neither it nor Bun.serve limits connections, so a proxy
+// must do so. On Deno, responding before the request body is read keeps the process alive even
+// after `close`.
 import { assert } from '../base/assert.ts'
 import { serveOnBun } from './http/bun.ts'
 import { serveOnDeno } from './http/deno.ts'
@@ -17,13 +17,13 @@ import { serveOnNode } from './http/node.ts'
 
 export type { Fetch, HttpLimits, HttpPeer, HttpServer } from './http/limits.ts'
 
-/** Where to listen, and limits that differ from HTTP_LIMITS. */
+/** The listen address and overrides of HTTP_LIMITS. */
 export interface HttpServeOptions {
   readonly host: string
-  /** 0 takes a free one. */
+  /** Port 0 selects a free port. */
   readonly port: number
   readonly limits?: Partial<HttpLimits>
-  /** Frees what the app uses: when it is served no more, or could not be. */
+  /** Releases the app's resources after the server has closed or failed to start. */
   readonly release?: () => Promise<void>
 }
 
@@ -36,9 +36,9 @@ export async function serve(
   options: HttpServeOptions,
 ): Promise<HttpServer> {
   const limits = { ...HTTP_LIMITS, ...options.limits }
-  assert(limits.headersMs <= limits.requestMs, 'A header takes no longer than its request may')
+  assert(limits.headersMs <= limits.requestMs, 'headersMs must not exceed requestMs')
   const { host, port, release = () => Promise.resolve() } = options
-  // Node holds bodies to a time itself.
+  // Only Node enforces the body timeout itself.
   const isDeno = 'Deno' in globalThis
   const isBun = 'Bun' in globalThis
   const guarded = guard(app.fetch, limits, isDeno || isBun)

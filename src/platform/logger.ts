@@ -1,55 +1,55 @@
-// The log: one line per event on standard error, by pino. JSON when a machine reads it, words when
-// a person does. Lines that the reader does not take are kept up to a limit and then dropped and
-// counted: a slow log collector must not stop the broker.
+// Logs one line per event to standard error, using pino. The default format is text on a terminal
+// and JSON otherwise. Output is buffered up to a limit, and further lines are dropped and counted,
+// so a slow log collector cannot block the broker.
 import { isatty } from 'node:tty'
 import { pino } from 'pino'
 import type { DestinationStream, Level } from 'pino'
 import { loggable, loggableText } from './metrics/log-fields.ts'
 
-/** From which level on events are logged. */
+/** The minimum severity to log. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent'
 
 /** Where and how events are logged. */
 export interface LoggerOptions {
   readonly level: LogLevel
-  /** Fields of every line, such as the node id. Empty when absent. */
+  /** Fields added to every line, such as the node id. */
   readonly base?: Readonly<Record<string, string | number>>
   /** `auto`, the default, is `text` when standard error is a terminal. */
   readonly format?: 'auto' | 'json' | 'text'
-  /** Takes whole lines instead of standard error. */
+  /** Receives each line instead of standard error. */
   readonly write?: (line: string) => void
 }
 
-/** A logger of events. */
+/** A structured event logger. */
 export interface Logger {
-  /** Logs one event; fields that are secret or too large are taken out. */
+  /** Logs one event. Secrets are redacted and large fields are truncated. */
   log(
     level: Exclude<LogLevel, 'silent'>,
     event: string,
     fields?: Readonly<Record<string, unknown>>,
   ): void
-  /** Lines dropped because standard error did not take them. */
+  /** The number of lines dropped because standard error was blocked or closed. */
   readonly dropped: number
-  /** Hands everything to the operating system before it returns. */
+  /** Synchronously writes all buffered lines. */
   flush(): void
 }
 
-/** Bytes of lines that wait for standard error; above it lines are dropped. */
-const WAITING_BYTES_MAX = 1024 * 1024
+/** The output buffer limit. Lines beyond it are dropped. */
+const BUFFERED_BYTES_MAX = 1024 * 1024
 
 /** Keys that every line has. */
 const RESERVED = new Set(['level', 'time', 'event'])
 
-/** The logger of this process. */
+/** Creates a logger. */
 export function createLogger(options: LoggerOptions): Logger {
   const { format = 'auto' } = options
   const asText = format === 'text' || (format === 'auto' && isatty(2))
-  const out = options.write === undefined ? standardError() : givenOutput(options.write)
+  const out = options.write === undefined ? standardError() : callbackOutput(options.write)
   const stream: DestinationStream = asText
     ? { write: (line) => out.stream.write(textLine(line)) }
     : out.stream
   const base = options.base ?? {}
-  const lines = pino(
+  const logger = pino(
     {
       level: options.level,
       base: { ...base },
@@ -62,14 +62,14 @@ export function createLogger(options: LoggerOptions): Logger {
   )
   return {
     log: (level: Level, event, fields) => {
-      if (!lines.isLevelEnabled(level)) return
+      if (!logger.isLevelEnabled(level)) return
       const clean = fields === undefined ? {} : loggable(fields)
       for (const key of Object.keys(clean)) {
         if (!RESERVED.has(key) && !Object.hasOwn(base, key)) continue
         clean[`${key}_`] = clean[key]
         delete clean[key]
       }
-      lines[level](clean, loggableText(event))
+      logger[level](clean, loggableText(event))
     },
     get dropped() {
       return out.dropped()
@@ -84,17 +84,17 @@ interface Output {
   flush(): void
 }
 
-const givenOutput = (write: (line: string) => void): Output => ({
+const callbackOutput = (write: (line: string) => void): Output => ({
   stream: { write },
   dropped: () => 0,
   flush: () => undefined,
 })
 
 function standardError(): Output {
-  const stream = pino.destination({ dest: 2, sync: false, maxLength: WAITING_BYTES_MAX })
+  const stream = pino.destination({ dest: 2, sync: false, maxLength: BUFFERED_BYTES_MAX })
   let dropped = 0
   stream.on('drop', () => dropped++)
-  // A reader that went away is not a reason to stop; what it missed is counted.
+  // A closed pipe must not stop the process. Count the lost line instead.
   stream.on('error', () => dropped++)
   return {
     stream,
@@ -105,18 +105,20 @@ function standardError(): Output {
   }
 }
 
-/** One JSON line as a person reads it: time, level, event, then name=value. */
+/** Formats a JSON log line as text: time, level, event, then name=value pairs. */
 export function textLine(json: string): string {
   const fields = JSON.parse(json) as Record<string, unknown>
   const { level, time, event, ...rest } = fields
   const clock = String(time).slice(11, 23)
-  const words = Object.entries(rest).map(([name, value]) => `${bare(name)}=${bare(value)}`)
+  const pairs = Object.entries(rest).map(
+    ([name, value]) => `${quoteIfNeeded(name)}=${quoteIfNeeded(value)}`,
+  )
   const tag = String(level).toUpperCase().padEnd(5)
-  return `${[clock, tag, bare(event, true), ...words].join(' ')}\n`
+  return `${[clock, tag, quoteIfNeeded(event, true), ...pairs].join(' ')}\n`
 }
 
-/** As it is when it is one plain word, else quoted; no control character reaches the terminal. */
-function bare(value: unknown, spaces = false): string {
+/** Quotes anything but a plain word, so that no control character reaches the terminal. */
+function quoteIfNeeded(value: unknown, spaces = false): string {
   const plain = spaces ? /^[\w .:/@+-]+$/ : /^[\w.:/@+-]+$/
   if (typeof value === 'string' && plain.test(value)) return value
   return JSON.stringify(value).replace(

@@ -1,15 +1,15 @@
-// A Disk that lives in memory and forgets everything with the process: for embedded brokers, in
-// tests of those who build on Stratalog. It holds the port's contract, is bounded like a real disk,
-// and never fails otherwise; it is not the simulator, which crashes.
+// An in-memory Disk for embedded brokers, typically in the tests of applications. It satisfies the
+// Disk contract and has a fixed capacity. Unlike the simulated disk in test/sim, it injects no
+// faults. Its content is lost when the process exits.
 import { assert, must } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { OperatingErrorKind } from '../base/errors.ts'
 import type { Disk, DiskFile, OpenOptions } from '../ports/disk.ts'
 
-/** A memory disk of at most `bytesMax` bytes of file content; beyond it writes are `full`. */
+/** Creates a disk that holds `bytesMax` bytes of file content. Further writes throw `full`. */
 export const createMemoryDisk = (bytesMax: number): Disk => new MemoryDisk(bytesMax)
 
-/** What all files of a disk share. */
+/** The capacity and usage of one disk. */
 interface Budget {
   readonly bytesMax: number
   used: number
@@ -66,7 +66,7 @@ class MemoryDisk implements Disk {
 
   async makeDirectory(path: string): Promise<void> {
     let at = this.#root
-    for (const name of names(path)) {
+    for (const name of splitPath(path)) {
       const next = at.get(name) ?? (new Map() as Directory)
       if (!(next instanceof Map)) throw failure('refused', 'make the directory', path)
       at.set(name, next)
@@ -75,13 +75,14 @@ class MemoryDisk implements Disk {
   }
 
   async list(path: string): Promise<readonly string[]> {
-    const node = this.#directory(names(path))
+    const node = this.#directory(splitPath(path))
     if (node === null) return []
     return [...node].map(([name, entry]) => name + (entry instanceof Map ? '/' : '')).sort()
   }
 
   async syncDirectory(path: string): Promise<void> {
-    if (this.#directory(names(path)) === null) throw failure('absent', 'sync the directory', path)
+    if (this.#directory(splitPath(path)) === null)
+      throw failure('absent', 'sync the directory', path)
   }
 
   async freeBytes(): Promise<number> {
@@ -109,13 +110,13 @@ class MemoryDisk implements Disk {
   }
 
   #parent(path: string): readonly [Directory | null, string] {
-    const parts = names(path)
+    const parts = splitPath(path)
     const name = must(parts.pop(), 'A file has a name')
     return [this.#directory(parts), name]
   }
 }
 
-/** A file's bytes. They stay readable through open files after the entry is gone. */
+/** A file's content. Open handles can still read it after the file is removed. */
 class Content {
   size = 0
   #bytes = new Uint8Array(0)
@@ -178,7 +179,7 @@ class MemoryFile implements DiskFile {
   }
 
   writeNow(at: number, parts: readonly Uint8Array[]): void {
-    this.#mustBeOpen(at)
+    this.#assertOpen(at)
     if (!this.#writable) throw failure('refused', 'write to', this.path)
     let position = at
     for (const part of parts) {
@@ -196,21 +197,21 @@ class MemoryFile implements DiskFile {
   }
 
   async read(at: number, into: Uint8Array): Promise<number> {
-    this.#mustBeOpen(at)
+    this.#assertOpen(at)
     return this.#content.read(at, into)
   }
 
   async sync(): Promise<void> {
-    this.#mustBeOpen(0)
+    this.#assertOpen(0)
   }
 
   async truncate(size: number): Promise<void> {
-    this.#mustBeOpen(size)
+    this.#assertOpen(size)
     this.#content.resize(size, this.path)
   }
 
   async size(): Promise<number> {
-    this.#mustBeOpen(0)
+    this.#assertOpen(0)
     return this.#content.size
   }
 
@@ -218,7 +219,7 @@ class MemoryFile implements DiskFile {
     this.#closed = true
   }
 
-  #mustBeOpen(at: number): void {
+  #assertOpen(at: number): void {
     assert(!this.#closed, 'A closed file is used')
     assert(Number.isSafeInteger(at) && at >= 0, 'A file operation takes a position')
   }
@@ -229,18 +230,18 @@ const unlink = (node: Directory | Content): void => {
   else for (const entry of node.values()) unlink(entry)
 }
 
-const names = (path: string): string[] => {
+const splitPath = (path: string): string[] => {
   assert(!path.startsWith('/'), 'A disk path is relative')
   const parts = path.split('/').filter((name) => name !== '' && name !== '.')
   assert(!parts.includes('..'), 'A disk path stays below its root')
   return parts
 }
 
-const whys: Readonly<Partial<Record<OperatingErrorKind, string>>> = {
+const reasons: Readonly<Partial<Record<OperatingErrorKind, string>>> = {
   absent: 'no such file or directory',
-  full: 'no room',
-  refused: 'taken, or of another kind',
+  full: 'no space left',
+  refused: 'already exists, is in use, or does not allow this operation',
 }
 
 const failure = (kind: OperatingErrorKind, action: string, path: string): OperatingError =>
-  new OperatingError(kind, `Cannot ${action} ${path}: ${whys[kind] ?? kind}`)
+  new OperatingError(kind, `Cannot ${action} ${path}: ${reasons[kind] ?? kind}`)

@@ -1,22 +1,20 @@
-// What goes wrong when a socket is opened, as the kinds the rest of the program acts on.
+// Translates listen and connect failures into OperatingErrors, and formats addresses for logs.
 import { OperatingError } from '../base/errors.ts'
+import { errnoOf } from './disk-error.ts'
 
-const codeOf = (error: unknown): string =>
-  error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : ''
-
-/** The usual reasons, with the way out. */
+/** The cause and remedy of common listen failures, by errno code. */
 const LISTEN_FAULTS: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another process does; stop it, or choose another port',
+  EADDRINUSE: 'another process uses it; stop it, or choose another port',
   EADDRNOTAVAIL: 'this machine does not have the address',
-  EACCES: 'the system does not allow it; ports from 1024 on need no rights',
+  EACCES: 'permission denied; ports from 1024 up need no privileges',
 }
 
 /**
- * The failure to listen on `host:port`: `absent` when this machine lacks the address family or the
- * address, else `refused`.
+ * Wraps a listen failure. The kind is `absent` if this machine lacks the address or its family, and
+ * `refused` otherwise.
  */
 export const listenError = (host: string, port: number, error: unknown): OperatingError => {
-  const code = codeOf(error)
+  const code = errnoOf(error)
   const absent = code === 'EADDRNOTAVAIL' || code === 'EAFNOSUPPORT'
   const why = LISTEN_FAULTS[code] ?? (code === '' ? String(error) : code)
   return new OperatingError(
@@ -26,11 +24,11 @@ export const listenError = (host: string, port: number, error: unknown): Operati
   )
 }
 
-/** The failure to reach `host:port`; whoever is there may answer later. */
+/** Wraps a connect failure. The kind is always `retry`. */
 export const connectError = (host: string, port: number, error: unknown): OperatingError =>
   new OperatingError(
     'retry',
-    `Cannot connect to ${host}:${port}: ${codeOf(error) || String(error)}`,
+    `Cannot connect to ${host}:${port}: ${errnoOf(error) || String(error)}`,
     error,
   )
 

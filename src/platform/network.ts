@@ -1,27 +1,18 @@
-// The Network port: picks the transport that is fastest on the runtime at hand, and makes
-// 'localhost' mean both loopback addresses, because clients resolve it to ::1 first [W15]. Node and
-// Bun use node:net; Deno uses its own sockets, because its node:net starves connections.
+// Implements the Network port with the best transport for the runtime. Node and Bun use node:net.
+// Deno uses its native sockets, because its node:net starves connections. Listening on 'localhost'
+// binds both loopback addresses, because clients often try ::1 first [W15].
 import { OperatingError } from '../base/errors.ts'
-import type { Connection, ConnectionHandler, Listener, Network } from '../ports/network.ts'
+import type { Accept, Address, Connection, Listener, Network } from '../ports/network.ts'
 import { denoConnect, denoListen } from './deno-socket.ts'
 import { nodeConnect, nodeListen } from './node-socket.ts'
-
-/** Where to listen or whom to call. */
-export interface Address {
-  readonly host: string
-  readonly port: number
-}
-
-/** Makes the handler of a new connection. Called before any of the connection's bytes. */
-export type Accept = (connection: Connection) => ConnectionHandler
 
 type Listen = (address: Address, accept: Accept) => Promise<Listener>
 type Connect = (address: Address, open: Accept) => Promise<Connection>
 
-/** How often a free port is asked for that is free on both loopback addresses. */
+/** The number of attempts to find a port that is free on both loopback addresses. */
 const LOCALHOST_TRIES = 10
 
-/** The process's network. */
+/** Creates the Network for the current runtime. */
 export const createNetwork = (): Network => {
   const isDeno = 'Deno' in globalThis
   const listen: Listen = isDeno ? denoListen : nodeListen
@@ -41,23 +32,24 @@ const listenLocalhost = async (
   accept: Accept,
 ): Promise<Listener> => {
   for (let tries = 1; ; tries++) {
-    const four = await listen({ host: '127.0.0.1', port: address.port }, accept)
+    const ipv4 = await listen({ host: '127.0.0.1', port: address.port }, accept)
     try {
-      const six = await listen({ host: '::1', port: four.port }, accept)
-      return both(four, six)
+      const ipv6 = await listen({ host: '::1', port: ipv4.port }, accept)
+      return combineListeners(ipv4, ipv6)
     } catch (error) {
       // A host without IPv6 is served on IPv4 alone.
-      if (error instanceof OperatingError && error.kind === 'absent') return both(four, null)
-      await four.close()
+      if (error instanceof OperatingError && error.kind === 'absent')
+        return combineListeners(ipv4, null)
+      await ipv4.close()
       if (address.port !== 0 || tries === LOCALHOST_TRIES) throw error
     }
   }
 }
 
-const both = (four: Listener, six: Listener | null): Listener => ({
+const combineListeners = (ipv4: Listener, ipv6: Listener | null): Listener => ({
   host: 'localhost',
-  port: four.port,
+  port: ipv4.port,
   close: async () => {
-    await Promise.all([four.close(), six?.close()])
+    await Promise.all([ipv4.close(), ipv6?.close()])
   },
 })

@@ -1,29 +1,28 @@
-// Connections over node:net (Node and Bun). On Node, bytes are received into one buffer that all
-// connections of the process share, or straight into the frame that a handler is waiting for: no
-// allocation and no stream machinery per read. That is what `onread` does for outgoing sockets; an
-// accepted one is taken apart and its handle given to a new socket with the same option, which is
-// undocumented, hence probed once and given up for 'data' events where it does not work.
+// The TCP transport for Node and Bun, over node:net. On Node, the `onread` option reads into one
+// process-wide buffer or directly into a handler's frame, without allocation or stream overhead.
+// Accepted sockets lack that option, so `adopt` moves their handle to a new socket that has it.
+// This is undocumented, so the code falls back to 'data' events if the handle does not support it.
 //
 // The shared buffer is safe because libuv reads and calls back in one step, and `onBytes` consumes
-// before it returns. An exception from a handler is a bug and is not caught here.
+// the bytes before it returns. An exception from a handler is a bug and is not caught here.
 import * as net from 'node:net'
 import { assert } from '../base/assert.ts'
 import { KiB } from '../base/units.ts'
-import type { Connection, ConnectionHandler, Listener } from '../ports/network.ts'
+import type { Accept, Address, Connection, ConnectionHandler, Listener } from '../ports/network.ts'
 import { addressText, connectError, listenError } from './network-error.ts'
 
-/** One read takes at most this much; larger reads gain nothing (measured: 64 KiB loses 10 %). */
+/** The maximum read size. Larger reads measured no faster, and 64 KiB was 10% slower. */
 const RECEIVE_BYTES = 256 * KiB
 
-/** Connections that the kernel completes before they are accepted; more are refused by it. */
+/** The length of the kernel's accept queue. */
 const BACKLOG = 1024
 
-/** Idle seconds after which the kernel asks the peer whether it is still there. */
+/** The idle time before the first TCP keepalive probe. */
 const KEEP_ALIVE_MS = 60_000
 
 /**
- * How long a connection that we ended keeps reading (and dropping) after its last byte went out.
- * Closing at once would make the kernel reset it, and the peer would lose what it had not yet read.
+ * How long a half-closed connection keeps discarding input. Closing immediately could send a reset,
+ * which would make the peer lose unread data.
  */
 const LINGER_MS = 1000
 
@@ -32,14 +31,7 @@ const isBun = 'Bun' in globalThis
 let receiveMemory: Uint8Array | null = null
 const sharedMemory = (): Uint8Array => (receiveMemory ??= new Uint8Array(RECEIVE_BYTES))
 
-type Accept = (connection: Connection) => ConnectionHandler
-
-interface Address {
-  readonly host: string
-  readonly port: number
-}
-
-/** Listens on one address. Throws `refused` or, where the machine lacks the address, `absent`. */
+/** Listens on one address. Throws `absent` if the address is not local, otherwise `refused`. */
 export const nodeListen = (address: Address, accept: Accept): Promise<Listener> =>
   new Promise((resolve, reject) => {
     const server = net.createServer({ pauseOnConnect: !isBun, noDelay: true })
@@ -48,7 +40,7 @@ export const nodeListen = (address: Address, accept: Accept): Promise<Listener> 
     server.on('connection', (accepted) => new SocketConnection(adopt(accepted)).open(accept))
     server.listen({ ...address, backlog: BACKLOG }, () => {
       server.off('error', fail)
-      // Failures to accept (too many open files) leave the listener as it is.
+      // Keep listening after accept errors such as EMFILE.
       server.on('error', ignore)
       const bound = server.address()
       assert(bound !== null && typeof bound === 'object', 'A listening server has an address')
@@ -56,13 +48,13 @@ export const nodeListen = (address: Address, accept: Accept): Promise<Listener> 
     })
   })
 
-/** Resolves once no more connections are accepted; open ones do not hold it up. */
+/** Stops accepting connections without waiting for established ones to close. */
 const closeServer = (server: net.Server): Promise<void> => {
   server.close()
   return Promise.resolve()
 }
 
-/** Opens a connection. Throws `retry` when nobody answers. */
+/** Opens a connection. Throws `retry` if the peer is unreachable. */
 export const nodeConnect = (address: Address, open: Accept): Promise<Connection> =>
   new Promise((resolve, reject) => {
     const receiver: Receiver = { connection: null }
@@ -84,16 +76,16 @@ export const nodeConnect = (address: Address, open: Accept): Promise<Connection>
 
 const ignore = (): void => {}
 
-/** The smallest mark, so that 'drain' tells of every time the queue has emptied. */
+/** The minimal high-water mark makes 'drain' fire every time the write queue empties. */
 const socketOptions = { writableHighWaterMark: 1 }
 
-/** What the receiving callbacks of a socket reach their connection through. */
+/** Links the `onread` callbacks to their connection, which is created after the socket. */
 interface Receiver {
   connection: SocketConnection | null
 }
 
 const onread = (receiver: Receiver): net.OnReadOpts => ({
-  // The type asks for a Buffer; the code takes any Uint8Array.
+  // The declared type is Buffer, but Node accepts any Uint8Array.
   buffer: () => receiver.connection?.receiveMemory() ?? sharedMemory(),
   callback: (count, memory) => {
     receiver.connection?.received(count, memory)
@@ -101,14 +93,14 @@ const onread = (receiver: Receiver): net.OnReadOpts => ({
   },
 })
 
-interface Received {
+interface PreparedSocket {
   readonly socket: net.Socket
-  /** Null: the socket gives 'data' events. */
+  /** Null if the socket emits 'data' events instead. */
   readonly receiver: Receiver | null
 }
 
-/** Moves an accepted socket's handle to a socket that receives into our memory. */
-const adopt = (accepted: net.Socket): Received => {
+/** Moves an accepted socket's handle to a new socket that uses `onread`. */
+const adopt = (accepted: net.Socket): PreparedSocket => {
   if (isBun) return { socket: accepted, receiver: null }
   const donor = accepted as net.Socket & { _handle: { useUserBuffer?: unknown } | null }
   const handle = donor._handle
@@ -117,10 +109,10 @@ const adopt = (accepted: net.Socket): Received => {
     return { socket: accepted, receiver: null }
   }
   const receiver: Receiver = { connection: null }
-  // Without its handle the first socket is a shell: destroying it only updates the server's count.
+  // Once the handle is detached, destroying the socket only updates the server's connection count.
   donor._handle = null
   accepted.destroy()
-  // The types know `handle` in one of its uses only.
+  // The type declarations omit this use of `handle`.
   const options: unknown = { handle, onread: onread(receiver), noDelay: true, ...socketOptions }
   return { socket: new net.Socket(options as net.SocketConstructorOpts), receiver }
 }
@@ -131,21 +123,21 @@ class SocketConnection implements Connection {
   readonly #receiver: Receiver | null
   #handler: ConnectionHandler | null = null
   #error: Error | undefined = undefined
-  /** True from a write that the OS did not take at once until the queue is empty. */
+  /** True from a write that the OS did not accept immediately until the queue is empty. */
   #backlogged = false
   /** True once nothing more may be written: `end` was called, or the peer has ended. */
   #ended = false
-  /** True where 'drain' does not tell of every emptying, so that each write has to. */
-  readonly #coarse: boolean
+  /** True if 'drain' may not fire, so each write callback must check for an empty queue. */
+  readonly #needsDrainCheck: boolean
 
-  constructor(received: Received) {
-    this.#socket = received.socket
-    this.#receiver = received.receiver
-    this.#coarse = this.#socket.writableHighWaterMark > 1
+  constructor(prepared: PreparedSocket) {
+    this.#socket = prepared.socket
+    this.#receiver = prepared.receiver
+    this.#needsDrainCheck = this.#socket.writableHighWaterMark > 1
     this.peer = addressText(this.#socket.remoteAddress, this.#socket.remotePort)
   }
 
-  /** Asks for the handler and starts to deliver. */
+  /** Obtains the handler from `accept` and starts reading. */
   open(accept: Accept): void {
     const socket = this.#socket
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
@@ -162,15 +154,15 @@ class SocketConnection implements Connection {
     else socket.on('data', (bytes: Uint8Array) => this.received(bytes.length, bytes))
   }
 
-  /** Where the next bytes go. */
+  /** Returns the buffer for the next read. */
   receiveMemory(): Uint8Array {
     const memory = this.#handler?.receiveInto?.() ?? null
     return memory === null || memory.length === 0 ? sharedMemory() : memory
   }
 
-  /** `count` bytes have come into `memory`. */
+  /** Delivers the first `count` bytes of `memory` to the handler. */
   received(count: number, memory: Uint8Array): void {
-    // A handler that ended or destroyed the connection hears no more of it but its close.
+    // After `end` or `destroy`, the handler receives only `onClose`.
     if (this.#ended) return
     this.#handler?.onBytes(memory.subarray(0, count))
   }
@@ -185,7 +177,7 @@ class SocketConnection implements Connection {
       if (written !== undefined) queueMicrotask(written)
       return
     }
-    const done = this.#coarse ? this.#tellingOfDrain(written) : written
+    const done = this.#needsDrainCheck ? this.#withDrainCheck(written) : written
     const last = parts.length - 1
     if (last === 0) socket.write(parts[0] as Uint8Array, done)
     else if (last > 0) {
@@ -197,7 +189,7 @@ class SocketConnection implements Connection {
     this.#backlogged = socket.writableLength > 0
   }
 
-  #tellingOfDrain(written: (() => void) | undefined): () => void {
+  #withDrainCheck(written: (() => void) | undefined): () => void {
     return () => {
       written?.()
       if (this.#socket.writableLength === 0) this.#drained()
@@ -235,7 +227,7 @@ class SocketConnection implements Connection {
     this.#handler?.onDrain()
   }
 
-  /** The one place where the handler is let go, so that nothing reaches it afterwards. */
+  /** Clears the handler first, so that `onClose` is the last call it receives. */
   #closed(): void {
     const handler = this.#handler
     this.#handler = null

@@ -1,6 +1,6 @@
-// The Telemetry port: a registry of metric families that is read as text when somebody scrapes, and
-// the log. One per process. A name has one type for ever, and counters end in `_total`; breaking
-// that is a bug and asserted. What a gauge throws costs that gauge its lines and nothing else.
+// Implements the Telemetry port with a metric registry and a logger, one instance per process.
+// Registration asserts that each name has one metric type and that counter names end in `_total`. A
+// gauge that throws is omitted from the scrape without affecting other metrics.
 import { assert } from '../base/assert.ts'
 import type { Counter, Histogram, Labels } from '../ports/telemetry.ts'
 import { exposition, familyName } from './metrics/exposition.ts'
@@ -12,38 +12,38 @@ import type { Logger, LoggerOptions } from './logger.ts'
 import { watchProcess } from './metrics/process.ts'
 import type { ScrapedTelemetry } from './metrics/process.ts'
 
-/** The telemetry of a program: the port, and what its owner does with it. */
+/** The Telemetry port plus the methods that only its owner calls. */
 export interface ProgramTelemetry extends ScrapedTelemetry {
-  /** All metrics as text. */
+  /** Renders all metrics for a scrape. */
   render(format: MetricsFormat): string
-  /** Stops measuring the process and writes what is left of the log. Idempotent. */
+  /** Stops the process metrics and flushes the log. Idempotent. */
   close(): void
 }
 
-/** What a telemetry is made of. */
+/** Options of `createTelemetry`. */
 export interface TelemetryOptions extends LoggerOptions {
-  /** Whether the process's own metrics are there too. */
+  /** Whether to export CPU, memory and event-loop metrics. */
   readonly processMetrics: boolean
 }
 
-/** The telemetry of this process. */
+/** Creates the metric registry and the logger. */
 export function createTelemetry(options: TelemetryOptions): ProgramTelemetry {
   const telemetry = new PlatformTelemetry(createLogger(options))
   if (options.processMetrics) telemetry.onClose(watchProcess(telemetry))
   return telemetry
 }
 
-const GAUGES_TOLD_MAX = 1_000
+const LOGGED_FAILURES_MAX = 1_000
 
 class PlatformTelemetry implements ProgramTelemetry {
-  /** By family name, which for counters lacks `_total`, in the order of registration. */
+  /** Families in registration order, keyed by name. Counter keys omit `_total`. */
   readonly #families = new Map<string, Family>()
   readonly #logger: Logger
-  readonly #scrapes: (() => void)[] = []
-  readonly #closes: (() => void)[] = []
+  readonly #scrapeHooks: (() => void)[] = []
+  readonly #closeHooks: (() => void)[] = []
   readonly #gaugeFailures: Counter
-  /** Failures of gauges that the log knows of: every scrape meets them again. */
-  readonly #gaugesTold = new Set<string>()
+  /** Gauge failures already logged, so that they are not logged again on every scrape. */
+  readonly #loggedFailures = new Set<string>()
 
   constructor(logger: Logger) {
     this.#logger = logger
@@ -53,7 +53,7 @@ class PlatformTelemetry implements ProgramTelemetry {
     )
     const dropped = this.counter(
       'stratalog_telemetry_log_dropped_total',
-      'Log lines dropped because standard error did not take them.',
+      'Log lines dropped because standard error was blocked or closed.',
     )
     this.onScrape(() => {
       dropped.value = logger.dropped
@@ -86,8 +86,8 @@ class PlatformTelemetry implements ProgramTelemetry {
   gauge(name: string, help: string, read: ReadGauge): void {
     assert(isMetricName(name), 'A metric name is a word')
     assert(!name.endsWith('_total'), 'Only the name of a counter ends in _total')
-    const known = this.#families.get(name)
-    assert(known === undefined || known.kind === 'gauge', 'A metric name has one type')
+    const existing = this.#families.get(name)
+    assert(existing === undefined || existing.kind === 'gauge', 'A metric name has one type')
     this.#families.set(name, { kind: 'gauge', name, help, read })
   }
 
@@ -100,27 +100,27 @@ class PlatformTelemetry implements ProgramTelemetry {
   }
 
   onScrape(run: () => void): void {
-    this.#scrapes.push(run)
+    this.#scrapeHooks.push(run)
   }
 
   onClose(run: () => void): void {
-    this.#closes.push(run)
+    this.#closeHooks.push(run)
   }
 
   render(format: MetricsFormat): string {
-    for (const run of this.#scrapes) run()
+    for (const run of this.#scrapeHooks) run()
     return exposition(this.#families.values(), format, (metric, error) => {
       this.#gaugeFailures.value++
-      const told = `${metric} ${String(error)}`
-      if (this.#gaugesTold.has(told)) return
-      if (this.#gaugesTold.size >= GAUGES_TOLD_MAX) this.#gaugesTold.clear()
-      this.#gaugesTold.add(told)
+      const key = `${metric} ${String(error)}`
+      if (this.#loggedFailures.has(key)) return
+      if (this.#loggedFailures.size >= LOGGED_FAILURES_MAX) this.#loggedFailures.clear()
+      this.#loggedFailures.add(key)
       this.log('warn', 'gauge failed', { metric, error })
     })
   }
 
   close(): void {
-    for (const run of this.#closes.splice(0)) run()
+    for (const run of this.#closeHooks.splice(0)) run()
     this.#logger.flush()
   }
 }

@@ -1,17 +1,16 @@
-// The Clock port on what every runtime of the web has: Workers have nothing else, and elsewhere the
-// platform's clock takes its timers from here. In a Worker clocks stand still while it computes;
-// they show the time of the last I/O.
+// Implements the Clock port with web APIs only, for Workers. clock.ts reuses its timer. In a
+// Worker, time does not advance during computation, so both clocks return the time of the last I/O.
 import type { Cancel, Clock } from '../ports/clock.ts'
 
-/** Largest delay a runtime's timer takes; a longer one would fire at once. */
+/** The maximum delay of setTimeout. A larger value would fire immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1
 
-/** `after` of the Clock port. */
+/** Implements `Clock.after`. Unlike setTimeout, it never fires early and accepts any delay. */
 export function after(delayMs: number, run: () => void): Cancel {
   const due = performance.now() + delayMs
   let timer: ReturnType<typeof setTimeout>
   const wait = (leftMs: number): void => {
-    // Rounded up, because timers cut the fraction off and would fire early.
+    // Round up, because timers truncate fractions and would fire early.
     timer = setTimeout(fire, Math.min(Math.max(Math.ceil(leftMs), 0), TIMER_MS_MAX))
   }
   const fire = (): void => {
@@ -23,7 +22,7 @@ export function after(delayMs: number, run: () => void): Cancel {
   return () => clearTimeout(timer)
 }
 
-/** The clock of a Worker. */
+/** Creates a clock for a Worker. */
 export const createWebClock = (): Clock => ({
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),

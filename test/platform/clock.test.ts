@@ -1,3 +1,4 @@
+// Runs the Clock contract on real timers and tests the batching of turn callbacks.
 import { describe, expect, it } from 'vitest'
 import { createClock } from '../../src/platform/clock.ts'
 import { clockContract } from '../contract/clock.ts'
@@ -5,7 +6,7 @@ import { clockContract } from '../contract/clock.ts'
 clockContract('createClock()', () => ({ clock: createClock(), run: (promise) => promise }))
 
 describe('createClock()', () => {
-  it('groups all turns of a round into one, before the next timers', async () => {
+  it('runs all turn() callbacks together before the next timers', async () => {
     const clock = createClock()
     const calls: string[] = []
     await new Promise<void>((resolve) => {

@@ -98,7 +98,7 @@ describe('createCompression()', () => {
     expect(() => compression.decompress('zstd', many, 1000)).toThrow('too many frames')
   })
 
-  test('goes on after the library met empty input, grown memory and refusals', () => {
+  test('still works after empty input, memory growth and rejected input', () => {
     for (const size of [0, 3_000_000, 0, 10]) {
       const bytes = new Uint8Array(size)
       for (const codec of ['lz4', 'snappy'] as const) {

@@ -7,7 +7,7 @@ import { cryptoContract } from '../contract/crypto.ts'
 cryptoContract('native', () => createCrypto())
 cryptoContract('script', () => createCrypto({ native: false }))
 
-test('createCrypto() agrees with the add-on on both sides of the switch', () => {
+test('createCrypto() matches the add-on on both sides of the size threshold', () => {
   const { crc32c } = createRequire(import.meta.url)('@node-rs/crc32') as {
     crc32c: (bytes: Uint8Array, seed?: number) => number
   }

@@ -1,4 +1,4 @@
-// File descriptors: who gets how many, and files that can be opened although sockets have the rest.
+// Tests the file descriptor budget, and the reserve that opens files when descriptors run out.
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
@@ -13,7 +13,7 @@ const wishes = { connectionsMax: 10_000, httpMax: 8192, journalFilesMax: 16 }
 const source = (path: string): string =>
   JSON.stringify(fileURLToPath(new URL(`../../src/${path}`, import.meta.url)))
 
-/** Runs a module under a limit of file descriptors; its output. */
+/** Runs a module under a file descriptor limit and returns its output. */
 function limited(limit: number, flag: string, text: string): string {
   const command = `ulimit ${flag} ${String(limit)} && exec "$0" "$@"`
   const node = ['--disable-warning=ExperimentalWarning', '--input-type=module', '-e', text]

@@ -1,3 +1,4 @@
+// Runs the Disk contract on the real and memory disks, and tests locks and I/O errors.
 import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,7 +20,7 @@ const openBelow = (root: string): number => {
     try {
       if (fs.readlinkSync(`/proc/self/fd/${fd}`).startsWith(root)) count++
     } catch {
-      // The descriptor of this very listing is gone.
+      // The descriptor that this listing used is already closed.
     }
   }
   return count
@@ -86,13 +87,13 @@ describe('openDisk()', () => {
 })
 
 describe('PlatformFile', () => {
-  it('sync() that fails breaks the file for ever, and is not retried', async () => {
-    // A pipe cannot be synced: the one failure of fdatasync that needs no broken device.
+  it('a failed sync() breaks the file permanently and is not retried', async () => {
+    // Syncing a pipe makes fdatasync fail without a broken device.
     const child = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'] })
     const path = join(tmpdir(), `fifo-${process.pid}`)
     await new Promise((resolve) => spawn('mkfifo', [path]).once('exit', resolve))
     const fd = fs.openSync(path, fs.constants.O_RDWR)
-    const file = new PlatformFile({ path: 'pipe', full: 'pipe', fd, direct: false })
+    const file = new PlatformFile({ path: 'pipe', absolutePath: 'pipe', fd, direct: false })
     expect(await kindOf(file.sync())).toBe('broken')
     const again = file.sync()
     expect(await kindOf(again)).toBe('broken')
@@ -103,9 +104,9 @@ describe('PlatformFile', () => {
     child.kill()
   })
 
-  it('writeNow() on a full device says full, and the file goes on', async () => {
+  it('writeNow() throws `full` on a full device and the file stays usable', async () => {
     const fd = fs.openSync('/dev/full', 'r+')
-    const file = new PlatformFile({ path: 'full', full: 'full', fd, direct: false })
+    const file = new PlatformFile({ path: 'full', absolutePath: 'full', fd, direct: false })
     let kind = ''
     try {
       file.writeNow(0, [Uint8Array.of(1), Uint8Array.of(2)])
@@ -119,7 +120,7 @@ describe('PlatformFile', () => {
 
   it('close() while an operation runs is a bug', async () => {
     const fd = fs.openSync('/dev/zero', 'r')
-    const file = new PlatformFile({ path: 'zero', full: 'zero', fd, direct: false })
+    const file = new PlatformFile({ path: 'zero', absolutePath: 'zero', fd, direct: false })
     const reading = file.read(0, new Uint8Array(100))
     expect(() => file.close()).toThrow('closed while')
     await reading
@@ -128,11 +129,11 @@ describe('PlatformFile', () => {
 })
 
 describe('createMemoryDisk()', () => {
-  it('is full at its bound, and removal frees', async () => {
+  it('throws `full` at capacity until a file is removed', async () => {
     const disk = createMemoryDisk(1000)
     const file = await disk.open('f', { mode: 'create' })
     file.writeNow(0, [new Uint8Array(900)])
-    expect(() => file.writeNow(900, [new Uint8Array(101)])).toThrow('no room')
+    expect(() => file.writeNow(900, [new Uint8Array(101)])).toThrow('no space left')
     expect(await disk.freeBytes()).toBe(100)
     await file.truncate(100)
     expect(await disk.freeBytes()).toBe(900)
@@ -143,7 +144,7 @@ describe('createMemoryDisk()', () => {
 })
 
 describe('diskError()', () => {
-  it('maps errno to what the caller should do', () => {
+  it('maps errno codes to error kinds', () => {
     const kind = (code: string): string =>
       diskError('write to f', Object.assign(new Error(code), { code })).kind
     expect(['ENOENT', 'ENOSPC', 'EDQUOT', 'EIO', 'EACCES', 'EEXIST', 'EMFILE'].map(kind)).toEqual([

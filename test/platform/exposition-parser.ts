@@ -1,5 +1,5 @@
-// A strict reader of metrics text, written from the two format specifications and not from the
-// writer: it throws on anything that a scraper would refuse or count twice.
+// A strict parser for Prometheus text and OpenMetrics, written from the specifications
+// independently of the renderer. It throws on anything that a scraper would reject or count twice.
 
 export interface Sample {
   readonly name: string
@@ -127,7 +127,7 @@ function unescape(text: string, quotes: boolean, line: string): string {
   })
 }
 
-/** Buckets ascend and cumulate, the last is +Inf and equals the count, per set of labels. */
+/** Checks that each series has ascending cumulative buckets and that +Inf equals the count. */
 function checkHistogram(name: string, family: ParsedFamily): void {
   const sets = new Map<string, Sample[]>()
   for (const sample of family.samples) {

@@ -1,5 +1,5 @@
-// A self-check of the HTTP server and the telemetry that any runtime can run: answers, limits on
-// bodies and requests, a port that is taken, and an orderly end. Prints "ok".
+// A standalone check of the HTTP server and telemetry that runs on every runtime. It covers
+// responses, request limits, a port in use and graceful shutdown. It prints "ok" on success.
 import { connect } from 'node:net'
 import { OperatingError } from '../../src/base/errors.ts'
 import { serve } from '../../src/platform/http-server.ts'
@@ -61,7 +61,7 @@ const app = {
   },
 }
 
-/** Sends raw text and gives everything that came back before the connection closed. */
+/** Sends raw text and returns everything received until the connection closes. */
 const raw = (server: HttpServer, parts: readonly string[], gapMs = 0): Promise<string> =>
   new Promise((resolve, reject) => {
     const socket = connect(server.port, '127.0.0.1')
@@ -118,7 +118,7 @@ check((await raw(server, [`${handshake}\r\n`])).includes('no handshake'), 'no ha
 const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n'
 await raw(server, [handshake.replace('/socket', '/ended') + key])
 check(late.join() === 'sent', `a text behind the end goes nowhere: ${late.join()}`)
-// It never answers, neither to texts nor to the end.
+// This client ignores both messages and the close handshake.
 const rude = raw(server, [handshake + key])
 while (told.length === 0) await pause(5)
 
@@ -134,7 +134,7 @@ const kind = await serve(app, { host: '127.0.0.1', port: server.port }).then(
 )
 check(kind === 'refused', `a port that is taken: ${kind}`)
 
-// One of the three answers within the grace; the two others are cut off, and close still ends.
+// One request finishes within the grace period. The other two are aborted, and close resolves.
 const closing = server.close()
 check(server.close() === closing, 'close is idempotent')
 const outcomes = Promise.allSettled(answers)
@@ -147,7 +147,7 @@ check((await raw(server, ['GET / HTTP/1.1\r\n\r\n'])) === '', 'nobody listens an
 check(/ 101 [^]*a text[^]*last id/.test(await rude), `a WebSocket is told: ${await rude}`)
 check(told.join() === 'taken,closed', `what a WebSocket tells: ${told.join()}`)
 
-// Connections that are idle, or that never carried a request, hold up no end.
+// Idle and unused connections must not delay shutdown.
 const idle = await serve(app, { host: '127.0.0.1', port: 0, limits: { graceMs: 3_000 } })
 await (await fetch(`http://127.0.0.1:${idle.port}/echo`)).text()
 const unused = connect(idle.port, '127.0.0.1')
@@ -171,5 +171,5 @@ check((metrics.get('process_resident_memory_bytes')?.samples[0]?.value ?? 0) > 1
 check(lines.length === 1 && !lines.join().includes('hunter2'), 'log')
 telemetry.close()
 console.log('ok')
-// Deno stays alive for a body that was given up on, though the server has closed.
+// An abandoned request body keeps Deno alive after the server has closed.
 if ('Deno' in globalThis) process.exit(0)

@@ -1,5 +1,5 @@
-// The HTTP server on every runtime by one self-check, and what only Node's holds: headers that are
-// too large or too slow, too many connections, and idle ones.
+// Runs http-check.ts on every runtime, and tests the limits that only Node enforces: header size,
+// header timeout, connection count and idle timeout.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -41,7 +41,7 @@ describe('serve() on Node', () => {
     return server
   }
 
-  /** What came back until the server closed the connection, and after how many milliseconds. */
+  /** Sends `text`. Returns the response and the time until the server closed the connection. */
   const talk = (server: HttpServer, text: string): Promise<{ got: string; ms: number }> =>
     new Promise((resolve) => {
       const socket = connect(server.port, '127.0.0.1')
@@ -72,14 +72,14 @@ describe('serve() on Node', () => {
     expect(ms).toBeLessThan(5_000)
   })
 
-  test('ends a connection on which nothing follows', async () => {
+  test('closes an idle keep-alive connection', async () => {
     const server = await start({ keepAliveMs: 50 })
     const { got, ms } = await talk(server, 'GET / HTTP/1.1\r\nHost: x\r\n\r\n')
     expect(got).toContain('fine')
     expect(ms).toBeLessThan(5_000)
   })
 
-  test('ends a WebSocket whose client shows no sign of life, and keeps others', async () => {
+  test('closes only WebSockets that do not answer pings', async () => {
     let count = 0
     const user = {
       opened: () => void count++,
@@ -102,7 +102,7 @@ describe('serve() on Node', () => {
     alive.close()
   })
 
-  test('lets answers arrive that are on their way when it closes, and waits for no more', async () => {
+  test('close() waits exactly until responses in flight are delivered', async () => {
     const bytes = 30_000_000
     const answers: (() => void)[] = []
     const app = {
@@ -141,7 +141,7 @@ describe('serve() on Node', () => {
     expect((await talk(server, 'GET / HTTP/1.1\r\nHost: x\r\n\r\n')).got).toBe('')
   })
 
-  test('answers by HTTP/1 whoever offers HTTP/2, body and all', async () => {
+  test('serves an HTTP/2 upgrade offer over HTTP/1, including its body', async () => {
     const app = { fetch: async (request: Request) => new Response(await request.text()) }
     const server = await serve(app, { host: '127.0.0.1', port: 0 })
     open.push(server)
@@ -153,7 +153,7 @@ describe('serve() on Node', () => {
     expect(got).toMatch(/ 200 OK[^]*fine$/)
   })
 
-  test('says `absent` for an address that is not of this machine', async () => {
+  test('throws `absent` for an address that is not local', async () => {
     const asked = serve({ fetch: () => new Response() }, { host: '192.0.2.1', port: 0 })
     await expect(asked).rejects.toMatchObject({ kind: 'absent' })
   })

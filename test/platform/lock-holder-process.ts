@@ -5,7 +5,7 @@ import { join } from 'node:path'
 
 const bin = join(import.meta.dirname, '../../node_modules/.bin')
 
-/** A process that tries to lock the disk at `root`, and its first line. */
+/** Starts a process that tries to lock the disk at `root`. Returns it and its first line. */
 export const startHolder = (
   root: string,
   runtime: 'node' | 'deno' | 'bun' = 'node',

@@ -1,3 +1,4 @@
+// Runs the Network contract on real sockets and tests transport-specific behaviour.
 import * as net from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
@@ -14,7 +15,7 @@ for (const host of ['127.0.0.1', '::1', 'localhost']) {
   }))
 }
 
-/** Reads frames of a 4-byte length and that many bytes, some straight into their own memory. */
+/** Reads length-prefixed frames, some of them through `receiveInto`. */
 const framer = (onFrame: (frame: Uint8Array) => void): ConnectionHandler => {
   const head = new Uint8Array(4)
   let headHas = 0
@@ -54,7 +55,7 @@ const framer = (onFrame: (frame: Uint8Array) => void): ConnectionHandler => {
   }
 }
 
-/** Only Node lets a socket receive into memory that it is given. */
+/** Only Node's sockets can read into a supplied buffer. */
 const onNode = !('Deno' in globalThis) && !('Bun' in globalThis)
 
 describe('createNetwork()', () => {
@@ -178,7 +179,7 @@ describe('createNetwork()', () => {
     await listener.close()
   })
 
-  it('leaves no socket open behind', async () => {
+  it('leaks no sockets', async () => {
     const network = createNetwork()
     const before = await sockets()
     let closes = 0
@@ -204,7 +205,7 @@ describe('createNetwork()', () => {
   })
 })
 
-/** Sockets of this process, once the event loop has let go of those that were closed. */
+/** Counts this process's sockets after pending closes have completed. */
 const sockets = async (): Promise<number> => {
   for (let round = 0; round < 3; round++) await new Promise((resolve) => setImmediate(resolve))
   return process.getActiveResourcesInfo().filter((name) => name.startsWith('TCP')).length

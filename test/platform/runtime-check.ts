@@ -1,5 +1,5 @@
-// A self-check of the platform's disk, network and clock that any runtime can run: writes, reads,
-// syncs and locks in a temporary directory, echoes frames over localhost, prints "ok".
+// A standalone check of the disk, network and clock that runs on every runtime. It uses files and
+// locks in a temporary directory, echoes frames over localhost, and prints "ok" on success.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

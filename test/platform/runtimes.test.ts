@@ -1,3 +1,4 @@
+// Runs the platform checks and lock tests in a child process for each runtime.
 import { execFile } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,4 @@
-// The platform's telemetry against its contract, and what is its own: OpenMetrics, bounds, and a
-// log in which no secret ever stands.
+// Runs the Telemetry contract, and tests OpenMetrics output, cardinality limits and log redaction.
 import { describe, expect, test } from 'vitest'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
 import type { ProgramTelemetry, TelemetryOptions } from '../../src/platform/telemetry.ts'
@@ -37,7 +36,7 @@ describe('createTelemetry().render()', () => {
     expect(parseMetrics(text, 'openmetrics').get('x_bytes')?.unit).toBe('bytes')
   })
 
-  test('counts gauges that failed, and says so in the log', () => {
+  test('counts and logs gauge failures', () => {
     const lines: string[] = []
     const telemetry = make(lines)
     telemetry.gauge('bad', 'B.', () => {
@@ -72,7 +71,7 @@ describe('createTelemetry().render()', () => {
     expect(() => telemetry.histogram('h', 'H.', [2, 1])).toThrow('ascend')
   })
 
-  test('tells of the process when asked', async () => {
+  test('exports process metrics when enabled', async () => {
     const telemetry = make([], { processMetrics: true })
     await new Promise((resolve) => setTimeout(resolve, 60))
     const families = parseMetrics(telemetry.render('openmetrics'), 'openmetrics')
@@ -108,7 +107,7 @@ describe('createTelemetry().log()', () => {
     expect(String(json['time'])).toMatch(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/)
   })
 
-  test('leaves out what is below its level, and everything when silent', () => {
+  test('filters by level and logs nothing when silent', () => {
     const lines: string[] = []
     make(lines).log('debug', 'quiet')
     make(lines, { level: 'silent' }).log('error', 'quiet')
@@ -116,7 +115,7 @@ describe('createTelemetry().log()', () => {
     expect(lines).toHaveLength(1)
   })
 
-  test('keeps its own keys when a field has the name of one', () => {
+  test('renames fields that collide with reserved keys', () => {
     const { text, json } = lineOf({ level: 'x', time: 'y', event: 'z', node: 9, __proto__x: 1 })
     expect(json).toMatchObject({ level: 'warn', event: 'happened', node: 3, node_: 9, level_: 'x' })
     expect(text.match(/"level":/g)).toHaveLength(1)
@@ -145,7 +144,7 @@ describe('createTelemetry().log()', () => {
     expect(lineOf(fields).text).not.toContain(secret)
   })
 
-  test('keeps what is not secret, and bounds what is long', () => {
+  test('keeps ordinary values and truncates long ones', () => {
     const fields = { clientId: 'c', bytes: new Uint8Array(9), error: new TypeError('why') }
     const { json } = lineOf({
       ...fields,
@@ -159,7 +158,7 @@ describe('createTelemetry().log()', () => {
     expect(String(json['text']).length).toBeLessThan(5_000)
   })
 
-  test('stays quick on text made to be slow', () => {
+  test('stays fast on pathological text', () => {
     const started = performance.now()
     for (const part of ['a.', 'x://', 'sig=', 'bearer ', '-', '\\"', 'password:']) {
       lineOf({ text: part.repeat(100_000) })
@@ -167,7 +166,7 @@ describe('createTelemetry().log()', () => {
     expect(performance.now() - started).toBeLessThan(2_000)
   })
 
-  test('writes words on a terminal, with nothing that could steer it', () => {
+  test('escapes control characters in text format', () => {
     const lines: string[] = []
     make(lines, { format: 'text' }).log('info', 'client.closed', {
       id: 'a\u001b[2J\u009b31m',

@@ -1,16 +1,16 @@
-// Answers without an end on Node, which go past node:http to the socket: clients of every kind get
-// them in a form that they understand, and none makes the server hold more than one text for it.
+// Tests streaming responses on Node, which bypass node:http and write to the socket. Every kind of
+// client must get a valid encoding, and the server must buffer at most one message per client.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { serve } from '../../src/platform/http-server.ts'
 import type { HttpLimits, HttpServer } from '../../src/platform/http-server.ts'
-import type { Socket as Told } from '../../src/ports/web-socket.ts'
+import type { Socket as PushSocket } from '../../src/ports/web-socket.ts'
 
-/** A server that tells whatever `user` sends, and answers `fine` at `/fine`. */
+/** Starts a server that streams each response, except for a plain one at `/fine`. */
 async function open(
-  opened: (socket: Told) => void,
+  opened: (socket: PushSocket) => void,
   limits: Partial<HttpLimits> = {},
 ): Promise<{ readonly server: HttpServer; readonly closed: string[]; release(): void }> {
   const closed: string[] = []
@@ -40,7 +40,7 @@ function talk({ port }: HttpServer, ...requests: readonly string[]): Socket {
   return socket
 }
 
-/** All that comes until the connection ends. */
+/** Reads until the connection closes. */
 async function allOf(socket: Socket): Promise<string> {
   let text = ''
   for await (const part of socket) text += String(part)
@@ -50,12 +50,12 @@ async function allOf(socket: Socket): Promise<string> {
 const text = (content: string): Uint8Array => new TextEncoder().encode(content)
 
 /** Sends two texts and ends. */
-const twoTexts = (socket: Told): void => {
+const twoTexts = (socket: PushSocket): void => {
   const second = (): void => socket.send(text('second'), () => socket.close(1001, ''))
   socket.send(text('first '), second)
 }
 
-test('requests of one connection are answered in their order, and it lives on', async () => {
+test('pipelined requests are answered in order on the same connection', async () => {
   const { server, closed } = await open(twoTexts)
   const close = 'GET /fine HTTP/1.1\r\nConnection: close'
   const socket = talk(server, 'GET /a HTTP/1.1', 'GET /b HTTP/1.1', close)
@@ -66,28 +66,28 @@ test('requests of one connection are answered in their order, and it lives on', 
   expect(closed).toEqual(['/a', '/b'])
 })
 
-test('a client of HTTP/1.0 gets the texts alone, until the connection ends', async () => {
+test('an HTTP/1.0 client gets an unchunked body', async () => {
   const { server } = await open(twoTexts)
   const answer = await allOf(talk(server, 'GET /a HTTP/1.0'))
   expect(answer.slice(answer.indexOf('\r\n\r\n') + 4)).toBe('first second')
 })
 
-test('a client that reads nothing is sent no more, and is cut off', async () => {
+test('a client that stops reading gets no more data and is disconnected', async () => {
   const piece = text('x'.repeat(100_000))
   let sent = 0
-  const sendOn = (socket: Told): void => {
+  const sendOn = (socket: PushSocket): void => {
     sent += piece.length
     socket.send(piece, () => sendOn(socket))
   }
   const { server, closed } = await open(sendOn, { idleMs: 500 })
-  // The second one waits for its turn behind an answer that never ends.
+  // The second request is pipelined behind an endless response.
   const socket = talk(server, 'GET /a HTTP/1.1', 'GET /b HTTP/1.1').pause()
   await expect.poll(() => closed, { timeout: 5_000 }).toHaveLength(2)
   expect(sent).toBeLessThan(20_000_000)
   socket.destroy()
 })
 
-test('whoever has left before the answer began is known to be gone', async () => {
+test('reports a client that disconnected before the response started', async () => {
   let count = 0
   const { server, closed, release } = await open(() => void count++)
   const socket = talk(server, 'GET /late HTTP/1.1')

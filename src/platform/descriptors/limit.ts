@@ -1,47 +1,48 @@
-// How many file descriptors this process may have, and who gets how many of them. Files and sockets
-// share one table: without a division, idle clients take what the log needs to go on.
+// Reads the process's file descriptor limit and divides it between the log and client connections.
+// Files and sockets share the limit, so without a budget idle clients could use up the descriptors
+// that the log needs.
 import * as fs from 'node:fs'
 
-/** What is assumed where the system does not tell: what macOS grants to a process that asks. */
+/** The assumed limit if the system reports none. It is the most that macOS grants. */
 const UNKNOWN_LIMIT = 10_240
 
-/** The runtime's own, standard streams, listeners, locks, and calls to object stores. */
+/** The allowance for the runtime, standard streams, listeners, locks and object store requests. */
 const RUNTIME = 100
-/** Held back for files that are open for a moment only: see reserve.ts. */
+/** The allowance for briefly opened files. See reserve.ts. */
 const RESERVED = 32
-/** Journal files that exist beside those that settings allow. */
+/** The allowance for journal files beyond `journal.files.max`. */
 const JOURNAL_EXTRA = 4
-/** Segment files that are open at the same time, at least, whatever the limit. */
+/** The minimum number of open segment files, regardless of the limit. */
 const SEGMENTS_MIN = 16
-/** With fewer, a broker with many partitions opens and closes files all the time. */
-const SEGMENTS_COMFORTABLE = 256
-/** More than this is never used; some systems say "unlimited". */
+/** Below this, a broker with many partitions constantly reopens segment files. */
+const SEGMENTS_RECOMMENDED = 256
+/** A cap for systems that report "unlimited". */
 const LIMIT_MAX = 1_048_576
 
-/** What a broker asks for. */
+/** The configured maximums that compete for descriptors. */
 export interface DescriptorWishes {
   /** `max.connections`. */
   readonly connectionsMax: number
-  /** HTTP connections that the server would allow. */
+  /** The HTTP server's connection limit. */
   readonly httpMax: number
   /** `journal.files.max`. */
   readonly journalFilesMax: number
 }
 
-/** Who gets how many descriptors. */
+/** The number of descriptors allocated to each use. */
 export interface DescriptorShares {
   /** Kafka connections. */
   readonly connections: number
   readonly http: number
-  /** Segment files that are open at the same time. */
+  /** Open segment files. */
   readonly segments: number
-  /** Held back for files that are open for a moment. */
+  /** The reserve for briefly opened files. */
   readonly reserved: number
 }
 
 /**
- * Most descriptors that this process may have. Node, Deno and Bun raise the soft limit to the hard
- * one when they start, so the truth is what the system says now, not what the shell had set.
+ * Returns the current descriptor limit. It may exceed the shell's setting, because Node, Deno and
+ * Bun raise the soft limit to the hard limit at startup.
  */
 export function descriptorLimit(): number {
   return procLimit() ?? reportedLimit() ?? UNKNOWN_LIMIT
@@ -55,7 +56,7 @@ function procLimit(): number | null {
   }
 }
 
-/** The soft limit in the text of `/proc/self/limits`; null when it has none. */
+/** Parses the soft limit from the content of `/proc/self/limits`. Returns null if it is missing. */
 export function parseLimits(text: string): number | null {
   const soft = /^Max open files +(\S+)/m.exec(text)?.[1]
   if (soft === 'unlimited') return Infinity
@@ -63,12 +64,12 @@ export function parseLimits(text: string): number | null {
   return Number.isInteger(limit) && limit > 0 ? limit : null
 }
 
-/** Node tells it in its diagnostic report, also where there is no /proc. */
+/** Reads the limit from Node's diagnostic report, which works without /proc. */
 function reportedLimit(): number | null {
   if ('Deno' in globalThis || 'Bun' in globalThis || process.platform === 'win32') return null
   const report = process.report as typeof process.report & { excludeNetwork?: boolean }
   const before = report.excludeNetwork
-  // It would look up the names of all peers.
+  // Otherwise the report does a reverse DNS lookup for every peer.
   report.excludeNetwork = true
   const { userLimits } = report.getReport() as {
     readonly userLimits?: { readonly open_files?: { readonly soft?: number | string } }
@@ -80,12 +81,12 @@ function reportedLimit(): number | null {
 }
 
 /**
- * Divides `limit` descriptors. Journal and runtime come first. Of the rest an eighth at least is
- * for segment files, and clients get what they ask for as long as there is enough: five parts of
- * six for Kafka, one for HTTP.
+ * Divides `limit` descriptors. The journal and the runtime are served first. Segment files get at
+ * least an eighth of the remainder. Connections get the rest up to their configured maximums, with
+ * at most a sixth for HTTP.
  */
-export function shareDescriptors(limit: number, wishes: DescriptorWishes): DescriptorShares {
-  const { connectionsMax, httpMax, journalFilesMax } = wishes
+export function shareDescriptors(limit: number, demand: DescriptorWishes): DescriptorShares {
+  const { connectionsMax, httpMax, journalFilesMax } = demand
   const fixed = RUNTIME + RESERVED + journalFilesMax + JOURNAL_EXTRA
   const rest = Math.max(Math.min(limit, LIMIT_MAX) - fixed, 0)
   const clients = rest - Math.max(Math.floor(rest / 8), SEGMENTS_MIN)
@@ -95,17 +96,17 @@ export function shareDescriptors(limit: number, wishes: DescriptorWishes): Descr
   return { connections, http, segments, reserved: RESERVED }
 }
 
-/** A sentence for whoever runs the process when `limit` is small; null when it is not. */
+/** Returns a warning for the operator if `limit` is too low, otherwise null. */
 export function smallLimitWarning(
   limit: number,
   shares: DescriptorShares,
-  wishes: DescriptorWishes,
+  demand: DescriptorWishes,
 ): string | null {
-  const isCut = shares.connections < wishes.connectionsMax
-  if (!isCut && shares.segments >= SEGMENTS_COMFORTABLE) return null
+  const isCapped = shares.connections < demand.connectionsMax
+  if (!isCapped && shares.segments >= SEGMENTS_RECOMMENDED) return null
   return (
     `this process may open ${limit} files and sockets: room for ${shares.connections} Kafka ` +
-    `connections (max.connections is ${wishes.connectionsMax}) and ${shares.segments} open ` +
+    `connections (max.connections is ${demand.connectionsMax}) and ${shares.segments} open ` +
     'segment files; raise the limit with `ulimit -n 65536`, or LimitNOFILE=65536 in systemd'
   )
 }

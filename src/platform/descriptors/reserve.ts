@@ -1,86 +1,86 @@
-// File descriptors that are held back, so that a log can open a file although sockets have taken
-// everything else. When the system has none left, one of those held is closed and the file is
-// opened in the same turn, before any socket can be accepted in between. Closing a file refills the
-// reserve first. With the reserve used up an open waits, because files that are open for a moment
-// are closed soon.
+// Keeps spare file descriptors so that the log can open files even when sockets have used up the
+// limit. On EMFILE or ENFILE it closes a spare and opens the file synchronously, before a new
+// socket can take the slot. Closing a file refills the reserve. If the reserve is empty, the open
+// retries, since briefly opened files will soon free a descriptor.
 import * as fs from 'node:fs'
 import { errnoOf } from '../disk-error.ts'
 
 /** How long an open waits for a descriptor before it fails with `retry`. */
 const WAIT_MS = 10_000
-const LOOK_EVERY_MS = 10
+const RETRY_INTERVAL_MS = 10
 
-/** Costs nothing but its descriptor. */
+/** The file that spare descriptors keep open. */
 const PLACEHOLDER = process.platform === 'win32' ? process.execPath : '/dev/null'
 
-const held: number[] = []
-let wanted = 0
-const relievers = new Set<() => void>()
+const spares: number[] = []
+let sparesTarget = 0
+const shortageListeners = new Set<() => void>()
 
 /**
- * Calls `relieve` whenever the process has no descriptor left, until the returned function is
- * called: whoever keeps files open only to be faster closes some.
+ * Registers `relieve` to run when descriptors are exhausted. The callback should close cached
+ * files. Returns a function that unregisters it.
  */
 export function onShortage(relieve: () => void): () => void {
-  relievers.add(relieve)
-  return () => void relievers.delete(relieve)
+  shortageListeners.add(relieve)
+  return () => void shortageListeners.delete(relieve)
 }
 
 /**
- * Holds back `count` descriptors until the returned function is called. Brokers of one process add
- * up.
+ * Reserves `count` descriptors until the returned function is called. Reservations of brokers in
+ * the same process are cumulative.
  */
 export function reserveDescriptors(count: number): () => void {
-  wanted += count
+  sparesTarget += count
   refill()
   let isHeld = true
   return () => {
     if (!isHeld) return
     isHeld = false
-    wanted -= count
-    while (held.length > wanted) fs.closeSync(held.pop() as number)
+    sparesTarget -= count
+    while (spares.length > sparesTarget) fs.closeSync(spares.pop() as number)
   }
 }
 
 /** Whether the process or the system has no descriptor left. */
-const isShort = (error: unknown): boolean => /^EN?M?FILE$/.test(errnoOf(error))
+const isExhausted = (error: unknown): boolean => /^EN?M?FILE$/.test(errnoOf(error))
 
 /**
- * Runs `open`, which needs one more descriptor. When there is none, `openNow`, which does the same
- * before it returns, has one from the reserve; `isKept` tells that it keeps it afterwards.
+ * Runs `open`, which needs one descriptor. If none is free, releases a spare and runs the
+ * synchronous equivalent `openSync`. Pass false for `staysOpen` if the operation closes its
+ * descriptor, so that the reserve is refilled immediately.
  */
 export async function withDescriptor<T>(
   open: () => Promise<T>,
-  openNow: () => T,
-  isKept = true,
+  openSync: () => T,
+  staysOpen = true,
 ): Promise<T> {
-  const until = performance.now() + WAIT_MS
+  const deadlineMs = performance.now() + WAIT_MS
   for (;;) {
     try {
       return await open()
     } catch (error) {
-      if (!isShort(error) || performance.now() > until) throw error
+      if (!isExhausted(error) || performance.now() > deadlineMs) throw error
     }
-    for (const relieve of relievers) relieve()
-    const spare = held.pop()
+    for (const relieve of shortageListeners) relieve()
+    const spare = spares.pop()
     if (spare !== undefined) {
       fs.closeSync(spare)
       try {
-        return openNow()
+        return openSync()
       } catch (error) {
-        // Another thread was faster.
-        if (!isShort(error)) throw error
+        // If another thread took the freed descriptor, retry.
+        if (!isExhausted(error)) throw error
       } finally {
-        if (!isKept) refill()
+        if (!staysOpen) refill()
       }
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))
+    await new Promise((resolve) => setTimeout(resolve, RETRY_INTERVAL_MS))
   }
 }
 
-/** Closes `fd`; what it frees goes to the reserve first, if that is short. */
+/** Closes `fd` and refills the reserve if it is below its target. */
 export function closeDescriptor(fd: number, done: (error: Error | null) => void): void {
-  if (held.length >= wanted) {
+  if (spares.length >= sparesTarget) {
     fs.close(fd, (error) => done(error ?? null))
     return
   }
@@ -95,8 +95,8 @@ export function closeDescriptor(fd: number, done: (error: Error | null) => void)
 
 function refill(): void {
   try {
-    while (held.length < wanted) held.push(fs.openSync(PLACEHOLDER, 'r'))
+    while (spares.length < sparesTarget) spares.push(fs.openSync(PLACEHOLDER, 'r'))
   } catch {
-    // None to be had now: the next file that is closed gives one.
+    // No descriptor is free. The next `closeDescriptor` tries again.
   }
 }

@@ -1,19 +1,18 @@
-// WebSockets on Bun: one handler for all of a server's. Bun asks clients for a sign of life by
-// itself, closes those who send too much, and drops what it would have to keep for those who do not
-// fetch its answers to their pings.
+// WebSockets on Bun, where one handler serves all sockets of a server. Bun itself pings clients,
+// closes connections that send oversized messages, and drops pongs for clients that stop reading.
 import { GOING_AWAY, SOCKET_MESSAGE_BYTES_MAX } from '../../ports/web-socket.ts'
 import type { SocketUser } from '../../ports/web-socket.ts'
 
-/** What is used of a WebSocket on Bun. */
+/** The subset of Bun's ServerWebSocket used here. */
 interface BunSocket {
   readonly data: SocketUser
-  /** Above 0: taken; -1: a part of it waits; 0: dropped, because the client is gone. */
+  /** Returns a positive number if sent, -1 if partly buffered, and 0 if the client is gone. */
   sendText(text: string): number
   getBufferedAmount(): number
   close(code: number, reason: string): void
 }
 
-/** What Bun.serve takes for its WebSockets. */
+/** The `websocket` option of Bun.serve. */
 export interface BunSocketHandler {
   readonly maxPayloadLength: number
   readonly backpressureLimit: number
@@ -25,26 +24,26 @@ export interface BunSocketHandler {
   close(socket: BunSocket): void
 }
 
-/** Bytes that may wait for a client before more is dropped. A text is sent only when none do. */
-const WAITING_BYTES_MAX = 64 * 1024
+/** Bun drops output once this much is buffered. Messages are sent only into an empty buffer. */
+const BUFFERED_BYTES_MAX = 64 * 1024
 const IDLE_SECONDS_MAX = 960
 
 const decoder = new TextDecoder()
 
 /** The WebSockets of one server. */
 export class BunSockets {
-  /** Each with what to call when nothing waits any more. */
+  /** Maps each open socket to its pending drain callback, if any. */
   readonly #sockets = new Map<BunSocket, (() => void) | null>()
   readonly handler: BunSocketHandler
 
   constructor(idleMs: number) {
     this.handler = {
       maxPayloadLength: SOCKET_MESSAGE_BYTES_MAX,
-      backpressureLimit: WAITING_BYTES_MAX,
+      backpressureLimit: BUFFERED_BYTES_MAX,
       idleTimeout: Math.min(Math.ceil(idleMs / 1000), IDLE_SECONDS_MAX),
       perMessageDeflate: false,
       open: (socket) => this.#open(socket),
-      message: ({ data: user }) => user.received(),
+      message: ({ data: handler }) => handler.received(),
       drain: (socket) => this.#drained(socket),
       close: (socket) => {
         this.#sockets.delete(socket)
@@ -53,7 +52,7 @@ export class BunSockets {
     }
   }
 
-  /** Tells all clients that the server ends. */
+  /** Closes all sockets with GOING_AWAY. */
   close(): void {
     for (const socket of this.#sockets.keys()) socket.close(...GOING_AWAY)
   }
@@ -61,19 +60,19 @@ export class BunSockets {
   #open(socket: BunSocket): void {
     this.#sockets.set(socket, null)
     socket.data.opened({
-      send: (text, taken) => {
+      send: (text, onReady) => {
         const sent = socket.sendText(decoder.decode(text))
-        if (sent < 0) this.#sockets.set(socket, taken)
-        else if (sent > 0) queueMicrotask(taken)
+        if (sent < 0) this.#sockets.set(socket, onReady)
+        else if (sent > 0) queueMicrotask(onReady)
       },
       close: (code, reason) => socket.close(code, reason),
     })
   }
 
   #drained(socket: BunSocket): void {
-    const taken = this.#sockets.get(socket) ?? null
-    if (taken === null || socket.getBufferedAmount() > 0) return
+    const onReady = this.#sockets.get(socket) ?? null
+    if (onReady === null || socket.getBufferedAmount() > 0) return
     this.#sockets.set(socket, null)
-    taken()
+    onReady()
   }
 }

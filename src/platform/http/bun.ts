@@ -1,7 +1,8 @@
-// The HTTP server on Bun: Bun.serve. It has one idle time for everything, in whole seconds up to
-// 255, and closes a connection whose body is above its limit without an answer, so the limit it is
-// given lies above the one that the guard answers for.
+// The HTTP server on Bun.serve. Bun has a single idle timeout, in whole seconds up to 255. It
+// closes the connection without a response if a body exceeds its limit. That limit is therefore set
+// above the guard's, so that the guard can respond with 413.
 import { assert } from '../../base/assert.ts'
+import type { Address } from '../../ports/network.ts'
 import type { SocketUser } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import { BunSockets } from './bun-sockets.ts'
@@ -9,7 +10,7 @@ import type { BunSocketHandler } from './bun-sockets.ts'
 import { within } from './limits.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 
-/** What is used of Bun. */
+/** The subset of the Bun global used here. */
 interface Bun {
   serve(options: {
     readonly hostname: string
@@ -19,7 +20,7 @@ interface Bun {
     readonly development: boolean
     readonly reusePort: boolean
     readonly websocket: BunSocketHandler
-    /** Undefined for a connection that has become a WebSocket. */
+    /** Resolves to undefined if the connection was upgraded to a WebSocket. */
     fetch(request: Request, server: BunServer): Promise<Response | undefined>
     error(): Response
   }): BunServer
@@ -35,22 +36,18 @@ interface BunServer {
 const IDLE_SECONDS_MAX = 255
 
 /** Serves `fetch` until `close`. */
-export function serveOnBun(
-  fetch: Fetch,
-  address: { readonly host: string; readonly port: number },
-  limits: HttpLimits,
-): HttpServer {
+export function serveOnBun(fetch: Fetch, address: Address, limits: HttpLimits): HttpServer {
   const runtime = (globalThis as { Bun?: Bun }).Bun
   assert(runtime !== undefined, 'Bun.serve is used in Bun only')
   const idleSeconds = Math.ceil(Math.max(limits.idleMs, limits.keepAliveMs) / 1000)
   const sockets = new BunSockets(limits.idleMs)
-  const answer = async (request: Request, at: BunServer): Promise<Response | undefined> => {
+  const handle = async (request: Request, bunServer: BunServer): Promise<Response | undefined> => {
     let isUpgraded = false
-    const upgrade = (user: SocketUser): Response | null => {
-      isUpgraded = at.upgrade(request, { data: user })
+    const upgrade = (handler: SocketUser): Response | null => {
+      isUpgraded = bunServer.upgrade(request, { data: handler })
       return isUpgraded ? new Response() : null
     }
-    const remoteAddress = (): string | null => at.requestIP(request)?.address ?? null
+    const remoteAddress = (): string | null => bunServer.requestIP(request)?.address ?? null
     const response = await fetch(request, { remoteAddress, upgrade })
     return isUpgraded ? undefined : response
   }
@@ -62,10 +59,10 @@ export function serveOnBun(
       idleTimeout: Math.min(idleSeconds, IDLE_SECONDS_MAX),
       maxRequestBodySize: 2 * limits.bodyBytesMax,
       development: false,
-      // Without development Bun shares ports: two brokers would each get half of the clients.
+      // In production mode Bun reuses ports by default, so two brokers would split the clients.
       reusePort: false,
       websocket: sockets.handler,
-      fetch: answer,
+      fetch: handle,
       error: () => new Response(null, { status: 500 }),
     })
   } catch (error) {

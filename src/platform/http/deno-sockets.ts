@@ -1,16 +1,17 @@
-// WebSockets on Deno. It tells how much of a text waits for the client, but not when that changes,
-// so it is asked again while something does. It asks clients for a sign of life by itself, within
-// half a minute: for that long a client that left without a word keeps the process from ending.
-// What a client sends is in memory whole before it can be refused, and whoever takes nothing any
-// more is cut off only when the server ends.
+// WebSockets on Deno. Deno has no drain event, so this file polls `bufferedAmount`.
+//
+// Limitations of Deno:
+// - Its pings detect a vanished client within 30 s. Until then the client keeps the process alive.
+// - It buffers a whole incoming message before the message can be rejected.
+// - A client that stops reading stays connected until the server shuts down.
 import { GOING_AWAY } from '../../ports/web-socket.ts'
 import type { Socket, SocketUser } from '../../ports/web-socket.ts'
 
-/** What is used of a WebSocket on Deno. */
+/** The subset of Deno's WebSocket used here. */
 interface DenoSocket extends EventTarget {
   /** 1 while it is open. */
   readonly readyState: number
-  /** Bytes of texts of which a part still waits; 0 once the socket closes. */
+  /** The total size of messages not yet fully sent. It is 0 once the socket closes. */
   readonly bufferedAmount: number
   send(text: string): void
   close(code: number, reason: string): void
@@ -22,9 +23,9 @@ export type DenoUpgrade = (request: Request) => {
   readonly response: Response
 }
 
-/** How soon a socket is looked at again of which something waits, and how late at most. */
-const LOOK_MS_MIN = 1
-const LOOK_MS_MAX = 100
+/** The bounds of the polling interval, which doubles while output is buffered. */
+const POLL_MS_MIN = 1
+const POLL_MS_MAX = 100
 
 const OPEN = 1
 
@@ -32,7 +33,7 @@ const decoder = new TextDecoder()
 
 /** The WebSockets of one server. */
 export class DenoSockets {
-  /** Each with what resolves when it is closed. */
+  /** Maps each socket to a promise that resolves when it closes. */
   readonly #sockets = new Map<DenoSocket, Promise<void>>()
   readonly #upgrade: DenoUpgrade
 
@@ -40,8 +41,8 @@ export class DenoSockets {
     this.#upgrade = upgrade
   }
 
-  /** Makes a WebSocket of the request's connection; null when it is no valid handshake. */
-  upgrade(request: Request, user: SocketUser): Response | null {
+  /** Upgrades the request's connection. Returns null if the handshake is invalid. */
+  upgrade(request: Request, handler: SocketUser): Response | null {
     let upgraded: ReturnType<DenoUpgrade>
     try {
       upgraded = this.#upgrade(request)
@@ -49,41 +50,41 @@ export class DenoSockets {
       return null
     }
     const { socket, response } = upgraded
-    socket.addEventListener('open', () => user.opened(portOf(socket)))
-    socket.addEventListener('message', () => user.received())
+    socket.addEventListener('open', () => handler.opened(wrapSocket(socket)))
+    socket.addEventListener('message', () => handler.received())
     const closed = new Promise<void>((resolve) => {
-      // A client that leaves too early is an error and nothing else.
+      // If the client disconnects early, Deno emits 'error' without 'close'.
       for (const end of ['close', 'error']) socket.addEventListener(end, () => resolve())
     })
     this.#sockets.set(
       socket,
       closed.then(() => {
         this.#sockets.delete(socket)
-        user.closed()
+        handler.closed()
       }),
     )
     return response
   }
 
-  /** Tells all clients that the server ends; resolves when they are gone. */
+  /** Closes all sockets with GOING_AWAY and waits until they have closed. */
   async close(): Promise<void> {
     for (const socket of this.#sockets.keys()) socket.close(...GOING_AWAY)
     await Promise.all(this.#sockets.values())
   }
 }
 
-function portOf(socket: DenoSocket): Socket {
-  const look = (taken: () => void, delayMs: number): void => {
+function wrapSocket(socket: DenoSocket): Socket {
+  const poll = (onReady: () => void, delayMs: number): void => {
     setTimeout(() => {
       if (socket.readyState !== OPEN) return
-      if (socket.bufferedAmount === 0) taken()
-      else look(taken, Math.min(2 * delayMs, LOOK_MS_MAX))
+      if (socket.bufferedAmount === 0) onReady()
+      else poll(onReady, Math.min(2 * delayMs, POLL_MS_MAX))
     }, delayMs)
   }
   return {
-    send: (text, taken) => {
+    send: (text, onReady) => {
       socket.send(decoder.decode(text))
-      look(taken, LOOK_MS_MIN)
+      poll(onReady, POLL_MS_MIN)
     },
     close: (code, reason) => socket.close(code, reason),
   }

@@ -1,6 +1,7 @@
-// The HTTP server on Deno: Deno.serve. It takes no times at all; bodies are timed by the guard.
-// Its orderly shutdown can not be cut short, so requests in progress are waited for here.
+// The HTTP server on Deno.serve. Deno has no timeout options, so the guard times request bodies.
+// Its graceful shutdown cannot be interrupted, so this file drains requests itself.
 import { assert } from '../../base/assert.ts'
+import type { Address } from '../../ports/network.ts'
 import type { SocketUser } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import { DenoSockets } from './deno-sockets.ts'
@@ -8,7 +9,7 @@ import type { DenoUpgrade } from './deno-sockets.ts'
 import { within } from './limits.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 
-/** What is used of Deno. */
+/** The subset of the Deno global used here. */
 interface Deno {
   serve(
     options: {
@@ -25,7 +26,7 @@ interface Deno {
 
 interface DenoInfo {
   readonly remoteAddr: { readonly hostname?: string }
-  /** Settles when the answer was delivered, or could not be. */
+  /** Settles when the response has been delivered or has failed. */
   readonly completed: Promise<void>
 }
 
@@ -35,30 +36,26 @@ interface DenoServer {
 }
 
 /** Serves `fetch` until `close`. */
-export function serveOnDeno(
-  fetch: Fetch,
-  address: { readonly host: string; readonly port: number },
-  limits: HttpLimits,
-): HttpServer {
+export function serveOnDeno(fetch: Fetch, address: Address, limits: HttpLimits): HttpServer {
   const runtime = (globalThis as { Deno?: Deno }).Deno
   assert(runtime !== undefined, 'Deno.serve is used in Deno only')
   const abort = new AbortController()
-  const running = new Set<Promise<void>>()
+  const inFlight = new Set<Promise<void>>()
   let draining = false
   const sockets = new DenoSockets(runtime.upgradeWebSocket)
-  const answer = async (request: Request, info: DenoInfo): Promise<Response> => {
+  const handle = async (request: Request, info: DenoInfo): Promise<Response> => {
     if (draining) return new Response(null, { status: 503, headers: { connection: 'close' } })
     const delivered: Promise<void> = info.completed.then(
-      () => void running.delete(delivered),
-      () => void running.delete(delivered),
+      () => void inFlight.delete(delivered),
+      () => void inFlight.delete(delivered),
     )
-    running.add(delivered)
+    inFlight.add(delivered)
     let upgraded: Response | null = null
-    const upgrade = (user: SocketUser): Response | null =>
-      (upgraded = sockets.upgrade(request, user)) && new Response()
+    const upgrade = (handler: SocketUser): Response | null =>
+      (upgraded = sockets.upgrade(request, handler)) && new Response()
     const remoteAddress = (): string | null => info.remoteAddr.hostname ?? null
     const response = await fetch(request, { remoteAddress, upgrade })
-    // Deno wants its own one back, which nobody may add headers to.
+    // Deno requires its own upgrade response, unmodified.
     return upgraded ?? response
   }
   let server: DenoServer
@@ -71,7 +68,7 @@ export function serveOnDeno(
         onListen: () => undefined,
         onError: () => new Response(null, { status: 500 }),
       },
-      answer,
+      handle,
     )
   } catch (error) {
     throw listenError(address.host, address.port, error)
@@ -79,7 +76,7 @@ export function serveOnDeno(
   const { port } = server.addr
   const close = async (): Promise<void> => {
     draining = true
-    await within(Promise.all([sockets.close(), ...running]), limits.graceMs)
+    await within(Promise.all([sockets.close(), ...inFlight]), limits.graceMs)
     abort.abort()
     await server.finished
   }

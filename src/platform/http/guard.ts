@@ -1,33 +1,34 @@
-// A fetch function that keeps the limits no runtime keeps alike: requests in progress, and size and
-// duration of a body. A body that tells its length is judged by it; one that comes in chunks is
-// counted as it is read, and the client is told 413 or 408 whatever the route made of the failure.
-// Who is still sending does not hear an answer, and loses it when the connection ends behind it. So
-// what is left of a body that is too large is read and dropped first, within bounds.
+// Enforces the same request limits on every runtime: requests in flight, body size and body
+// duration. A declared Content-Length is checked up front, and a chunked body is counted as it is
+// read. A violation yields 413 or 408, regardless of how the route handles the read error.
+//
+// A client that is still uploading loses the response if the connection closes. The guard therefore
+// discards a bounded amount of an oversized body before it responds.
 import { within, type Fetch, type HttpLimits } from './limits.ts'
 
-/** `fetch` within `limits`; with `timed`, bodies are held to `requestMs` here. */
+/** Wraps `fetch` with `limits`. If `timed` is true, it also enforces `requestMs` on bodies. */
 export function guard(fetch: Fetch, limits: HttpLimits, timed: boolean): Fetch {
-  let running = 0
+  let inFlight = 0
   return async (request, peer) => {
-    if (running >= limits.requestsMax) return tooMany()
+    if (inFlight >= limits.requestsMax) return tooMany()
     const length = request.headers.get('content-length')
     const isLarge = length !== null && Number(length) > limits.bodyBytesMax
     if (isLarge && Number(length) > 2 * limits.bodyBytesMax) return tooLarge()
-    running++
+    inFlight++
     try {
       if (isLarge) {
-        await drop(request.body?.getReader(), limits)
+        await discardBody(request.body?.getReader(), limits)
         return tooLarge()
       }
       if (!hasBody(request) || (length !== null && !timed)) return await fetch(request, peer)
       return await withBody(fetch, request, peer, limits, timed)
     } finally {
-      running--
+      inFlight--
     }
   }
 }
 
-/** Without touching `request.body`, which costs where requests are made lazily. */
+/** Checks only the headers, because accessing `body` is expensive on lazily built requests. */
 const hasBody = (request: Request): boolean =>
   request.headers.has('content-length')
     ? request.headers.get('content-length') !== '0'
@@ -44,9 +45,9 @@ async function withBody(
   if (body === null) return fetch(request, peer)
   const watched = watchBody(body, limits, timed)
   const { url, method, headers } = request
-  // Deno's signal fires after every request, answered or not, and its use is frowned upon.
+  // Deno aborts the signal even after a successful request, and discourages its use.
   const signal = 'Deno' in globalThis ? null : request.signal
-  // `duplex` is what the standard asks for with a stream; the types do not know it.
+  // The Fetch standard requires `duplex` for a stream body, but the type declarations omit it.
   const half = { duplex: 'half' }
   const init: RequestInit = { method, headers, signal, body: watched.stream, ...half }
   try {
@@ -64,16 +65,16 @@ async function withBody(
   }
 }
 
-/** Why reading a body ended early. */
+/** The error that a route sees when it reads a body that violates a limit. */
 class BodyRefused extends Error {
   override name = 'BodyRefused'
 }
 
 interface WatchedBody {
   readonly stream: ReadableStream<Uint8Array>
-  /** The answer for a body that broke a limit; null when it did not. */
+  /** Returns the error response if the body violated a limit, otherwise null. */
   refused(): Promise<Response | null>
-  /** The answer is known: the clock no longer runs. */
+  /** Cancels the body timeout. */
   done(): void
 }
 
@@ -84,15 +85,15 @@ function watchBody(
 ): WatchedBody {
   const reader = body.getReader()
   let bytes = 0
-  let why: 'large' | 'slow' | null = null
+  let violation: 'large' | 'slow' | null = null
   let dropped: Promise<void> | null = null
   let fail: (error: Error) => void = () => undefined
   const refuse = (reason: 'large' | 'slow'): void => {
-    if (why !== null) return
-    why = reason
+    if (violation !== null) return
+    violation = reason
     const error = new BodyRefused('The body of the request is too large or too slow')
     fail(error)
-    if (reason === 'large') dropped = drop(reader, limits)
+    if (reason === 'large') dropped = discardBody(reader, limits)
     else void reader.cancel(error).catch(() => undefined)
   }
   const timer = timed ? setTimeout(() => refuse('slow'), limits.requestMs) : undefined
@@ -103,7 +104,7 @@ function watchBody(
       },
       pull: async (controller) => {
         const { done, value } = await reader.read()
-        if (why !== null) return
+        if (violation !== null) return
         if (done) {
           clearTimeout(timer)
           controller.close()
@@ -120,24 +121,24 @@ function watchBody(
   return {
     stream,
     refused: async () => {
-      if (why === null) return null
+      if (violation === null) return null
       await dropped
-      return why === 'large' ? tooLarge() : tooSlow()
+      return violation === 'large' ? tooLarge() : tooSlow()
     },
     done: () => clearTimeout(timer),
   }
 }
 
-/** Reads and drops up to twice `bodyBytesMax`, for half of the time that a request may take. */
-async function drop(
+/** Discards up to twice `bodyBytesMax` bytes, for at most half of `requestMs`. */
+async function discardBody(
   reader: ReadableStreamDefaultReader<Uint8Array> | undefined,
   { bodyBytesMax, requestMs }: HttpLimits,
 ): Promise<void> {
   const read = async (): Promise<void> => {
     for (let left = 2 * bodyBytesMax; left > 0;) {
-      const piece = await reader?.read()
-      if (piece?.value === undefined) return
-      left -= piece.value.length
+      const chunk = await reader?.read()
+      if (chunk?.value === undefined) return
+      left -= chunk.value.length
     }
   }
   await within(
@@ -148,19 +149,29 @@ async function drop(
 }
 
 const tooLarge = (): Response =>
-  refusal(
+  problemResponse(
     413,
     'too-large',
     'Too large',
-    'The body has more bytes than are taken: send it in parts.',
+    'The body exceeds the size limit: send it in parts.',
   )
 const tooSlow = (): Response =>
-  refusal(408, 'too-slow', 'Too slow', 'The body took too long to arrive: send it in parts.')
+  problemResponse(
+    408,
+    'too-slow',
+    'Too slow',
+    'The body took too long to arrive: send it in parts.',
+  )
 const tooMany = (): Response =>
-  refusal(503, 'too-busy', 'Too busy', 'Too many requests are in progress: try again later.')
+  problemResponse(
+    503,
+    'too-busy',
+    'Too busy',
+    'Too many requests are in progress: try again later.',
+  )
 
-/** A problem as gateways tell it (RFC 9457). What else the client sends is of no use: it goes. */
-function refusal(status: number, type: string, title: string, detail: string): Response {
+/** Builds an RFC 9457 problem response. It closes the connection to drop any unread input. */
+function problemResponse(status: number, type: string, title: string, detail: string): Response {
   const body = { type: `urn:stratalog:problem:${type}`, title, status, detail }
   return new Response(JSON.stringify(body), {
     status,

@@ -1,12 +1,11 @@
-// In a process that is ours alone, answers on Node need not be those of its fetch: made of a
-// status, headers and a text they go out as they are, where Node's own would wrap the text into a
-// stream that is read again at once. That is a sixth of what a small request costs. It exchanges
-// the globals Request and Response: that is for the command line to ask for, never for a library.
+// Replaces Node's global Request and Response with the lightweight classes of @hono/node-server.
+// Node's Response wraps every text body in a stream, which accounts for a sixth of the cost of a
+// small request. The change is process-wide, so only the CLI may make it, never library code.
 import { getRequestListener } from '@hono/node-server'
 
-/** From now on answers are light. For Node; Bun and Deno have no need of it. */
+/** Installs the lightweight classes. Does nothing on Bun and Deno. */
 export function useLightResponses(): void {
   if ('Bun' in globalThis || 'Deno' in globalThis) return
-  // The listener is of no interest: the library exchanges the globals when it makes one.
+  // The library replaces the globals as a side effect of creating a listener.
   getRequestListener(() => new Response(null), { overrideGlobalObjects: true })
 }

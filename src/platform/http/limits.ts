@@ -1,54 +1,54 @@
-// What the servers of all runtimes share: the shape of a fetch function, of a server, and the
-// limits every one of them keeps as well as its runtime lets it.
+// Types and default limits shared by the HTTP servers of all runtimes. Some runtimes cannot enforce
+// every limit. The fields of HttpLimits note the exceptions.
 import type { Upgrading } from '../../ports/web-socket.ts'
 
-/** Who is at the other end of a request's connection, and what may become of it. */
+/** The client address and server hooks of one request. */
 export interface HttpPeer extends Upgrading {
-  /** Address of the client, or of the proxy before it; null when unknown. */
+  /** Returns the address of the client or its proxy, or null if unknown. */
   remoteAddress(): string | null
 }
 
-/** Answers one request. What it throws becomes a 500 without a reason. */
+/** Handles one request. An exception becomes a 500 response with no body. */
 export type Fetch = (request: Request, peer: HttpPeer) => Response | Promise<Response>
 
-/** A server that listens. */
+/** A listening HTTP server. */
 export interface HttpServer {
   readonly host: string
   /** The port that was bound. */
   readonly port: number
   /**
-   * Takes no more connections, closes WebSockets with code 1001, lets the requests in progress end
-   * for `graceMs`, and cuts off the rest. Resolves when all is closed. Idempotent.
+   * Stops accepting connections and closes WebSockets with code 1001. Requests in flight get
+   * `graceMs` to finish and are then aborted. Resolves when all connections are closed. Idempotent.
    */
   close(): Promise<void>
 }
 
-/** Limits on what a client may send and how slowly. */
+/** Size limits and timeouts for clients. */
 export interface HttpLimits {
-  /** Bytes of a request's header; node:http and Deno answer 431, Bun has a limit of its own. */
+  /** The maximum header size. Node and Deno respond with 431. Bun applies its own limit. */
   readonly headerBytesMax: number
-  /** Bytes of a request's body: above it 413. */
+  /** The maximum body size. Larger requests get 413. */
   readonly bodyBytesMax: number
-  /** Requests in progress: above it 503. */
+  /** The maximum number of requests in flight. Further requests get 503. */
   readonly requestsMax: number
-  /** Connections, on Node only. */
+  /** The maximum number of connections. Node only. */
   readonly connectionsMax: number
-  /** From the first byte of a request to the end of its header. Node only. */
+  /** The timeout from a request's first byte to the end of its headers. Node only. */
   readonly headersMs: number
-  /** From the first byte of a request to the end of its body. */
+  /** The timeout from a request's first byte to the end of its body. */
   readonly requestMs: number
   /** How long a connection may stay open between two requests. Not on Deno. */
   readonly keepAliveMs: number
   /**
-   * How long a connection may stand still within a request or answer; not on Deno. Clients of
-   * WebSockets have to give a sign of life within it.
+   * The inactivity timeout during a request or response. WebSocket clients must answer a ping
+   * within this time. Not on Deno.
    */
   readonly idleMs: number
   /** How long `close` waits for requests in progress. */
   readonly graceMs: number
 }
 
-/** Limits that suit a broker; whole numbers that nobody has to think about. */
+/** The default limits. */
 export const HTTP_LIMITS: HttpLimits = {
   headerBytesMax: 16 * 1024,
   bodyBytesMax: 16 * 1024 * 1024,
@@ -64,9 +64,9 @@ export const HTTP_LIMITS: HttpLimits = {
 /** Resolves when `work` does, or after `ms`. */
 export async function within(work: Promise<unknown>, ms: number): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined
-  const late = new Promise<void>((resolve) => {
+  const timeout = new Promise<void>((resolve) => {
     timer = setTimeout(resolve, ms)
   })
-  await Promise.race([work, late])
+  await Promise.race([work, timeout])
   clearTimeout(timer)
 }

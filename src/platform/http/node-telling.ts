@@ -1,15 +1,15 @@
-// Answers without an end on Node. An event for thousands of clients is one write to each socket of
-// the same bytes, chunked once (RFC 9112, 7.1); through a ReadableStream and node:http every client
-// would cost several promises and a write of four pieces.
+// Streaming HTTP responses on Node, optimised for fan-out. A message is chunk-encoded once (RFC
+// 9112 section 7.1) and written directly to each client's socket. A ReadableStream through
+// node:http would cost several promises and a four-part write per client.
 import type { ServerResponse } from 'node:http'
 import type { SocketUser } from '../../ports/web-socket.ts'
 
 const encoder = new TextEncoder()
 
-/** The last text, and what it is on the wire: the next client gets the same, as a rule. */
+/** Caches the last message's encoding, because the next client usually gets the same message. */
 let last: { readonly text: Uint8Array; readonly chunk: Uint8Array } | null = null
 
-function chunkOf(text: Uint8Array): Uint8Array {
+function encodeChunk(text: Uint8Array): Uint8Array {
   if (last?.text === text) return last.chunk
   const head = encoder.encode(`${text.length.toString(16)}\r\n`)
   const chunk = new Uint8Array(head.length + text.length + 2)
@@ -20,31 +20,31 @@ function chunkOf(text: Uint8Array): Uint8Array {
   return chunk
 }
 
-/** Answers with `headers` and lets `user` send the body. */
-export function tellOn(outgoing: ServerResponse, headers: Headers, user: SocketUser): Response {
-  // Whoever has left already is not told of again.
+/** Sends status 200 with `headers`, then passes `handler` a Socket that writes the body. */
+export function tellOn(outgoing: ServerResponse, headers: Headers, handler: SocketUser): Response {
+  // The client has already disconnected, so no 'close' event will follow.
   if (outgoing.destroyed) {
-    user.closed()
+    handler.closed()
     return new Response(null)
   }
   outgoing.writeHead(200, [...headers].flat())
   outgoing.flushHeaders()
-  // The answer is given: what the server's library makes of the one that we return goes nowhere.
+  // Stop @hono/node-server from sending the placeholder Response returned below.
   const end = outgoing.end.bind(outgoing)
   outgoing.writeHead = outgoing.end = () => outgoing
   let isClosed = false
   outgoing.on('close', () => {
     isClosed = true
-    user.closed()
+    handler.closed()
   })
-  user.opened({
-    send: (text, taken) => {
+  handler.opened({
+    send: (text, onReady) => {
       const { socket } = outgoing
-      // Behind other answers of its connection (pipelining), or to a client of HTTP/1.0.
+      // Pipelined responses have no socket yet, and HTTP/1.0 has no chunks. Both use node:http.
       const isPlain = socket === null || !outgoing.chunkedEncoding
-      const hasRoom = isPlain ? outgoing.write(text) : socket.write(chunkOf(text))
-      if (hasRoom) queueMicrotask(taken)
-      else (isPlain ? outgoing : socket).once('drain', taken)
+      const hasRoom = isPlain ? outgoing.write(text) : socket.write(encodeChunk(text))
+      if (hasRoom) queueMicrotask(onReady)
+      else (isPlain ? outgoing : socket).once('drain', onReady)
     },
     close: () => {
       if (!isClosed) end()

@@ -1,10 +1,11 @@
-// The HTTP server on Node: node:http, with requests and responses by @hono/node-server. All limits
-// are node:http's own. The globals Request and Response stay those of Node.
+// The HTTP server on Node. node:http enforces the timeouts and the header and connection limits.
+// @hono/node-server converts requests and responses, without replacing the global classes.
 import { getRequestListener } from '@hono/node-server'
 import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { Upgrading } from '../../ports/web-socket.ts'
+import type { Address } from '../../ports/network.ts'
+import type { SocketUser, Upgrading } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 import { NodeSockets, asksForSocket } from './node-sockets.ts'
@@ -12,16 +13,16 @@ import { tellOn } from './node-telling.ts'
 
 /** How often sockets are checked for headers and requests that take too long. */
 const CHECK_MS = 1_000
-/** How often a server that closes looks for connections that are done. */
-const DONE_CHECK_MS = 20
+/** How often a closing server checks for idle connections. */
+const IDLE_CHECK_MS = 20
 
 /** Serves `fetch` until `close`. */
 export async function serveOnNode(
   fetch: Fetch,
-  address: { readonly host: string; readonly port: number },
+  address: Address,
   limits: HttpLimits,
 ): Promise<HttpServer> {
-  const listener = (upgrading: Upgrading): ReturnType<typeof getRequestListener> =>
+  const listener = (hooks: Upgrading): ReturnType<typeof getRequestListener> =>
     getRequestListener(
       (request, env) => {
         const { incoming, outgoing } = env as {
@@ -29,9 +30,10 @@ export async function serveOnNode(
           outgoing: ServerResponse
         }
         const remoteAddress = (): string | null => incoming.socket.remoteAddress ?? null
-        const tell: Upgrading['tell'] = (headers, user) => tellOn(outgoing, headers, user)
+        const stream = (headers: Headers, handler: SocketUser): Response =>
+          tellOn(outgoing, headers, handler)
         const whenSent = (done: () => void): void => void outgoing.once('close', done)
-        return fetch(request, { ...upgrading, tell, whenSent, remoteAddress })
+        return fetch(request, { ...hooks, tell: stream, whenSent, remoteAddress })
       },
       { overrideGlobalObjects: false, errorHandler: () => new Response(null, { status: 500 }) },
     )
@@ -47,8 +49,8 @@ export async function serveOnNode(
     },
     (incoming, outgoing) => void plain(incoming, outgoing),
   )
-  const sockets = new NodeSockets(server, limits, (incoming, outgoing, upgrading) => {
-    void listener(upgrading)(incoming, outgoing)
+  const sockets = new NodeSockets(server, limits, (incoming, outgoing, hooks) => {
+    void listener(hooks)(incoming, outgoing)
   })
   server.maxConnections = limits.connectionsMax
   server.timeout = limits.idleMs
@@ -63,10 +65,7 @@ export async function serveOnNode(
   return { host: address.host, port, close: () => (closing ??= end()) }
 }
 
-function listen(
-  server: Server,
-  { host, port }: { readonly host: string; readonly port: number },
-): Promise<number> {
+function listen(server: Server, { host, port }: Address): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once('error', (error) => reject(listenError(host, port, error)))
     server.listen({ host, port }, () => {
@@ -85,7 +84,7 @@ function close(
 ): Promise<void> {
   sockets.close()
   const closeIdle = server.closeIdleConnections.bind(server)
-  // Node takes a connection for idle whose answer is still on its way, and would cut that off.
+  // Node treats a connection with unflushed output as idle and would truncate its response.
   server.closeIdleConnections = () => {
     if ([...connections].every(({ writableLength }) => writableLength === 0)) closeIdle()
   }
@@ -96,14 +95,14 @@ function close(
       for (const connection of connections) if (connection.bytesRead === 0) connection.destroy()
       server.closeIdleConnections()
     }
-    // Connections in a request are idle after its answer, and Node looks only once.
-    const look = setInterval(closeDone, DONE_CHECK_MS)
+    // Node closes idle connections only once, but busy connections become idle later.
+    const idleCheck = setInterval(closeDone, IDLE_CHECK_MS)
     const timer = setTimeout(() => {
       server.closeAllConnections()
       sockets.destroy()
     }, graceMs)
     server.close(() => {
-      clearInterval(look)
+      clearInterval(idleCheck)
       clearTimeout(timer)
       resolve()
     })

@@ -1,6 +1,5 @@
-// Metrics as text, in the two formats that scrapers ask for: Prometheus text 0.0.4 and OpenMetrics
-// 1.0. Pure: from families to a string. They differ in what a counter's family is called, in how
-// help and whole bucket bounds are written, and in the end mark.
+// Renders metrics as Prometheus text 0.0.4 or OpenMetrics 1.0. The formats differ in counter family
+// names, help escaping, integer bucket bounds and the EOF marker.
 import type { Labels } from '../../ports/telemetry.ts'
 import { labelPairs } from './family.ts'
 import type { Family, HistogramSeries, LabelPairs } from './family.ts'
@@ -8,15 +7,15 @@ import type { Family, HistogramSeries, LabelPairs } from './family.ts'
 /** `text` is Prometheus text 0.0.4, `openmetrics` is OpenMetrics 1.0. */
 export type MetricsFormat = 'text' | 'openmetrics'
 
-/** All families as text. `failed` is told of each gauge that threw; it is left out. */
+/** Renders all families. A gauge that throws is omitted and reported to `onError`. */
 export function exposition(
   families: Iterable<Family>,
   format: MetricsFormat,
-  failed: (name: string, error: unknown) => void,
+  onError: (name: string, error: unknown) => void,
 ): string {
   const out: string[] = []
   for (const family of families) {
-    const lines = samples(family, format, failed)
+    const lines = samples(family, format, onError)
     if (lines !== null) out.push(...heading(family, format), ...lines)
   }
   if (format === 'openmetrics') out.push('# EOF')
@@ -24,14 +23,14 @@ export function exposition(
 }
 
 function heading(family: Family, format: MetricsFormat): string[] {
-  const open = format === 'openmetrics'
-  const name = open && family.kind === 'counter' ? familyName(family.name) : family.name
+  const isOpenMetrics = format === 'openmetrics'
+  const name = isOpenMetrics && family.kind === 'counter' ? familyName(family.name) : family.name
   const unit = /_(seconds|bytes|ratio)$/.exec(name)?.[1]
   const lines = [`# TYPE ${name} ${family.kind}`]
-  if (open && unit !== undefined) lines.push(`# UNIT ${name} ${unit}`)
-  const help = open ? escapeValue(family.help) : escapeHelp(family.help)
-  // Text 0.0.4 takes either order; help first is what people expect there.
-  if (open) lines.push(`# HELP ${name} ${help}`)
+  if (isOpenMetrics && unit !== undefined) lines.push(`# UNIT ${name} ${unit}`)
+  const help = isOpenMetrics ? escapeValue(family.help) : escapeHelp(family.help)
+  // Text 0.0.4 allows either order, but HELP conventionally comes first.
+  if (isOpenMetrics) lines.push(`# HELP ${name} ${help}`)
   else lines.unshift(`# HELP ${name} ${help}`)
   return lines
 }
@@ -39,16 +38,16 @@ function heading(family: Family, format: MetricsFormat): string[] {
 /** A counter's name without `_total`, which OpenMetrics adds to the sample only. */
 export const familyName = (name: string): string => name.replace(/_total$/, '')
 
-/** The sample lines of one family; null when it cannot be read. */
+/** Returns a family's sample lines, or null if its gauge throws. */
 function samples(
   family: Family,
   format: MetricsFormat,
-  failed: (name: string, error: unknown) => void,
+  onError: (name: string, error: unknown) => void,
 ): string[] | null {
   const lines: string[] = []
   if (family.kind === 'counter') {
     for (const { labels, value } of family.series.values()) {
-      lines.push(`${family.name}${braces(labels)} ${numberText(value)}`)
+      lines.push(`${family.name}${formatLabels(labels)} ${numberText(value)}`)
     }
     return lines
   }
@@ -59,15 +58,15 @@ function samples(
   try {
     const seen = new Set<string>()
     for (const [labels, value] of gaugeValues(family.read())) {
-      const series = `${family.name}${braces(labelPairs(labels))}`
-      // Scrapers refuse everything when one series comes twice.
+      const series = `${family.name}${formatLabels(labelPairs(labels))}`
+      // A duplicate series would make the scraper reject the whole response.
       if (seen.has(series)) continue
       seen.add(series)
       lines.push(`${series} ${numberText(value)}`)
     }
     return lines
   } catch (error) {
-    failed(family.name, error)
+    onError(family.name, error)
     return null
   }
 }
@@ -88,13 +87,13 @@ function pushBuckets(
     count += counts[i] ?? 0
     const bound = bounds[i] ?? Infinity
     const le = boundText(bound, format)
-    lines.push(`${name}_bucket${braces([...labels, ['le', le]])} ${numberText(count)}`)
+    lines.push(`${name}_bucket${formatLabels([...labels, ['le', le]])} ${numberText(count)}`)
   }
-  lines.push(`${name}_sum${braces(labels)} ${numberText(series.sum)}`)
-  lines.push(`${name}_count${braces(labels)} ${numberText(count)}`)
+  lines.push(`${name}_sum${formatLabels(labels)} ${numberText(series.sum)}`)
+  lines.push(`${name}_count${formatLabels(labels)} ${numberText(count)}`)
 }
 
-/** OpenMetrics wants bounds as floats, so that `1` and `1.0` do not become two series. */
+/** OpenMetrics requires float bounds, so that `1` and `1.0` do not become two series. */
 function boundText(bound: number, format: MetricsFormat): string {
   const text = numberText(bound)
   return format === 'openmetrics' && /^-?\d+$/.test(text) ? `${text}.0` : text
@@ -105,7 +104,7 @@ function numberText(value: number): string {
   return value === -Infinity ? '-Inf' : String(value)
 }
 
-function braces(labels: LabelPairs): string {
+function formatLabels(labels: LabelPairs): string {
   if (labels.length === 0) return ''
   return `{${labels.map(([name, value]) => `${name}="${escapeValue(value)}"`).join(',')}}`
 }

@@ -1,32 +1,32 @@
-// What is counted: a family is one metric name, a series one set of labels under it. Hot paths hold
-// a series and touch plain numbers; everything that costs (names, labels, text) is paid when a
-// series is registered or scraped. It knows nothing of text formats.
+// The in-memory model of metrics. A family is one metric name, and a series is one label set within
+// a family. Hot paths keep a reference to a series and update plain numbers. Names and labels are
+// processed only on registration and on scrape.
 import { assert } from '../../base/assert.ts'
 import type { Counter, Histogram, Labels } from '../../ports/telemetry.ts'
 
 /**
- * Label sets one family may have. Further ones are counted together, under labels whose values
- * are all OTHER: a label that clients choose must not become a leak.
+ * The cardinality limit per family. Further label sets share one overflow series, so
+ * client-controlled labels cannot leak memory.
  */
 export const SERIES_MAX = 2_000
 
-/** Value of every label of the series that takes what is above SERIES_MAX. */
-export const OTHER = 'other'
+/** The value of every label in the overflow series. */
+const OTHER = 'other'
 
-/** Labels in the order of their names. */
+/** Labels sorted by name. */
 export type LabelPairs = readonly (readonly [name: string, value: string])[]
 
-/** A counter and what it is labelled with. */
+/** A counter with its labels. */
 export interface CounterSeries extends Counter {
   readonly labels: LabelPairs
 }
 
-/** A distribution and what it is labelled with. */
+/** A histogram with its labels. */
 export interface HistogramSeries extends Histogram {
   readonly labels: LabelPairs
   /** Ascending upper bounds, inclusive. */
   readonly bounds: readonly number[]
-  /** Observations per bucket, not cumulated; one more than bounds, for those above the last. */
+  /** Non-cumulative counts per bucket. The extra last entry is the +Inf bucket. */
   readonly counts: Float64Array
   /** Sum of all observations. */
   readonly sum: number
@@ -35,7 +35,7 @@ export interface HistogramSeries extends Histogram {
 /** Computes a gauge when it is scraped. */
 export type ReadGauge = () => number | Iterable<readonly [Labels, number]>
 
-/** One metric name. */
+/** All series of one metric name. */
 export type Family =
   | {
       readonly kind: 'counter'
@@ -59,10 +59,10 @@ export type Family =
 const METRIC_NAME = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/
 const LABEL_NAME = /^(?!__)[a-zA-Z_][a-zA-Z0-9_]*$/
 
-/** Whether `name` may name a metric. */
+/** Whether `name` is a valid metric name. */
 export const isMetricName = (name: string): boolean => METRIC_NAME.test(name)
 
-/** The labels in the order of their names. Asserts that the names are legal. */
+/** Sorts labels by name and asserts that the names are valid. */
 export function labelPairs(labels: Labels): LabelPairs {
   const pairs = Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1))
   for (const [name] of pairs) {
@@ -72,22 +72,22 @@ export function labelPairs(labels: Labels): LabelPairs {
   return pairs
 }
 
-/** The series of `labels`, made by `make` if there is none and there is room. */
+/** Gets or creates the series for `labels`. A full family returns the overflow series instead. */
 export function seriesOf<Series>(
   series: Map<string, Series>,
   labels: Labels,
-  make: (pairs: LabelPairs) => Series,
+  create: (pairs: LabelPairs) => Series,
 ): Series {
   const pairs = labelPairs(labels)
   const key = JSON.stringify(pairs)
-  const known = series.get(key)
-  if (known !== undefined) return known
+  const existing = series.get(key)
+  if (existing !== undefined) return existing
   if (series.size < SERIES_MAX || pairs.every(([, value]) => value === OTHER)) {
-    const made = make(pairs)
-    series.set(key, made)
-    return made
+    const created = create(pairs)
+    series.set(key, created)
+    return created
   }
-  return seriesOf(series, Object.fromEntries(pairs.map(([name]) => [name, OTHER])), make)
+  return seriesOf(series, Object.fromEntries(pairs.map(([name]) => [name, OTHER])), create)
 }
 
 /** A histogram in fixed buckets. */
@@ -103,7 +103,7 @@ export class BucketHistogram implements HistogramSeries {
       assert((bounds[i] ?? 0) > (bounds[i - 1] ?? 0), 'Bucket bounds ascend')
     }
     this.labels = labels
-    // The bucket above all others is always there; a caller that names it means the same.
+    // The +Inf bucket is implicit, so drop an explicit one.
     this.bounds = bounds.at(-1) === Infinity ? bounds.slice(0, -1) : bounds
     this.counts = new Float64Array(this.bounds.length + 1)
   }

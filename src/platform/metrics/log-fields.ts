@@ -1,10 +1,11 @@
-// What of an event's fields may stand in a log line: nothing secret, nothing unbounded, no payload.
-// A field whose name sounds like a secret is hidden whatever it holds, at any depth; passwords in
-// URLs and signatures in queries are cut out of every text; bytes are told by their length alone;
-// depth, lists and texts have limits, because clients choose much of what is logged.
+// Sanitises log fields so that a line contains no secrets, payloads or unbounded data.
+// - A field with a secret-like name is redacted at any depth.
+// - Credentials in URLs, query strings and key=value text are redacted from every string.
+// - Binary data is replaced by its length.
+// - Depth, list length and string length are capped, because clients control many values.
 import { OperatingError } from '../../base/errors.ts'
 
-/** Parts of names that make a field secret, whatever their case. */
+/** Matches the names of fields to redact, ignoring case. */
 const SECRET_NAME = new RegExp(
   [
     'passw|passphrase|secret|token|credential|authoriz|authenticat(?!ed)|cookie|jaas',
@@ -13,15 +14,15 @@ const SECRET_NAME = new RegExp(
   'i',
 )
 
-/** Marks what was taken out. */
-export const HIDDEN = '[hidden]'
+/** The placeholder for redacted values. */
+const HIDDEN = '[hidden]'
 
 /** Limits of one line. */
 const DEPTH_MAX = 5
 const ITEMS_MAX = 50
 const TEXT_MAX = 4_000
 
-const SECRETS_IN_TEXT: readonly (readonly [find: RegExp, put: string])[] = [
+const SECRETS_IN_TEXT: readonly (readonly [pattern: RegExp, replacement: string])[] = [
   // userinfo of a URL
   [/\b([a-z][a-z0-9+.-]{0,20}:\/\/)[^\s/?#@]*@/gi, `$1${HIDDEN}@`],
   // query and form parameters, and key=value texts such as JAAS and connection strings
@@ -39,72 +40,75 @@ const SECRETS_IN_TEXT: readonly (readonly [find: RegExp, put: string])[] = [
   [/\b(bearer|basic)\s+[\w.~+/=-]{8,}/gi, `$1 ${HIDDEN}`],
 ]
 
-/** `fields` as they may be logged. Never throws, whatever they hold. */
+/** Returns a redacted and truncated copy of `fields`. */
 export function loggable(fields: Readonly<Record<string, unknown>>): Record<string, unknown> {
-  return record(fields, 0)
+  return sanitizeRecord(fields, 0)
 }
 
-/** `text` without secrets that have a known shape, cut to a bounded length. */
+/** Redacts known secret patterns from `text` and truncates it. */
 export function loggableText(text: string): string {
-  // Cut twice, so that the half of a secret that a cut leaves is not taken for something else.
+  // Redact before the final truncation, because a truncated secret may not match its pattern.
   let clean = text.slice(0, 2 * TEXT_MAX)
-  for (const [find, put] of SECRETS_IN_TEXT) clean = clean.replace(find, put)
+  for (const [pattern, replacement] of SECRETS_IN_TEXT) clean = clean.replace(pattern, replacement)
   return clean.length > TEXT_MAX ? `${clean.slice(0, TEXT_MAX)}… (${text.length})` : clean
 }
 
-function value(of: unknown, depth: number): unknown {
-  switch (typeof of) {
+function sanitize(value: unknown, depth: number): unknown {
+  switch (typeof value) {
     case 'string':
-      return loggableText(of)
+      return loggableText(value)
     case 'number':
-      // JSON has no word for these.
-      return Number.isFinite(of) ? of : String(of)
+      // JSON cannot represent NaN or Infinity.
+      return Number.isFinite(value) ? value : String(value)
     case 'boolean':
     case 'undefined':
-      return of
+      return value
     case 'bigint':
     case 'symbol':
-      return String(of)
+      return String(value)
     case 'function':
       return '[function]'
     case 'object':
-      return of === null ? null : object(of, depth)
+      return value === null ? null : sanitizeObject(value, depth)
   }
 }
 
-function object(of: object, depth: number): unknown {
-  if (ArrayBuffer.isView(of) || of instanceof ArrayBuffer) return `[${of.byteLength} bytes]`
-  if (of instanceof Date) return Number.isNaN(of.getTime()) ? 'Invalid Date' : of.toISOString()
+function sanitizeObject(value: object, depth: number): unknown {
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer)
+    return `[${value.byteLength} bytes]`
+  if (value instanceof Date)
+    return Number.isNaN(value.getTime()) ? 'Invalid Date' : value.toISOString()
   if (depth >= DEPTH_MAX) return '[deeper]'
-  if (of instanceof Error) return errorFields(of, depth)
-  if (of instanceof Map) return pairs([...of.entries()].slice(0, ITEMS_MAX + 1), depth)
-  if (Array.isArray(of) || of instanceof Set) {
-    const items = [...of].slice(0, ITEMS_MAX).map((item) => value(item, depth + 1))
-    const size = of instanceof Set ? of.size : of.length
+  if (value instanceof Error) return errorFields(value, depth)
+  if (value instanceof Map)
+    return sanitizeEntries([...value.entries()].slice(0, ITEMS_MAX + 1), depth)
+  if (Array.isArray(value) || value instanceof Set) {
+    const items = [...value].slice(0, ITEMS_MAX).map((item) => sanitize(item, depth + 1))
+    const size = value instanceof Set ? value.size : value.length
     return size > ITEMS_MAX ? [...items, `… (${size})`] : items
   }
-  return record(of, depth)
+  return sanitizeRecord(value, depth)
 }
 
-function record(of: object, depth: number): Record<string, unknown> {
-  return pairs(Object.entries(of), depth)
+function sanitizeRecord(value: object, depth: number): Record<string, unknown> {
+  return sanitizeEntries(Object.entries(value), depth)
 }
 
-function pairs(
+function sanitizeEntries(
   entries: readonly (readonly [unknown, unknown])[],
   depth: number,
 ): Record<string, unknown> {
   const out: [string, unknown][] = []
   for (const [key, item] of entries.slice(0, ITEMS_MAX)) {
     const name = String(key)
-    out.push([name, isSecret(name, entries) ? HIDDEN : value(item, depth + 1)])
+    out.push([name, isSecret(name, entries) ? HIDDEN : sanitize(item, depth + 1)])
   }
   if (entries.length > ITEMS_MAX) out.push(['…', entries.length])
-  // From entries, so that a key such as __proto__ is a key like any other.
+  // Object.fromEntries treats __proto__ as an ordinary key.
   return Object.fromEntries(out)
 }
 
-/** A secret by its own name, or the value of a pair { name: 'ssl.key.password', value }. */
+/** Whether a field is secret by name, or as the value in { name: 'ssl.key.password', value }. */
 function isSecret(name: string, entries: readonly (readonly [unknown, unknown])[]): boolean {
   if (SECRET_NAME.test(name)) return true
   if (name !== 'value') return false
@@ -116,12 +120,12 @@ function isSecret(name: string, entries: readonly (readonly [unknown, unknown])[
 
 function errorFields(error: Error, depth: number): Record<string, unknown> {
   const code = 'code' in error ? error.code : undefined
-  const cause = error.cause === undefined ? undefined : value(error.cause, depth + 1)
+  const cause = error.cause === undefined ? undefined : sanitize(error.cause, depth + 1)
   return {
     type: error.name,
     message: loggableText(error.message),
     ...(error instanceof OperatingError ? { kind: error.kind } : {}),
-    ...(code === undefined ? {} : { code: value(code, depth + 1) }),
+    ...(code === undefined ? {} : { code: sanitize(code, depth + 1) }),
     ...(error.stack === undefined ? {} : { stack: loggableText(error.stack) }),
     ...(cause === undefined ? {} : { cause }),
   }

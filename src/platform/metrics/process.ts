@@ -1,24 +1,23 @@
-// What the process itself tells: processor time, memory, garbage collection, and how late the event
-// loop is. Lateness is measured with a timer of our own and not with monitorEventLoopDelay, because
-// that reports something else on each runtime: Node counts the interval between two ticks, Bun only
-// what exceeds it, and Deno a thousandth of it.
+// Process metrics: CPU time, memory, garbage collection and event-loop delay. The delay is measured
+// with a plain timer, because monitorEventLoopDelay differs between runtimes. Node reports the
+// whole tick interval, Bun only the excess, and Deno a thousandth of it.
 import { PerformanceObserver } from 'node:perf_hooks'
 import { clearInterval, setInterval } from 'node:timers'
 import type { Telemetry } from '../../ports/telemetry.ts'
 
-/** How often the event loop is asked whether it is late. */
+/** The sampling interval of the event-loop delay. */
 const TICK_MS = 20
 
-/** Bounds in seconds: a tick may be a millisecond late for no reason. */
+/** Bucket bounds in seconds. They start at 1 ms, which is normal timer jitter. */
 const DELAY_BUCKETS_S = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10]
 
-/** A telemetry that says when it is about to be read. */
+/** Telemetry with a hook for refreshing values before a scrape. */
 export interface ScrapedTelemetry extends Telemetry {
   /** Calls `run` before every scrape. */
   onScrape(run: () => void): void
 }
 
-/** Registers the metrics of this process; returns what stops measuring them. */
+/** Registers the process metrics. Returns a function that stops the measurements. */
 export function watchProcess(telemetry: ScrapedTelemetry): () => void {
   watchResources(telemetry)
   const stops = [watchEventLoop(telemetry), watchCollections(telemetry)]
@@ -42,15 +41,15 @@ function watchResources(telemetry: ScrapedTelemetry): void {
   const startS = Math.round(performance.timeOrigin) / 1000
   telemetry.gauge(
     'process_start_time_seconds',
-    'When the process started, since 1970.',
+    'Start time of the process since the Unix epoch.',
     () => startS,
   )
   telemetry.gauge(
     'process_resident_memory_bytes',
-    'Memory of the process that is in RAM.',
+    'Resident memory size of the process.',
     () => memory.rss,
   )
-  telemetry.gauge('stratalog_heap_bytes', 'Memory of JavaScript and of buffers, by kind.', () => [
+  telemetry.gauge('stratalog_heap_bytes', 'JavaScript heap and buffer memory, by kind.', () => [
     [{ kind: 'used' }, memory.heapUsed],
     [{ kind: 'reserved' }, memory.heapTotal],
     [{ kind: 'external' }, memory.external],
@@ -61,7 +60,7 @@ function watchResources(telemetry: ScrapedTelemetry): void {
 function watchEventLoop(telemetry: Telemetry): () => void {
   const delay = telemetry.histogram(
     'stratalog_event_loop_delay_seconds',
-    `How much later than asked a timer of ${TICK_MS} ms fired.`,
+    `Event-loop delay, sampled every ${TICK_MS} ms.`,
     DELAY_BUCKETS_S,
   )
   let last = performance.now()
@@ -74,7 +73,7 @@ function watchEventLoop(telemetry: Telemetry): () => void {
   return () => clearInterval(timer)
 }
 
-/** The words for the kinds of V8's collections, by their bits. */
+/** Maps V8's garbage collection flags to label values. */
 const COLLECTIONS: readonly (readonly [bit: number, kind: string])[] = [
   [1, 'minor'],
   [2, 'minor'],
@@ -83,13 +82,13 @@ const COLLECTIONS: readonly (readonly [bit: number, kind: string])[] = [
   [16, 'weak'],
 ]
 
-/** Where the runtime tells of collections: Node. Elsewhere the series stay away. */
+/** Records garbage collection pauses. Only Node reports them, so other runtimes omit the metric. */
 function watchCollections(telemetry: Telemetry): () => void {
   if ('Deno' in globalThis || 'Bun' in globalThis) return () => undefined
   const histogramOf = (kind: string): { observe(value: number): void } =>
     telemetry.histogram(
       'stratalog_gc_seconds',
-      'Pauses of garbage collection, by kind.',
+      'Garbage collection pauses, by kind.',
       [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1],
       { kind },
     )
