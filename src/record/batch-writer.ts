@@ -1,20 +1,20 @@
-// Writes an uncompressed batch record by record into memory that is used again, for whoever does
-// not know beforehand what goes into it: the gateway gathers the records of many requests in one.
-// A value is a range of other bytes, so that the lines of a body need neither a view nor an object
-// each. Byte for byte the result is what `buildBatch` makes of the same records.
+// Builds an uncompressed batch incrementally in a reusable buffer. The gateway uses it to combine
+// records from many requests. Values are passed as ranges of a larger buffer, so the lines of a
+// request body need no allocation each. The output is byte-identical to that of `buildBatch`.
 import { assert } from '../base/assert.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import { putHeader, seal } from './builder.ts'
 import type { BatchOptions } from './builder.ts'
 import type { RecordHeader } from './cursor.ts'
 import { HEADER_BYTES, NONE } from './header.ts'
+import { fieldBytes, varlongBytes } from './sizes.ts'
 
-/** One record to put; the object may be filled again for the next. */
+/** The input of `BatchWriter.put`. The caller may reuse the object for the next record. */
 export interface RecordParts {
   /** Milliseconds since 1970, or -1 for none. */
   timestampMs: number
   key: Uint8Array | null
-  /** What the value is a range of; null for a null value. */
+  /** The buffer that contains the value, or null for a null value. */
   bytes: Uint8Array | null
   /** The value is `bytes[from, end)`. */
   from: number
@@ -22,19 +22,19 @@ export interface RecordParts {
   headers: readonly RecordHeader[]
 }
 
-/** Who sends a batch, for de-duplication. */
+/** The producer id, epoch and sequence by which the log deduplicates a batch. */
 export type Sender = Pick<BatchOptions, 'producerId' | 'producerEpoch' | 'baseSequence'>
 
-/** Bytes that a record takes beside its key, value and headers, at most. */
+/** An upper bound on a record's size excluding its key, value and headers. */
 export const RECORD_OVERHEAD_BYTES: number = 1 + 5 * 5 + 10
-/** Up to here a loop copies quicker than a call. */
+/** Up to this size, a loop copies faster than `set`. */
 const LOOP_BYTES_MAX = 32
-const FIRST_BYTES = 4096
+const INITIAL_CAPACITY = 4096
 
-/** A batch in the making. */
+/** Accumulates records into one batch. */
 export class BatchWriter {
   readonly #crypto: Pick<Crypto, 'crc32c'>
-  #bytes: Uint8Array = new Uint8Array(FIRST_BYTES)
+  #bytes: Uint8Array = new Uint8Array(INITIAL_CAPACITY)
   #at = HEADER_BYTES
   #count = 0
   #baseTimestamp = NONE
@@ -44,29 +44,29 @@ export class BatchWriter {
     this.#crypto = crypto
   }
 
-  /** Records so far. */
+  /** The number of records added. */
   get count(): number {
     return this.#count
   }
 
-  /** Bytes so far, the header included. */
+  /** The current batch size in bytes, including the header. */
   get size(): number {
     return this.#at
   }
 
-  /** Bytes of memory that it holds. */
+  /** The size of the underlying buffer in bytes. */
   get capacity(): number {
     return this.#bytes.length
   }
 
-  /** Forgets the records and keeps the memory: what `finish` lent ends here. */
+  /** Starts a new batch in the same buffer. Invalidates the view returned by `finish`. */
   reset(): void {
     this.#at = HEADER_BYTES
     this.#count = 0
     this.#maxTimestamp = NONE
   }
 
-  /** Adds a record behind the others. */
+  /** Appends a record. */
   put(record: RecordParts): void {
     const { timestampMs, key, bytes, headers } = record
     if (this.#count === 0) this.#baseTimestamp = timestampMs
@@ -94,15 +94,15 @@ export class BatchWriter {
       this.#field(header.key)
       this.#field(header.value)
     }
-    assert(this.#at - from === size, 'A record has another size than computed')
+    assert(this.#at - from === size, 'A record does not match its computed size')
   }
 
-  /** The whole batch with its checksum: a borrowed view, valid until the next `reset`. */
-  finish(sender: Sender = {}): Uint8Array {
+  /** Writes the header and checksum. Returns a view of the batch, valid until `reset`. */
+  finish(producer: Sender = {}): Uint8Array {
     assert(this.#count > 0, 'A batch has records')
     const batch = this.#bytes.subarray(0, this.#at)
     putHeader(batch, {
-      ...sender,
+      ...producer,
       attributes: 0,
       lastOffsetDelta: this.#count - 1,
       baseTimestamp: this.#baseTimestamp,
@@ -114,14 +114,14 @@ export class BatchWriter {
   }
 
   #reserve(count: number): void {
-    const least = this.#at + count
-    if (least <= this.#bytes.length) return
-    const grown = new Uint8Array(Math.max(least, this.#bytes.length * 2))
+    const required = this.#at + count
+    if (required <= this.#bytes.length) return
+    const grown = new Uint8Array(Math.max(required, this.#bytes.length * 2))
     grown.set(this.#bytes.subarray(0, this.#at))
     this.#bytes = grown
   }
 
-  /** A zigzag varint of a safe integer. */
+  /** Writes a safe integer as a zigzag varint. */
   #varlong(value: number): void {
     const bytes = this.#bytes
     let rest = value < 0 ? -value * 2 - 1 : value * 2
@@ -155,17 +155,5 @@ export class BatchWriter {
 function headersBytes(headers: readonly RecordHeader[]): number {
   let size = varlongBytes(headers.length)
   for (const { key, value } of headers) size += fieldBytes(key) + fieldBytes(value)
-  return size
-}
-
-function fieldBytes(field: Uint8Array | null): number {
-  return field === null ? 1 : varlongBytes(field.length) + field.length
-}
-
-/** Bytes of the zigzag varint of a safe integer. */
-function varlongBytes(value: number): number {
-  let rest = value < 0 ? -value * 2 - 1 : value * 2
-  let size = 1
-  for (; rest >= 128; size++) rest = rest > 0x7fffffff ? Math.floor(rest / 128) : rest >>> 7
   return size
 }

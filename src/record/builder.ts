@@ -1,7 +1,7 @@
-// Builds record batches of magic 2, byte for byte as Kafka's own encoder does: the base timestamp
-// is the first record's, varints are minimal, record attributes are 0. It serves whoever has
-// records and needs a batch: coordinators, gateway, compaction, command line, tests. Brokers do
-// not build what producers send; that stays as it came.
+// Builds record batches (magic 2) that are byte-identical to those of Kafka's encoder. The base
+// timestamp is the first record's, varints are minimal, and record attributes are 0. Coordinators,
+// the gateway, compaction and the CLI use it. Batches from producers are stored as received, unless
+// the topic's `compression.type` requires `recompress`.
 import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import { Writer } from '../base/writer.ts'
@@ -11,37 +11,40 @@ import type { RecordHeader } from './cursor.ts'
 import * as header from './header.ts'
 import { recordsSection } from './section.ts'
 import type { RecordTools } from './section.ts'
+import { fieldBytes, varlongBytes } from './sizes.ts'
 
-/** One record to write. Null and empty are different things. */
+/** A record to encode. A null key or value is distinct from an empty one. */
 export interface NewRecord {
   /** Milliseconds since 1970, or -1 for none. */
   readonly timestampMs: number
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers?: readonly RecordHeader[]
-  /** Distance to the base offset, rising from record to record; the record's index if absent. */
+  /**
+   * The offset relative to the base offset, strictly increasing. Defaults to the record's index.
+   */
   readonly offsetDelta?: number
 }
 
-/** What the batch's header says. Absent fields are as in an uncompressed batch from a producer. */
+/** Batch header fields. The defaults describe an uncompressed batch from a producer. */
 export interface BatchOptions {
-  /** 0 if absent, as producers send. */
+  /** Defaults to 0. */
   readonly baseOffset?: number
-  /** -1 if absent, as producers send. */
+  /** Defaults to -1. */
   readonly leaderEpoch?: number
   readonly codec?: Codec
-  /** Marks the batch LogAppendTime with this time; CreateTime if absent. */
+  /** If set, the batch uses LogAppendTime with this timestamp instead of CreateTime. */
   readonly logAppendTimeMs?: number
   readonly producerId?: number
   readonly producerEpoch?: number
   readonly baseSequence?: number
   readonly transactional?: boolean
   readonly control?: boolean
-  /** Kept from a batch whose last records are gone; the last record's delta if absent. */
+  /** Defaults to the last record's delta. Compaction sets it to preserve a batch's offset range. */
   readonly lastOffsetDelta?: number
 }
 
-/** The batch of `records`, in memory of its own. */
+/** Encodes `records` as one batch in a new buffer. */
 export function buildBatch(
   records: readonly NewRecord[],
   options: BatchOptions,
@@ -67,7 +70,7 @@ export function buildBatch(
   const lastOffsetDelta = options.lastOffsetDelta ?? lastDelta
   assert(lastOffsetDelta >= lastDelta, 'A batch ends before its last record')
   const plain = out.bytes()
-  const bytes = codec === 'none' ? out.copy() : compressed(plain, codec, tools)
+  const bytes = codec === 'none' ? out.copy() : compressRecords(plain, codec, tools)
   putHeader(bytes, {
     ...options,
     attributes: attributesOf(options, codec),
@@ -81,10 +84,9 @@ export function buildBatch(
 }
 
 /**
- * The whole batch `bytes` with its records in another codec ('none' for plain), everything else
- * kept: what `compression.type` other than `producer` asks for. The same bytes when they are in
- * that codec already, or when the batch is a plain control batch, which is never compressed.
- * Throws FormatError when the records do not decompress to at most `decompressedMax` bytes.
+ * Re-encodes one batch with the codec `to`, for topics whose `compression.type` is not `producer`.
+ * Returns `bytes` itself if it already uses that codec or is an uncompressed control batch. Throws
+ * FormatError if the records do not decompress to at most `decompressedMax` bytes.
  */
 export function recompress(
   bytes: Uint8Array,
@@ -100,18 +102,18 @@ export function recompress(
   if (codec === to || (codec === 'none' && header.isControl(bytes, 0))) return bytes
   const records = section.bytes.subarray(section.from, section.end)
   const packed = to === 'none' ? records : tools.compression.compress(to, records)
-  const made = new Uint8Array(header.HEADER_BYTES + packed.length)
-  made.set(bytes.subarray(0, header.HEADER_BYTES))
-  made.set(packed, header.HEADER_BYTES)
+  const batch = new Uint8Array(header.HEADER_BYTES + packed.length)
+  batch.set(bytes.subarray(0, header.HEADER_BYTES))
+  batch.set(packed, header.HEADER_BYTES)
   const attributes = header.attributes(bytes, 0) & ~header.Attribute.codecMask
-  const view = new DataView(made.buffer)
-  view.setInt32(header.Field.length, made.length - header.PREFIX_BYTES)
+  const view = new DataView(batch.buffer)
+  view.setInt32(header.Field.length, batch.length - header.PREFIX_BYTES)
   view.setInt16(header.Field.attributes, attributes | CODECS.indexOf(to))
-  seal(made, tools.crypto)
-  return made
+  seal(batch, tools.crypto)
+  return batch
 }
 
-function compressed(plain: Uint8Array, codec: Codec, tools: RecordTools): Uint8Array {
+function compressRecords(plain: Uint8Array, codec: Codec, tools: RecordTools): Uint8Array {
   const packed = tools.compression.compress(codec, plain.subarray(header.HEADER_BYTES))
   const bytes = new Uint8Array(header.HEADER_BYTES + packed.length)
   bytes.set(packed, header.HEADER_BYTES)
@@ -126,9 +128,9 @@ function attributesOf(options: BatchOptions, codec: Codec): number {
   return bits
 }
 
-/** All that a header says. */
+/** The input of `putHeader`. */
 export interface HeaderFields extends BatchOptions {
-  /** As in `Attribute`. */
+  /** A combination of `Attribute` bits. */
   readonly attributes: number
   readonly lastOffsetDelta: number
   readonly baseTimestamp: number
@@ -136,7 +138,7 @@ export interface HeaderFields extends BatchOptions {
   readonly recordCount: number
 }
 
-/** Writes the header over the first 61 of all the batch's bytes, without the checksum. */
+/** Writes the 61-byte header with a zero checksum. `bytes` must span the whole batch. */
 export function putHeader(bytes: Uint8Array, fields: HeaderFields): void {
   const out = new Writer(header.HEADER_BYTES)
   out.int64(fields.baseOffset ?? 0)
@@ -152,7 +154,7 @@ export function putHeader(bytes: Uint8Array, fields: HeaderFields): void {
   out.int16(fields.producerEpoch ?? header.NONE)
   out.int32(fields.baseSequence ?? header.NONE)
   out.int32(fields.recordCount)
-  assert(out.at === header.HEADER_BYTES, 'A batch header has another size')
+  assert(out.at === header.HEADER_BYTES, 'A batch header has the wrong size')
   bytes.set(out.bytes())
 }
 
@@ -184,24 +186,12 @@ function putRecord(
     putField(out, key)
     putField(out, value)
   }
-  assert(out.at - from === size, 'A record has another size than computed')
+  assert(out.at - from === size, 'A record does not match its computed size')
 }
 
 function putField(out: Writer, field: Uint8Array | null): void {
   out.varint(field === null ? -1 : field.length)
   if (field !== null) out.raw(field)
-}
-
-function fieldBytes(field: Uint8Array | null): number {
-  return field === null ? 1 : varlongBytes(field.length) + field.length
-}
-
-/** Bytes of the zigzag varint of a safe integer. */
-function varlongBytes(value: number): number {
-  let rest = value < 0 ? -value * 2 - 1 : value * 2
-  let size = 1
-  for (; rest >= 128; size++) rest = Math.floor(rest / 128)
-  return size
 }
 
 function sizeHint(records: readonly NewRecord[]): number {

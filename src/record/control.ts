@@ -1,7 +1,7 @@
-// Control records: what brokers write between the producers' records. A transaction ends in each
-// partition with a marker, a control batch of one record (KIP-98) whose key says commit or abort
-// and whose value names the coordinator's epoch. Other control records exist in Kafka (leader
-// change, snapshot header and footer, voters of a Raft quorum); they are recognised and left alone.
+// Encodes and decodes transaction markers (KIP-98). A marker is a single-record control batch that
+// ends a transaction in one partition. Its key holds commit or abort, and its value holds the
+// coordinator epoch. Kafka's other control records (leader change, snapshot header and footer, Raft
+// voters) are not decoded.
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
@@ -19,19 +19,19 @@ export interface EndTransaction {
   readonly coordinatorEpoch: number
 }
 
-/** What a marker's batch says besides. */
+/** The fields of a marker batch. */
 export interface MarkerOptions extends EndTransaction {
   readonly producerId: number
   readonly producerEpoch: number
-  /** When the marker is written: ms since 1970. */
+  /** The marker's creation time in ms since the Unix epoch. */
   readonly timestampMs: number
-  /** 0 if absent: the leader stamps it. */
+  /** Defaults to 0. The leader assigns it on append. */
   readonly baseOffset?: number
-  /** -1 if absent: the leader stamps it. */
+  /** Defaults to -1. The leader assigns it on append. */
   readonly leaderEpoch?: number
 }
 
-/** The control batch that ends a transaction: transactional, without sequence, never compressed. */
+/** Builds a marker batch. It is transactional and uncompressed, and has no sequence number. */
 export function endTransactionMarker(options: MarkerOptions, tools: RecordTools): Uint8Array {
   const key = new Writer(4)
   key.int16(VERSION)
@@ -54,9 +54,9 @@ export function endTransactionMarker(options: MarkerOptions, tools: RecordTools)
 }
 
 /**
- * The end of transaction that a record of a control batch stands for; null for another kind of
- * control record. Later versions may append fields, which are ignored, as Kafka does. Throws
- * FormatError when key or value are shorter than their fields or have a negative version.
+ * Decodes a transaction marker, or returns null for any other control record. Like Kafka, it
+ * ignores fields appended by later versions. Throws FormatError if the key or value is truncated or
+ * has a negative version.
  */
 export function readEndTransaction(record: {
   readonly key: Uint8Array | null

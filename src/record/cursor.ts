@@ -1,35 +1,34 @@
-// Steps through the records of a plain records section one by one and tells where their parts
-// lie. One object serves all records: nothing is allocated or copied per record, so compaction,
-// look-ups and readers share it. Unlike the walk over produced batches it takes offset deltas with
-// gaps, as compaction leaves them. It knows nothing of base offsets and timestamps.
+// Iterates over an uncompressed records section without allocating or copying per record.
+// Compaction, timestamp lookups and readers all use it. Unlike walk.ts, it accepts the offset gaps
+// that compaction leaves. It yields deltas, to which the caller adds the batch's base values.
 import { FormatError } from '../base/errors.ts'
 import type { Section } from './section.ts'
 import { varintAt, varintSize, varlongAt } from './walk.ts'
 
-/** A position in a records section; fields describe the record that `next` stepped to. */
+/** A cursor whose fields describe the current record. `next` overwrites them. */
 export class RecordCursor {
-  /** The section's bytes; every `…At` below is a position in them. */
+  /** The underlying buffer. All `…At` fields are positions in it. */
   readonly bytes: Uint8Array
   /** Index of the record in its batch; -1 before the first `next`. */
   index = -1
-  /** Where the record begins, its length included, and where it ends. */
+  /** The record, including its length prefix, occupies `[recordAt, recordEnd)`. */
   recordAt = 0
   recordEnd: number
   attributes = 0
   timestampDelta = 0
   offsetDelta = -1
   keyAt = 0
-  /** Bytes of the key; -1 when it is null. */
+  /** The key's length, or -1 for a null key. */
   keyLength = -1
   valueAt = 0
-  /** Bytes of the value; -1 when it is null. */
+  /** The value's length, or -1 for a null value. */
   valueLength = -1
   headerCount = 0
-  /** Where the first header begins. */
+  /** The position of the first header. */
   headersAt = 0
   readonly #end: number
   readonly #count: number
-  readonly #open: boolean
+  readonly #allowsTrailingBytes: boolean
   #at: number
 
   constructor(section: Section) {
@@ -38,13 +37,13 @@ export class RecordCursor {
     this.recordEnd = section.from
     this.#end = section.end
     this.#count = section.count
-    this.#open = section.open
+    this.#allowsTrailingBytes = section.allowsTrailingBytes
   }
 
-  /** Steps to the next record; false behind the last. Throws FormatError when it is malformed. */
+  /** Advances to the next record, or returns false at the end. Throws FormatError if malformed. */
   next(): boolean {
     if (this.index + 1 >= this.#count) {
-      if (this.recordEnd !== this.#end && !this.#open) {
+      if (this.recordEnd !== this.#end && !this.#allowsTrailingBytes) {
         throw new FormatError('A batch has more than its records')
       }
       return false
@@ -76,19 +75,19 @@ export class RecordCursor {
     return true
   }
 
-  /** The key: a borrowed view, or null. */
+  /** Returns a borrowed view of the key, or null. */
   key(): Uint8Array | null {
     if (this.keyLength < 0) return null
     return this.bytes.subarray(this.keyAt, this.keyAt + this.keyLength)
   }
 
-  /** The value: a borrowed view, or null. */
+  /** Returns a borrowed view of the value, or null. */
   value(): Uint8Array | null {
     if (this.valueLength < 0) return null
     return this.bytes.subarray(this.valueAt, this.valueAt + this.valueLength)
   }
 
-  /** The headers in their order, with borrowed views. */
+  /** Returns the headers in order, as borrowed views. */
   headers(): RecordHeader[] {
     const headers: RecordHeader[] = []
     this.#at = this.headersAt
@@ -129,7 +128,7 @@ export class RecordCursor {
     return value
   }
 
-  /** Steps over a field of `length` bytes (-1: null) and returns where it began. */
+  /** Skips a field of `length` bytes (-1 for null) and returns its start position. */
   #skip(length: number, stop: number): number {
     const at = this.#at
     if (length < -1) throw new FormatError('A record has a negative length')
@@ -139,7 +138,7 @@ export class RecordCursor {
   }
 }
 
-/** A record header. The key is UTF-8; both are bytes so that they stay what they were. */
+/** A record header. The UTF-8 key is kept as bytes so that it round-trips exactly. */
 export interface RecordHeader {
   readonly key: Uint8Array
   readonly value: Uint8Array | null

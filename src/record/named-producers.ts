@@ -1,11 +1,11 @@
-// Producers that a gateway knows by a name have ids that are made of it, from here on; brokers hand
-// out theirs from 0 and never come so far.
+// The producer id range for named producers. A gateway derives these ids from a client-chosen name.
+// Brokers allocate their own ids upwards from 0 and never reach this range.
 import * as header from './header.ts'
 
-/** The least id of a producer that has a name. */
+/** The smallest id of a named producer. */
 export const NAMED_PRODUCERS_FROM: number = 2 ** 52
 
-/** Whether `batch` is of such a producer and says that it has sent others before. */
+/** Whether `batch` comes from a named producer and is not its first (base sequence above 0). */
 export const hasNamedBefore = (batch: Uint8Array): boolean =>
   batch.length >= header.HEADER_BYTES &&
   header.baseSequence(batch, 0) > 0 &&

@@ -1,6 +1,6 @@
-// Which partition a record goes to. A key always goes to the same one, by the hash that the Java
-// client uses, so that keys written here meet keys written there. Records without a key stay with
-// one partition until its batch is full, then move on (KIP-480).
+// Assigns records to partitions. Keyed records use the Java client's murmur2 hash, so both map a
+// key to the same partition. Records without a key stick to one partition until its batch is full
+// (KIP-480).
 
 /** Chooses among `count` partitions. */
 export class Partitioner {
@@ -11,13 +11,13 @@ export class Partitioner {
     this.#count = count
   }
 
-  /** The partition of a record with this key. */
+  /** Returns the partition for a record with this key. */
   choose(key: Uint8Array | null): number {
     if (key === null) return this.#sticky
     return (murmur2(key) & 0x7fffffff) % this.#count
   }
 
-  /** A batch of `partition` is full: records without a key go elsewhere from now on. */
+  /** Reports a full batch. If `partition` is the sticky partition, the next one takes over. */
   moveOn(partition: number): void {
     if (partition === this.#sticky) this.#sticky = (this.#sticky + 1) % this.#count
   }

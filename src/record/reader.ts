@@ -1,7 +1,6 @@
-// Records of stored batches as plain objects, for readers that are not Kafka clients: gateway,
-// coordinators, command line. And look-ups by time inside one batch, exact to the record. Bytes
-// are borrowed views of the batch, or of memory of their own when it was compressed. What a
-// control record means is `control.ts`'s business; this file hands it out like any other.
+// Decodes stored batches into record objects for the gateway, coordinators and the CLI, and
+// searches a batch by timestamp. Keys and values are views into the batch, or into a new buffer if
+// the batch is compressed. Control records are returned like any others. control.ts decodes them.
 import type { Offset } from '../base/units.ts'
 import { RecordCursor } from './cursor.ts'
 import type { RecordHeader } from './cursor.ts'
@@ -9,7 +8,7 @@ import * as header from './header.ts'
 import { recordsSection } from './section.ts'
 import type { SectionSource } from './section.ts'
 
-/** One record. Null and empty are different things; headers keep their order and repeats. */
+/** A decoded record. Null is distinct from empty. Headers keep their order and duplicates. */
 export interface BatchRecord {
   readonly offset: Offset
   /** Milliseconds since 1970, -1 for none; the append time in a LogAppendTime batch. */
@@ -17,19 +16,19 @@ export interface BatchRecord {
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: readonly RecordHeader[]
-  /** The record's own attributes: unused by Kafka, 0. */
+  /** Record-level attributes. Kafka does not use them and writes 0. */
   readonly attributes: number
 }
 
-/** A record found by its time. */
+/** The result of a timestamp search. */
 export interface TimedRecord {
   readonly offset: Offset
   readonly timestampMs: number
 }
 
 /**
- * The records of the whole batch at `at`, one by one. Throws FormatError, when called or on the
- * way, at the first thing malformed or above the bound. Does not check the CRC.
+ * Yields the records of the batch at `at`. Iteration throws FormatError if the batch is malformed
+ * or exceeds the decompression limit. Does not verify the CRC.
  */
 export function* readBatch(
   bytes: Uint8Array,
@@ -52,9 +51,8 @@ export function* readBatch(
 }
 
 /**
- * The first record of the batch at `at`, at offset `from` or behind it, whose timestamp is
- * `timestampMs` or later; null when there is none. Batches whose max timestamp is smaller are not
- * decompressed. Throws as `readBatch`.
+ * Returns the first record with offset ≥ `from` and timestamp ≥ `timestampMs` in the batch at `at`,
+ * or null. Skips decompression if the batch's max timestamp is smaller. Throws like `readBatch`.
  */
 export function findTimestampInBatch(
   bytes: Uint8Array,
@@ -77,9 +75,8 @@ export function findTimestampInBatch(
 }
 
 /**
- * The first record with the largest timestamp of those in the batch at `at` that stand at offset
- * `from` or behind it; null when there are none or none of them has a timestamp. Throws as
- * `readBatch`.
+ * Returns the first record with the largest timestamp among those with offset ≥ `from` in the batch
+ * at `at`. Returns null if none of them has a timestamp. Throws like `readBatch`.
  */
 export function maxTimestampInBatch(
   bytes: Uint8Array,
@@ -89,11 +86,11 @@ export function maxTimestampInBatch(
 ): TimedRecord | null {
   const times = timesOf(bytes, at)
   const cursor = new RecordCursor(recordsSection(bytes, at, source))
-  const leastDelta = from - header.baseOffset(bytes, at)
+  const minDelta = from - header.baseOffset(bytes, at)
   let max: number = header.NONE
   let maxDelta = -1
   while (cursor.next()) {
-    if (cursor.offsetDelta < leastDelta) continue
+    if (cursor.offsetDelta < minDelta) continue
     const time = times.fixed ?? times.base + cursor.timestampDelta
     if (time <= max) continue
     max = time
@@ -103,7 +100,7 @@ export function maxTimestampInBatch(
   return { offset: (header.baseOffset(bytes, at) + maxDelta) as Offset, timestampMs: max }
 }
 
-/** What the records' times count from, or the one time they all have. */
+/** Returns the base timestamp and, for LogAppendTime, the timestamp shared by all records. */
 function timesOf(bytes: Uint8Array, at: number): { base: number; fixed: number | null } {
   const base = header.baseTimestamp(bytes, at)
   const appended = header.timestampType(bytes, at) === 'append'

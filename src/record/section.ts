@@ -1,37 +1,37 @@
-// The records section of a batch, plain: where it lies, or what it decompresses to. The two ports
-// that batches need are named here once. It knows nothing of single records.
+// Locates the records section of a batch and decompresses it if necessary. cursor.ts parses the
+// individual records. This file also declares the ports that batch code depends on.
 import { FormatError } from '../base/errors.ts'
 import type { Compression } from '../ports/compression.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import { HEADER_BYTES, MAGIC, batchLength, codec, magic, recordCount } from './header.ts'
 
-/** What making and checking batches needs of the platform. */
+/** The ports needed to build and validate batches. */
 export interface RecordTools {
   readonly crypto: Pick<Crypto, 'crc32c'>
   readonly compression: Compression
 }
 
-/** A source of plain records sections: how to decompress, and to how many bytes at most. */
+/** The decompressor and its output limit. */
 export interface SectionSource {
   readonly compression: Compression
-  /** Most bytes that a compressed section may become. */
+  /** The maximum decompressed size of a section in bytes. */
   readonly decompressedMax: number
 }
 
-/** `count` uncompressed records in `bytes[from, end)`, borrowed from the batch if it was plain. */
+/** `count` records at `bytes[from, end)`. For an uncompressed batch, `bytes` is borrowed. */
 export interface Section {
   readonly bytes: Uint8Array
   readonly from: number
   readonly end: number
   readonly count: number
-  /** Whether bytes may follow the last record: Kafka ignores some behind compressed records. */
-  readonly open: boolean
+  /** Whether bytes may follow the last record. Kafka tolerates some in compressed batches. */
+  readonly allowsTrailingBytes: boolean
 }
 
 /**
- * The plain records section of the whole magic-2 batch at `at`. Throws FormatError when the batch
- * does not fit its bytes, has another magic, a negative count or a codec that does not exist, or
- * when its records do not decompress within the bound. Does not check the CRC.
+ * Returns the uncompressed records section of the batch at `at`. Throws FormatError if the batch is
+ * truncated, has an invalid magic, count or codec, or does not decompress within the limit. Does
+ * not verify the CRC.
  */
 export function recordsSection(bytes: Uint8Array, at: number, source: SectionSource): Section {
   if (bytes.length - at < HEADER_BYTES) throw new FormatError('A batch header is cut off')
@@ -44,8 +44,8 @@ export function recordsSection(bytes: Uint8Array, at: number, source: SectionSou
   const from = at + HEADER_BYTES
   const end = at + length
   const name = codec(bytes, at)
-  if (name === 'none' || count === 0) return { bytes, from, end, count, open: false }
+  if (name === 'none' || count === 0) return { bytes, from, end, count, allowsTrailingBytes: false }
   const view = bytes.subarray(from, end)
   const plain = source.compression.decompress(name, view, source.decompressedMax)
-  return { bytes: plain, from: 0, end: plain.length, count, open: true }
+  return { bytes: plain, from: 0, end: plain.length, count, allowsTrailingBytes: true }
 }

@@ -1,9 +1,9 @@
-// Whether one batch from a producer may be appended, by the rules of Apache Kafka 4.3's broker
-// (ProduceRequest.validateRecords, UnifiedLog.analyzeAndValidateRecords, LogValidator), stricter
-// where Kafka trusts: offset deltas and record lengths are checked for plain batches too. The
-// answer is written into an object that the caller reuses, so an accepted batch costs no
-// allocation but the view its checksum needs. It changes no byte of the batch and knows nothing
-// of sequences, epochs and offsets that were appended before.
+// Validates a produced batch by the rules of Apache Kafka 4.3 (ProduceRequest.validateRecords,
+// UnifiedLog.analyzeAndValidateRecords, LogValidator). Unlike Kafka, it also checks offset deltas
+// and record lengths in uncompressed batches.
+//
+// The result goes into a reusable object, so accepting an uncompressed batch allocates only one
+// view. Validation never modifies the batch. The log checks sequences and epochs on append.
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { FormatError } from '../base/errors.ts'
@@ -15,15 +15,15 @@ import type { TimestampType } from './header.ts'
 import type { RecordTools, Section } from './section.ts'
 import { Walk, walkRecords } from './walk.ts'
 
-/** What the topic and the moment allow. */
+/** The topic settings and request context that a batch is validated against. */
 export interface BatchRules {
-  /** `max.message.bytes`: most bytes of a batch as it arrives, header included. */
+  /** `max.message.bytes`: the maximum size of a batch as received, including its header. */
   readonly maxBytes: number
-  /** Most bytes of a batch's records once decompressed. */
+  /** The maximum decompressed size of a batch's records. */
   readonly decompressedMax: number
-  /** Whether `cleanup.policy` contains compact: then every record needs a key. */
+  /** Whether `cleanup.policy` includes compact, which requires a key on every record. */
   readonly compacted: boolean
-  /** `message.timestamp.type`. With `append` the records' own timestamps are not judged. */
+  /** `message.timestamp.type`. With `append`, the timestamp bounds below do not apply. */
   readonly timestampType: TimestampType
   /** `message.timestamp.before.max.ms`; Infinity for no bound. */
   readonly beforeMaxMs: number
@@ -35,42 +35,43 @@ export interface BatchRules {
   readonly produceVersion: number
 }
 
-/** How many indexes of bad records an answer names at most. */
+/** The maximum number of invalid records that a response lists. */
 export const BAD_INDEXES_MAX = 100
 
 const NO_INDEXES: readonly number[] = []
 
-/** The answer to one `validateBatch`; reused from batch to batch. */
+/** The reusable result of `validateBatch`. */
 export class BatchVerdict {
-  /** 0, or the code with which the batch is refused; then only message and indexes count. */
+  /** The error code, or 0 if accepted. After an error only `message` and `badIndexes` are valid. */
   code = 0
-  /** Why, for the client; null when accepted. */
+  /** The error message for the client, or null if accepted. */
   message: string | null = null
-  /** Indexes of the records to blame, at most BAD_INDEXES_MAX; empty when it is the batch. */
+  /** The indexes of up to BAD_INDEXES_MAX invalid records. Empty for a batch-level error. */
   badIndexes: readonly number[] = NO_INDEXES
-  /** Last offset minus base offset: the batch takes this and one more offsets. */
+  /** The last offset minus the base offset. */
   lastOffsetDelta = 0
   codec: Codec = 'none'
-  /** True maximum of the records' timestamps, -1 when they have none. */
+  /** The largest record timestamp, or -1 if no record has one. */
   maxTimestamp = -1
-  /** Offset delta of the first record that has it. */
+  /** The offset delta of the first record with `maxTimestamp`. */
   maxTimestampDelta = 0
-  /** Whether the header says another maximum, so that it must be corrected before appending. */
+  /** True if the header's max timestamp is wrong and must be corrected before the append. */
   maxTimestampDiffers = false
-  /** Id of the idempotent producer, or -1 with `producerEpoch` and `baseSequence` meaningless. */
+  /** The idempotent producer's id. If it is -1, ignore `producerEpoch` and `baseSequence`. */
   producerId = -1
   producerEpoch = -1
   baseSequence = -1
   transactional = false
-  /** Scratch of the walk. */
+  /** Scratch state for `walkRecords`. */
   readonly walk: Walk = new Walk()
 }
 
 /**
- * Judges the one batch that `bytes` must be: magic 2, base offset 0, within the size limit, CRC
- * right, counts consistent, neither control batch nor timed by a broker, every record well formed
- * after bounded decompression, keys and timestamps as the rules ask. Returns whether it may be
- * appended; `verdict` says all else.
+ * Returns whether `bytes` may be appended, and stores the details in `verdict`. It checks that:
+ * - `bytes` is exactly one batch with magic 2 and base offset 0, within the size limit
+ * - the CRC and the record count are correct
+ * - no broker-only attribute, such as control or LogAppendTime, is set
+ * - every record is well formed, with a key and timestamp that satisfy `rules`
  */
 export function validateBatch(
   bytes: Uint8Array,
@@ -86,7 +87,7 @@ export function validateBatch(
   )
 }
 
-function refuse(
+function reject(
   verdict: BatchVerdict,
   code: ErrorCode,
   message: string,
@@ -99,56 +100,56 @@ function refuse(
   return false
 }
 
-/** Bytes up to and including the magic, which all formats have in the same places. */
+/** The bytes up to and including the magic, which has the same position in all formats. */
 const TO_MAGIC_BYTES = header.Field.magic + 1
 /** Smallest value of the length field in any format. */
 const LENGTH_MIN = 14
 
-/** What can be said before the checksum was verified. */
+/** Checks length, magic, codec and base offset, before the checksum is verified. */
 function checkFrame(bytes: Uint8Array, rules: BatchRules, verdict: BatchVerdict): boolean {
   if (bytes.length < TO_MAGIC_BYTES) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Partition entry holds no record batch')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Partition entry holds no record batch')
   }
   const length = header.batchLength(bytes, 0)
   if (length < LENGTH_MIN + header.PREFIX_BYTES) {
-    return refuse(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch length is too small')
+    return reject(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch length is too small')
   }
   const magic = header.magic(bytes, 0)
   if (magic < 0 || magic > header.MAGIC) {
-    return refuse(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch magic is unknown')
+    return reject(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch magic is unknown')
   }
   if (length > bytes.length) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Record batch is cut off')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Record batch is cut off')
   }
   if (magic !== header.MAGIC) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Record batch must have magic 2')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Record batch must have magic 2')
   }
   if (length < header.HEADER_BYTES) {
-    return refuse(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch is shorter than its header')
+    return reject(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch is shorter than its header')
   }
   const codec = CODECS[header.codecNumber(bytes, 0)]
   if (codec === undefined) {
-    return refuse(verdict, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, 'Codec is unknown')
+    return reject(verdict, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, 'Codec is unknown')
   }
   if (codec === 'zstd' && rules.produceVersion < 7) {
-    return refuse(
+    return reject(
       verdict,
       ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
       'Produce requests below version 7 may not use zstd',
     )
   }
   if (length < bytes.length) {
-    return refuse(
+    return reject(
       verdict,
       ErrorCode.INVALID_RECORD,
       'Partition entry must hold exactly one record batch',
     )
   }
   if (header.int32At(bytes, 0) !== 0 || header.int32At(bytes, 4) !== 0) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Base offset of a produced batch must be 0')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Base offset of a produced batch must be 0')
   }
   if (length > rules.maxBytes) {
-    return refuse(verdict, ErrorCode.MESSAGE_TOO_LARGE, 'Batch exceeds max.message.bytes')
+    return reject(verdict, ErrorCode.MESSAGE_TOO_LARGE, 'Batch exceeds max.message.bytes')
   }
   verdict.codec = codec
   return true
@@ -157,31 +158,31 @@ function checkFrame(bytes: Uint8Array, rules: BatchRules, verdict: BatchVerdict)
 function checkChecksum(bytes: Uint8Array, tools: RecordTools, verdict: BatchVerdict): boolean {
   const covered = bytes.subarray(header.Field.attributes)
   if (tools.crypto.crc32c(covered) === header.crc(bytes, 0)) return true
-  return refuse(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch checksum does not match its bytes')
+  return reject(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch checksum does not match its bytes')
 }
 
-/** Counts, attributes and producer fields. */
+/** Checks the record count, attributes and producer fields. */
 function checkHeader(bytes: Uint8Array, verdict: BatchVerdict): boolean {
   const lastOffsetDelta = header.lastOffsetDelta(bytes, 0)
   const count = header.recordCount(bytes, 0)
   if (count <= 0 || lastOffsetDelta !== count - 1) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Record count does not match offset range')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Record count does not match offset range')
   }
   const attributes = header.attributes(bytes, 0)
   if (attributes & header.Attribute.control) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Clients may not write control records')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Clients may not write control records')
   }
   if (attributes & header.Attribute.deleteHorizon) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Clients may not set a delete horizon')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Clients may not set a delete horizon')
   }
   if (attributes & header.Attribute.logAppendTime) {
-    return refuse(verdict, ErrorCode.INVALID_TIMESTAMP, 'Clients may not set LogAppendTime')
+    return reject(verdict, ErrorCode.INVALID_TIMESTAMP, 'Clients may not set LogAppendTime')
   }
   if (!header.isSafeInt64At(bytes, header.Field.producerId)) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Producer id is out of range')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Producer id is out of range')
   }
   if (!header.isSafeInt64At(bytes, header.Field.baseTimestamp)) {
-    return refuse(verdict, ErrorCode.INVALID_TIMESTAMP, 'Base timestamp is out of range')
+    return reject(verdict, ErrorCode.INVALID_TIMESTAMP, 'Base timestamp is out of range')
   }
   verdict.lastOffsetDelta = lastOffsetDelta
   verdict.producerId = header.producerId(bytes, 0)
@@ -190,10 +191,10 @@ function checkHeader(bytes: Uint8Array, verdict: BatchVerdict): boolean {
   verdict.transactional = (attributes & header.Attribute.transactional) !== 0
   if (verdict.producerId < 0) {
     if (!verdict.transactional) return true
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Transactional batch has no producer id')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Transactional batch has no producer id')
   }
   if (verdict.baseSequence < 0 || verdict.producerEpoch < 0) {
-    return refuse(verdict, ErrorCode.INVALID_RECORD, 'Producer epoch or sequence is negative')
+    return reject(verdict, ErrorCode.INVALID_RECORD, 'Producer epoch or sequence is negative')
   }
   return true
 }
@@ -209,7 +210,7 @@ function checkRecords(
   if (verdict.codec !== 'none') {
     const decompressed = decompress(bytes, verdict.codec, rules, tools)
     if (decompressed === null) {
-      return refuse(
+      return reject(
         verdict,
         ErrorCode.INVALID_RECORD,
         'Records do not decompress within the limit for their codec',
@@ -222,16 +223,16 @@ function checkRecords(
   const count = verdict.lastOffsetDelta + 1
   if (!walkRecords(plain, from, plain.length, count, walk)) {
     const indexes = walk.faultIndex < count ? [walk.faultIndex] : NO_INDEXES
-    return refuse(verdict, ErrorCode.INVALID_RECORD, walk.fault ?? 'Records are malformed', indexes)
+    return reject(verdict, ErrorCode.INVALID_RECORD, walk.fault ?? 'Records are malformed', indexes)
   }
   const base = header.baseTimestamp(bytes, 0)
   const max = base + walk.maxDelta
   if (!Number.isSafeInteger(max) || !Number.isSafeInteger(base + walk.minDelta)) {
-    return refuse(verdict, ErrorCode.INVALID_TIMESTAMP, 'Timestamp of a record is out of range')
+    return reject(verdict, ErrorCode.INVALID_TIMESTAMP, 'Timestamp of a record is out of range')
   }
   const keyless = rules.compacted && walk.nullKeyIndex >= 0
-  if (keyless || !timesFit(base + walk.minDelta, max, rules)) {
-    const section = { bytes: plain, from, end: plain.length, count, open: false }
+  if (keyless || !timestampsInRange(base + walk.minDelta, max, rules)) {
+    const section = { bytes: plain, from, end: plain.length, count, allowsTrailingBytes: false }
     if (!checkEach(section, base, rules, verdict)) return false
   }
   verdict.maxTimestamp = Math.max(max, header.NONE)
@@ -245,13 +246,13 @@ function checkRecords(
   return true
 }
 
-/** Whether all timestamps of a batch lie within the bounds because the smallest and largest do. */
-function timesFit(min: number, max: number, rules: BatchRules): boolean {
+/** Whether the timestamp range `[min, max]` is within the topic's bounds. */
+function timestampsInRange(min: number, max: number, rules: BatchRules): boolean {
   if (rules.timestampType === 'append') return true
   return rules.nowMs - min <= rules.beforeMaxMs && max - rules.nowMs <= rules.afterMaxMs
 }
 
-/** The second look at every record, taken only when some record may break a rule. */
+/** Finds the offending records. This slow path runs only if the first pass suspects a violation. */
 function checkEach(
   section: Section,
   base: number,
@@ -264,20 +265,20 @@ function checkEach(
   while (cursor.next() && indexes.length < BAD_INDEXES_MAX) {
     const time = base + cursor.timestampDelta
     const keyless = rules.compacted && cursor.keyLength < 0
-    const mistimed = !keyless && time !== header.NONE && !timesFit(time, time, rules)
+    const mistimed = !keyless && time !== header.NONE && !timestampsInRange(time, time, rules)
     if (mistimed) badTime = true
     if (keyless || mistimed) indexes.push(cursor.index)
   }
   if (indexes.length === 0) return true
   if (badTime) {
-    return refuse(
+    return reject(
       verdict,
       ErrorCode.INVALID_TIMESTAMP,
       'Timestamp of a record is out of the range that the topic allows',
       indexes,
     )
   }
-  return refuse(
+  return reject(
     verdict,
     ErrorCode.INVALID_RECORD,
     'Compacted topic cannot accept a record without key',
@@ -285,7 +286,7 @@ function checkEach(
   )
 }
 
-/** The plain records, or null: this is the wall where a producer's bytes fail, and only they do. */
+/** Returns the decompressed records, or null if they are malformed or too large. */
 function decompress(
   bytes: Uint8Array,
   codec: Codec,

@@ -1,13 +1,14 @@
-// A walk over the records section of one uncompressed batch that a producer sent. It runs for every
-// record produced, so it allocates nothing, copies nothing and keeps to 32-bit arithmetic on its
-// fast paths. Every length is checked against its record's end before it is followed, and every
-// record's end against the section's. It decides whether the section is well formed and what its
-// smallest and largest timestamps are; what a topic allows is `validate.ts`'s business. Lengths and
-// offset deltas of 2^27 and more are refused as malformed: no batch that fits a request has them.
+// Checks the structure of a produced batch's uncompressed records and finds their timestamp range.
+// validate.ts applies the topic's rules to the result. This code runs for every produced record, so
+// it does not allocate or copy, and its fast path uses only 32-bit arithmetic.
 //
-// A record is: varint length, int8 attributes, varlong timestamp delta, varint offset delta,
-// varint key length (-1: null) and key, varint value length (-1: null) and value, varint header
-// count, and per header a varint key length and key, a varint value length (-1: null) and value.
+// Each field is checked against the end of its record, and each record against the end of the
+// section. Lengths and offset deltas of 2^27 or more are rejected, since no request is that large.
+//
+// Record layout (a length of -1 means null):
+//   varint length, int8 attributes, varlong timestamp delta, varint offset delta,
+//   varint key length, key, varint value length, value, varint header count,
+//   and per header: varint key length, key, varint value length, value
 import { assert } from '../base/assert.ts'
 
 /** The smallest body a record can have: six fields of one byte. */
@@ -29,13 +30,13 @@ export type WalkFault =
   | 'A record is out of order'
   | 'A batch has more bytes than its records'
 
-/** What one walk found; reused from walk to walk. Timestamps are deltas to the base timestamp. */
+/** The reusable result of `walkRecords`. Timestamps are relative to the base timestamp. */
 export class Walk {
-  /** Timestamp delta of the record walked last. */
+  /** The timestamp delta of the last record parsed by `walkRecord`. */
   delta = 0
   /** Whether that record's key is null. */
   keyIsNull = false
-  /** Null when the section is well formed. The other fields mean nothing when it is not. */
+  /** Null if the section is well formed. Otherwise only `faultIndex` is also valid. */
   fault: WalkFault = null
   /** Index of the record at fault; the record count for trailing bytes. */
   faultIndex = -1
@@ -50,13 +51,12 @@ export class Walk {
 }
 
 /**
- * Walks `count` records in `bytes[from, end)` and notes in `walk` what it finds. Offset deltas must
- * be 0, 1, 2, …; the last record must end at `end`. Returns whether the section is well formed.
+ * Checks `count` records in `bytes[from, end)`, stores the result in `walk`, and returns whether
+ * they are well formed. Offset deltas must be 0, 1, 2, … and the last record must end at `end`.
  *
- * The loop takes a record only when it has the usual shape: numbers of one or two bytes and no
- * headers. It gives every other record to `walkRecord`, which alone tells unusual from malformed.
- * It is long because it is inlined by hand: calls in it, or checks it can do without, double its
- * time, and it runs for every record that is produced.
+ * The fast path handles records with one- or two-byte varints and no headers. Any other record goes
+ * to `walkRecord`, which decides whether it is malformed. The loop is inlined by hand, because
+ * calls or redundant checks double its run time.
  */
 export function walkRecords(
   bytes: Uint8Array,
@@ -74,23 +74,23 @@ export function walkRecords(
   let nullKeyIndex = -1
   for (let index = 0; index < count; index++) {
     const recordAt = at
-    usual: {
-      // Length. With six bytes behind it, all up to the first byte of the key length are there.
-      if (end - at < 2 + BODY_BYTES_MIN) break usual
+    fastPath: {
+      // Length. A body of six bytes makes every read up to the key length's first byte safe.
+      if (end - at < 2 + BODY_BYTES_MIN) break fastPath
       let raw = bytes[at++] as number
       if (raw > 0x7f) {
         const second = bytes[at++] as number
-        if (second > 0x7f) break usual
+        if (second > 0x7f) break fastPath
         raw = (raw & 0x7f) | (second << 7)
       }
       const stop = at + unzigzag(raw)
-      if (stop > end || stop - at < BODY_BYTES_MIN) break usual
-      // Timestamp delta, behind one byte of attributes that nothing uses.
+      if (stop > end || stop - at < BODY_BYTES_MIN) break fastPath
+      // Timestamp delta, after the unused attributes byte.
       raw = bytes[at + 1] as number
       at += 2
       if (raw > 0x7f) {
         const second = bytes[at++] as number
-        if (second > 0x7f) break usual
+        if (second > 0x7f) break fastPath
         raw = (raw & 0x7f) | (second << 7)
       }
       const delta = unzigzag(raw)
@@ -98,32 +98,32 @@ export function walkRecords(
       raw = bytes[at++] as number
       if (raw > 0x7f) {
         const second = bytes[at++] as number
-        if (second > 0x7f) break usual
+        if (second > 0x7f) break fastPath
         raw = (raw & 0x7f) | (second << 7)
       }
-      if (raw !== index << 1 || at + 2 >= stop) break usual
+      if (raw !== index << 1 || at + 2 >= stop) break fastPath
       // Key.
       raw = bytes[at++] as number
       if (raw > 0x7f) {
         const second = bytes[at++] as number
-        if (second > 0x7f) break usual
+        if (second > 0x7f) break fastPath
         raw = (raw & 0x7f) | (second << 7)
       }
       const keyIsNull = raw === 1
       if ((raw & 1) === 0) at += raw >>> 1
-      else if (!keyIsNull) break usual
+      else if (!keyIsNull) break fastPath
       // Value.
-      if (at + 1 >= stop) break usual
+      if (at + 1 >= stop) break fastPath
       raw = bytes[at++] as number
       if (raw > 0x7f) {
         const second = bytes[at++] as number
-        if (second > 0x7f) break usual
+        if (second > 0x7f) break fastPath
         raw = (raw & 0x7f) | (second << 7)
       }
       if ((raw & 1) === 0) at += raw >>> 1
-      else if (raw !== 1) break usual
-      // No headers: the one byte 0 at the record's end.
-      if (at !== stop - 1 || bytes[at] !== 0) break usual
+      else if (raw !== 1) break fastPath
+      // The last byte must be a header count of 0.
+      if (at !== stop - 1 || bytes[at] !== 0) break fastPath
       at = stop
       if (keyIsNull && nullKeyIndex < 0) nullKeyIndex = index
       if (index > 0) {
@@ -161,8 +161,8 @@ export function walkRecords(
 }
 
 /**
- * Walks the record that begins at `from`, in full. Notes its timestamp delta and whether its key is
- * null; returns where it ends, or -1 after noting the fault.
+ * The slow path. Parses the record at `from`, sets `walk.delta` and `walk.keyIsNull`, and returns
+ * the record's end. If the record is malformed, sets `walk.fault` and returns -1.
  */
 function walkRecord(
   bytes: Uint8Array,
@@ -179,7 +179,7 @@ function walkRecord(
   if (stop > end) return fail(walk, LONG, index)
   if (stop - at < BODY_BYTES_MIN) return fail(walk, SHORT, index)
 
-  at++ // attributes of the record, which nothing uses
+  at++ // Skip the unused attributes byte.
   const size = varintSize(bytes, at, stop, 10)
   if (size < 0) return fail(walk, NUMBER, index)
   walk.delta = size < 5 ? varintAt(bytes, at, size) : varlongAt(bytes, at, size)
@@ -207,14 +207,14 @@ function walkRecord(
   return stop
 }
 
-/** The integer that a zigzag code of 28 bits stands for. */
+/** Decodes a zigzag value of up to 28 bits. */
 function unzigzag(raw: number): number {
   return (raw >>> 1) ^ -(raw & 1)
 }
 
 /**
- * The unsigned varint at `at` as `value << 3 | size`, so that one small integer carries both; -1
- * when it does not end before `stop` or takes more than four bytes (28 bits).
+ * Reads the unsigned varint at `at` and returns `value << 3 | size`, which avoids an allocation.
+ * Returns -1 if the varint runs past `stop` or is longer than four bytes.
  */
 function packedAt(bytes: Uint8Array, at: number, stop: number): number {
   if (at >= stop) return -1
@@ -240,14 +240,14 @@ function fail(walk: Walk, fault: WalkFault, index: number): number {
   return -1
 }
 
-/** What `skipHeaders` answers as -1, -2 and -3. */
+/** The faults for the return values -1, -2 and -3 of `skipHeaders`. */
 const headerFaults: readonly WalkFault[] = [
   'A record is shorter than its fields',
   'A record has a malformed number',
   'A record has a negative length',
 ]
 
-/** Steps over headers that begin with their count at `from`; the position behind, or a fault. */
+/** Skips the header count and headers at `from`. Returns their end, or a negative fault code. */
 function skipHeaders(bytes: Uint8Array, from: number, stop: number): number {
   let at = from
   const countSize = varintSize(bytes, at, stop, 5)
@@ -255,7 +255,7 @@ function skipHeaders(bytes: Uint8Array, from: number, stop: number): number {
   const count = varintAt(bytes, at, countSize)
   if (count < 0) return -3
   at += countSize
-  // A header takes two bytes or more: a count that lies is found before it is counted to.
+  // Each header takes at least two bytes, so an impossible count is rejected before the loop.
   if (count > (stop - at) / 2) return -1
   for (let header = 0; header < count; header++) {
     if (at >= stop) return -1
@@ -275,15 +275,15 @@ function skipHeaders(bytes: Uint8Array, from: number, stop: number): number {
 }
 
 /**
- * How many bytes the varint at `at` takes; -1 when it does not end before `end` or within `most`
- * bytes (5 for 32 bits, 10 for 64), or has bits beyond its width.
+ * Returns the length of the varint at `at`. Returns -1 if it runs past `end`, is longer than
+ * `bytesMax` (5 for 32 bits, 10 for 64), or overflows its width.
  */
-export function varintSize(bytes: Uint8Array, at: number, end: number, most: number): number {
-  const room = end - at < most ? end - at : most
+export function varintSize(bytes: Uint8Array, at: number, end: number, bytesMax: number): number {
+  const room = end - at < bytesMax ? end - at : bytesMax
   for (let i = 0; i < room; i++) {
     const byte = bytes[at + i] as number
     if (byte < 0x80) {
-      if (i === 4 && most === 5 && byte > 0x0f) return -1
+      if (i === 4 && bytesMax === 5 && byte > 0x0f) return -1
       if (i === 9 && byte > 1) return -1
       return i + 1
     }
@@ -291,7 +291,7 @@ export function varintSize(bytes: Uint8Array, at: number, end: number, most: num
   return -1
 }
 
-/** The zigzag varint of 32 bits that takes `size` bytes at `at`, as `varintSize` found. */
+/** Decodes the 32-bit zigzag varint at `at`. `size` must come from `varintSize`. */
 export function varintAt(bytes: Uint8Array, at: number, size: number): number {
   let raw = (bytes[at] as number) & 0x7f
   if (size > 1) raw |= ((bytes[at + 1] as number) & 0x7f) << 7
@@ -302,8 +302,8 @@ export function varintAt(bytes: Uint8Array, at: number, size: number): number {
 }
 
 /**
- * The zigzag varint of 64 bits that takes `size` bytes at `at`, as `varintSize` found. One outside
- * ±2^53 comes out as a number that `Number.isSafeInteger` refuses.
+ * Decodes the 64-bit zigzag varint at `at`. `size` must come from `varintSize`. The caller must
+ * check the result with `Number.isSafeInteger`.
  */
 export function varlongAt(bytes: Uint8Array, at: number, size: number): number {
   const first = bytes[at] as number

@@ -1,25 +1,25 @@
-// Records lie in pieces of the write cache, or of an archive, whose edges know nothing of batches.
-// Sockets do not mind; whoever decodes batches wants each in one piece. So a batch that goes over
-// an edge is copied, and all others stay where they lie.
+// Realigns buffers to batch boundaries. Reads from the write cache or the archive return buffers
+// that may split a batch. Sockets accept that, but decoders need each batch to be contiguous. Only
+// batches that span a boundary are copied.
 import { assert, must } from '../base/assert.ts'
 import { HEADER_BYTES, PREFIX_BYTES, batchLength } from './header.ts'
 
-/** The same bytes, cut so that each part holds whole batches; `given` hold whole ones together. */
-export function wholeBatches(given: readonly Uint8Array[]): readonly Uint8Array[] {
-  const parts = joinNeighbours(given)
+/** Returns the same bytes with no batch split across parts. The input must not end mid-batch. */
+export function wholeBatches(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
+  const parts = mergeAdjacent(buffers)
   if (parts.length <= 1) return parts
   const whole: Uint8Array[] = []
   let index = 0
   let at = 0
   while (index < parts.length) {
     const part = must(parts[index], 'part')
-    const end = endOfWhole(part, at)
+    const end = completeBatchesEnd(part, at)
     if (end > at) whole.push(part.subarray(at, end))
     at = end
     if (end < part.length) {
-      const length = batchLength(joined(parts, index, at, PREFIX_BYTES), 0)
+      const length = batchLength(copyAcross(parts, index, at, PREFIX_BYTES), 0)
       assert(length >= HEADER_BYTES, 'A batch in the log has a header')
-      whole.push(joined(parts, index, at, length))
+      whole.push(copyAcross(parts, index, at, length))
       at += length
     }
     for (let size = part.length; index < parts.length && at >= size;) {
@@ -31,8 +31,8 @@ export function wholeBatches(given: readonly Uint8Array[]): readonly Uint8Array[
   return whole
 }
 
-/** Views that lie behind each other in the same memory, as blocks of one request do, become one. */
-function joinNeighbours(parts: readonly Uint8Array[]): readonly Uint8Array[] {
+/** Merges views that are adjacent in the same buffer, such as the blocks of one read. */
+function mergeAdjacent(parts: readonly Uint8Array[]): readonly Uint8Array[] {
   const runs: Uint8Array[] = []
   for (const part of parts) {
     const last = runs.at(-1)
@@ -44,8 +44,8 @@ function joinNeighbours(parts: readonly Uint8Array[]): readonly Uint8Array[] {
   return runs
 }
 
-/** Where the last batch ends that lies wholly in `part`, counted from the batch at `at`. */
-function endOfWhole(part: Uint8Array, at: number): number {
+/** Returns the end of the last complete batch in `part`, scanning from the batch at `at`. */
+function completeBatchesEnd(part: Uint8Array, at: number): number {
   let end = at
   while (part.length - end >= PREFIX_BYTES) {
     const next = end + batchLength(part, end)
@@ -56,8 +56,8 @@ function endOfWhole(part: Uint8Array, at: number): number {
   return end
 }
 
-/** A copy of `count` bytes from `parts[index][at]` on. */
-function joined(
+/** Copies `count` bytes, starting at `parts[index][at]`. */
+function copyAcross(
   parts: readonly Uint8Array[],
   index: number,
   at: number,

@@ -1,11 +1,11 @@
-// A batch that is written record by record is the one that the builder makes of all at once.
+// Tests that BatchWriter produces the same bytes as buildBatch.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import type { BatchOptions } from '../../src/record/builder.ts'
 import { NOW, anyRecords, build, tools, utf8 } from './support.ts'
 
-test('BatchWriter writes byte for byte what buildBatch does, again and again', () => {
+test('BatchWriter matches buildBatch byte for byte, also when reused', () => {
   const writer = new BatchWriter(tools.crypto)
   const senders = fc.constantFrom<BatchOptions>(
     {},
@@ -15,7 +15,7 @@ test('BatchWriter writes byte for byte what buildBatch does, again and again', (
     fc.property(anyRecords, senders, (records, sender) => {
       writer.reset()
       for (const { timestampMs, key, value, headers = [] } of records) {
-        // The value as a range of other bytes.
+        // Embed the value in a larger buffer.
         const bytes = value === null ? null : Uint8Array.of(1, 2, ...value, 3)
         const range = value === null ? { from: 0, end: 0 } : { from: 2, end: 2 + value.length }
         writer.put({ timestampMs, key, bytes, headers, ...range })
@@ -28,7 +28,7 @@ test('BatchWriter writes byte for byte what buildBatch does, again and again', (
   )
 })
 
-test('BatchWriter takes values far larger than its memory', () => {
+test('BatchWriter grows for values larger than its buffer', () => {
   const writer = new BatchWriter(tools.crypto)
   const bytes = new Uint8Array(3_000_000).fill(7)
   const timestampMs = NOW

@@ -1,4 +1,4 @@
-// Built batches: golden bytes, and reading back what was built.
+// Tests the batch builder against golden bytes and with round trips.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'
@@ -70,7 +70,7 @@ describe('buildBatch()', () => {
     )
   })
 
-  test('keeps gaps and an end behind the last record, as compaction needs', () => {
+  test('preserves offset gaps and the last offset delta for compaction', () => {
     const [first, second] = plainRecords(2)
     if (first === undefined || second === undefined) throw new Error('no records')
     const records = [
@@ -111,7 +111,7 @@ describe('recompress()', () => {
     },
   )
 
-  test('from plain is what the builder gives', () => {
+  test('of an uncompressed batch matches the builder', () => {
     const made = recompress(build(plainRecords(9)), 'zstd', tools, 1 << 20)
     expect(made).toEqual(build(plainRecords(9), { codec: 'zstd' }))
   })

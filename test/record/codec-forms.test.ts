@@ -1,5 +1,5 @@
-// Every framing of the four codecs against Kafka's verdict on it: what is accepted from a producer,
-// and that the records of an accepted batch can be read again, on every runtime's codecs.
+// Tests every framing of the four codecs with each runtime's decoders. Validation must agree with
+// Kafka, and every accepted batch must be readable.
 import { describe, expect, test } from 'vitest'
 import { createScriptCompression } from '../../adapters/compression/script.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -8,7 +8,7 @@ import { readBatch } from '../../src/record/reader.ts'
 import { CODEC_FORMS } from './codec-forms.ts'
 import { judge, plainRecords } from './support.ts'
 
-/** Kafka ignores a second zstd frame that is cut off. Here cut data is always refused. */
+/** Kafka ignores a truncated second zstd frame. Stratalog rejects it. */
 const STRICTER = new Set(['zstd: a cut frame behind'])
 
 const compressions = [

@@ -1,6 +1,6 @@
-// Compressed records sections in every framing that the four codecs allow, and some that they do
-// not. `kafka` says whether Apache Kafka's own reader gives all records of the batch; the lane of
-// Java clients (test/lanes/java) holds this table against that reader.
+// Fixtures of valid and invalid framings for the four codecs. `kafka` records whether Apache
+// Kafka's reader returns all records of the batch. test/lanes/java verifies that against the real
+// reader.
 import { crc32, deflateRawSync, gzipSync, zstdCompressSync, constants } from 'node:zlib'
 import { snappyCompress } from '@platformatic/wasm-utils'
 import { xerialFrame } from '../../src/base/codecs/snappy.ts'

@@ -1,4 +1,4 @@
-// A short turn of the fuzz targets on every test run; the fuzz lane runs them for long.
+// A smoke test of the record and compression fuzz targets. The fuzz lane runs them for longer.
 import fc from 'fast-check'
 import { test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'

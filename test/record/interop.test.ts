@@ -1,5 +1,4 @@
-// Agreement with two other encoders of record batches, kafkajs's and @platformatic/kafka's: what
-// they make validates and reads back equal, and they read what we make.
+// Tests batch compatibility with kafkajs and @platformatic/kafka, in both directions.
 import { createRequire } from 'node:module'
 import { Reader, createRecordsBatch, readRecordsBatch } from '@platformatic/kafka'
 import fc from 'fast-check'

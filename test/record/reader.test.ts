@@ -1,4 +1,4 @@
-// Reading stored batches, looking up by time inside them, and transaction markers.
+// Tests batch decoding, timestamp search within a batch, and transaction markers.
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { CODECS } from '../../src/ports/compression.ts'
@@ -14,7 +14,7 @@ const timed = (times: number[], codec: (typeof CODECS)[number] = 'none'): Uint8A
   )
 
 describe('readBatch()', () => {
-  test('refuses every truncation and every lie about lengths and counts', () => {
+  test('rejects every truncation and every wrong length or count', () => {
     const batch = build(plainRecords(3))
     for (let end = 0; end < batch.length; end++) {
       expect(() => readAll(batch.subarray(0, end)), String(end)).toThrow(FormatError)
@@ -28,7 +28,7 @@ describe('readBatch()', () => {
     expect(() => readAll(altered(batch, (view) => view.setInt16(21, 6)))).toThrow(FormatError)
   })
 
-  test('keeps to the bound', () => {
+  test('enforces the decompression limit', () => {
     const batch = build(plainRecords(100), { codec: 'zstd' })
     const tight = { ...source, decompressedMax: 500 }
     expect(() => [...readBatch(batch, 0, tight)]).toThrow(FormatError)
@@ -123,7 +123,7 @@ describe('endTransactionMarker()', () => {
     expect(readEndTransaction(record)).toEqual({ outcome, coordinatorEpoch: 12 })
   })
 
-  test('is told from other control records and from noise', () => {
+  test('is distinguished from other control records and malformed ones', () => {
     const bytes = (...values: number[]): Uint8Array => Uint8Array.from(values)
     expect(readEndTransaction({ key: bytes(0, 0, 0, 2), value: bytes() })).toBeNull()
     expect(

@@ -1,4 +1,4 @@
-// Batches for tests: builders with the platform's tools, hex, and generators of records.
+// Helpers that build, modify and validate record batches in tests.
 import fc from 'fast-check'
 import { crc32cRange } from '../../src/base/crc32c.ts'
 import { createCompression } from '../../src/platform/compression.ts'
@@ -12,7 +12,7 @@ import { BatchVerdict, validateBatch, type BatchRules } from '../../src/record/v
 export const tools: RecordTools = { crypto: createCrypto(), compression: createCompression() }
 export const source: SectionSource = { compression: tools.compression, decompressedMax: 1 << 24 }
 
-/** A moment, and rules that allow everything at it. */
+/** The fixed current time of these tests. */
 export const NOW = 1_700_000_000_000
 export const RULES: BatchRules = {
   maxBytes: 1_048_588,
@@ -30,7 +30,7 @@ export const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text)
 export const build = (records: readonly NewRecord[], options: BatchOptions = {}): Uint8Array =>
   buildBatch(records, options, tools)
 
-/** Records `count` long, a second apart, ending at NOW. */
+/** Returns `count` records one second apart, ending at NOW. */
 export const plainRecords = (count: number): NewRecord[] =>
   Array.from({ length: count }, (_, i) => ({
     timestampMs: NOW - (count - 1 - i) * 1000,
@@ -38,7 +38,7 @@ export const plainRecords = (count: number): NewRecord[] =>
     value: utf8(`value ${i} ${'x'.repeat(i % 90)}`),
   }))
 
-/** The verdict on `bytes` under RULES with changes. */
+/** Validates `bytes` under RULES with the given overrides. */
 export function judge(bytes: Uint8Array, changes: Partial<BatchRules> = {}): BatchVerdict {
   const verdict = new BatchVerdict()
   const accepted = validateBatch(bytes, { ...RULES, ...changes }, tools, verdict)
@@ -46,7 +46,7 @@ export function judge(bytes: Uint8Array, changes: Partial<BatchRules> = {}): Bat
   return verdict
 }
 
-/** `bytes` changed by `change` and with the right checksum again. */
+/** Applies `change` to a batch and recomputes its checksum. */
 export function altered(
   bytes: Uint8Array,
   change: (view: DataView, bytes: Uint8Array) => void,

@@ -1,4 +1,4 @@
-// Which produced batches are accepted, and with which error the others are refused.
+// Tests the validation of produced batches and the error code of each rejection.
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
@@ -24,7 +24,7 @@ const good = build(plainRecords(5))
 const refusal = (bytes: Uint8Array): number => judge(bytes).code
 
 describe('validateBatch() accepts', () => {
-  test.each(CODECS)('a batch in codec %s and tells what is in it', (codec) => {
+  test.each(CODECS)('a batch in codec %s and reports its fields', (codec) => {
     const options = {
       codec,
       producerId: 77,
@@ -48,7 +48,7 @@ describe('validateBatch() accepts', () => {
     })
   })
 
-  test('whatever the builder makes', () => {
+  test('every batch from the builder', () => {
     fc.assert(
       fc.property(anyRecords, fc.constantFrom(...CODECS), (records, codec) => {
         const verdict = judge(build(records, { codec }))
@@ -115,7 +115,7 @@ describe('validateBatch()', () => {
       const wrong = Uint8Array.from(good)
       wrong[at] = (wrong[at] as number) ^ 0x40
       const { code } = judge(wrong)
-      // Flips in the attributes may name an unknown codec before the checksum is looked at.
+      // A flipped attribute bit may select an unknown codec, which is checked before the CRC.
       if (at === Field.attributes + 1) expect(code).not.toBe(0)
       else expect(code).toBe(CORRUPT_MESSAGE)
     }
@@ -138,7 +138,7 @@ describe('validateBatch()', () => {
     expect(refusal(wrong)).toBe(INVALID_RECORD)
   })
 
-  test('refuses control batches, broker times, delete horizons and half producers [P5]', () => {
+  test('rejects broker-only attributes and incomplete producer fields [P5]', () => {
     const bits = (mask: number): Uint8Array =>
       altered(good, (view) => view.setInt16(Field.attributes, mask))
     expect(refusal(bits(Attribute.control))).toBe(INVALID_RECORD)
@@ -238,7 +238,7 @@ describe('validateBatch() on compacted topics [P8]', () => {
     expect(judge(keyed(['a', '']), { compacted: true }).code).toBe(0)
   })
 
-  test('names so many and no more', () => {
+  test('lists at most BAD_INDEXES_MAX records', () => {
     const verdict = judge(keyed(Array<null>(1000).fill(null)), { compacted: true })
     expect(verdict.badIndexes).toEqual(Array.from({ length: BAD_INDEXES_MAX }, (_, i) => i))
   })
@@ -260,12 +260,12 @@ describe('validateBatch() on timestamps [P9]', () => {
     expect(judge(timed(-1), bounds)).toMatchObject({ code: 0, maxTimestamp: -1 })
   })
 
-  test('does not judge them on LogAppendTime topics', () => {
+  test('are not checked on LogAppendTime topics', () => {
     const rules = { ...bounds, timestampType: 'append' as const }
     expect(judge(timed(5, NOW * 2), rules).code).toBe(0)
   })
 
-  test('answers times where they and keys are wrong', () => {
+  test('reports the timestamp error if keys are also missing', () => {
     const verdict = judge(timed(NOW, 5), { ...bounds, compacted: true })
     expect(verdict).toMatchObject({ code: INVALID_RECORD, badIndexes: [0, 1] })
     const mixed = build([
@@ -276,7 +276,7 @@ describe('validateBatch() on timestamps [P9]', () => {
     expect(both).toMatchObject({ code: INVALID_TIMESTAMP, badIndexes: [0, 1] })
   })
 
-  test('refuses what lies outside ±2^53', () => {
+  test('rejects values outside ±2^53', () => {
     const far = altered(good, (view) => view.setBigInt64(Field.baseTimestamp, 2n ** 62n))
     expect(refusal(far)).toBe(INVALID_TIMESTAMP)
     const edge = altered(good, (view) => view.setBigInt64(Field.baseTimestamp, 2n ** 53n - 1n))

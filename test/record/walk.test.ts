@@ -1,4 +1,4 @@
-// The walk over produced records: its fast path and its careful path must give one answer.
+// Tests that the fast and slow paths of walkRecords agree with RecordCursor.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Writer } from '../../src/base/writer.ts'
@@ -11,9 +11,15 @@ import { anyRecords, build, plainRecords } from './support.ts'
 
 const walk = new Walk()
 
-/** What a slow reading of the same bytes says: the summary, or null when they are malformed. */
-function slowly(bytes: Uint8Array, count: number): object | null {
-  const cursor = new RecordCursor({ bytes, from: 0, end: bytes.length, count, open: false })
+/** Computes the expected result with RecordCursor. Returns null for malformed input. */
+function referenceWalk(bytes: Uint8Array, count: number): object | null {
+  const cursor = new RecordCursor({
+    bytes,
+    from: 0,
+    end: bytes.length,
+    count,
+    allowsTrailingBytes: false,
+  })
   const deltas: number[] = []
   let nullKeyIndex = -1
   try {
@@ -36,25 +42,25 @@ function slowly(bytes: Uint8Array, count: number): object | null {
 }
 
 describe('walkRecords()', () => {
-  test('agrees with a slow reading of any records', () => {
+  test('agrees with RecordCursor on arbitrary records', () => {
     fc.assert(
       fc.property(anyRecords, (records) => {
         const section = build(records).subarray(HEADER_BYTES)
         expect(walkRecords(section, 0, section.length, records.length, walk)).toBe(true)
-        expect(walk).toMatchObject(slowly(section, records.length) ?? {})
+        expect(walk).toMatchObject(referenceWalk(section, records.length) ?? {})
         expect(walk.fault).toBeNull()
       }),
     )
   })
 
-  test('agrees with a slow reading of any damage', () => {
+  test('agrees with RecordCursor on corrupted records', () => {
     let refused = 0
     fc.assert(
       fc.property(anyRecords, fc.nat(), fc.nat(255), (records, where, byte) => {
         const section = Uint8Array.from(build(records).subarray(HEADER_BYTES))
         section[where % section.length] = byte
         const accepted = walkRecords(section, 0, section.length, records.length, walk)
-        const expected = slowly(section, records.length)
+        const expected = referenceWalk(section, records.length)
         expect(accepted).toBe(expected !== null)
         if (expected !== null) expect(walk).toMatchObject(expected)
         else refused++
@@ -64,7 +70,7 @@ describe('walkRecords()', () => {
     expect(refused).toBeGreaterThan(100)
   })
 
-  test('keeps to its range of larger bytes and reads nothing behind it', () => {
+  test('reads nothing outside its range', () => {
     const section = build(plainRecords(20)).subarray(HEADER_BYTES)
     const around = new Uint8Array(section.length + 40).fill(0x80)
     around.set(section, 20)
@@ -117,7 +123,7 @@ describe('walkRecords()', () => {
     expect(walk).toMatchObject({ fault, faultIndex: 0 })
   })
 
-  test('refuses a section of nothing, and takes nothing of nothing', () => {
+  test('accepts an empty section only for a count of zero', () => {
     expect(walkRecords(new Uint8Array(0), 0, 0, 1, walk)).toBe(false)
     expect(walkRecords(new Uint8Array(0), 0, 0, 0, walk)).toBe(true)
     expect(walk).toMatchObject({ maxIndex: -1, minDelta: 0, maxDelta: 0 })
