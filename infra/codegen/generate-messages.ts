@@ -1,11 +1,10 @@
-// Writes src/wire/messages from Kafka's message definitions (JSON with // comments).
+// Generates src/wire/messages from Kafka's message definitions (JSON with // comments).
 //
 //   node infra/codegen/generate-messages.ts DIR_OF_JSON src/wire/messages
 //
-// DIR_OF_JSON is a tree of Apache Kafka's, such as its source's resources/common/message folders;
-// it is searched with its subdirectories. Every API that a broker's listener serves is
-// taken, in all its versions but an unstable last one, and the internal records named below. What
-// is taken are names, types, version ranges, tags and defaults; the output is committed.
+// DIR_OF_JSON is searched recursively for the files of Kafka's resources/common/message folders.
+// The output covers every stable version of each broker API, plus the records listed in INTERNAL.
+// It contains only names, types, version ranges, tags and defaults, and is committed.
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
@@ -89,15 +88,15 @@ function readMessages(dir: string): Map<string, JsonMessage> {
   for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile() || !entry.name.endsWith('.json')) continue
     const text = readFileSync(join(entry.parentPath, entry.name), 'utf8')
-    // No string in the definitions holds "//" but in prose behind it, where it does no harm.
+    // Strip comments. The definitions contain no string that this pattern would damage.
     const message = JSON.parse(text.replace(/(^|[\s,{}[\]])\/\/.*$/gm, '$1')) as JsonMessage
     found.set(message.name, message)
   }
   return found
 }
 
-/** The text of one message: its interfaces and its table. */
-class MessageText {
+/** Generates the interfaces and schema of one message. */
+class MessageGenerator {
   readonly message: JsonMessage
   readonly range: Range
   readonly typeNames: ReadonlyMap<string, string>
@@ -129,7 +128,7 @@ class MessageText {
         const struct = structs.get(baseType(field.type))
         if (struct === undefined || done.has(struct.name) || !this.#isUsed(field)) continue
         done.add(struct.name)
-        // A table that another one uses goes before it.
+        // Declare nested structs before the struct that refers to them.
         declare(struct.fields)
         this.#consts.push(
           `const ${this.#tables.get(struct.name)}: readonly Field[] =
@@ -228,7 +227,7 @@ function* allFields(fields: readonly JsonField[]): Generator<JsonField> {
   }
 }
 
-/** The default as source text; null where it is the kind's own. */
+/** Returns the field's default as source text, or null if it equals the type's zero value. */
 function defaultText(field: JsonField): string | null {
   if (field.default === undefined) return null
   if (field.default === null || field.default === 'null') return 'null'
@@ -241,7 +240,7 @@ function defaultText(field: JsonField): string | null {
   return value === 0 ? null : String(value)
 }
 
-/** Names of interfaces: a struct's own where it is the only one in the file, else prefixed. */
+/** Names the interface of each struct. Names that collide in a file get the message as a prefix. */
 function typeNames(messages: readonly JsonMessage[]): Map<string, string>[] {
   const structs = messages.map((message) => {
     const names = new Set((message.commonStructs ?? []).map((struct) => struct.name))
@@ -264,19 +263,21 @@ function typeNames(messages: readonly JsonMessage[]): Map<string, string>[] {
 }
 
 function fileText(
-  what: string,
+  title: string,
   schemaPath: string,
   parts: readonly { message: JsonMessage; range: Range }[],
 ): string {
   const names = typeNames(parts.map((part) => part.message))
   const body = parts
-    .map(({ message, range }, i) => new MessageText(message, range, names[i] ?? new Map()).text())
+    .map(({ message, range }, i) =>
+      new MessageGenerator(message, range, names[i] ?? new Map()).text(),
+    )
     .join('\n')
   const types = body.includes('readonly Field[]') ? 'Field, Schema' : 'Schema'
   const values = body.includes('NO_LIMIT') ? `import { NO_LIMIT } from '${schemaPath}'\n` : ''
-  return `// ${what}: its tables and the types of what they decode to.
-// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts; a change made
-// here is lost. Bytes in decoded values are borrowed views of what they were decoded from.
+  return `// ${title}: schemas and decoded types.
+// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts. Do not edit.
+// Decoded byte fields are borrowed views of the input buffer.
 import type { ${types} } from '${schemaPath}'
 ${values}
 ${body}`
@@ -332,9 +333,8 @@ async function writeIndex(files: readonly ApiFile[], out: string): Promise<void>
   )
   await write(
     join(out, 'all.ts'),
-    `// Every API of a broker's listener, in the order of their keys, for the registry.
-// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts; a change made
-// here is lost.
+    `// Lists the schemas of all broker APIs in key order, for the registry.
+// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts. Do not edit.
 import type { Schema } from '../schema.ts'
 ${imports.join('\n')}
 
@@ -367,7 +367,7 @@ async function main(dir: string, out: string): Promise<void> {
 
 const [dir, out] = process.argv.slice(2)
 if (dir === undefined || out === undefined) {
-  process.stderr.write('Give the directory of definitions and the one to write to.\n')
+  process.stderr.write('Usage: generate-messages.ts DIR_OF_JSON OUTPUT_DIR\n')
   process.exit(2)
 }
 await main(dir, out)

@@ -1,9 +1,9 @@
-// Decodes and encodes any message by its table. The plans of a (schema, version) are made at first
-// use and kept, so a version nobody speaks costs nothing. Produce and Fetch have straight-line
-// code of their own under fast/, held equal to this by property tests.
+// The generic codec, which decodes and encodes any Kafka message from its schema. It compiles a
+// plan for each schema and version on first use, so unused versions cost nothing. Produce and Fetch
+// also have hand-written codecs in fast/. Property tests check that they match this one.
 import { assert } from '../base/assert.ts'
-import { Reader } from '../base/reader.ts'
-import { Writer } from '../base/writer.ts'
+import type { Reader } from '../base/reader.ts'
+import type { Writer } from '../base/writer.ts'
 import type { Read } from './read-plan.ts'
 import { planStruct } from './read-plan.ts'
 import type { Input, Schema } from './schema.ts'
@@ -16,23 +16,23 @@ interface Plans {
   readonly writes: (Write | undefined)[]
 }
 
-const plansOf = new WeakMap<object, Plans>()
+const planCache = new WeakMap<object, Plans>()
 
 function plans(schema: Schema<unknown>, version: number): Plans {
-  assert(version >= schema.min, 'A message is asked for in a version below its range')
-  assert(version <= schema.max, 'A message is asked for in a version above its range')
-  let found = plansOf.get(schema)
+  assert(version >= schema.min, 'Message version is below the supported range')
+  assert(version <= schema.max, 'Message version is above the supported range')
+  let found = planCache.get(schema)
   if (found === undefined) {
     found = { reads: [], writes: [] }
-    plansOf.set(schema, found)
+    planCache.set(schema, found)
   }
   return found
 }
 
 /**
- * Reads one message at the reader's place and leaves the reader behind it. Every field is there:
- * one that `version` does not carry has its default. Bytes are borrowed views of the reader's
- * bytes. Bytes behind the message are the caller's. Throws FormatError.
+ * Decodes one message and advances the reader past it, leaving any trailing bytes unread. Fields
+ * that `version` lacks get their defaults. Byte fields are borrowed views of the reader's buffer.
+ * Throws FormatError.
  */
 export function decode<T>(schema: Schema<T>, version: number, reader: Reader): T {
   const { reads } = plans(schema, version)
@@ -42,9 +42,9 @@ export function decode<T>(schema: Schema<T>, version: number, reader: Reader): T
 }
 
 /**
- * Writes one message. Missing fields have their defaults; fields that `version` does not carry are
- * left out. Throws OperatingError `refused` for null where the version has no null, and for a
- * string over 32767 bytes.
+ * Encodes one message. Missing fields get their defaults, and fields that `version` lacks are
+ * skipped. Throws OperatingError `refused` for null in a non-nullable field or a string over 32767
+ * bytes.
  */
 export function encode<T>(
   schema: Schema<T>,
@@ -58,11 +58,11 @@ export function encode<T>(
   write(writer, value)
 }
 
-/** Whether a message has lists so long that `encodePaced` should write it. */
+/** Whether a message has a top-level list long enough to need `encodePaced`. */
 export const isLong = (value: object): boolean =>
   Object.values(value).some((field) => Array.isArray(field) && field.length > PACED_ITEMS)
 
-/** As `encode`, with a pause after every few hundred items of the message's own lists. */
+/** Like `encode`, but awaits `pause` after every `PACED_ITEMS` items of a top-level list. */
 export function encodePaced<T>(
   schema: Schema<T>,
   version: number,
@@ -71,15 +71,4 @@ export function encodePaced<T>(
 ): Promise<void> {
   const flexible = isFlexible(schema, version)
   return planPacedWrite(schema.fields, { version, flexible })(to.writer, value, to.pause)
-}
-
-/** `decode` of a whole byte string. */
-export const decodeBytes = <T>(schema: Schema<T>, version: number, bytes: Uint8Array): T =>
-  decode(schema, version, new Reader(bytes))
-
-/** `encode` into bytes of its own, which the caller owns. */
-export function encodeBytes<T>(schema: Schema<T>, version: number, value: Input<T>): Uint8Array {
-  const writer = new Writer()
-  encode(schema, version, value, writer)
-  return writer.copy()
 }

@@ -1,7 +1,8 @@
-// Request and response headers. A request header opens with key, version and correlation id, which
-// never change their place, then the client id, which is an int16 string even in the flexible
-// header v2, because a broker must read it before it knows the version. Whether the version is
-// served is not asked here: an ApiVersions request that is too new still gets an answer.
+// Reads and writes request and response headers. Every request header starts with the API key,
+// version, correlation id and client id. The client id keeps its int16 length even in the flexible
+// header v2, so that a broker can parse it in any version. This file does not reject unsupported
+// versions, because an ApiVersions request that is too new must still get a response.
+import { equalBytes } from '../base/bytes.ts'
 import { UnservedError } from '../base/errors.ts'
 import type { Reader } from '../base/reader.ts'
 import type { Writer } from '../base/writer.ts'
@@ -15,22 +16,22 @@ export interface RequestHeader {
   readonly apiKey: number
   readonly apiVersion: number
   readonly correlationId: number
-  /** "" for null. */
+  /** A null client id is decoded as "". */
   readonly clientId: string
 }
 
-/** Client ids of one connection, which are nearly always the same one: kept to be decoded once. */
+/** A connection's last client id. It rarely changes, so caching it saves decoding. */
 export interface ClientIdCache {
   bytes: Uint8Array
   text: string
 }
 
-/** An empty cache, for one connection. */
+/** Creates an empty cache for one connection. */
 export const clientIdCache = (): ClientIdCache => ({ bytes: new Uint8Array(0), text: '' })
 
 /**
- * Reads a request header and leaves the reader at the body. `cache`, if given, saves decoding the
- * same client id again. Throws FormatError, also for an API key that no broker listener has.
+ * Reads a request header and leaves the reader at the body. Throws FormatError if the header is
+ * malformed or the API key is unknown.
  */
 export function readRequestHeader(reader: Reader, cache?: ClientIdCache): RequestHeader {
   const apiKey = reader.int16()
@@ -48,7 +49,7 @@ function readClientId(reader: Reader, cache: ClientIdCache | undefined): string 
   if (length <= 0) return ''
   if (cache === undefined) return reader.text(length)
   const at = reader.at
-  if (!isSame(cache.bytes, reader.raw(length))) {
+  if (!equalBytes(cache.bytes, reader.raw(length))) {
     reader.at = at
     cache.bytes = Uint8Array.from(reader.raw(length))
     reader.at = at
@@ -57,13 +58,7 @@ function readClientId(reader: Reader, cache: ClientIdCache | undefined): string 
   return cache.text
 }
 
-function isSame(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
-}
-
-/** Writes a request header, as a client does; a null client id goes out as null. */
+/** Writes a request header. */
 export function writeRequestHeader(
   writer: Writer,
   api: Api,

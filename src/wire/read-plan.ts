@@ -1,41 +1,40 @@
-// Turns the fields of a message at one version into a function that reads them. The work of
-// choosing (present? nullable? compact?) is done once per version; what is left per message is a
-// walk over closures. Every count is held against the bytes that are left before it is believed:
-// a list of n elements needs n times the smallest element. Depth is the schema's own, which is
-// finite. Bytes come out as borrowed views.
+// Compiles one version of a message schema into a decoder made of closures. Presence, nullability
+// and compact encoding are resolved once, at compile time. The decoder rejects a list length if the
+// remaining bytes cannot hold that many minimal elements. Only the schema determines the nesting
+// depth. Byte fields are returned as borrowed views.
 import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import type { Reader } from '../base/reader.ts'
 import type { Field, ScalarKind } from './schema.ts'
 import { defaultOf, isNullable, isPresent, NO_LIMIT } from './schema.ts'
 
-/** Reads one value; throws FormatError when the bytes do not follow the format. */
+/** Decodes one value. Throws FormatError on malformed input. */
 export type Read = (reader: Reader) => unknown
 
-/** A way to read, and the least number of bytes that it takes. */
+/** A decoder and the minimum encoded size of its value. */
 export interface ReadPlan {
   readonly read: Read
-  readonly least: number
+  readonly bytesMin: number
 }
 
-/** What one version of a message is like. */
+/** A message version and whether it uses the flexible encoding. */
 export interface Shape {
   readonly version: number
   readonly flexible: boolean
 }
 
-/** The longest string, in bytes: Kafka holds the compact ones to it as well. */
+/** The maximum string length in bytes. Kafka applies it to compact strings too. */
 export const STRING_BYTES_MAX = 0x7fff
 
 const NESTING_MAX = 16
 
-/** How to read a struct of `fields`. */
+/** Compiles the decoder for a struct. */
 export function planStruct(fields: readonly Field[], shape: Shape, depth = 0): ReadPlan {
   assert(depth < NESTING_MAX, 'A schema nests too deep')
   const names: string[] = []
   const reads: Read[] = []
   const tagged = new Map<number, { readonly name: string; readonly read: Read }>()
-  let least = shape.flexible ? 1 : 0
+  let bytesMin = shape.flexible ? 1 : 0
   for (const field of fields) {
     const [name, , options] = field
     const present = isPresent(field, shape.version)
@@ -43,11 +42,11 @@ export function planStruct(fields: readonly Field[], shape: Shape, depth = 0): R
     if (present && options?.tag === undefined) {
       const plan = planField(field, shape, depth)
       reads.push(plan.read)
-      least += plan.least
+      bytesMin += plan.bytesMin
       continue
     }
-    const absent = defaultOf(field)
-    reads.push(() => absent)
+    const defaultValue = defaultOf(field)
+    reads.push(() => defaultValue)
     if (!present || options?.tag === undefined) continue
     assert(shape.flexible, 'A tagged field stands in a version that is not flexible')
     tagged.set(options.tag, { name, read: planField(field, shape, depth).read })
@@ -60,10 +59,10 @@ export function planStruct(fields: readonly Field[], shape: Shape, depth = 0): R
     if (shape.flexible) readTags(reader, tagged, value)
     return value
   }
-  return { read, least }
+  return { read, bytesMin }
 }
 
-/** Steps over a tag buffer whose tags are all unknown. */
+/** Skips all tagged fields. */
 export function skipTags(reader: Reader): void {
   for (let count = reader.uvarint(); count > 0; count--) {
     reader.uvarint()
@@ -96,8 +95,8 @@ function planField(field: Field, shape: Shape, depth: number): ReadPlan {
   if (kind === 'struct') {
     const plan = planStruct(options?.fields ?? [], shape, depth + 1)
     if (!nullable) return plan
-    // A nullable struct is led by an int8: negative for null (KIP-893).
-    return { read: (reader) => (reader.int8() < 0 ? null : plan.read(reader)), least: 1 }
+    // A nullable struct starts with an int8 that is negative for null (KIP-893).
+    return { read: (reader) => (reader.int8() < 0 ? null : plan.read(reader)), bytesMin: 1 }
   }
   if (!kind.startsWith('[]')) return planScalar(kind as ScalarKind, nullable, shape)
   const element =
@@ -109,26 +108,26 @@ function planField(field: Field, shape: Shape, depth: number): ReadPlan {
 
 function planList(element: ReadPlan, nullable: boolean, shape: Shape): ReadPlan {
   const { read } = element
-  const least = Math.max(1, element.least)
+  const bytesMin = Math.max(1, element.bytesMin)
   const readList = (reader: Reader): unknown => {
     const count = readLength(reader, shape.flexible, 4)
-    if (count < 0) return noNull(nullable)
-    if (count * least > reader.left) throw new FormatError('A list is longer than the message')
+    if (count < 0) return nullIfAllowed(nullable)
+    if (count * bytesMin > reader.left) throw new FormatError('A list is longer than the message')
     reader.spend(count)
     const list: unknown[] = []
     for (let i = 0; i < count; i++) list.push(read(reader))
     return list
   }
-  return { read: readList, least: shape.flexible ? 1 : 4 }
+  return { read: readList, bytesMin: shape.flexible ? 1 : 4 }
 }
 
-/** A length: compact (n + 1 as a varint) or an int of `width` bytes; negative stands for null. */
+/** Reads a compact length (n + 1 as a varint) or one of `width` bytes. Negative means null. */
 function readLength(reader: Reader, compact: boolean, width: 2 | 4): number {
   if (compact) return reader.uvarint() - 1
   return width === 2 ? reader.int16() : reader.int32()
 }
 
-function noNull(nullable: boolean): null {
+function nullIfAllowed(nullable: boolean): null {
   if (!nullable) throw new FormatError('A field that must not be null is null')
   return null
 }
@@ -136,25 +135,25 @@ function noNull(nullable: boolean): null {
 function planScalar(kind: ScalarKind, nullable: boolean, { flexible }: Shape): ReadPlan {
   switch (kind) {
     case 'bool':
-      return { read: (reader) => reader.bool(), least: 1 }
+      return { read: (reader) => reader.bool(), bytesMin: 1 }
     case 'int8':
-      return { read: (reader) => reader.int8(), least: 1 }
+      return { read: (reader) => reader.int8(), bytesMin: 1 }
     case 'int16':
-      return { read: (reader) => reader.int16(), least: 2 }
+      return { read: (reader) => reader.int16(), bytesMin: 2 }
     case 'uint16':
-      return { read: (reader) => reader.uint16(), least: 2 }
+      return { read: (reader) => reader.uint16(), bytesMin: 2 }
     case 'int32':
-      return { read: (reader) => reader.int32(), least: 4 }
+      return { read: (reader) => reader.int32(), bytesMin: 4 }
     case 'uint32':
-      return { read: (reader) => reader.uint32(), least: 4 }
+      return { read: (reader) => reader.uint32(), bytesMin: 4 }
     case 'int64':
-      return { read: (reader) => reader.int64(), least: 8 }
+      return { read: (reader) => reader.int64(), bytesMin: 8 }
     case 'int64max':
-      return { read: readInt64Max, least: 8 }
+      return { read: readInt64Max, bytesMin: 8 }
     case 'float64':
-      return { read: (reader) => reader.float64(), least: 8 }
+      return { read: (reader) => reader.float64(), bytesMin: 8 }
     case 'uuid':
-      return { read: (reader) => reader.uuid(), least: 16 }
+      return { read: (reader) => reader.uuid(), bytesMin: 16 }
     case 'string':
       return planString(nullable, flexible)
     case 'bytes':
@@ -166,22 +165,22 @@ function planScalar(kind: ScalarKind, nullable: boolean, { flexible }: Shape): R
 function planString(nullable: boolean, flexible: boolean): ReadPlan {
   const read = (reader: Reader): unknown => {
     const length = readLength(reader, flexible, 2)
-    if (length < 0) return noNull(nullable)
+    if (length < 0) return nullIfAllowed(nullable)
     if (length > STRING_BYTES_MAX) throw new FormatError('A string is longer than 32767 bytes')
     return reader.text(length)
   }
-  return { read, least: flexible ? 1 : 2 }
+  return { read, bytesMin: flexible ? 1 : 2 }
 }
 
 function planBytes(nullable: boolean, flexible: boolean): ReadPlan {
   const read = (reader: Reader): unknown => {
     const length = readLength(reader, flexible, 4)
-    return length < 0 ? noNull(nullable) : reader.raw(length)
+    return length < 0 ? nullIfAllowed(nullable) : reader.raw(length)
   }
-  return { read, least: flexible ? 1 : 4 }
+  return { read, bytesMin: flexible ? 1 : 4 }
 }
 
-/** An int64 where 2^63-1 is legal and stands for "no limit". */
+/** Reads an int64 and maps 2^63-1 to `NO_LIMIT`. */
 export function readInt64Max(reader: Reader): number {
   const at = reader.take(8)
   if (reader.view.getInt32(at) === 0x7fffffff && reader.view.getUint32(at + 4) === 0xffffffff) {

@@ -1,10 +1,10 @@
-// Which APIs there are: key, name, tables, version range. It says what the codec can carry, not
-// what this broker serves; that is decided where the handlers are.
+// Looks up Kafka APIs by key and selects their header versions. The registry lists everything the
+// codec supports. The broker's handlers decide which APIs and versions are actually served.
 import { assert } from '../base/assert.ts'
 import { allMessages } from './messages/all.ts'
 import type { Schema } from './schema.ts'
 
-/** One API of a broker's listener. */
+/** The schemas and version range of one broker API. */
 export interface Api {
   readonly key: number
   readonly name: string
@@ -14,47 +14,36 @@ export interface Api {
   readonly min: number
   /** Last version that can be decoded, inclusive. */
   readonly max: number
-  /** First version to tell clients of; below `min` for Produce alone. */
+  /** The minimum version reported in ApiVersions. It is below `min` only for Produce. */
   readonly advertisedMin: number
   /** First version with tagged fields and header v2; null where there is none. */
   readonly flexibleFrom: number | null
 }
 
-/** The keys that the wire itself must know. */
-export const PRODUCE_KEY = 0
-export const FETCH_KEY = 1
-export const API_VERSIONS_KEY = 18
+const PRODUCE_KEY = 0
+const API_VERSIONS_KEY = 18
 
 const byKey: (Api | undefined)[] = []
 
 for (const [name, request, response] of allMessages) {
   const { key, min, max, flexibleFrom } = request
   assert(key !== null, 'A request has no API key')
-  // librdkafka takes a Produce range that does not begin at 0 to mean a broker without
-  // compression (KAFKA-18659), so versions 0 to 2 are told of though they are refused.
+  // librdkafka disables compression unless the Produce range starts at 0 (KAFKA-18659). Versions 0
+  // to 2 are therefore advertised, although they are rejected.
   const advertisedMin = key === PRODUCE_KEY ? 0 : min
   byKey[key] = { key, name, request, response, min, max, advertisedMin, flexibleFrom }
 }
 
-/** Every API in the order of their keys. */
-export const apis: readonly Api[] = byKey.filter((api) => api !== undefined)
-
-/** The API of `key`; undefined when there is none on a broker's listener. */
+/** Returns the broker API with this key, or undefined if there is none. */
 export const apiOf = (key: number): Api | undefined => byKey[key]
 
-/** Whether a body of that API and version can be decoded. */
-export function isKnown(key: number, version: number): boolean {
-  const api = byKey[key]
-  return api !== undefined && version >= api.min && version <= api.max
-}
-
-/** 2 when the request header ends in tagged fields, else 1. Version 0 went with Kafka 4.0. */
+/** Returns 2 if the request header has tagged fields, otherwise 1. Kafka 4.0 removed version 0. */
 export const requestHeaderVersion = (api: Api, version: number): 1 | 2 =>
   api.flexibleFrom !== null && version >= api.flexibleFrom ? 2 : 1
 
 /**
- * 1 when the response header ends in tagged fields, else 0. Always 0 for ApiVersions, because a
- * client reads its answer before it knows what the broker speaks (KIP-511).
+ * Returns 1 if the response header has tagged fields, otherwise 0. ApiVersions always uses 0,
+ * because the client parses it before it knows the broker's versions (KIP-511).
  */
 export const responseHeaderVersion = (api: Api, version: number): 0 | 1 =>
   api.key !== API_VERSIONS_KEY && api.flexibleFrom !== null && version >= api.flexibleFrom ? 1 : 0

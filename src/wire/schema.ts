@@ -1,9 +1,8 @@
-// The shape of Kafka's messages as data. A message is a list of fields; each names the versions
-// that carry it, those in which it may be null, and its tag if it travels as a tagged field
-// (KIP-482). The tables under messages/ are written by a generator in these terms and read by the
-// codec; nothing here knows a particular message.
+// The types that describe Kafka messages as data. A schema is a list of fields. Each field states
+// the versions in which it is present and nullable, and its tag if it is a tagged field (KIP-482).
+// infra/codegen generates the schemas in messages/, and codec.ts interprets them.
 
-/** A field that is not a list. `int64max`: an int64 where 2^63-1, "no limit", reads as 2^53-1. */
+/** A primitive type. `int64max` is an int64 whose value 2^63-1 decodes to `NO_LIMIT`. */
 export type ScalarKind =
   | 'bool'
   | 'int8'
@@ -19,47 +18,47 @@ export type ScalarKind =
   | 'bytes'
   | 'records'
 
-/** What a field holds: a scalar, a list of scalars, a struct, or a list of structs. */
+/** A field's type: a scalar, a struct, or a list of either. */
 export type Kind = ScalarKind | `[]${ScalarKind}` | 'struct' | '[]struct'
 
-/** What differs from a plain field that every version carries. Version bounds are inclusive. */
+/** Optional properties of a field. Version bounds are inclusive. */
 export interface FieldOptions {
-  /** First version that carries the field; left out: the message's first. */
+  /** The first version with this field. Defaults to the message's first version. */
   readonly from?: number
-  /** Last version that carries the field; left out: the message's last. */
+  /** The last version with this field. Defaults to the message's last version. */
   readonly to?: number
-  /** First version in which it may be null; left out: it never may. */
+  /** The first version in which the field is nullable. If omitted, it is never nullable. */
   readonly nullFrom?: number
-  /** Last version in which it may be null; left out: the message's last. */
+  /** The last version in which the field is nullable. Defaults to the message's last version. */
   readonly nullTo?: number
-  /** Its tag, if it is a tagged field. */
+  /** The tag number of a tagged field. */
   readonly tag?: number
-  /** Its value where it is absent; left out: zero, false, empty text, empty list, zero uuid. */
+  /** The value of an absent field. Defaults to the type's zero value. */
   readonly default?: null | boolean | number | string
   /** The fields of a struct. */
   readonly fields?: readonly Field[]
 }
 
-/** A field: its name as decoded values spell it, what it holds, and what is special about it. */
+/** A field definition. `name` is the property name in decoded values. */
 export type Field = readonly [name: string, kind: Kind, options?: FieldOptions]
 
-/** A message in all of its versions; `T` is what it decodes to. */
+/** The definition of all versions of a message. `T` is the decoded type. */
 export interface Schema<T> {
   readonly name: string
-  /** The API key, or the type of a coordinator's record; null where there is neither. */
+  /** The API key or coordinator record type, or null if the message has neither. */
   readonly key: number | null
   /** First version, inclusive. */
   readonly min: number
   /** Last version, inclusive. */
   readonly max: number
-  /** First version in the compact encoding with tagged fields; null where none is. */
+  /** The first version with compact encoding and tagged fields, or null if there is none. */
   readonly flexibleFrom: number | null
   readonly fields: readonly Field[]
-  /** Never present: it only carries `T`. */
+  /** A phantom property that binds `T`. It is never set. */
   readonly type?: T
 }
 
-/** What `encode` takes for a `T`: every field may be missing and then has its default. */
+/** The input type of `encode`: `T` with every field optional, recursively. */
 export type Input<T> = T extends Uint8Array
   ? Uint8Array
   : T extends readonly (infer E)[]
@@ -68,10 +67,10 @@ export type Input<T> = T extends Uint8Array
       ? { readonly [K in keyof T]?: Input<T[K]> | undefined }
       : T
 
-/** The uuid that stands for "none" on the wire. */
+/** The UUID that means "none" on the wire. */
 export const ZERO_UUID = '00000000-0000-0000-0000-000000000000'
 
-/** What `int64max` reads as where the wire holds 2^63-1. */
+/** The decoded form of 2^63-1 in an `int64max` field. */
 export const NO_LIMIT: number = Number.MAX_SAFE_INTEGER
 
 /** Whether `version` of the message is in the compact encoding with tagged fields. */
@@ -104,11 +103,11 @@ const zeros: Readonly<Record<ScalarKind, unknown>> = {
   records: null,
 }
 
-/** The field's value where it is absent. Structs and lists are frozen and may be shared. */
+/** Returns the value of an absent field. Structs and lists are frozen, so they can be shared. */
 export const defaultOf = (field: Field): unknown =>
   field[2]?.default === undefined ? emptyOf(field) : field[2].default
 
-/** The value of the field's kind that says least: zero, false, no text, no elements. */
+/** Returns the zero value of the field's type, such as 0, false, '' or an empty list. */
 export function emptyOf([, kind, options]: Field): unknown {
   if (kind === 'struct') return defaultStruct(options?.fields ?? [])
   if (kind.startsWith('[]')) return Object.freeze([])

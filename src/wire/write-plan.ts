@@ -1,8 +1,8 @@
-// Turns the fields of a message at one version into a function that writes them: the mirror of
-// the read plan. A missing field has its default; a field that the version does not carry is left
-// out without a word, so a handler fills in one value for every version. Tagged fields go out in
-// ascending order, and not at all where they hold their default. A value that the version cannot
-// carry (null, a string too long) fails that one message; a number out of range is a bug.
+// Compiles one version of a message schema into an encoder, the counterpart of read-plan.ts.
+// Missing fields get their defaults and fields that the version lacks are skipped, so a handler can
+// build one value for all versions. Tagged fields are written in tag order unless they hold their
+// default. An illegal null or an oversized string throws `refused`. An out-of-range number is a bug
+// and fails an assertion.
 import { assert } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 import { Writer } from '../base/writer.ts'
@@ -11,10 +11,10 @@ import { STRING_BYTES_MAX } from './read-plan.ts'
 import type { Field, ScalarKind } from './schema.ts'
 import { defaultOf, emptyOf, isNullable, isPresent, NO_LIMIT } from './schema.ts'
 
-/** Writes one value; undefined stands for the field's default. */
+/** Encodes one value. `undefined` selects the field's default. */
 export type Write = (writer: Writer, value: unknown) => void
 
-/** Items from which on a list that comes again in a message is copied. */
+/** A repeated list of at least this length is copied instead of encoded again. */
 const REPEATED_MIN = 8
 
 interface FieldPlan {
@@ -27,7 +27,7 @@ interface TagPlan extends FieldPlan {
   readonly isDefault: (value: unknown) => boolean
 }
 
-/** How to write a struct of `fields`. */
+/** Compiles the encoder for a struct. */
 export function planStructWrite(fields: readonly Field[], shape: Shape): Write {
   const plain: FieldPlan[] = []
   const tagged: TagPlan[] = []
@@ -46,16 +46,16 @@ export function planStructWrite(fields: readonly Field[], shape: Shape): Write {
   }
 }
 
-/** Lets others have their turn. */
+/** Yields to the event loop. */
 export type Pause = () => Promise<void>
 
-/** Writes a message as a `Write` does, with pauses. */
+/** An encoder that awaits `pause` periodically. */
 export type PacedWrite = (writer: Writer, value: unknown, pause: Pause) => Promise<void>
 
-/** Items of a message's own lists that are written without a pause. */
+/** The number of top-level list items encoded between pauses. */
 export const PACED_ITEMS = 500
 
-/** How to write a whole message whose own lists may have thousands of items. */
+/** Compiles a pausing encoder, for messages whose top-level lists may have thousands of items. */
 export function planPacedWrite(fields: readonly Field[], shape: Shape): PacedWrite {
   const plain = fields
     .filter((field) => isPresent(field, shape.version) && field[2]?.tag === undefined)
@@ -86,7 +86,7 @@ export function planPacedWrite(fields: readonly Field[], shape: Shape): PacedWri
   }
 }
 
-/** Writers for tagged values, whose size goes before them; one per level of nesting in use. */
+/** A pool of writers for measuring tagged values. Each nesting level borrows one. */
 const scratch: Writer[] = []
 
 function writeTags(
@@ -113,8 +113,8 @@ function writeTags(
 
 function planIsDefault(field: Field, shape: Shape): (value: unknown) => boolean {
   const [, kind, options] = field
-  const absent = defaultOf(field)
-  if (kind === 'struct' && absent !== null) {
+  const defaultValue = defaultOf(field)
+  if (kind === 'struct' && defaultValue !== null) {
     const parts = (options?.fields ?? [])
       .filter((part) => isPresent(part, shape.version))
       .map((part) => ({ name: part[0], isDefault: planIsDefault(part, shape) }))
@@ -125,29 +125,29 @@ function planIsDefault(field: Field, shape: Shape): (value: unknown) => boolean 
       return parts.every(({ name, isDefault }) => isDefault(struct[name]))
     }
   }
-  if (absent !== null && (kind.startsWith('[]') || kind === 'bytes')) {
+  if (defaultValue !== null && (kind.startsWith('[]') || kind === 'bytes')) {
     return (value) =>
       value === undefined || (value as { readonly length: number } | null)?.length === 0
   }
-  return (value) => value === undefined || Object.is(value, absent)
+  return (value) => value === undefined || Object.is(value, defaultValue)
 }
 
 function planFieldWrite(field: Field, shape: Shape): Write {
   const [name, kind, options] = field
   const nullable = isNullable(field, shape.version)
-  // A field that has null for its default only from some version on is empty in those before.
-  const absent = nullable ? defaultOf(field) : (defaultOf(field) ?? emptyOf(field))
+  // In versions where the field is not nullable, a null default becomes the zero value.
+  const defaultValue = nullable ? defaultOf(field) : (defaultOf(field) ?? emptyOf(field))
   const write = planValueWrite(kind, options?.fields ?? [], shape)
   const writeNull = planNullWrite(field, shape)
-  const marked = kind === 'struct' && nullable
-  return (writer, given) => {
-    const value = given === undefined ? absent : given
+  const hasPresenceByte = kind === 'struct' && nullable
+  return (writer, input) => {
+    const value = input === undefined ? defaultValue : input
     if (value === null) {
       if (!nullable) throw new OperatingError('refused', `Cannot encode null as ${name}`)
       writeNull(writer)
       return
     }
-    if (marked) writer.int8(1)
+    if (hasPresenceByte) writer.int8(1)
     write(writer, value)
   }
 }
@@ -167,7 +167,7 @@ function planValueWrite(kind: Field[1], fields: readonly Field[], shape: Shape):
       : planScalarWrite(kind.substring(2) as ScalarKind, shape)
   return (writer, value) => {
     const list = value as readonly unknown[]
-    // Thousands of topics may share one list of settings: it is encoded once.
+    // Thousands of topics may share one list of settings, so reuse its encoding.
     if (list.length >= REPEATED_MIN && writer.repeat(list)) return
     const from = writer.at
     writeLength(writer, list.length, shape.flexible)
@@ -181,11 +181,11 @@ function writeLength(writer: Writer, length: number, compact: boolean): void {
   else writer.int32(length)
 }
 
-function inRange(value: unknown, least: number, most: number): number {
+function inRange(value: unknown, min: number, max: number): number {
   const number = value as number
   assert(Number.isInteger(number), 'A number on the wire is not an integer')
-  assert(number >= least, 'A number on the wire is below its range')
-  assert(number <= most, 'A number on the wire is above its range')
+  assert(number >= min, 'A number on the wire is below its range')
+  assert(number <= max, 'A number on the wire is above its range')
   return number
 }
 
@@ -242,7 +242,7 @@ function writeString(writer: Writer, text: string, compact: boolean): void {
   writer.text(text)
 }
 
-/** Bytes of `text` in UTF-8, a lone surrogate counting as U+FFFD. */
+/** Returns the UTF-8 length of `text`. A lone surrogate counts as U+FFFD. */
 export function utf8Length(text: string): number {
   let length = text.length
   for (let i = 0; i < text.length; i++) {

@@ -1,5 +1,5 @@
-// Values for any message at any version, drawn from its table: what the version carries is drawn,
-// what it lacks has its default, so that decode(encode(x)) must give back exactly x.
+// Generates arbitrary messages from a schema. Fields that the version lacks get their defaults, so
+// decode(encode(x)) must equal x.
 import fc from 'fast-check'
 import type { Field, Kind, ScalarKind, Schema } from '../../src/wire/schema.ts'
 import { defaultOf, isNullable, isPresent, NO_LIMIT } from '../../src/wire/schema.ts'
@@ -28,7 +28,7 @@ const scalars: Readonly<Record<ScalarKind, fc.Arbitrary<unknown>>> = {
   records: fc.uint8Array({ maxLength: 200 }),
 }
 
-/** What to draw for fields of these names instead. */
+/** Custom generators by field name. */
 export type Overrides = Readonly<Record<string, fc.Arbitrary<unknown>>>
 
 function valueOf(

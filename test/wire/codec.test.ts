@@ -1,10 +1,10 @@
-// The table codec against itself and against hostile bytes, for every message at every version.
+// Tests the generic codec with round trips and malformed input, for every message and version.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'
 import { Writer } from '../../src/base/writer.ts'
-import { decode, decodeBytes, encode, encodeBytes } from '../../src/wire/codec.ts'
+import { decode, encode } from '../../src/wire/codec.ts'
 import {
   consumerProtocolAssignment,
   consumerProtocolSubscription,
@@ -25,10 +25,10 @@ import {
   transactionLogKey,
   transactionLogValue,
 } from '../../src/wire/messages/internal/transaction-log.ts'
-import { apis } from '../../src/wire/registry.ts'
 import type { Schema } from '../../src/wire/schema.ts'
 import { defaultOf, isFlexible, isNullable, isPresent } from '../../src/wire/schema.ts'
 import { messageOf, versionsOf } from './arbitrary.ts'
+import { apis, decodeBytes, encodeBytes } from './support.ts'
 
 const internal: readonly Schema<unknown>[] = [
   consumerProtocolSubscription,
@@ -49,7 +49,7 @@ const cases = schemas.flatMap((schema) =>
   versionsOf(schema).map((version) => [schema.name, version, schema] as const),
 )
 
-/** Runs `decode` and lets through only FormatError; whether it threw. */
+/** Runs `decode`, catching FormatError only. */
 function decodeOrRefuse(schema: Schema<unknown>, version: number, bytes: Uint8Array): unknown {
   try {
     return decodeBytes(schema, version, bytes)
@@ -106,7 +106,7 @@ describe.for(schemas.map((schema) => [schema.name, schema] as const))('%s', ([, 
     }
   })
 
-  test('encode() of nothing writes the defaults, where the version has them', () => {
+  test('encode() fills missing fields with defaults', () => {
     for (const version of versionsOf(schema)) {
       const expected = Object.fromEntries(
         schema.fields.map((field) => [field[0], defaultOf(field)]),
@@ -198,16 +198,16 @@ describe('decode()', () => {
     expect(process.cpuUsage(started).user).toBeLessThan(2_000_000)
   })
 
-  test('holds a count against the smallest element before it makes anything', () => {
+  test('checks a list length against the minimum element size first', () => {
     const producers = new Writer()
     producers.uint32(0)
     producers.int32(3)
     producers.raw(new Uint8Array(3 * 43 - 1))
-    // An entry has 43 bytes: two of them fit, and the third must not be begun.
+    // An entry takes 43 bytes, so only two of the three declared entries fit.
     expect(() => decodeBytes(producerSnapshot, 1, producers.bytes())).toThrow('A list is longer')
   })
 
-  test('refuses an int64 outside ±2^53 and null where there is none', () => {
+  test('rejects an int64 outside ±2^53 and an illegal null', () => {
     const far = new Writer()
     far.bigInt64(2n ** 53n)
     expect(() => decodeBytes(legacyOffsetCommitValue, 0, far.bytes())).toThrow(FormatError)
@@ -216,7 +216,7 @@ describe('decode()', () => {
     expect(() => decodeBytes(groupMetadataKey, 0, none.bytes())).toThrow(FormatError)
   })
 
-  test('leaves bytes behind the message to the caller', () => {
+  test('leaves trailing bytes unread', () => {
     const writer = new Writer()
     encode(groupMetadataKey, 0, { group: 'g' }, writer)
     writer.int32(42)

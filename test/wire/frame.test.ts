@@ -1,4 +1,4 @@
-// Frames and headers, whole and in pieces, and what the registry says of versions.
+// Tests headers, frame reassembly and the registry's version ranges.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
@@ -21,13 +21,8 @@ import {
 } from '../../src/wire/headers.ts'
 import { apiVersionsRequest, apiVersionsResponse } from '../../src/wire/messages/18-api-versions.ts'
 import type { Api } from '../../src/wire/registry.ts'
-import {
-  apiOf,
-  apis,
-  isKnown,
-  requestHeaderVersion,
-  responseHeaderVersion,
-} from '../../src/wire/registry.ts'
+import { apiOf, requestHeaderVersion, responseHeaderVersion } from '../../src/wire/registry.ts'
+import { apis } from './support.ts'
 
 const apiAt = (key: number): Api => must(apiOf(key), 'The API is registered')
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
@@ -53,18 +48,18 @@ describe('readRequestHeader()', () => {
     expect(v2.left).toBe(1)
   })
 
-  test('takes a null client id for "" [W12]', () => {
+  test('decodes a null client id as "" [W12]', () => {
     expect(readRequestHeader(new Reader(bytesOf('0012 0000 00000007 ffff'))).clientId).toBe('')
     expect(readRequestHeader(new Reader(bytesOf('0012 0000 00000007 0000'))).clientId).toBe('')
   })
 
-  test('steps over tagged fields that it does not know [W4]', () => {
+  test('skips unknown tagged fields [W4]', () => {
     const reader = new Reader(bytesOf('0003 0009 00000001 ffff 02 00 03 aabbcc 8101 00 ff'))
     readRequestHeader(reader)
     expect(reader.left).toBe(1)
   })
 
-  test('refuses a key that no broker listener has, such as those gone with 4.0 [W6]', () => {
+  test('rejects unknown API keys, such as those removed in 4.0 [W6]', () => {
     for (const key of ['0004', '0005', '0006', '0007', '0034', '7fff', 'ffff']) {
       const reader = new Reader(bytesOf(`${key} 0000 00000001 ffff 00`))
       expect(() => readRequestHeader(reader)).toThrow(FormatError)
@@ -74,7 +69,7 @@ describe('readRequestHeader()', () => {
   test('reads an ApiVersions request of a version from the future, up to its body [V1]', () => {
     const reader = new Reader(bytesOf('0012 0063 00000007 0001 61 00 ffffff'))
     expect(readRequestHeader(reader)).toMatchObject({ apiKey: 18, apiVersion: 99, clientId: 'a' })
-    expect(isKnown(18, 99)).toBe(false)
+    expect(apiAt(18).max).toBeLessThan(99)
   })
 
   test('refuses every truncation', () => {
@@ -147,12 +142,11 @@ describe('the registry', () => {
     expect(apis.map(({ key, min, max }) => `${key}:${min}-${max}`).join(' ')).toBe(ranges)
   })
 
-  test('tells of Produce from version 0 and of nothing else below its range [V3]', () => {
+  test('advertises versions below the supported range only for Produce [V3]', () => {
     const below = apis.filter(({ advertisedMin, min }) => advertisedMin !== min)
     expect(below.map(({ key, advertisedMin }) => [key, advertisedMin])).toEqual([[0, 0]])
-    expect(isKnown(0, 2)).toBe(false)
-    expect(isKnown(0, 3)).toBe(true)
-    expect(isKnown(-1, 0)).toBe(false)
+    expect(apiAt(0).min).toBe(3)
+    expect(apiOf(-1)).toBeUndefined()
   })
 })
 
@@ -191,7 +185,7 @@ describe('frames', () => {
     )
   })
 
-  test('FrameAssembler uses memory again that it is given back, but never that of a chunk', () => {
+  test('FrameAssembler reuses recycled buffers but never a chunk', () => {
     const assembler = new FrameAssembler(1 << 20)
     const frames: Uint8Array[] = []
     const send = (size: number, fill: number): Uint8Array => {
@@ -214,7 +208,7 @@ describe('frames', () => {
     expect(send(900, 5).buffer).not.toBe(small.buffer)
   })
 
-  test('FrameAssembler hands out a view of the chunk when the frame is whole in it', () => {
+  test('FrameAssembler returns a view of a chunk that holds a whole frame', () => {
     const chunk = bytesOf('00000002 aabb 00000000')
     const frames: Uint8Array[] = []
     new FrameAssembler(10).push(chunk, (frame) => frames.push(frame))
@@ -222,7 +216,7 @@ describe('frames', () => {
     expect(frames[0]?.buffer).toBe(chunk.buffer)
   })
 
-  test('FrameAssembler holds room for what has come, not for what was announced [W1]', () => {
+  test('FrameAssembler allocates by received size, not declared size [W1]', () => {
     const assembler = new FrameAssembler(100 * 1024 * 1024)
     const before = process.memoryUsage().arrayBuffers
     const many = Array.from({ length: 64 }, () => {

@@ -1,14 +1,14 @@
-// The fuzz target on a few thousand inputs of a fixed seed, so that it stays runnable and quick.
+// A smoke test that runs the wire fuzz target on a few thousand inputs from a fixed seed.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Writer } from '../../src/base/writer.ts'
 import { encode } from '../../src/wire/codec.ts'
-import { apis } from '../../src/wire/registry.ts'
 import { name, run } from '../fuzz/targets/wire.ts'
 import { messageOf } from './arbitrary.ts'
+import { apis } from './support.ts'
 
-/** Whole messages of any API, led by the choice bytes of the target. */
+/** Generates valid messages, each prefixed with the bytes that select its API in the target. */
 function inputs(perApi: number): Uint8Array[] {
   return apis.flatMap((api, i) =>
     Array.from({ length: perApi }, (_, n) => {
@@ -51,7 +51,7 @@ test(`fuzz target ${name}: no oracle breaks, no input takes 100 ms`, () => {
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => void timed(bytes)),
     { numRuns: 2000, seed: 2 },
   )
-  // A busy machine makes any call slow once; slow bytes are slow every time.
+  // Time the slowest input again, to rule out noise from a busy machine.
   const { bytes } = slowest
   expect(Math.min(...[1, 2, 3, 4, 5].map(() => timed(bytes)))).toBeLessThan(100)
 })

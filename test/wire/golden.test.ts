@@ -1,14 +1,14 @@
-// Bytes written by hand from the protocol guide against what the codec makes of them, both ways.
+// Tests encoding and decoding against bytes written by hand from the Kafka protocol guide.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Reader } from '../../src/base/reader.ts'
-import { decode, encodeBytes } from '../../src/wire/codec.ts'
+import { decode } from '../../src/wire/codec.ts'
 import { consumerProtocolSubscription } from '../../src/wire/messages/internal/consumer-protocol.ts'
 import { endTxnMarker } from '../../src/wire/messages/internal/end-txn-marker.ts'
 import { transactionLogValue } from '../../src/wire/messages/internal/transaction-log.ts'
-import { apis } from '../../src/wire/registry.ts'
 import type { Schema } from '../../src/wire/schema.ts'
+import { apis, encodeBytes } from './support.ts'
 
 const schemas: readonly Schema<unknown>[] = [
   ...apis.flatMap((api) => [api.request, api.response]),

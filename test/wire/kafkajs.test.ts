@@ -1,6 +1,6 @@
-// Agreement with the codecs of kafkajs, an implementation with no code in common with the other
-// peer: its decoders read our responses, and our tables read its requests. Its names are its own,
-// so responses are compared as bags of values rather than field by field.
+// Tests wire compatibility with kafkajs, which shares no code with @platformatic/kafka. kafkajs
+// decodes our responses and we decode its requests. Its field names differ from ours, so responses
+// are compared as multisets of values.
 import fc from 'fast-check'
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -8,14 +8,15 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Reader } from '../../src/base/reader.ts'
-import { decode, encodeBytes } from '../../src/wire/codec.ts'
+import { decode } from '../../src/wire/codec.ts'
 import { ProduceRequestCursor } from '../../src/wire/fast/produce-request.ts'
 import type { ProduceRequest } from '../../src/wire/messages/00-produce.ts'
 import type { Api } from '../../src/wire/registry.ts'
-import { apiOf, apis } from '../../src/wire/registry.ts'
+import { apiOf } from '../../src/wire/registry.ts'
 import type { Overrides } from './arbitrary.ts'
 import { messageOf } from './arbitrary.ts'
 import { anyLeaves, asTheirs, leaves } from './second-opinion.ts'
+import { apis, encodeBytes } from './support.ts'
 
 type Bag = Record<string, unknown>
 
@@ -34,8 +35,8 @@ const pathOf = (api: Api, version: number, what: string): string =>
   `${root}/${api.name.charAt(0).toLowerCase()}${api.name.slice(1)}/v${version}/${what}.js`
 
 /**
- * What its decoders do not give back: DeleteRecords needs the request at hand, SaslAuthenticate
- * gives bytes with their length, DescribeConfigs works a flag out, reassignments drop a message.
+ * APIs that kafkajs does not decode faithfully. DeleteRecords needs the request, SaslAuthenticate
+ * keeps a length prefix, and DescribeConfigs derives a flag. Reassignments also drop a message.
  */
 const incomparable = new Set(['DeleteRecords', 'SaslAuthenticate', 'DescribeConfigs'])
 const drawn: Overrides = {
@@ -44,7 +45,7 @@ const drawn: Overrides = {
   records: fc.constant(new Uint8Array(0)),
 }
 
-/** Values as sorted text, without those that stand for nothing. */
+/** Returns the non-empty values as sorted strings. */
 function bagOf(values: readonly unknown[]): string[] {
   const texts = values.map((value) =>
     value instanceof Uint8Array
@@ -79,7 +80,7 @@ describe('its decoders read our responses as we meant them', () => {
       seed: 3,
     })) {
       const body = encodeBytes(api.response, version, value as Bag)
-      // It takes the tagged fields of the header for a part of the body.
+      // kafkajs parses the header's tagged fields as part of the body.
       const bytes = Buffer.from(reassignments ? [0, ...body] : body)
       const ours = leaves(value as Bag, api.response.fields, version)
       expect(bagOf(anyLeaves(await theirs.decode(bytes)))).toEqual(bagOf(ours))
@@ -90,9 +91,9 @@ describe('its decoders read our responses as we meant them', () => {
 interface Calling {
   readonly key: number
   readonly versions: readonly number[]
-  /** Its names for our fields. */
+  /** Maps our field names to those of kafkajs. */
   readonly names?: Readonly<Record<string, string>>
-  /** Values that it writes whatever it is told. */
+  /** Generators for the fields that kafkajs hard-codes. */
   readonly draw?: Overrides
 }
 
@@ -248,7 +249,7 @@ describe('our tables read its requests as it meant them', () => {
   })
 })
 
-test('the two have enough in common for this to mean something', () => {
+test('the comparison covers enough APIs and versions', () => {
   expect(responses.length).toBeGreaterThan(80)
   expect(requests.length).toBeGreaterThan(45)
 })

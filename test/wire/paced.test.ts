@@ -1,8 +1,10 @@
+// Tests that paced encoding and list reuse produce the same bytes as plain encoding.
 import { expect, test } from 'vitest'
 import { Writer } from '../../src/base/writer.ts'
-import { encodeBytes, encodePaced, isLong } from '../../src/wire/codec.ts'
+import { encodePaced, isLong } from '../../src/wire/codec.ts'
 import { createTopicsResponse } from '../../src/wire/messages/19-create-topics.ts'
 import { metadataResponse } from '../../src/wire/messages/03-metadata.ts'
+import { encodeBytes } from './support.ts'
 
 const configs = Array.from({ length: 30 }, (_, i) => ({ name: `setting-${i}`, value: `${i}` }))
 const created = (count: number) => ({
@@ -38,7 +40,7 @@ test.each([
   }
 })
 
-test('a list that comes again is written as it was, also behind other lists', () => {
+test('a repeated list is encoded identically, also after other lists', () => {
   const own = created(3).topics.map((topic) => ({
     ...topic,
     configs: configs.map((one) => ({ ...one })),

@@ -1,19 +1,19 @@
-// Agreement with the codecs of @platformatic/kafka, for every API and version that both have:
-// its parsers read our responses, and our tables read its requests.
+// Tests wire compatibility with @platformatic/kafka for every shared API and version. The library
+// decodes our responses and we decode its requests.
 import fc from 'fast-check'
 import { readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
 import { Reader } from '../../src/base/reader.ts'
-import { decode, encodeBytes } from '../../src/wire/codec.ts'
+import { decode } from '../../src/wire/codec.ts'
 import { ProduceRequestCursor } from '../../src/wire/fast/produce-request.ts'
 import { produceRequest } from '../../src/wire/messages/00-produce.ts'
 import type { Api } from '../../src/wire/registry.ts'
-import { apis } from '../../src/wire/registry.ts'
 import { ZERO_UUID } from '../../src/wire/schema.ts'
 import type { Overrides } from './arbitrary.ts'
 import { messageOf } from './arbitrary.ts'
 import { asTheirs, differences } from './second-opinion.ts'
+import { apis, encodeBytes } from './support.ts'
 
 type Bag = Record<string, unknown>
 
@@ -52,7 +52,7 @@ for (const api of apis) {
   }
 }
 
-/** Fields that its parsers name differently; null for one that they do not give. */
+/** Maps our field names to the library's, or to null if it omits the field. */
 const responseNames = (name: string, version: number): Readonly<Record<string, string | null>> => {
   if (name === 'Fetch')
     return version <= 12 ? { topic: 'topicId', records: null } : { records: null }
@@ -63,11 +63,11 @@ const responseNames = (name: string, version: number): Readonly<Record<string, s
 const drawnResponses: Overrides = {
   errorCode: fc.constantFrom(0, 3),
   partitionErrorCode: fc.constantFrom(0, 3),
-  // Its parser leaves records to a reader of batches.
+  // The library parses this field as batches, so it cannot be random.
   records: fc.constant(new Uint8Array(0)),
 }
 
-/** Brings what it parsed into the shape of the version, where it gives that of a later one. */
+/** Converts results that the library returns in a later version's shape. */
 function inShape(name: string, version: number, parsed: Bag): Bag {
   if (name === 'FindCoordinator' && version <= 3) {
     return { ...(parsed['coordinators'] as Bag[])[0], throttleTimeMs: parsed['throttleTimeMs'] }
@@ -95,7 +95,7 @@ async function parsedBy(
   try {
     return (await theirs.parseResponse(1, api.key, version, reader)) as Bag
   } catch (error) {
-    // It throws what it parsed when there is an error code in it.
+    // For a response with an error code, the library attaches the result to an exception.
     const { response } = error as { response?: Bag }
     if (response === undefined) throw error
     return response
@@ -124,15 +124,15 @@ describe('its parsers read our responses as we meant them', () => {
   })
 })
 
-/** How one of its request encoders is called, where not by our names in its parameters' order. */
+/** Describes how to call a request encoder whose parameters differ from our fields. */
 interface Calling {
   readonly to?: number
   readonly from?: number
-  /** Values that it writes whatever it is told, or refuses. */
+  /** Generators for the fields that the library hard-codes or restricts. */
   readonly draw?: Overrides
-  /** Its names for our fields. */
+  /** Maps our field names to the library's. */
   readonly names?: Readonly<Record<string, string>>
-  /** Its arguments, where a list of named ones will not do. */
+  /** Builds the arguments when they cannot be matched by name. */
   readonly args?: (value: Bag) => readonly unknown[]
 }
 
@@ -302,6 +302,6 @@ describe('our tables read its requests as it meant them', () => {
   })
 })
 
-test('the two have enough in common for this to mean something', () => {
+test('the comparison covers enough APIs and versions', () => {
   expect(both.length).toBeGreaterThan(220)
 })

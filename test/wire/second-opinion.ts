@@ -1,6 +1,6 @@
-// What agreement with another codec means: every field that the version carries and the other one
-// gives a name to has the same value. Big integers, buffers and numbers in text are told apart by
-// representation only; names that differ are the caller's to map.
+// Compares decoded messages with those of a third-party codec. Every field that both expose must be
+// equal, ignoring representation (bigint, Buffer, numeric string). The caller maps field names that
+// differ.
 import type { Field } from '../../src/wire/schema.ts'
 import { isPresent } from '../../src/wire/schema.ts'
 
@@ -23,7 +23,7 @@ function compareOne(theirs: unknown, ours: unknown, field: Field, shape: Shape):
   return [`${field[0]}: theirs ${String(theirs)}, ours ${String(ours)}`]
 }
 
-/** What a comparison knows besides the two values. */
+/** Options of a comparison. */
 export interface Shape {
   readonly version: number
   /** Their names for our fields where they differ; null for a field that they leave out. */
@@ -32,7 +32,7 @@ export interface Shape {
   readonly seen?: { count: number }
 }
 
-/** Where two decoded messages differ, as text; nothing when they agree. */
+/** Describes each difference between two decoded messages. Empty if they agree. */
 export function differences(
   theirs: Bag,
   ours: Bag,
@@ -52,7 +52,7 @@ export function differences(
   })
 }
 
-/** A message as their encoders take it: int64 as bigint, bytes as Buffer, names as theirs. */
+/** Converts a message for a third-party encoder, using its names, bigint and Buffer. */
 export function asTheirs(
   value: Bag,
   fields: readonly Field[],
@@ -73,7 +73,7 @@ export function asTheirs(
   )
 }
 
-/** The values of a message in the order in which the wire has them. */
+/** Flattens a message into its values, in wire order. */
 export function leaves(value: Bag, fields: readonly Field[], version: number): unknown[] {
   return fields.flatMap((field) => {
     if (!isPresent(field, version)) return []
@@ -84,7 +84,7 @@ export function leaves(value: Bag, fields: readonly Field[], version: number): u
   })
 }
 
-/** The values of anything in the order of its keys; empty lists and nothing look alike. */
+/** Flattens any value in key order. Empty lists and absent values are treated alike. */
 export function anyLeaves(value: unknown): unknown[] {
   if (Array.isArray(value)) return value.flatMap(anyLeaves)
   return isBag(value) ? Object.values(value).flatMap(anyLeaves) : [value]

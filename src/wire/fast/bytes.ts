@@ -1,6 +1,7 @@
-// Primitives at given places of a byte string, for code that has measured what it writes and
-// needs neither growth nor a view object per message. A place beyond the end is a bug of the
-// caller, whose measure and write must agree; they are asserted to.
+// Encoding primitives for the hand-written codecs, which compute a message's size before they write
+// it. They need no growable buffer and no DataView. Each `put…` function writes at `at` and returns
+// the next position. There are no bounds checks, so callers assert that they wrote exactly the
+// computed size.
 import { OperatingError } from '../../base/errors.ts'
 import type { NodeEndpoint } from '../messages/00-produce.ts'
 import { STRING_BYTES_MAX } from '../read-plan.ts'
@@ -8,7 +9,7 @@ import { utf8Length } from '../write-plan.ts'
 
 const utf8 = new TextEncoder()
 
-/** Writes an int16 at `at` and returns the place behind it; so do all that follow. */
+/** Writes an int16. */
 export function putInt16(bytes: Uint8Array, at: number, value: number): number {
   bytes[at] = value >> 8
   bytes[at + 1] = value
@@ -42,7 +43,7 @@ export function putUvarint(bytes: Uint8Array, at: number, value: number): number
   return to
 }
 
-/** Bytes of an unsigned varint. */
+/** Returns the encoded size of an unsigned varint. */
 export function uvarintBytes(value: number): number {
   if (value < 0x80) return 1
   if (value < 0x4000) return 2
@@ -57,12 +58,12 @@ export function putRange(
   from: Uint8Array,
   range: { readonly start: number; readonly end: number },
 ): number {
-  // Names are short: a loop beats a view and a copy.
+  // Names are short, so a loop is faster than `subarray` and `set`.
   for (let i = range.start, to = at; i < range.end; i++, to++) bytes[to] = from[i] as number
   return at + range.end - range.start
 }
 
-/** Bytes of a nullable string with its length, compact or not. Refuses one over 32767 bytes. */
+/** Returns a nullable string's size with its length prefix. Throws `refused` above 32767 bytes. */
 export function stringBytes(text: string | null, compact: boolean): number {
   if (text === null) return compact ? 1 : 2
   const length = utf8Length(text)
@@ -72,7 +73,7 @@ export function stringBytes(text: string | null, compact: boolean): number {
   return length + (compact ? uvarintBytes(length + 1) : 2)
 }
 
-/** Writes a nullable string with its length, compact or not. */
+/** Writes a nullable string with a compact or int16 length prefix. */
 export function putString(
   bytes: Uint8Array,
   at: number,
@@ -94,7 +95,7 @@ const hexOfByte: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
   byte.toString(16).padStart(2, '0'),
 )
 
-/** The 16 bytes at `at` as canonical UUID text. */
+/** Formats the 16 bytes at `at` as a canonical UUID. */
 export function uuidAt(bytes: Uint8Array, at: number): string {
   let text = ''
   for (let i = 0; i < 16; i++) {
@@ -116,7 +117,7 @@ export function putUuid(bytes: Uint8Array, at: number, text: string): number {
   return to
 }
 
-/** A length without its data: compact (n + 1 as a varint) or int32. */
+/** Returns the size of a length prefix, either compact (n + 1 as a varint) or int32. */
 export const lengthBytes = (length: number, compact: boolean): number =>
   compact ? uvarintBytes(length + 1) : 4
 
@@ -128,7 +129,7 @@ export const putLength = (
   compact: boolean,
 ): number => (compact ? putUvarint(bytes, at, length + 1) : putInt32(bytes, at, length))
 
-/** Bytes of a tagged list of endpoints (KIP-951), without tag and size. */
+/** Returns the size of an endpoint list (KIP-951), excluding its tag and size prefix. */
 function endpointsValueBytes(endpoints: readonly NodeEndpoint[]): number {
   let size = uvarintBytes(endpoints.length + 1)
   for (const { host, rack } of endpoints)
@@ -136,14 +137,14 @@ function endpointsValueBytes(endpoints: readonly NodeEndpoint[]): number {
   return size
 }
 
-/** Bytes of a body's tagged fields where `endpoints` under tag 0 is all there can be. */
+/** Returns the number of bytes that `putEndpointTags` writes. */
 export function endpointTagsBytes(endpoints: readonly NodeEndpoint[]): number {
   if (endpoints.length === 0) return 1
   const size = endpointsValueBytes(endpoints)
   return 2 + uvarintBytes(size) + size
 }
 
-/** Writes a body's tagged fields: `endpoints` under tag 0, or nothing if there are none. */
+/** Writes a response's tagged fields, with `endpoints` as tag 0 unless the list is empty. */
 export function putEndpointTags(
   bytes: Uint8Array,
   at: number,

@@ -1,6 +1,6 @@
-// A Fetch request decoded by straight-line code: what the table codec gives, field by field and
-// in the same order, and refused where it refuses. Fetch sessions make most requests nearly empty;
-// without a session (and from Java's first request) there may be a thousand partitions.
+// A hand-written decoder for Fetch requests. It returns the same values and rejects the same input
+// as the generic codec. Speed matters for full fetches, which may list a thousand partitions.
+// Requests within a fetch session are usually almost empty.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -30,8 +30,8 @@ const NO_FORGOTTEN: readonly ForgottenTopic[] = Object.freeze([])
 
 /** Reads the body of a Fetch request, versions 4 to 18. Throws FormatError. */
 export function decodeFetchRequest(version: number, reader: Reader): FetchRequest {
-  assert(version >= 4, 'Fetch is read in a version below its range')
-  assert(version <= 18, 'Fetch is read in a version above its range')
+  assert(version >= 4, 'Fetch version is below the supported range')
+  assert(version <= 18, 'Fetch version is above the supported range')
   const flexible = version >= FIRST_FLEXIBLE
   const replicaId = version < FIRST_REPLICA_STATE ? reader.int32() : -1
   const maxWaitMs = reader.int32()
@@ -74,7 +74,7 @@ function readTopics(version: number, reader: Reader): FetchTopic[] {
   const flexible = version >= FIRST_FLEXIBLE
   const named = version < FIRST_TOPIC_ID
   const topics: FetchTopic[] = []
-  for (let left = readCount(reader, flexible, topicLeast(version)); left > 0; left--) {
+  for (let left = readCount(reader, flexible, topicBytesMin(version)); left > 0; left--) {
     const topic = named ? readString(reader, flexible) : ''
     const topicId = named ? ZERO_UUID : uuidAt(reader.bytes, reader.take(16))
     const partitions = readPartitions(version, reader)
@@ -84,12 +84,12 @@ function readTopics(version: number, reader: Reader): FetchTopic[] {
   return topics
 }
 
-function topicLeast(version: number): number {
+function topicBytesMin(version: number): number {
   if (version >= FIRST_TOPIC_ID) return 18
   return version >= FIRST_FLEXIBLE ? 3 : 6
 }
 
-function partitionLeast(version: number): number {
+function partitionBytesMin(version: number): number {
   if (version >= FIRST_FLEXIBLE) return 33
   if (version >= FIRST_EPOCH) return 28
   return version >= FIRST_LOG_START ? 24 : 16
@@ -98,7 +98,7 @@ function partitionLeast(version: number): number {
 function readPartitions(version: number, reader: Reader): FetchPartition[] {
   const flexible = version >= FIRST_FLEXIBLE
   const partitions: FetchPartition[] = []
-  for (let left = readCount(reader, flexible, partitionLeast(version)); left > 0; left--) {
+  for (let left = readCount(reader, flexible, partitionBytesMin(version)); left > 0; left--) {
     const partition = reader.int32()
     const currentLeaderEpoch = version >= FIRST_EPOCH ? reader.int32() : -1
     const fetchOffset = reader.int64()
@@ -137,7 +137,7 @@ function readForgotten(version: number, reader: Reader): ForgottenTopic[] {
   const flexible = version >= FIRST_FLEXIBLE
   const named = version < FIRST_TOPIC_ID
   const forgotten: ForgottenTopic[] = []
-  for (let left = readCount(reader, flexible, topicLeast(version)); left > 0; left--) {
+  for (let left = readCount(reader, flexible, topicBytesMin(version)); left > 0; left--) {
     const topic = named ? readString(reader, flexible) : ''
     const topicId = named ? ZERO_UUID : uuidAt(reader.bytes, reader.take(16))
     const partitions: number[] = []
@@ -156,10 +156,10 @@ function readReplicaState(reader: Reader): ReplicaState {
   return state
 }
 
-function readCount(reader: Reader, flexible: boolean, least: number): number {
+function readCount(reader: Reader, flexible: boolean, itemBytesMin: number): number {
   const count = flexible ? reader.uvarint() - 1 : reader.int32()
   if (count < 0) throw new FormatError('A list that must not be null is null')
-  if (count * least > reader.left) throw new FormatError('A list is longer than the message')
+  if (count * itemBytesMin > reader.left) throw new FormatError('A list is longer than the message')
   reader.spend(count)
   return count
 }

@@ -1,7 +1,6 @@
-// A Fetch response as a list of parts: the bytes written here, and between them the records as
-// they lie in the cache or the page that was read, never copied. All that is written here goes
-// into one array whose size is measured before. Frame length and header are included. A partition
-// without records gets records of length 0, never null: clients are known to fail on null.
+// A zero-copy encoder for Fetch responses. The frame length, header and metadata go into one
+// presized buffer. The result interleaves views of that buffer with the caller's record buffers. A
+// partition without records gets an empty records field, because some clients fail on null.
 import { assert } from '../../base/assert.ts'
 import type {
   AbortedTransaction,
@@ -33,56 +32,56 @@ const FIRST_FLEXIBLE = 12
 const FIRST_TOPIC_ID = 13
 const FIRST_ENDPOINTS = 16
 
-type Told = 'divergingEpoch' | 'currentLeader' | 'snapshotId' | 'records'
+type OverriddenFields = 'divergingEpoch' | 'currentLeader' | 'snapshotId' | 'records'
 
-/** The answer for one partition. Fields that a version lacks are left out. */
-export interface FetchedPartition extends Omit<PartitionData, Told> {
-  /** From version 12 on; null to say nothing. */
+/** The result for one partition. Fields that the response version lacks are not encoded. */
+export interface FetchedPartition extends Omit<PartitionData, OverriddenFields> {
+  /** Version 12+. Null omits the field. */
   readonly divergingEpoch: EpochEndOffset | null
-  /** From version 12 on; null to say nothing. */
+  /** Version 12+. Null omits the field. */
   readonly currentLeader: LeaderIdAndEpoch | null
-  /** From version 12 on; null to say nothing. */
+  /** Version 12+. Null omits the field. */
   readonly snapshotId: SnapshotId | null
-  /** Whole batches in order; they become parts of the response as they are. */
+  /** The record batches in order. The response references these buffers without copying them. */
   readonly parts: readonly Uint8Array[]
   /** Sum of the parts' lengths. */
   readonly bytes: number
 }
 
-/** The answer for one topic: by name up to version 12, by id from 13 on. */
+/** The result for one topic, identified by name up to version 12 and by id from version 13. */
 export interface FetchedTopic {
   readonly topic: string
   readonly topicId: string
   readonly partitions: readonly FetchedPartition[]
 }
 
-/** The answer to a Fetch request. */
+/** The content of a Fetch response. */
 export interface Fetched {
   readonly throttleTimeMs: number
   readonly errorCode: number
   readonly sessionId: number
   readonly topics: readonly FetchedTopic[]
-  /** Addresses of the leaders named above, from version 16 on. */
+  /** The addresses of the brokers in `currentLeader` fields. Version 16+. */
   readonly nodeEndpoints: readonly NodeEndpoint[]
 }
 
-/** A frame in parts, to be sent one after the other. */
+/** A frame as a list of buffers to send in order. */
 export interface FrameParts {
   readonly parts: readonly Uint8Array[]
   /** Sum of the parts' lengths. */
   readonly bytes: number
 }
 
-const isDiverging = (told: EpochEndOffset | null): told is EpochEndOffset =>
-  told !== null && (told.epoch !== -1 || told.endOffset !== -1)
+const isDiverging = (field: EpochEndOffset | null): field is EpochEndOffset =>
+  field !== null && (field.epoch !== -1 || field.endOffset !== -1)
 
-const isLeader = (told: LeaderIdAndEpoch | null): told is LeaderIdAndEpoch =>
-  told !== null && (told.leaderId !== -1 || told.leaderEpoch !== -1)
+const isLeader = (field: LeaderIdAndEpoch | null): field is LeaderIdAndEpoch =>
+  field !== null && (field.leaderId !== -1 || field.leaderEpoch !== -1)
 
-const isSnapshot = (told: SnapshotId | null): told is SnapshotId =>
-  told !== null && (told.endOffset !== -1 || told.epoch !== -1)
+const isSnapshot = (field: SnapshotId | null): field is SnapshotId =>
+  field !== null && (field.endOffset !== -1 || field.epoch !== -1)
 
-/** Bytes of a partition's tagged fields: each has a tag and a size of one byte. */
+/** Returns the size of a partition's tagged fields, including one-byte tag and size prefixes. */
 function tagsBytes({ divergingEpoch, currentLeader, snapshotId }: FetchedPartition): number {
   const diverging = isDiverging(divergingEpoch) ? 15 : 0
   const leader = isLeader(currentLeader) ? 11 : 0
@@ -100,7 +99,7 @@ function partitionBytes(version: number, partition: FetchedPartition): number {
   return flexible ? size + tagsBytes(partition) : size
 }
 
-/** Bytes of the frame without its records. */
+/** Returns the frame's size excluding records. */
 function frameBytes(version: number, fetched: Fetched): number {
   const flexible = version >= FIRST_FLEXIBLE
   let size = 12 + (version >= FIRST_SESSION ? 6 : 0) + (flexible ? 1 : 0)
@@ -122,8 +121,8 @@ function recordsBytes(fetched: Fetched): number {
 }
 
 /**
- * The whole frame of a response, versions 4 to 18. The records among its parts are those given,
- * to be kept until the frame is sent.
+ * Encodes a complete response frame, versions 4 to 18. The caller must keep the record buffers
+ * unchanged until the frame is sent.
  */
 export function encodeFetchResponse(head: ResponseHead, fetched: Fetched): FrameParts {
   const { version } = head
@@ -133,7 +132,7 @@ export function encodeFetchResponse(head: ResponseHead, fetched: Fetched): Frame
   assert(total - 4 <= 0x7fffffff, 'A Fetch response is longer than a frame can be')
   const bytes = new Uint8Array(size)
   const parts: Uint8Array[] = []
-  let cut = 0
+  let partStart = 0
   let at = putInt32(bytes, 0, total - 4)
   at = putInt32(bytes, at, head.correlationId)
   if (flexible) bytes[at++] = 0
@@ -150,9 +149,9 @@ export function encodeFetchResponse(head: ResponseHead, fetched: Fetched): Frame
     for (const partition of partitions) {
       at = putPartition(bytes, at, version, partition)
       if (partition.bytes > 0) {
-        parts.push(bytes.subarray(cut, at))
+        parts.push(bytes.subarray(partStart, at))
         for (const part of partition.parts) parts.push(part)
-        cut = at
+        partStart = at
       }
       if (flexible) at = putTags(bytes, at, partition)
     }
@@ -161,12 +160,12 @@ export function encodeFetchResponse(head: ResponseHead, fetched: Fetched): Frame
   if (flexible) {
     at = putEndpointTags(bytes, at, version >= FIRST_ENDPOINTS ? fetched.nodeEndpoints : [])
   }
-  assert(at === size, 'A Fetch response is not as long as was measured')
-  if (at > cut) parts.push(bytes.subarray(cut, at))
+  assert(at === size, 'A Fetch response does not match its computed size')
+  if (at > partStart) parts.push(bytes.subarray(partStart, at))
   return { parts, bytes: total }
 }
 
-/** Writes a partition up to where its records begin. */
+/** Writes the partition fields that precede the records. */
 function putPartition(
   bytes: Uint8Array,
   from: number,
@@ -200,7 +199,7 @@ function putAborted(
   return at
 }
 
-/** Writes a partition's tagged fields: tag, size, struct, and that it has no tags itself. */
+/** Writes a partition's tagged fields. Each is a tag, a size, a struct and a zero tag count. */
 function putTags(bytes: Uint8Array, from: number, partition: FetchedPartition): number {
   const { divergingEpoch, currentLeader, snapshotId } = partition
   const countAt = from

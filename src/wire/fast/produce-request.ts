@@ -1,8 +1,7 @@
-// A Produce request read where it lies: a cursor that is made once per connection and reset for
-// each request. Topics come as ranges of bytes, to be compared with known names without decoding
-// them, and records as ranges to be appended. `reset` walks the whole body first, so a request
-// that does not parse is refused before anything of it is appended; stepping through it after
-// that cannot fail. It accepts and refuses exactly what the table codec does.
+// Parses Produce requests in place, with one reusable cursor per connection. Topic names and
+// records are exposed as byte ranges, so names can be matched without decoding them. `reset`
+// validates the whole body first. A malformed request is thus rejected before any append, and
+// iteration cannot fail. The cursor accepts exactly the same input as the generic codec.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -11,12 +10,12 @@ import { STRING_BYTES_MAX } from '../read-plan.ts'
 const FIRST_FLEXIBLE = 9
 const FIRST_TOPIC_ID = 13
 
-/** Steps through the topics and partitions of one Produce request, versions 3 to 13. */
+/** Iterates over the topics and partitions of a Produce request, versions 3 to 13. */
 export class ProduceRequestCursor {
   version = 0
   acks = 0
   timeoutMs = 0
-  /** The transactional id is bytes[at, end); at is -1 for null. */
+  /** The range of the transactional id in `bytes`. Both values are -1 for null. */
   transactionalIdAt = -1
   transactionalIdEnd = -1
   /** Topics in the request. */
@@ -25,14 +24,14 @@ export class ProduceRequestCursor {
   partitionCount = 0
   /** Bytes of records in all partitions. */
   recordsBytes = 0
-  /** The current topic's name, or its 16-byte id from version 13 on, is bytes[at, end). */
+  /** The range of the current topic's name, or of its 16-byte id from version 13. */
   topicAt = 0
   topicEnd = 0
   /** Partitions in the current topic. */
   topicPartitionCount = 0
   /** The current partition. */
   partition = 0
-  /** The current partition's records are bytes[at, end); at is -1 for null. */
+  /** The range of the current partition's records. Both values are -1 for null. */
   recordsAt = -1
   recordsEnd = -1
 
@@ -44,18 +43,18 @@ export class ProduceRequestCursor {
   #topicsLeft = 0
   #partitionsLeft = 0
 
-  /** Whose bytes the ranges are of: those given to `reset`, borrowed until the next one. */
+  /** The buffer that all ranges refer to. It is borrowed until the next `reset`. */
   get bytes(): Uint8Array {
     return this.#bytes
   }
 
   /**
-   * Takes the body bytes[at, end) of a request, checks all of it and stands before its first
-   * topic. Returns where the body ends; what is behind is the caller's. Throws FormatError.
+   * Validates the request body at `bytes[at, end)` and positions the cursor before the first topic.
+   * Returns the body's end position, which may be less than `end`. Throws FormatError.
    */
   reset(bytes: Uint8Array, at: number, end: number, version: number): number {
-    assert(version >= 3, 'Produce is read in a version below its range')
-    assert(version <= 13, 'Produce is read in a version above its range')
+    assert(version >= 3, 'Produce version is below the supported range')
+    assert(version <= 13, 'Produce version is above the supported range')
     this.#bytes = bytes
     this.#at = at
     this.#end = end
@@ -89,14 +88,14 @@ export class ProduceRequestCursor {
     return this.#at
   }
 
-  /** The transactional id as text: made anew at each call. */
+  /** Decodes the transactional id. Each call allocates a new string. */
   transactionalId(): string | null {
     if (this.transactionalIdAt < 0) return null
     const reader = new Reader(this.#bytes, this.transactionalIdAt, this.transactionalIdEnd)
     return reader.text(reader.left)
   }
 
-  /** Steps to the next topic, past what is left of the current one; false when there is none. */
+  /** Advances to the next topic, skipping any unread partitions. Returns false at the end. */
   nextTopic(): boolean {
     if (this.#inTopic) {
       while (this.nextPartition());
@@ -117,7 +116,7 @@ export class ProduceRequestCursor {
     return true
   }
 
-  /** Steps to the next partition of the current topic; false when there is none. */
+  /** Advances to the current topic's next partition. Returns false at the end. */
   nextPartition(): boolean {
     if (this.#partitionsLeft === 0) return false
     this.#partitionsLeft--
@@ -129,11 +128,11 @@ export class ProduceRequestCursor {
     return true
   }
 
-  /** A number of elements, held against what is left before it is believed. */
-  #count(least: number): number {
+  /** Reads a list length and checks that the remaining bytes can hold that many items. */
+  #count(itemBytesMin: number): number {
     const count = this.#flexible ? this.#uvarint() - 1 : this.#int32()
     if (count < 0) throw new FormatError('A list that must not be null is null')
-    if (count * least > this.#end - this.#at) {
+    if (count * itemBytesMin > this.#end - this.#at) {
       throw new FormatError('A list is longer than the message')
     }
     return count

@@ -1,7 +1,6 @@
-// A Produce response written straight into bytes whose size is known before: measure, then write.
-// The frame's length, the header and the body go in one pass. A topic is named by the same bytes
-// that named it in the request, whose version the response shares. One acknowledged partition,
-// which is nearly every response there is, has a way of its own without any list.
+// A hand-written encoder for Produce responses. The caller computes the size first, and the encoder
+// then writes the frame length, header and body in one pass. Topic names are copied as bytes from
+// the request. `writeProduceAck` is a faster path for the common case of one successful partition.
 import { assert } from '../../base/assert.ts'
 import type {
   LeaderIdAndEpoch,
@@ -29,19 +28,19 @@ const FIRST_FLEXIBLE = 9
 const FIRST_LEADER = 10
 const FIRST_TOPIC_ID = 13
 
-/** Which request a response answers. */
+/** The API version and correlation id of the request being answered. */
 export interface ResponseHead {
   readonly version: number
   readonly correlationId: number
 }
 
-/** The outcome of one partition. Fields that a version lacks are left out. */
+/** The result for one partition. Fields that the response version lacks are not encoded. */
 export interface ProducedPartition extends Omit<PartitionProduceResponse, 'currentLeader'> {
-  /** Where to turn instead (KIP-951), from version 10 on; null to say nothing. */
+  /** The leader that the client should retry on (KIP-951). Version 10+. Null omits the field. */
   readonly currentLeader: LeaderIdAndEpoch | null
 }
 
-/** A topic's name as it came: source[start, end) is its name or, from version 13 on, its id. */
+/** A topic's name, or its id from version 13, as the request bytes `source[start, end)`. */
 export interface TopicKey {
   readonly source: Uint8Array
   readonly start: number
@@ -57,11 +56,11 @@ export interface ProducedTopic extends TopicKey {
 export interface Produced {
   readonly topics: readonly ProducedTopic[]
   readonly throttleTimeMs: number
-  /** Addresses of the leaders named above, from version 10 on. */
+  /** The addresses of the brokers in `currentLeader` fields. Version 10+. */
   readonly nodeEndpoints: readonly NodeEndpoint[]
 }
 
-/** One partition that was appended without error. Mutable: a connection may keep one of them. */
+/** A successful append to one partition. It is mutable so that a connection can reuse it. */
 export interface ProduceAck extends TopicKey {
   source: Uint8Array
   start: number
@@ -91,23 +90,24 @@ function putKey(bytes: Uint8Array, at: number, version: number, key: TopicKey): 
   return putRange(bytes, to, key.source, key)
 }
 
-/** Bytes of a partition without errors, messages or a leader. */
+/** Returns the size of a partition entry without record errors, a message or a leader. */
 function plainPartitionBytes(version: number): number {
   if (version >= FIRST_FLEXIBLE) return 33
   if (version >= FIRST_RECORD_ERRORS) return 36
   return version >= FIRST_LOG_START ? 30 : 22
 }
 
-/** Bytes of the frame that `writeProduceAck` writes for a topic name of `length` bytes. */
+/** Returns the frame size of `writeProduceAck` for a topic name of `length` bytes. */
 export function produceAckBytes(version: number, length: number): number {
-  // Length, correlation id and throttle time are 12; a count of topics and one of partitions.
+  // Length, correlation id and throttle time take 12 bytes. Add two list lengths and, in flexible
+  // versions, three tag counts.
   const rest = version >= FIRST_FLEXIBLE ? 12 + 2 + 3 : 12 + 8
   return rest + keyBytes(version, length) + plainPartitionBytes(version)
 }
 
 /**
- * Writes the whole frame of a response with one acknowledged partition at `at`; returns the place
- * behind it. There must be room for `produceAckBytes`.
+ * Writes a complete response frame for one successful partition and returns its end position.
+ * `bytes` must have `produceAckBytes` of space at `at`.
  */
 export function writeProduceAck(bytes: Uint8Array, at: number, ack: ProduceAck): number {
   const { version } = ack
@@ -129,10 +129,10 @@ export function writeProduceAck(bytes: Uint8Array, at: number, ack: ProduceAck):
     to = putLength(bytes, to, 0, flexible)
     to = putString(bytes, to, null, flexible)
   }
-  if (flexible) to = putInt16(bytes, to, 0) // no tags of the partition, none of the topic
+  if (flexible) to = putInt16(bytes, to, 0) // Zero tag counts for the partition and the topic.
   to = putInt32(bytes, to, ack.throttleTimeMs)
   if (flexible) bytes[to++] = 0
-  assert(to === at + size, 'A Produce response is not as long as was measured')
+  assert(to === at + size, 'A Produce response does not match its computed size')
   return to
 }
 
@@ -157,7 +157,7 @@ function partitionBytes(version: number, partition: ProducedPartition): number {
   return size
 }
 
-/** Bytes of the frame that `writeProduceResponse` writes. Throws what `stringBytes` throws. */
+/** Returns the frame size of `writeProduceResponse`. Throws `refused` if a string is too long. */
 export function produceResponseBytes(version: number, produced: Produced): number {
   const flexible = version >= FIRST_FLEXIBLE
   let size = 12 + lengthBytes(produced.topics.length, flexible) + (flexible ? 1 : 0)
@@ -171,8 +171,8 @@ export function produceResponseBytes(version: number, produced: Produced): numbe
 }
 
 /**
- * Writes the whole frame of a response at `at`; returns the place behind it. There must be room
- * for `produceResponseBytes`.
+ * Writes a complete response frame and returns its end position. `bytes` must have
+ * `produceResponseBytes` of space at `at`.
  */
 export function writeProduceResponse(
   bytes: Uint8Array,
@@ -198,7 +198,7 @@ export function writeProduceResponse(
   if (flexible) {
     to = putEndpointTags(bytes, to, version >= FIRST_LEADER ? produced.nodeEndpoints : [])
   }
-  assert(to === at + size, 'A Produce response is not as long as was measured')
+  assert(to === at + size, 'A Produce response does not match its computed size')
   return to
 }
 
@@ -225,7 +225,7 @@ function putPartition(
   }
   if (!flexible) return to
   if (!hasLeader(version, partition.currentLeader)) return putUvarint(bytes, to, 0)
-  // One tagged field: tag 0, 9 bytes, of which the last says that the struct has no tags itself.
+  // One tagged field with tag 0 and size 9. Its last byte is the struct's own zero tag count.
   bytes[to++] = 1
   bytes[to++] = 0
   bytes[to++] = 9

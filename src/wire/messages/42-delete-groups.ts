@@ -1,6 +1,6 @@
-// The DeleteGroups API (key 42): its tables and the types of what they decode to.
-// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts; a change made
-// here is lost. Bytes in decoded values are borrowed views of what they were decoded from.
+// The DeleteGroups API (key 42): schemas and decoded types.
+// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts. Do not edit.
+// Decoded byte fields are borrowed views of the input buffer.
 import type { Field, Schema } from '../schema.ts'
 
 /** A decoded DeleteGroupsRequest. */

@@ -1,6 +1,5 @@
-// Every API of a broker's listener, in the order of their keys, for the registry.
-// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts; a change made
-// here is lost.
+// Lists the schemas of all broker APIs in key order, for the registry.
+// Generated from Kafka's message definitions by infra/codegen/generate-messages.ts. Do not edit.
 import type { Schema } from '../schema.ts'
 import { produceRequest, produceResponse } from './00-produce.ts'
 import { fetchRequest, fetchResponse } from './01-fetch.ts'

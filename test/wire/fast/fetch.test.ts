@@ -1,11 +1,10 @@
-// The straight-line Fetch code against the tables, on good bytes and on bad ones.
+// Compares the hand-written Fetch codec with the generic codec on valid and corrupted input.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
-import { FormatError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'
 import { Writer } from '../../../src/base/writer.ts'
-import { decode, encodeBytes } from '../../../src/wire/codec.ts'
+import { decode } from '../../../src/wire/codec.ts'
 import { decodeFetchRequest } from '../../../src/wire/fast/fetch-request.ts'
 import type { Fetched, FetchedPartition } from '../../../src/wire/fast/fetch-response.ts'
 import { encodeFetchResponse } from '../../../src/wire/fast/fetch-response.ts'
@@ -14,21 +13,14 @@ import type { FetchResponse } from '../../../src/wire/messages/01-fetch.ts'
 import { fetchRequest, fetchResponse } from '../../../src/wire/messages/01-fetch.ts'
 import { apiOf } from '../../../src/wire/registry.ts'
 import { messageOf, versionsOf } from '../arbitrary.ts'
+import { encodeBytes } from '../support.ts'
+import { expectSameOnCorruptInput } from './corruption.ts'
 
 const api = must(apiOf(1), 'Fetch is registered')
 const versions = versionsOf(fetchRequest)
 
-function attempt<T>(act: () => T): T | typeof FormatError {
-  try {
-    return act()
-  } catch (error) {
-    if (error instanceof FormatError) return FormatError
-    throw error
-  }
-}
-
 describe.for(versions)('decodeFetchRequest() v%i', (version) => {
-  test('gives what the table codec gives', () => {
+  test('matches the generic codec', () => {
     fc.assert(
       fc.property(messageOf(fetchRequest, version), (value) => {
         const bytes = encodeBytes(fetchRequest, version, value)
@@ -44,23 +36,14 @@ describe.for(versions)('decodeFetchRequest() v%i', (version) => {
     )
   })
 
-  test('refuses what the table codec refuses and nothing else', () => {
-    const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 })
-    fc.assert(
-      fc.property(messageOf(fetchRequest, version), damage, fc.nat(), (value, bites, cut) => {
-        const bytes = encodeBytes(fetchRequest, version, value)
-        for (const [at, byte] of bites) bytes[at % bytes.length] = byte
-        const bad = cut % 3 === 0 ? bytes.subarray(0, cut % bytes.length) : bytes
-        const slow = attempt(() => decode(fetchRequest, version, new Reader(bad)))
-        const fast = attempt(() => decodeFetchRequest(version, new Reader(bad)))
-        expect(fast).toStrictEqual(slow)
-      }),
-      { numRuns: 200 },
+  test('rejects exactly the same input as the generic codec', () => {
+    expectSameOnCorruptInput(fetchRequest, version, (bytes) =>
+      decodeFetchRequest(version, new Reader(bytes)),
     )
   })
 })
 
-/** A response's value as the fast writer takes it, records torn into two parts. */
+/** Converts a response to the fast encoder's input, splitting the records into two parts. */
 function asFetched(value: FetchResponse): Fetched {
   const partition = (
     from: FetchResponse['responses'][number]['partitions'][number],
@@ -87,7 +70,7 @@ function join(parts: readonly Uint8Array[]): Uint8Array {
 const drawn = { records: fc.uint8Array({ maxLength: 300 }) }
 
 describe.for(versions)('encodeFetchResponse() v%i', (version) => {
-  test('gives the bytes of the table codec', () => {
+  test('writes the same bytes as the generic codec', () => {
     fc.assert(
       fc.property(messageOf(fetchResponse, version, drawn), (value) => {
         const frame = new Writer()
@@ -101,7 +84,7 @@ describe.for(versions)('encodeFetchResponse() v%i', (version) => {
     )
   })
 
-  test('passes the records on without a copy and leaves out what is not told', () => {
+  test('does not copy records and omits null tagged fields', () => {
     const parts = [Uint8Array.of(1, 2), Uint8Array.of(3)]
     const partition: FetchedPartition = {
       partitionIndex: 0,

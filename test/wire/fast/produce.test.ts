@@ -1,10 +1,9 @@
-// The straight-line Produce code against the tables, on good bytes and on bad ones.
+// Compares the hand-written Produce codec with the generic codec on valid and corrupted input.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'
 import { Writer } from '../../../src/base/writer.ts'
-import { decode, encodeBytes } from '../../../src/wire/codec.ts'
 import { ProduceRequestCursor } from '../../../src/wire/fast/produce-request.ts'
 import type { Produced, ProducedPartition } from '../../../src/wire/fast/produce-response.ts'
 import {
@@ -20,11 +19,13 @@ import { apiOf } from '../../../src/wire/registry.ts'
 import { ZERO_UUID } from '../../../src/wire/schema.ts'
 import { must } from '../../../src/base/assert.ts'
 import { messageOf, versionsOf } from '../arbitrary.ts'
+import { encodeBytes } from '../support.ts'
+import { expectSameOnCorruptInput } from './corruption.ts'
 
 const api = must(apiOf(0), 'Produce is registered')
 const versions = versionsOf(produceRequest)
 
-/** What the cursor sees, in the shape the table codec gives. */
+/** Collects the cursor's output in the generic codec's result shape. */
 function throughCursor(cursor: ProduceRequestCursor, version: number): ProduceRequest {
   const { bytes } = cursor
   const topicData: ProduceRequest['topicData'][number][] = []
@@ -44,20 +45,10 @@ function throughCursor(cursor: ProduceRequestCursor, version: number): ProduceRe
   return { transactionalId: cursor.transactionalId(), acks, timeoutMs, topicData }
 }
 
-/** Its value, or FormatError for bytes that it refuses. */
-function attempt<T>(act: () => T): T | typeof FormatError {
-  try {
-    return act()
-  } catch (error) {
-    if (error instanceof FormatError) return FormatError
-    throw error
-  }
-}
-
 describe.for(versions)('ProduceRequestCursor v%i', (version) => {
   const cursor = new ProduceRequestCursor()
 
-  test('sees what the table codec sees', () => {
+  test('matches the generic codec', () => {
     fc.assert(
       fc.property(messageOf(produceRequest, version), fc.nat(9), (value, lead) => {
         const body = encodeBytes(produceRequest, version, value)
@@ -77,22 +68,11 @@ describe.for(versions)('ProduceRequestCursor v%i', (version) => {
     )
   })
 
-  test('refuses what the table codec refuses and nothing else', () => {
-    const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 })
-    fc.assert(
-      fc.property(messageOf(produceRequest, version), damage, fc.nat(), (value, bites, cut) => {
-        const bytes = encodeBytes(produceRequest, version, value)
-        for (const [at, byte] of bites) bytes[at % bytes.length] = byte
-        const bad = cut % 3 === 0 ? bytes.subarray(0, cut % bytes.length) : bytes
-        const slow = attempt(() => decode(produceRequest, version, new Reader(bad)))
-        const fast = attempt(() => {
-          cursor.reset(bad, 0, bad.length, version)
-          return throughCursor(cursor, version)
-        })
-        expect(fast).toStrictEqual(slow)
-      }),
-      { numRuns: 200 },
-    )
+  test('rejects exactly the same input as the generic codec', () => {
+    expectSameOnCorruptInput(produceRequest, version, (bytes) => {
+      cursor.reset(bytes, 0, bytes.length, version)
+      return throughCursor(cursor, version)
+    })
   })
 
   test('skips the partitions that were not asked for', () => {
@@ -117,7 +97,7 @@ test('ProduceRequestCursor.reset() refuses a whole request for one missing byte 
   expect(() => cursor.reset(body, 0, body.length - 1, 9)).toThrow(FormatError)
 })
 
-/** A response's value as the fast writer takes it. */
+/** Converts a response to the fast encoder's input. */
 function asProduced(value: ProduceResponse, version: number): Produced {
   return {
     ...value,
@@ -147,7 +127,7 @@ const drawn = {
 }
 
 describe.for(versions)('writeProduceResponse() v%i', (version) => {
-  test('writes the bytes of the table codec, as many as were measured', () => {
+  test('matches the generic codec and the computed size', () => {
     fc.assert(
       fc.property(messageOf(produceResponse, version, drawn), fc.nat(9), (value, at) => {
         const frame = new Writer()
