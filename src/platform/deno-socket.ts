@@ -204,7 +204,8 @@ class DenoConnection implements Connection {
           const count = await this.#conn.write(done === 0 ? bytes : bytes.subarray(done))
           done += count
           this.#queuedBytes -= count
-          if (this.#closed) return
+          // These items have left the queue, so `#close` did not run their callbacks.
+          if (this.#closed) break
         }
       } catch (error) {
         for (const item of items) item.written?.()
