@@ -1,6 +1,6 @@
-// Elections: who may ask, who may grant, and when one is won. A node first asks whether it would
-// win (pre-vote), so that one which was cut off does not depose a working leader by its mere
-// return; and nobody listens to candidates while a leader holds its lease.
+// Leader election. A node runs a pre-vote before it raises its term, so a node that returns from a
+// network partition cannot depose a healthy leader. A node also ignores vote requests while its
+// current leader holds a lease. Section numbers refer to the Raft paper.
 import { assert } from '../base/assert.ts'
 import type { VoteReply, VoteRequest } from './messages.ts'
 import { NOBODY } from './messages.ts'
@@ -21,23 +21,21 @@ import {
   send,
 } from './state.ts'
 
-/**
- * One tick of anyone but a leader: a voter campaigns when its patience is over, one alone at once.
- */
+/** Ticks a non-leader. A voter campaigns after its election timeout, a sole voter immediately. */
 export function tickElection(s: State): void {
-  assert(s.role !== 'leader', 'A leader waits for an election')
+  assert(s.role !== 'leader', 'A leader must not run the election timer')
   s.electionElapsed += 1
   if (!mayCampaign(s) || s.install !== null) return
   const alone = isAlone(members(s), s.options.id, s.options.disk)
-  // A candidate that is alone waits for its own vote to become durable, nothing else.
+  // A sole candidate only waits for its own vote to become durable.
   if (alone && s.role === 'candidate') return
   if (alone || s.electionElapsed >= s.patience) campaign(s, 'pre')
 }
 
-/** Asks for votes: `pre` first asks whether, `transfer` asks over a living leader's lease. */
-export function campaign(s: State, how: 'pre' | 'real' | 'transfer'): void {
-  assert(mayCampaign(s), 'A node without a vote campaigns')
-  const pre = how === 'pre'
+/** Requests votes. `pre` starts a pre-vote. `transfer` overrides the current leader's lease. */
+export function campaign(s: State, kind: 'pre' | 'real' | 'transfer'): void {
+  assert(mayCampaign(s), 'Only a voter may campaign')
+  const pre = kind === 'pre'
   if (pre) becomePreCandidate(s)
   else becomeCandidate(s)
   const term: Term = pre ? asTerm(s.term + 1) : s.term
@@ -48,23 +46,23 @@ export function campaign(s: State, how: 'pre' | 'real' | 'transfer'): void {
       to,
       term,
       pre,
-      transfer: how === 'transfer',
+      transfer: kind === 'transfer',
       lastIndex: s.log.lastIndex,
       lastTerm: s.log.lastTerm,
     })
   }
-  // Its own pre-vote binds it to nothing; its own vote counts when `ownVoteDurable` says so.
-  if (pre) count(s, { from: s.options.id, disk: s.options.disk, granted: true })
+  // A pre-vote needs no persistence. The node's real vote is counted in `ownVoteDurable`.
+  if (pre) countVote(s, { from: s.options.id, disk: s.options.disk, granted: true })
 }
 
-/** The candidate's own vote of the current term is on disk. */
+/** Counts the candidate's own vote. Call it once that vote is on disk. */
 export function ownVoteDurable(s: State): void {
-  assert(s.role === 'candidate', 'A vote for itself is counted by no candidate')
-  assert(s.vote === s.options.id, 'A candidate voted for another')
-  count(s, { from: s.options.id, disk: s.options.disk, granted: true })
+  assert(s.role === 'candidate', 'Only a candidate counts its own vote')
+  assert(s.vote === s.options.id, 'A candidate must vote for itself')
+  countVote(s, { from: s.options.id, disk: s.options.disk, granted: true })
 }
 
-function count(
+function countVote(
   s: State,
   ballot: { readonly from: NodeId; readonly disk: number; readonly granted: boolean },
 ): void {
@@ -79,20 +77,22 @@ function count(
 }
 
 /**
- * Grants or refuses a vote (5.2, 5.4.1). A granted vote is durable before the reply leaves. A node
- * answers whether or not it takes itself for a voter: its membership may be the older one. A disk
- * that replaced a voter's answers too, and is not counted, because the reply names the disk.
+ * Grants or rejects a vote (5.2, 5.4.1). A granted vote is persisted before the reply is sent.
+ *
+ * The node replies even if it does not consider itself a voter, because its membership may be
+ * stale. A node with a replaced disk replies too. The reply carries the disk id, so the candidate
+ * does not count it.
  */
 export function onVote(s: State, message: VoteRequest): void {
-  assert(message.term >= s.term, 'A vote of an old term came through')
-  const free = s.vote === message.from || (s.vote === NOBODY && s.leader === NOBODY)
-  const may = free || (message.pre && message.term > s.term)
-  const current =
+  assert(message.term >= s.term, 'Vote request has a stale term')
+  const isVoteFree = s.vote === message.from || (s.vote === NOBODY && s.leader === NOBODY)
+  const canVote = isVoteFree || (message.pre && message.term > s.term)
+  const isUpToDate =
     s.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm }) ||
     s.bugs.has('vote-for-stale-log')
-  const granted = may && current
+  const granted = canVote && isUpToDate
   if (granted && !message.pre) {
-    assert(message.term === s.term, 'A vote is given to another term')
+    assert(message.term === s.term, 'Vote granted for a different term')
     s.vote = message.from
     s.electionElapsed = 0
   }
@@ -100,11 +100,11 @@ export function onVote(s: State, message: VoteRequest): void {
   send(s, { type: 'vote-reply', to: message.from, term, pre: message.pre, granted })
 }
 
-/** Counts a reply to the campaign that is running; replies to earlier ones are void. */
+/** Counts a reply to the current campaign. Ignores replies to earlier campaigns. */
 export function onVoteReply(s: State, message: VoteReply): void {
-  const asked = message.pre ? 'pre-candidate' : 'candidate'
-  if (s.role !== asked) return
+  const expectedRole = message.pre ? 'pre-candidate' : 'candidate'
+  if (s.role !== expectedRole) return
   if (message.pre && message.granted && message.term !== s.term + 1) return
-  if (!message.pre) assert(message.term === s.term, 'A vote of another term is counted')
-  count(s, { from: message.from, disk: message.disk, granted: message.granted })
+  if (!message.pre) assert(message.term === s.term, 'Vote reply has a different term')
+  countVote(s, { from: message.from, disk: message.disk, granted: message.granted })
 }

@@ -1,21 +1,20 @@
-// What a node does with the word of a leader: append, heartbeat, snapshot. A leader's log is the
-// truth; where the own one differs, its uncommitted tail is cut and replaced. Answers leave with
-// the Ready that also carries the entries they speak of, so they are sent only when those are
-// durable.
+// Handles a leader's append, heartbeat and snapshot messages. The leader's log is authoritative: a
+// follower truncates and replaces any uncommitted tail that conflicts with it. A reply goes into
+// the same Ready as the entries it acknowledges, so it is sent only after they are durable.
 import { assert } from '../base/assert.ts'
 import { decodeMembership, MembershipHistory } from './membership.ts'
 import type { AppendRequest, Entry, Heartbeat, SnapshotRequest } from './messages.ts'
 import type { State } from './state.ts'
 import { becomeFollower, send } from './state.ts'
 
-/** A leader of this term spoke: follow it, and start waiting anew. */
-export function heardLeader(s: State, from: number): void {
+/** Follows `from`, the leader of the current term, and resets the election timer. */
+function followLeader(s: State, from: number): void {
   assert(s.role !== 'leader', 'Two leaders in one term')
   if (s.role !== 'follower' || s.leader !== from) becomeFollower(s, s.term, from)
   s.electionElapsed = 0
 }
 
-/** Appends entries to the log and brings their memberships into force. */
+/** Appends entries to the log. Membership entries take effect immediately. */
 export function appendEntries(s: State, entries: readonly Entry[]): void {
   s.log.append(entries)
   for (const entry of entries) {
@@ -23,20 +22,20 @@ export function appendEntries(s: State, entries: readonly Entry[]): void {
   }
 }
 
-/** Cuts the log from `from` on, and the memberships with it. */
-function cutEntries(s: State, from: number): void {
+/** Removes the entries at and after `from` and rolls back their membership changes. */
+function truncateEntries(s: State, from: number): void {
   if (from > s.log.lastIndex) return
   s.log.cut(from)
   s.history.cut(from)
 }
 
-/** AppendEntries (5.3), with the conflict hint of etcd: at most one probe per term that differs. */
+/** Handles AppendEntries (5.3). Uses etcd's conflict hint: one probe per conflicting term. */
 export function onAppend(s: State, message: AppendRequest): void {
-  assert(message.term === s.term, 'An append of another term came through')
-  heardLeader(s, message.from)
+  assert(message.term === s.term, 'Append has a different term')
+  followLeader(s, message.from)
   const { prevIndex, prevTerm, entries } = message
   if (prevIndex < s.log.committed) {
-    // What is committed is the leader's as well: it need not look further back than that.
+    // Committed entries always match the leader's, so the leader need not probe further back.
     accept(s, message.from, s.log.committed)
     return
   }
@@ -54,20 +53,19 @@ export function onAppend(s: State, message: AppendRequest): void {
   }
   const from = s.log.firstNew(entries)
   if (from > 0) {
-    const fresh = entries.filter((entry) => entry.index >= from)
+    const newEntries = entries.filter((entry) => entry.index >= from)
     if (s.bugs.has('keep-conflicts')) {
       appendEntries(
         s,
-        fresh.filter((entry) => entry.index > s.log.lastIndex),
+        newEntries.filter((entry) => entry.index > s.log.lastIndex),
       )
     } else {
-      cutEntries(s, from)
-      appendEntries(s, fresh)
+      truncateEntries(s, from)
+      appendEntries(s, newEntries)
     }
   }
   const matched = prevIndex + entries.length
-  // Entries beyond `matched` may be another leader's: what the leader committed there says
-  // nothing.
+  // Entries after `matched` may come from another leader. This commit index does not cover them.
   s.log.commitTo(Math.min(message.commit, matched))
   assert(s.log.lastIndex >= matched, 'An accepted append was not appended')
   accept(s, message.from, matched)
@@ -77,27 +75,27 @@ function accept(s: State, to: number, index: number): void {
   send(s, { type: 'append-reply', to, rejected: false, index, hintIndex: 0, hintTerm: s.term })
 }
 
-/** A heartbeat commits the entry it names, if this log holds that very entry. */
+/** Handles a heartbeat. Advances the commit index only if the entry at that index matches. */
 export function onHeartbeat(s: State, message: Heartbeat): void {
-  assert(message.term === s.term, 'A heartbeat of another term came through')
-  heardLeader(s, message.from)
+  assert(message.term === s.term, 'Heartbeat has a different term')
+  followLeader(s, message.from)
   const { commit, commitTerm } = message
   if (s.log.termAt(commit) === commitTerm) s.log.commitTo(commit)
   else if (s.bugs.has('commit-unmatched')) s.log.commitTo(Math.min(commit, s.log.lastIndex))
   send(s, { type: 'heartbeat-reply', to: message.from, round: message.round })
 }
 
-/** Takes the leader's snapshot in place of the log, unless the log already reaches as far. */
+/** Replaces the log with the leader's snapshot, unless the log already covers the snapshot. */
 export function onSnapshot(s: State, message: SnapshotRequest): void {
-  assert(message.term === s.term, 'A snapshot of another term came through')
-  heardLeader(s, message.from)
+  assert(message.term === s.term, 'Snapshot has a different term')
+  followLeader(s, message.from)
   const { snapshot } = message
   if (snapshot.index <= s.log.committed) {
     accept(s, message.from, s.log.committed)
     return
   }
   if (s.log.termAt(snapshot.index) === snapshot.term) {
-    // The log holds the very entry: committing it is cheaper than starting over.
+    // The log contains the snapshot's last entry. Committing it is cheaper than a restore.
     s.log.commitTo(snapshot.index)
     accept(s, message.from, s.log.committed)
     return

@@ -1,6 +1,8 @@
-// What a leader does: append, replicate, commit, confirm reads, hand leadership over, and stop
-// when it no longer reaches a majority. An entry is committed by counting only if it is of the
-// leader's own term (5.4.2), and the leader counts its own copy only once that is durable.
+// The leader role. A leader appends, replicates and commits entries, confirms reads and transfers
+// leadership. It steps down when it cannot reach a majority.
+//
+// The leader commits by counting replicas only for entries of its own term (5.4.2). It counts its
+// own copy only after that copy is durable.
 import { assert, must } from '../base/assert.ts'
 import type { Membership, NodeId } from './membership.ts'
 import { encodeMembership, isSingleStep, isVoter, voterOf } from './membership.ts'
@@ -14,26 +16,27 @@ import { becomeFollower, becomeLeader, isEligible, members, send, syncProgress }
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Opens the term that was won: an empty entry, so that older entries can be committed below it. */
+/** Becomes leader and appends an empty entry. Committing that entry commits all older ones. */
 export function lead(s: State): void {
   becomeLeader(s)
   appendOwn(s, 'empty', NO_BYTES)
   broadcastAppend(s)
 }
 
-/** Appends one entry of the own term; it is sent with the next `broadcastAppend`. */
+/** Appends an entry in the current term and returns its index. `broadcastAppend` sends it. */
 export function appendOwn(s: State, kind: EntryKind, data: Uint8Array): number {
   assert(s.role === 'leader', 'Only a leader appends')
   const entry = { index: s.log.lastIndex + 1, term: s.term, kind, data }
   appendEntries(s, [entry])
   s.uncommittedBytes += entryBytes(entry)
   if (kind === 'membership') syncProgress(s)
-  if (s.bugs.has('ack-before-durable')) commitCounted(s)
+  if (s.bugs.has('ack-before-durable')) maybeCommit(s)
   return entry.index
 }
 
 /**
- * Whether `next` may be proposed now: in this term something is committed, and no change is open.
+ * Whether `next` may be proposed now. The leader must have committed an entry in its term, no other
+ * change may be pending, and `next` must add or remove at most one voter.
  */
 export function mayChange(s: State, next: Membership): boolean {
   if (s.bugs.has('two-changes-at-once')) return next.voters.length > 0
@@ -42,23 +45,24 @@ export function mayChange(s: State, next: Membership): boolean {
   return isSingleStep(members(s), next)
 }
 
-/** Appends a membership, in force at once. */
+/** Appends a membership entry, which takes effect immediately. */
 export const appendMembership = (s: State, next: Membership): number =>
   appendOwn(s, 'membership', encodeMembership(next))
 
-/** Sends everyone what it lacks, as far as its window allows. */
+/** Sends each follower its missing entries, up to its in-flight limit. */
 export function broadcastAppend(s: State): void {
-  for (const id of s.progress.keys()) feed(s, id)
+  for (const id of s.progress.keys()) replicateTo(s, id)
 }
 
-function feed(s: State, id: NodeId): void {
+function replicateTo(s: State, id: NodeId): void {
   while (sendAppend(s, id, false)) continue
 }
 
 /**
- * Sends one append, or a snapshot when the log no longer reaches back. `bare` allows no entries.
+ * Sends one append, or a snapshot if the needed entries are compacted. `allowEmpty` permits an
+ * append without entries. Returns whether any entries were sent.
  */
-function sendAppend(s: State, id: NodeId, bare: boolean): boolean {
+function sendAppend(s: State, id: NodeId, allowEmpty: boolean): boolean {
   const progress = must(s.progress.get(id), 'A follower has no progress')
   if (progress.paused) return false
   const prevIndex = progress.next - 1
@@ -72,7 +76,7 @@ function sendAppend(s: State, id: NodeId, bare: boolean): boolean {
     to: s.log.lastIndex + 1,
     bytesMax: s.options.appendBytesMax,
   })
-  if (entries.length === 0 && !bare) return false
+  if (entries.length === 0 && !allowEmpty) return false
   send(s, { type: 'append', to: id, prevIndex, prevTerm, commit: s.log.committed, entries })
   progress.sent(prevIndex + entries.length, entries.length)
   progress.commitTold = s.log.committed
@@ -80,14 +84,14 @@ function sendAppend(s: State, id: NodeId, bare: boolean): boolean {
 }
 
 function sendSnapshot(s: State, id: NodeId, progress: Progress): void {
-  assert(s.snapshot.index >= s.log.baseIndex, 'A snapshot does not reach the log')
+  assert(s.snapshot.index >= s.log.baseIndex, 'Gap between the snapshot and the log')
   progress.becomeSnapshot(s.snapshot.index)
   progress.snapshotAge = 0
   send(s, { type: 'snapshot', to: id, snapshot: s.snapshot })
 }
 
-/** Tells everyone that this leader lives, what it may commit, and the current read round. */
-export function broadcastHeartbeat(s: State): void {
+/** Sends each follower a heartbeat with the commit index and the current read round. */
+function broadcastHeartbeat(s: State): void {
   const commit = s.log.committed
   const commitTerm = must(s.log.termAt(commit), 'A committed entry has no term')
   for (const to of s.progress.keys()) {
@@ -95,27 +99,27 @@ export function broadcastHeartbeat(s: State): void {
   }
 }
 
-/** What a voter has reached, or 0 if it is not there with the disk that votes. */
-function reached(
+/** Selects a value from a voter's progress. Returns 0 if the voter's disk id does not match. */
+function voterValue(
   s: State,
   voter: { readonly id: NodeId; readonly disk: number },
-  of: (progress: Progress) => number,
+  select: (progress: Progress) => number,
   own: number,
 ): number {
   if (voter.id === s.options.id) return voter.disk === s.options.disk ? own : 0
   const progress = s.progress.get(voter.id)
   if (progress === undefined) return 0
   if (progress.disk !== voter.disk && !s.bugs.has('count-lost-disk')) return 0
-  return of(progress)
+  return select(progress)
 }
 
-/** Commits what a majority holds, if it is of this term. Returns whether the commit index moved. */
-export function commitCounted(s: State): boolean {
-  assert(s.role === 'leader', 'Only a leader counts')
+/** Commits the majority's match index if it is in this term. Returns whether it advanced. */
+function maybeCommit(s: State): boolean {
+  assert(s.role === 'leader', 'Only a leader commits by quorum')
   const own = s.bugs.has('ack-before-durable') ? s.log.lastIndex : s.log.stable
   const index = majorityValue(
     members(s),
-    (id, disk) => reached(s, { id, disk }, (progress) => progress.match, own),
+    (id, disk) => voterValue(s, { id, disk }, (progress) => progress.match, own),
     s.bugs.has('small-majority'),
   )
   if (index <= s.log.committed) return false
@@ -127,19 +131,19 @@ export function commitCounted(s: State): boolean {
   return true
 }
 
-/** After anything that may have moved the majority: commit, tell, and leave if removed. */
+/** Advances and broadcasts the commit index. Steps down once its own removal is committed. */
 export function advanceCommit(s: State): void {
-  if (!commitCounted(s)) return
+  if (!maybeCommit(s)) return
   for (const id of s.progress.keys()) {
     if (!sendAppend(s, id, true)) continue
-    feed(s, id)
+    replicateTo(s, id)
   }
-  const settled = s.history.latestIndex <= s.log.committed
-  if (settled && !isEligible(s)) becomeFollower(s, s.term, NOBODY)
+  const membershipCommitted = s.history.latestIndex <= s.log.committed
+  if (membershipCommitted && !isEligible(s)) becomeFollower(s, s.term, NOBODY)
 }
 
-/** The follower's progress, after noting which disk speaks. Null for a stranger. */
-function hear(s: State, message: Message): Progress | null {
+/** Marks the sender active and checks its disk id. Returns null for a non-member. */
+function markActive(s: State, message: Message): Progress | null {
   const progress = s.progress.get(message.from)
   if (progress === undefined) return null
   if (progress.disk === null) progress.disk = message.disk
@@ -148,36 +152,36 @@ function hear(s: State, message: Message): Progress | null {
   return progress
 }
 
-/** A follower accepted or refused an append or a snapshot. */
+/** Handles a follower's reply to an append or a snapshot. */
 export function onAppendReply(s: State, message: AppendReply): void {
-  assert(s.role === 'leader', 'Only a leader is answered')
-  const progress = hear(s, message)
+  assert(s.role === 'leader', 'Only a leader handles replies')
+  const progress = markActive(s, message)
   if (progress === null) return
   if (message.rejected) {
     const hint = s.log.findConflict(message.hintIndex, message.hintTerm)
     if (progress.refused(message.index, hint.index)) sendAppend(s, message.from, true)
     return
   }
-  assert(message.index <= s.log.lastIndex, 'A follower acknowledged what was never sent')
-  const news = progress.acknowledged(message.index)
-  const agreed = message.index === progress.match
-  if (progress.state === 'probe' && agreed) progress.becomeReplicate()
+  assert(message.index <= s.log.lastIndex, 'A follower acknowledged an unsent entry')
+  const advanced = progress.acknowledged(message.index)
+  const matches = message.index === progress.match
+  if (progress.state === 'probe' && matches) progress.becomeReplicate()
   if (progress.state === 'snapshot' && s.log.termAt(progress.match) !== null) {
     progress.becomeReplicate()
   }
-  if (news) advanceCommit(s)
-  // Counting may have deposed this leader: it was the removed one.
+  if (advanced) advanceCommit(s)
+  // The leader has stepped down if it just committed its own removal.
   if (s.role !== 'leader') return
-  feed(s, message.from)
-  // It was still being probed when the commit index moved: tell it now, not at the next heartbeat.
+  replicateTo(s, message.from)
+  // A follower that was paused missed the new commit index. Send it before the next heartbeat.
   if (progress.commitTold < s.log.committed) sendAppend(s, message.from, true)
-  if (s.transferee === message.from) pushTransfer(s)
+  if (s.transferee === message.from) continueTransfer(s)
 }
 
-/** A follower confirmed a heartbeat: the line is good, and so is this leader in that round. */
+/** Handles a heartbeat reply, which resumes replication and confirms a read round. */
 export function onHeartbeatReply(s: State, message: HeartbeatReply): void {
-  assert(s.role === 'leader', 'Only a leader is answered')
-  const progress = hear(s, message)
+  assert(s.role === 'leader', 'Only a leader handles replies')
+  const progress = markActive(s, message)
   if (progress === null) return
   progress.heard()
   progress.round = Math.max(progress.round, message.round)
@@ -187,7 +191,7 @@ export function onHeartbeatReply(s: State, message: HeartbeatReply): void {
   releaseReads(s)
 }
 
-/** One tick of a leader: heartbeats, the check of the quorum, patience with snapshots. */
+/** Ticks a leader: times out snapshots and transfers, checks the quorum, sends heartbeats. */
 export function tickLeader(s: State): void {
   s.electionElapsed += 1
   s.heartbeatElapsed += 1
@@ -209,28 +213,28 @@ export function tickLeader(s: State): void {
   }
 }
 
-/** Steps down when fewer than a majority were heard since the last check. */
+/** Steps down unless a majority has responded since the last check. */
 function checkQuorum(s: State): void {
   let active = 0
   for (const voter of members(s).voters) {
-    active += reached(s, voter, (progress) => (progress.active ? 1 : 0), 1)
+    active += voterValue(s, voter, (progress) => (progress.active ? 1 : 0), 1)
   }
   for (const progress of s.progress.values()) progress.active = false
-  const cutOff = active < majority(members(s).voters.length)
-  if (cutOff && !s.bugs.has('lead-while-cut-off')) becomeFollower(s, s.term, NOBODY)
+  const lostQuorum = active < majority(members(s).voters.length)
+  if (lostQuorum && !s.bugs.has('lead-while-cut-off')) becomeFollower(s, s.term, NOBODY)
 }
 
-/** Begins to hand leadership to a voter; proposals are refused until it is done or given up. */
+/** Starts a leadership transfer. Proposals are rejected until it completes or times out. */
 export function transferTo(s: State, to: NodeId): boolean {
-  assert(s.role === 'leader', 'Only a leader hands over')
+  assert(s.role === 'leader', 'Only a leader transfers leadership')
   if (to === s.options.id || voterOf(members(s), to) === null) return false
   s.transferee = to
   s.transferAge = 0
-  pushTransfer(s)
+  continueTransfer(s)
   return true
 }
 
-function pushTransfer(s: State): void {
+function continueTransfer(s: State): void {
   const to = s.transferee
   const progress = must(s.progress.get(to), 'A transferee has no progress')
   if (!isVoter(members(s), to, progress.disk ?? -1)) return
@@ -238,23 +242,23 @@ function pushTransfer(s: State): void {
   else sendAppend(s, to, true)
 }
 
-/** Notes a read; it joins the next round. False when too many wait. */
-export function askRead(s: State, ask: ReadAsk): boolean {
+/** Queues a read for the next round. Returns false if the queue is full. */
+export function askRead(s: State, read: ReadAsk): boolean {
   assert(s.role === 'leader', 'Only a leader confirms reads')
   const waiting = s.readRounds.reduce((sum, round) => sum + round.asks.length, s.readAsks.length)
   if (waiting >= s.options.readsMax) return false
-  s.readAsks.push(ask)
+  s.readAsks.push(read)
   return true
 }
 
-/** A follower asks; a full queue is silence, and the follower asks again. */
+/** Queues a follower's read. If the queue is full the request is dropped and must be retried. */
 export function onRead(s: State, message: ReadRequest): void {
   askRead(s, { id: message.id, from: message.from })
 }
 
 /**
- * Gives the waiting reads one round of heartbeats (dissertation 6.4). Before an entry of the own
- * term is committed the leader does not know what is, and they wait.
+ * Starts one heartbeat round for all queued reads (dissertation 6.4). Reads stay queued until the
+ * leader commits an entry in its term, because its commit index may be stale before that.
  */
 export function beginReadRound(s: State): void {
   if (s.role !== 'leader' || s.readAsks.length === 0) return
@@ -270,10 +274,10 @@ function releaseReads(s: State): void {
   const confirmed = s.bugs.has('read-without-round')
     ? s.round
     : majorityValue(members(s), (id, disk) =>
-        reached(s, { id, disk }, (progress) => progress.round, s.round),
+        voterValue(s, { id, disk }, (progress) => progress.round, s.round),
       )
   while (s.readRounds.length > 0) {
-    const round = must(s.readRounds[0], 'A read round vanished')
+    const round = must(s.readRounds[0], 'Read round is missing')
     if (round.round > confirmed) return
     s.readRounds.shift()
     for (const { id, from } of round.asks) {

@@ -1,34 +1,34 @@
-// The replicated log of one node, in memory: the entries after a base, how many of them the disk
-// holds, how many are committed and how many were handed out to be applied. It knows Raft's
-// matching rules and nothing of roles, time or files.
+// The in-memory Raft log of one node. It holds the entries after a base index and tracks how many
+// are durable, committed and applied. It implements log matching and is independent of roles, time
+// and files.
 //
-// base ≤ applied ≤ committed ≤ last, and base ≤ stable ≤ last. Entries in (stable, handed] lie in
-// a Ready whose persistence is under way. Cutting the tail pulls `stable` and `handed` back, so
-// that an entry counts as durable only when exactly that entry was written.
+// Invariants: base ≤ applied ≤ committed ≤ last, and base ≤ stable ≤ last. Entries in (stable,
+// persisting] belong to a Ready that is being persisted. Truncation lowers both indexes, so a
+// replacement entry never counts as durable before it is written.
 import { assert, must } from '../base/assert.ts'
 import type { Term } from '../base/units.ts'
 import { term } from '../base/units.ts'
 import type { Entry } from './messages.ts'
 import { entryBytes } from './messages.ts'
 
-/** Where a log begins and what of it is known at start. */
+/** The initial state of a log. */
 export interface LogStart {
   readonly baseIndex: number
   readonly baseTerm: Term
-  /** Entries that the disk holds: baseIndex + 1 and on, without gaps. */
+  /** The durable entries, contiguous from `baseIndex + 1`. */
   readonly entries: readonly Entry[]
-  /** Known to be committed; everything up to `applied` is in the state machine already. */
+  /** The last index known to be committed. Entries up to `applied` are in the state machine. */
   readonly committed: number
   readonly applied: number
 }
 
-/** Entries by index; positions are absolute and survive compaction. */
+/** A log addressed by absolute index. Compaction does not change indexes. */
 export class RaftLog {
   #baseIndex: number
   #baseTerm: Term
   #entries: Entry[]
   #stable: number
-  #handed: number
+  #persisting: number
   #committed: number
   #applied: number
 
@@ -37,12 +37,12 @@ export class RaftLog {
     this.#baseTerm = start.baseTerm
     this.#entries = [...start.entries]
     this.#stable = this.lastIndex
-    this.#handed = this.lastIndex
+    this.#persisting = this.lastIndex
     this.#committed = start.committed
     this.#applied = start.applied
-    assert(start.applied >= start.baseIndex, 'A log was applied before its base')
-    assert(start.committed >= start.applied, 'A log was applied beyond its commit')
-    assert(start.committed <= this.lastIndex, 'A log is committed beyond its end')
+    assert(start.applied >= start.baseIndex, 'Applied index is below the base index')
+    assert(start.committed >= start.applied, 'Applied index exceeds the commit index')
+    assert(start.committed <= this.lastIndex, 'Commit index exceeds the last index')
     assert(
       this.#entries.every((e, i) => e.index === start.baseIndex + 1 + i),
       'A log has a gap',
@@ -71,7 +71,7 @@ export class RaftLog {
     return this.#committed
   }
 
-  /** Last index handed out to be applied. */
+  /** Last index returned for applying. */
   get applied(): number {
     return this.#applied
   }
@@ -85,10 +85,10 @@ export class RaftLog {
 
   /** The entry at `index`, which must be held. */
   at(index: number): Entry {
-    return must(this.#entries[index - this.#baseIndex - 1], 'An index lies outside the log')
+    return must(this.#entries[index - this.#baseIndex - 1], 'Index is outside the log')
   }
 
-  /** Entries [from, to) up to `bytesMax`, but at least one if there is one. */
+  /** Entries in [from, to), limited to `bytesMax`. Always includes the first entry. */
   slice(range: { readonly from: number; readonly to: number; readonly bytesMax: number }): Entry[] {
     assert(range.from > this.#baseIndex, 'A slice begins before the log')
     assert(range.to <= this.lastIndex + 1, 'A slice ends after the log')
@@ -103,45 +103,44 @@ export class RaftLog {
     return out
   }
 
-  /** Whether a log that ends at (index, term) holds at least what this one does (5.4.1). */
+  /** Whether a log that ends at `end` is at least as up to date as this one (5.4.1). */
   isUpToDate(end: { readonly index: number; readonly term: Term }): boolean {
     if (end.term !== this.lastTerm) return end.term > this.lastTerm
     return end.index >= this.lastIndex
   }
 
-  /**
-   * Largest index at or below `index` whose term is at most `at`: where two logs may still agree.
-   */
-  findConflict(index: number, at: Term): { readonly index: number; readonly term: Term } {
+  /** Finds the last possible match: the largest index ≤ `index` with a term ≤ `maxTerm`. */
+  findConflict(index: number, maxTerm: Term): { readonly index: number; readonly term: Term } {
     for (let i = Math.min(index, this.lastIndex); i > this.#baseIndex; i--) {
-      const here = this.at(i).term
-      if (here <= at) return { index: i, term: here }
+      const entryTerm = this.at(i).term
+      if (entryTerm <= maxTerm) return { index: i, term: entryTerm }
     }
-    // At or below the base: everything here is committed, so the leader has it as well.
-    return { index: Math.min(index, this.#baseIndex), term: term(Math.min(this.#baseTerm, at)) }
+    // Entries at or below the base are committed, so the leader has them too.
+    return {
+      index: Math.min(index, this.#baseIndex),
+      term: term(Math.min(this.#baseTerm, maxTerm)),
+    }
   }
 
-  /** Appends entries that follow the end. */
+  /** Appends entries, which must be contiguous with the log. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
       assert(entry.index === this.lastIndex + 1, 'An appended entry leaves a gap')
-      assert(entry.term >= this.lastTerm, 'An appended entry goes back in term')
+      assert(entry.term >= this.lastTerm, 'An appended entry has an older term')
       this.#entries.push(entry)
     }
   }
 
-  /** Cuts entries from `from` on. What is committed is never cut. */
+  /** Removes the entries at and after `from`. They must be uncommitted. */
   cut(from: number): void {
-    assert(from > this.#committed, 'A committed entry would be cut')
-    assert(from > this.#baseIndex, 'A log would be cut below its base')
+    assert(from > this.#committed, 'Cannot truncate a committed entry')
+    assert(from > this.#baseIndex, 'Cannot truncate below the base index')
     this.#entries.length = Math.min(this.#entries.length, from - this.#baseIndex - 1)
     this.#stable = Math.min(this.#stable, from - 1)
-    this.#handed = Math.min(this.#handed, from - 1)
+    this.#persisting = Math.min(this.#persisting, from - 1)
   }
 
-  /**
-   * First of `entries` that this log lacks or holds with another term; 0 when it holds them all.
-   */
+  /** The index of the first of `entries` that is missing or conflicts, or 0 if all match. */
   firstNew(entries: readonly Entry[]): number {
     for (const entry of entries) {
       if (this.termAt(entry.index) !== entry.term) return entry.index
@@ -151,31 +150,31 @@ export class RaftLog {
 
   /** Raises the commit index; never lowers it. */
   commitTo(index: number): boolean {
-    assert(index <= this.lastIndex, 'A commit lies beyond the log')
+    assert(index <= this.lastIndex, 'Cannot commit beyond the last index')
     if (index <= this.#committed) return false
     this.#committed = index
     return true
   }
 
-  /** Whether entries wait to be handed out for persistence. */
+  /** Whether `takeUnstable` has entries to return. */
   get hasUnstable(): boolean {
-    return this.#handed < this.lastIndex
+    return this.#persisting < this.lastIndex
   }
 
-  /** Hands out all entries not yet handed out; `persisted` says when they are durable. */
+  /** Returns the entries to persist next. Call `markPersisted` once they are durable. */
   handUnstable(): readonly Entry[] {
-    const out = this.#entries.slice(this.#handed - this.#baseIndex)
-    this.#handed = this.lastIndex
+    const out = this.#entries.slice(this.#persisting - this.#baseIndex)
+    this.#persisting = this.lastIndex
     return out
   }
 
-  /** What was handed out, and not cut since, is durable. */
+  /** Marks the entries from `takeUnstable` as durable, except those truncated since. */
   persisted(): void {
-    assert(this.#handed >= this.#stable, 'A log lost durable entries')
-    this.#stable = this.#handed
+    assert(this.#persisting >= this.#stable, 'A log lost durable entries')
+    this.#stable = this.#persisting
   }
 
-  /** Hands out the next committed entries to be applied, each exactly once. */
+  /** Returns the next committed entries to apply. Each entry is returned exactly once. */
   handCommitted(bytesMax: number): readonly Entry[] {
     if (this.#applied === this.#committed) return []
     const out = this.slice({ from: this.#applied + 1, to: this.#committed + 1, bytesMax })
@@ -184,26 +183,26 @@ export class RaftLog {
     return out
   }
 
-  /** Replaces everything by a snapshot that another node sent. */
-  reset(index: number, at: Term): void {
-    assert(index > this.#committed, 'A snapshot would take the log back')
+  /** Discards all entries and restarts the log after a snapshot from the leader. */
+  reset(index: number, baseTerm: Term): void {
+    assert(index > this.#committed, 'Snapshot must be ahead of the commit index')
     this.#baseIndex = index
-    this.#baseTerm = at
+    this.#baseTerm = baseTerm
     this.#entries = []
     this.#stable = index
-    this.#handed = index
+    this.#persisting = index
     this.#committed = index
     this.#applied = index
   }
 
-  /** Forgets entries up to `to`, which were applied and are covered by a snapshot. */
+  /** Discards the entries up to `to`. They must be applied and covered by a snapshot. */
   compact(to: number): void {
     if (to <= this.#baseIndex) return
     assert(to <= this.#applied, 'An entry is compacted before it was applied')
     assert(to <= this.#stable, 'An entry is compacted before it was durable')
-    const at = must(this.termAt(to), 'A compacted entry is not in the log')
+    const baseTerm = must(this.termAt(to), 'A compacted entry is not in the log')
     this.#entries = this.#entries.slice(to - this.#baseIndex)
     this.#baseIndex = to
-    this.#baseTerm = at
+    this.#baseTerm = baseTerm
   }
 }

@@ -1,41 +1,38 @@
-// Who takes part: voters, each bound to the disk it votes with, and learners that only follow. A
-// change replaces one voter at most (dissertation 4.1), so that any majority of the old set and
-// any majority of the new one share a node. The latest membership in a node's log is in force
-// from the moment it is appended, committed or not, and is taken back when the entry is cut off
-// again. It refuses to know addresses.
+// The membership of the quorum: voters, each bound to a disk id, and non-voting learners. It
+// contains no network addresses.
+//
+// A change adds or removes at most one voter (dissertation 4.1), so any old majority overlaps any
+// new majority. A membership takes effect when it is appended, even before it is committed. It is
+// rolled back if its entry is truncated.
 import { assert, must } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
 
-/**
- * A node of the quorum: a positive integer, the broker's node id plus one or any other bijection.
- */
+/** A positive integer that identifies a node. Brokers use their node id plus one. */
 export type NodeId = number
 
-/**
- * A voter and the identity of the disk that holds its promises (KIP-853's directory id, 32 bits).
- */
+/** A voter and the 32-bit id of the disk that stores its state (KIP-853's directory id). */
 export interface Voter {
   readonly id: NodeId
   readonly disk: number
 }
 
-/** Voters and learners, each ascending by id; nobody is both. */
+/** Voters and learners. The lists are disjoint and sorted by id. */
 export interface Membership {
   readonly voters: readonly Voter[]
   readonly learners: readonly NodeId[]
 }
 
-/** Nobody: what a node that has yet to hear from a leader knows. */
+/** The empty membership of a joining node that no leader has contacted yet. */
 export const NO_MEMBERS: Membership = { voters: [], learners: [] }
 
-/** Voters and learners together may not exceed this. */
-export const MEMBERS_MAX = 1024
+/** Maximum number of voters and learners combined. */
+const MEMBERS_MAX = 1024
 
 const FORMAT = 1
 
-/** Sorts members; asserts that nobody appears twice. */
+/** Builds a sorted membership. Asserts that ids are unique. */
 export const membership = (
   voters: readonly Voter[],
   learners: readonly NodeId[] = [],
@@ -53,7 +50,7 @@ export const membership = (
 export const voterOf = (members: Membership, id: NodeId): Voter | null =>
   members.voters.find((voter) => voter.id === id) ?? null
 
-/** True when `id` votes with exactly that disk. */
+/** Whether `id` is a voter with this disk id. */
 export const isVoter = (members: Membership, id: NodeId, disk: number): boolean =>
   voterOf(members, id)?.disk === disk
 
@@ -62,17 +59,17 @@ export const isMember = (members: Membership, id: NodeId): boolean =>
   voterOf(members, id) !== null || members.learners.includes(id)
 
 /**
- * Whether `next` may directly follow `now`: at most one voter added or removed, and at least one
- * left. A voter with another disk counts as one removed and one added, hence as two steps.
+ * Whether `next` may directly follow `current`. It may add or remove one voter and must keep at
+ * least one. Changing a voter's disk is a removal plus an addition, so it takes two steps.
  */
-export function isSingleStep(now: Membership, next: Membership): boolean {
+export function isSingleStep(current: Membership, next: Membership): boolean {
   if (next.voters.length === 0) return false
-  const added = next.voters.filter((voter) => !isVoter(now, voter.id, voter.disk)).length
-  const removed = now.voters.filter((voter) => !isVoter(next, voter.id, voter.disk)).length
+  const added = next.voters.filter((voter) => !isVoter(current, voter.id, voter.disk)).length
+  const removed = current.voters.filter((voter) => !isVoter(next, voter.id, voter.disk)).length
   return added + removed <= 1
 }
 
-/** Bytes of a membership entry: format u8, counts u16, voters (id i64, disk u32), learners i64. */
+/** Encodes a membership: format u8, two counts u16, voters (id i64, disk u32), learners i64. */
 export function encodeMembership(members: Membership): Uint8Array {
   assert(members.voters.length + members.learners.length <= MEMBERS_MAX, 'Too many members')
   const out = new Writer(5 + members.voters.length * 12 + members.learners.length * 8)
@@ -87,7 +84,7 @@ export function encodeMembership(members: Membership): Uint8Array {
   return out.copy()
 }
 
-/** The inverse of `encodeMembership`; throws FormatError on anything else. */
+/** Decodes a membership. Throws FormatError on malformed input. */
 export function decodeMembership(bytes: Uint8Array): Membership {
   const input = new Reader(bytes)
   if (input.uint8() !== FORMAT) throw new FormatError('A membership has an unknown format')
@@ -97,17 +94,17 @@ export function decodeMembership(bytes: Uint8Array): Membership {
   const voters: Voter[] = []
   const learners: NodeId[] = []
   const seen = new Set<NodeId>()
-  const member = (previous: NodeId): NodeId => {
+  const readId = (previous: NodeId): NodeId => {
     const id = input.int64()
     if (id <= previous || seen.has(id)) throw new FormatError('A membership is out of order')
     seen.add(id)
     return id
   }
   for (let i = 0; i < voterCount; i++) {
-    const id = member(voters.at(-1)?.id ?? 0)
+    const id = readId(voters.at(-1)?.id ?? 0)
     voters.push({ id, disk: input.uint32() })
   }
-  for (let i = 0; i < learnerCount; i++) learners.push(member(learners.at(-1) ?? 0))
+  for (let i = 0; i < learnerCount; i++) learners.push(readId(learners.at(-1) ?? 0))
   if (input.left !== 0) throw new FormatError('A membership has bytes after its end')
   return { voters, learners }
 }
@@ -117,47 +114,47 @@ interface Step {
   readonly members: Membership
 }
 
-/** The memberships that one node's log holds, so that cutting the log takes them back. */
+/** Tracks the memberships in a node's log so that truncation can roll them back. */
 export class MembershipHistory {
   #steps: Step[]
 
-  /** Begins with what was in force at `index`, the snapshot's. */
+  /** Starts with the snapshot's index and membership. */
   constructor(index: number, members: Membership) {
     this.#steps = [{ index, members }]
   }
 
-  /** In force now: the last one in the log. */
+  /** The effective membership, which is the last one in the log. */
   get latest(): Membership {
     return must(this.#steps.at(-1), 'A membership history is empty').members
   }
 
-  /** Index of the entry that brought `latest`. */
+  /** The log index of `latest`. */
   get latestIndex(): number {
     return must(this.#steps.at(-1), 'A membership history is empty').index
   }
 
-  /** The membership in force at `index`, which must not lie before the first one known. */
+  /** The effective membership at `index`. The index must not precede the history. */
   at(index: number): Membership {
     const step = this.#steps.findLast((candidate) => candidate.index <= index)
-    return must(step, 'A membership was asked for before the first one known').members
+    return must(step, 'Index precedes the membership history').members
   }
 
-  /** A membership entry was appended at `index`. */
+  /** Records the membership entry appended at `index`. */
   push(index: number, members: Membership): void {
     assert(index > this.latestIndex, 'A membership is appended before the latest one')
     this.#steps.push({ index, members })
   }
 
-  /** The log was cut: entries from `index` on are gone. */
+  /** Rolls back the memberships at and after `index`. */
   cut(index: number): void {
     while (this.#steps.length > 1 && this.latestIndex >= index) this.#steps.pop()
-    assert(this.latestIndex < index, 'A log was cut below its snapshot')
+    assert(this.latestIndex < index, 'Cannot truncate below the snapshot')
   }
 
-  /** Forgets what came before the one in force at `index`. */
+  /** Discards the memberships that were superseded at or before `index`. */
   compact(index: number): void {
     const at = this.#steps.findLastIndex((step) => step.index <= index)
-    assert(at >= 0, 'A membership history is compacted before its first')
+    assert(at >= 0, 'Compaction index precedes the membership history')
     this.#steps = this.#steps.slice(at)
   }
 }

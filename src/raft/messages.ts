@@ -1,8 +1,9 @@
-// The vocabulary of the metadata quorum: entries, what must be durable, what nodes say to each
-// other. Plain values without behaviour, so that a transport, a log file and a simulator can carry
-// them. Log indexes are plain numbers counted from 1; 0 stands for "before the first". The shape
-// follows "In Search of an Understandable Consensus Algorithm" (Ongaro, Ousterhout 2014) and
-// Ongaro's dissertation; it knows nothing of what the entries mean.
+// The data types of Raft: log entries, persistent state and messages. They are plain values, so
+// transports, log files and the simulator can all carry them. Entry payloads are opaque. Log
+// indexes start at 1, and 0 means "before the first entry".
+//
+// Section numbers refer to "In Search of an Understandable Consensus Algorithm" (Ongaro and
+// Ousterhout, 2014) or, where stated, to Ongaro's dissertation.
 import type { Term } from '../base/units.ts'
 import type { Membership, NodeId } from './membership.ts'
 
@@ -10,11 +11,12 @@ import type { Membership, NodeId } from './membership.ts'
 export const NOBODY: NodeId = 0
 
 /**
- * `data` is the user's; `empty` opens a leader's term; `membership` carries an encoded Membership.
+ * `data` carries an application payload, `empty` starts a leader's term, and `membership` carries
+ * an encoded Membership.
  */
 export type EntryKind = 'data' | 'empty' | 'membership'
 
-/** One slot of the replicated log. `data` is owned by the entry: nobody changes it afterwards. */
+/** An entry of the replicated log. The entry owns `data`, which must not be modified. */
 export interface Entry {
   readonly index: number
   readonly term: Term
@@ -23,8 +25,8 @@ export interface Entry {
 }
 
 /**
- * What a node must remember across a crash besides its log. `term` and `vote` must be durable
- * before any message that depends on them; `commit` is a hint and may lag.
+ * The state that a node persists besides its log. `term` and `vote` must be durable before the node
+ * sends a message that depends on them. `commit` is a hint and may lag.
  */
 export interface HardState {
   readonly term: Term
@@ -32,7 +34,7 @@ export interface HardState {
   readonly commit: number
 }
 
-/** The state machine's image after `index`, with the membership in force there. */
+/** The state machine and the membership as of entry `index`. */
 export interface Snapshot {
   readonly index: number
   readonly term: Term
@@ -40,7 +42,7 @@ export interface Snapshot {
   readonly data: Uint8Array
 }
 
-/** What every message carries. `disk` names the sender's disk: a lost disk is another voter. */
+/** Fields of every message. A sender with a new `disk` id counts as a different voter. */
 interface Envelope {
   readonly from: NodeId
   readonly to: NodeId
@@ -48,24 +50,24 @@ interface Envelope {
   readonly term: Term
 }
 
-/** Asks for a vote; with `pre` only whether it would be granted (dissertation 9.6). */
+/** Requests a vote, or a non-binding pre-vote if `pre` is set (dissertation 9.6). */
 export interface VoteRequest extends Envelope {
   readonly type: 'vote'
   readonly pre: boolean
-  /** The leader asked for this election: the lease of a live leader does not stand against it. */
+  /** Set during a leadership transfer. Voters then disregard the leader's lease. */
   readonly transfer: boolean
   readonly lastIndex: number
   readonly lastTerm: Term
 }
 
-/** Answers a vote request. A granted pre-vote echoes the term asked for, else the sender's own. */
+/** A vote reply. A granted pre-vote echoes the requested term. Others carry the sender's term. */
 export interface VoteReply extends Envelope {
   readonly type: 'vote-reply'
   readonly pre: boolean
   readonly granted: boolean
 }
 
-/** Replicates `entries`, which follow (prevIndex, prevTerm); empty as a probe. */
+/** Replicates the `entries` that follow (prevIndex, prevTerm). A probe may have no entries. */
 export interface AppendRequest extends Envelope {
   readonly type: 'append'
   readonly prevIndex: number
@@ -75,9 +77,11 @@ export interface AppendRequest extends Envelope {
 }
 
 /**
- * Answers append, snapshot and messages of a deposed leader. Accepted: the sender durably holds
- * the leader's log up to `index`. Rejected: `index` is the refused prevIndex and the largest
- * possible match lies at or below `hintIndex`, whose term at the sender is `hintTerm`.
+ * The reply to an append, a snapshot, or a message from a deposed leader.
+ *
+ * If accepted, the sender has persisted the leader's log up to `index`. If rejected, `index` is the
+ * request's prevIndex, and the logs can match only at or below `hintIndex`. `hintTerm` is the
+ * sender's term at `hintIndex`.
  */
 export interface AppendReply extends Envelope {
   readonly type: 'append-reply'
@@ -87,13 +91,11 @@ export interface AppendReply extends Envelope {
   readonly hintTerm: Term
 }
 
-/**
- * Keeps followers loyal, tells them what is committed, and numbers a round of read confirmation.
- */
+/** Resets a follower's election timer. Carries the commit index and the current read round. */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat'
   readonly commit: number
-  /** Term of the leader's entry at `commit`: who holds that entry holds all before it (5.3). */
+  /** Term of the entry at `commit`. A log with that entry has all earlier ones too (5.3). */
   readonly commitTerm: Term
   readonly round: number
 }
@@ -115,20 +117,20 @@ export interface TimeoutNow extends Envelope {
   readonly type: 'timeout-now'
 }
 
-/** A follower asks the leader for a read index; `id` is the asker's own. */
+/** A follower's request for a read index. The follower chooses `id`. */
 export interface ReadRequest extends Envelope {
   readonly type: 'read'
   readonly id: number
 }
 
-/** The index up to which the asker must have applied before it may answer read `id`. */
+/** The index that the follower must apply before it serves read `id`. */
 export interface ReadReply extends Envelope {
   readonly type: 'read-reply'
   readonly id: number
   readonly index: number
 }
 
-/** Everything one node says to another. */
+/** Any message between two nodes. */
 export type Message =
   | VoteRequest
   | VoteReply
@@ -141,5 +143,5 @@ export type Message =
   | ReadRequest
   | ReadReply
 
-/** Bytes that an entry is counted with against the bounds of messages and queues. */
+/** The size of an entry, including overhead, for message and queue limits. */
 export const entryBytes = (entry: Entry): number => entry.data.length + 32

@@ -1,50 +1,50 @@
-// What a leader knows of one follower, and how much it may send it. A follower whose end is
-// unknown is probed with one append at a time; once they agree, appends are pipelined up to a
-// window; one that needs entries the leader no longer has is sent a snapshot and nothing else
-// meanwhile.
+// The leader's replication state and flow control for one follower. The leader probes with one
+// append at a time until it finds where the logs match. It then pipelines appends up to an
+// in-flight limit. If the follower needs compacted entries, the leader sends a snapshot and pauses.
 //
 //   probe ──ack──▶ replicate ──reject──▶ probe
-//   probe|replicate ──entries compacted──▶ snapshot ──ack or patience lost──▶ probe
+//   probe | replicate ──entries compacted──▶ snapshot
+//   snapshot ──ack──▶ replicate        snapshot ──timeout──▶ probe
 //
-// match < next always; match never goes back while the follower keeps its disk.
+// Invariants: match < next, and match never decreases while the follower keeps its disk.
 import { assert } from '../base/assert.ts'
 
-/** How a follower is being fed. */
+/** The replication mode of a follower. */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
-/** One follower as its leader sees it. */
+/** The replication progress of one follower. */
 export class Progress {
   state: ProgressState = 'probe'
-  /** Durable at the follower and equal to the leader's log up to here. */
+  /** Last index that is durable on the follower and matches the leader's log. */
   match = 0
   /** Next index to send. */
   next: number
-  /** Disk of the follower that `match` was reported from; null before its first word. */
+  /** The disk id that `match` refers to, or null before the follower's first reply. */
   disk: number | null = null
-  /** Said anything since the last check of the quorum. */
+  /** Whether the follower has responded since the last quorum check. */
   active = false
   /** Last read round that the follower confirmed. */
   round = 0
-  /** Commit index that the last append told the follower. */
+  /** Commit index sent with the last append. */
   commitTold = 0
-  /** In probe: an append is out, wait for its answer or a heartbeat's. */
+  /** Whether a probe is in flight. An append reply or a heartbeat reply clears it. */
   probing = false
-  /** In snapshot: index of the one that was sent. */
+  /** Index of the snapshot in flight. */
   snapshotIndex = 0
-  /** In snapshot: ticks since it was sent. */
+  /** Ticks since the snapshot was sent. */
   snapshotAge = 0
-  /** Ends of the appends in flight, oldest first. */
+  /** Last index of each append in flight, oldest first. */
   readonly #inflight: number[] = []
   readonly #inflightMax: number
 
   constructor(next: number, inflightMax: number) {
-    assert(next >= 1, 'A follower is fed from before the first entry')
-    assert(inflightMax >= 1, 'A window holds no append')
+    assert(next >= 1, 'Next index must be at least 1')
+    assert(inflightMax >= 1, 'In-flight limit must be at least 1')
     this.next = next
     this.#inflightMax = inflightMax
   }
 
-  /** Nothing may be sent until the follower speaks. */
+  /** Whether appends must wait for a reply from the follower. */
   get paused(): boolean {
     if (this.state === 'probe') return this.probing
     if (this.state === 'replicate') return this.#inflight.length >= this.#inflightMax
@@ -56,7 +56,7 @@ export class Progress {
     return this.#inflight.length
   }
 
-  /** Starts over from just after what is known to match (or after a snapshot that was acked). */
+  /** Restarts probing just after the match index. */
   becomeProbe(): void {
     this.next = this.match + 1
     this.#enter('probe')
@@ -78,10 +78,10 @@ export class Progress {
     this.probing = false
     this.snapshotIndex = 0
     this.#inflight.length = 0
-    assert(this.match < this.next, 'A follower is fed what it has')
+    assert(this.match < this.next, 'Next index must exceed the match index')
   }
 
-  /** The follower came back with another disk: what it told before was another voter's word. */
+  /** Resets the progress of a follower with a new disk. Its old acknowledgements are invalid. */
   forget(disk: number): void {
     this.disk = disk
     this.match = 0
@@ -90,36 +90,36 @@ export class Progress {
     this.#enter('probe')
   }
 
-  /** An append whose last entry is `end` goes out (`count` entries; 0 for a bare probe). */
+  /** Records a sent append of `count` entries that ends at index `end`. */
   sent(end: number, count: number): void {
-    assert(this.state !== 'snapshot', 'An append is sent beside a snapshot')
-    assert(end >= this.match, 'An append ends before what matches')
+    assert(this.state !== 'snapshot', 'Append sent while a snapshot is in flight')
+    assert(end >= this.match, 'Append ends below the match index')
     if (this.state === 'probe') {
       this.probing = true
       return
     }
     if (count === 0) return
-    assert(this.#inflight.length < this.#inflightMax, 'A window overflows')
+    assert(this.#inflight.length < this.#inflightMax, 'Too many appends in flight')
     this.next = end + 1
     this.#inflight.push(end)
   }
 
-  /** The follower holds everything up to `index`. Returns whether that is news. */
+  /** Records an acknowledgement up to `index`. Returns whether `match` advanced. */
   acknowledged(index: number): boolean {
     while (this.#inflight.length > 0 && (this.#inflight[0] ?? 0) <= index) this.#inflight.shift()
-    const news = index > this.match
-    if (news) {
+    const advanced = index > this.match
+    if (advanced) {
       this.match = index
       this.probing = false
     }
     this.next = Math.max(this.next, index + 1)
-    assert(this.match < this.next, 'A follower is fed what it has')
-    return news
+    assert(this.match < this.next, 'Next index must exceed the match index')
+    return advanced
   }
 
   /**
-   * The follower refused an append after `rejected`, and may match at `hint` at most. Returns
-   * false for an answer to something older than what is known by now.
+   * Records that the follower rejected the append with prevIndex `rejected`. `hint` is the highest
+   * index that may match. Returns false if the rejection is stale.
    */
   refused(rejected: number, hint: number): boolean {
     if (this.state === 'snapshot') return false
@@ -134,7 +134,7 @@ export class Progress {
     return true
   }
 
-  /** A heartbeat was answered: the line works, so a lost append may be sent again. */
+  /** Records a heartbeat reply. The follower is reachable, so a lost append may be resent. */
   heard(): void {
     this.active = true
     this.probing = false

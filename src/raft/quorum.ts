@@ -1,6 +1,6 @@
-// Counting: who has voted, what a majority holds, whom a leader can still reach. Votes are counted
-// by voter and not by message, and a voter counts only with the disk that the membership names, so
-// that neither a repeated message nor a blank replacement can make a majority.
+// Majority arithmetic for elections, commits and reads. Each voter counts once, and only with the
+// disk id recorded in the membership. A duplicated message or a blank replacement disk therefore
+// cannot complete a majority.
 import { assert } from '../base/assert.ts'
 import type { Membership, NodeId } from './membership.ts'
 import { isVoter } from './membership.ts'
@@ -8,7 +8,7 @@ import { isVoter } from './membership.ts'
 /** Voters needed for a majority of `count`. */
 export const majority = (count: number): number => Math.floor(count / 2) + 1
 
-/** How an election stands. */
+/** The state of an election. */
 export type Outcome = 'won' | 'lost' | 'pending'
 
 interface Ballot {
@@ -16,46 +16,43 @@ interface Ballot {
   readonly granted: boolean
 }
 
-/** The ballots of one election. A voter's first word stands. */
+/** The ballots of one election. */
 export class Tally {
   readonly #ballots = new Map<NodeId, Ballot>()
   readonly #countDuplicates: boolean
   #duplicates = 0
 
-  /** `countDuplicates` is a planted bug for tests: it counts messages instead of voters. */
   constructor(countDuplicates = false) {
     this.#countDuplicates = countDuplicates
   }
 
-  /** Notes one ballot; a second one of the same voter changes nothing. */
+  /** Records a ballot. Only a voter's first ballot counts. */
   record(id: NodeId, ballot: Ballot): void {
-    assert(id > 0, 'A ballot comes from nobody')
+    assert(id > 0, 'Ballot has no voter id')
     if (!this.#ballots.has(id)) this.#ballots.set(id, ballot)
     else if (this.#countDuplicates && ballot.granted) this.#duplicates += 1
   }
 
-  /**
-   * Where the election stands among the voters of `members`. `tooFew` is a planted bug for tests.
-   */
+  /** Evaluates the election among the voters of `members`. */
   outcome(members: Membership, tooFew = false): Outcome {
     let granted = 0
-    let refused = 0
+    let rejected = 0
     for (const voter of members.voters) {
       const ballot = this.#ballots.get(voter.id)
       if (ballot === undefined || ballot.disk !== voter.disk) continue
       if (ballot.granted) granted += 1
-      else refused += 1
+      else rejected += 1
     }
     const needed = majority(members.voters.length) - (tooFew ? 1 : 0)
-    assert(granted + refused <= members.voters.length, 'More ballots than voters')
+    assert(granted + rejected <= members.voters.length, 'More ballots than voters')
     if (granted + this.#duplicates >= needed) return 'won'
-    return members.voters.length - refused < needed ? 'lost' : 'pending'
+    return members.voters.length - rejected < needed ? 'lost' : 'pending'
   }
 }
 
 /**
- * The largest value that a majority of voters has reached. `reached` gives each voter's, or 0 for
- * one that does not count. Allocates nothing for a single voter. `tooFew` is a planted bug.
+ * The largest value that a majority of voters has reached. `reached` returns a voter's value, or 0
+ * if the voter does not count. Allocates nothing for a single voter.
  */
 export function majorityValue(
   members: Membership,
@@ -72,6 +69,6 @@ export function majorityValue(
   return value
 }
 
-/** True when exactly this node decides alone: the only voter, with this disk. */
+/** Whether this node, with this disk, is the only voter. */
 export const isAlone = (members: Membership, id: NodeId, disk: number): boolean =>
   members.voters.length === 1 && isVoter(members, id, disk)

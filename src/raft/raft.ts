@@ -1,8 +1,9 @@
-// One node of the metadata quorum, as a pure machine behind one door: `step` a message in, `tick`
-// time, `propose` bytes; take out a Ready, make it durable, send and apply what it holds, then say
-// `advance`. Modelled after etcd-io/raft. Nothing here waits, and nothing here knows what a broker
-// is. Snapshots travel in one message and entries since the last one are kept in memory: this is
-// made for metadata of megabytes, not for data.
+// A Raft node as a pure, synchronous state machine, modelled on etcd-io/raft. The caller provides
+// input through `step`, `tick` and `propose`. It then takes a Ready, persists it, sends its
+// messages, applies its entries and calls `advance`. This folder is independent of the broker.
+//
+// A snapshot travels in one message, and all entries since the last snapshot stay in memory. That
+// suits megabytes of metadata, but not partition data.
 import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import type { Term } from '../base/units.ts'
@@ -34,36 +35,39 @@ import { takeReady } from './ready.ts'
 import type { RaftOptions, Role, State } from './state.ts'
 import { becomeFollower, hasLease, mayCampaign, members, send } from './state.ts'
 
-/**
- * What a node finds on its disk. A first start brings a snapshot at index 0 with the first
- * members.
- */
+/** The state recovered from disk. A new node has a snapshot at index 0 with its membership. */
 export interface RaftStart {
   readonly hardState: HardState
-  /** Already in the state machine. */
+  /** The caller restores this snapshot into the state machine. */
   readonly snapshot: Snapshot
-  /** Without gaps, from at most `snapshot.index + 1` on. */
+  /** Contiguous entries that start at or before `snapshot.index + 1`. */
   readonly entries: readonly Entry[]
 }
 
-/** Where a proposal was put; it is committed when an entry of that index and term is applied. */
+/** A proposal's log position. It has committed once an entry with both values is applied. */
 export interface Proposed {
   readonly index: number
   readonly term: Term
 }
 
-/** The outcome of a proposal: accepted, not the leader (or handing over), or too much in flight. */
+/**
+ * The result of a proposal. `not-leader` also covers a leadership transfer in progress. `busy`
+ * means that too many bytes are uncommitted.
+ */
 export type ProposeOutcome = Proposed | 'not-leader' | 'busy'
 
-/** The node. Between `ready` and `advance` it may be stepped, ticked and proposed to. */
+/** A Raft node. `step`, `tick` and `propose` may be called between `ready` and `advance`. */
 export class Raft {
   readonly #s: State
-  #taken: Ready | null = null
+  #pendingReady: Ready | null = null
 
   /** Throws FormatError when a membership entry on disk cannot be read. */
   constructor(options: RaftOptions, start: RaftStart) {
-    assert(options.id > 0, 'A node has no id')
-    assert(options.electionTicks > options.heartbeatTicks, 'Elections outpace heartbeats')
+    assert(options.id > 0, 'Node id must be positive')
+    assert(
+      options.electionTicks > options.heartbeatTicks,
+      'electionTicks must exceed heartbeatTicks',
+    )
     this.#s = initialState(options, start)
   }
 
@@ -83,7 +87,7 @@ export class Raft {
     return this.#s.role
   }
 
-  /** The leader of this term as far as known; 0 if not. */
+  /** The leader of the current term, or 0 if unknown. */
   get leader(): NodeId {
     return this.#s.leader
   }
@@ -92,7 +96,7 @@ export class Raft {
     return this.#s.log.committed
   }
 
-  /** Last index handed out to be applied. */
+  /** Last index returned for applying. */
   get applied(): number {
     return this.#s.log.applied
   }
@@ -106,9 +110,7 @@ export class Raft {
     return this.#s.log.baseIndex
   }
 
-  /**
-   * Term of the entry at `index`; null where the log holds none (before its base, after its end).
-   */
+  /** Term of the entry at `index`, or null if the index is outside the log. */
   termAt(index: number): Term | null {
     return this.#s.log.termAt(index)
   }
@@ -122,13 +124,13 @@ export class Raft {
     return this.#s.snapshot
   }
 
-  /** A leader that has committed in its term, hence knows all that ever was. */
+  /** Whether this node leads and has committed in its term, so its commit index is current. */
   get isSettledLeader(): boolean {
     const s = this.#s
     return s.role === 'leader' && s.log.termAt(s.log.committed) === s.term
   }
 
-  /** How each other member is being fed; empty unless leading. For status pages and tests. */
+  /** Replication progress of each peer, for status pages and tests. Empty on non-leaders. */
   progress(): readonly {
     readonly id: NodeId
     readonly state: string
@@ -145,13 +147,13 @@ export class Raft {
     }))
   }
 
-  /** One tick of time. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     if (this.#s.role === 'leader') tickLeader(this.#s)
     else tickElection(this.#s)
   }
 
-  /** Campaigns now, by pre-vote, if this node may. For operators and tests. */
+  /** Starts a pre-vote immediately if this node may campaign. For operators and tests. */
   campaign(): void {
     if (this.#s.role !== 'leader' && mayCampaign(this.#s)) campaign(this.#s, 'pre')
   }
@@ -167,22 +169,22 @@ export class Raft {
   }
 
   /**
-   * Changes who takes part. `busy` while another change is open or nothing of this term is
-   * committed, `refused` for more than one voter at a time.
+   * Proposes a membership change. Returns `busy` while another change is pending or the leader has
+   * not committed in its term. Returns `refused` if more than one voter changes.
    */
   proposeMembership(next: Membership): ProposeOutcome | 'refused' {
     const s = this.#s
     if (s.role !== 'leader' || s.transferee !== NOBODY) return 'not-leader'
     if (!mayChange(s, next)) {
-      const open = s.history.latestIndex > s.log.committed || !this.isSettledLeader
-      return open ? 'busy' : 'refused'
+      const isPending = s.history.latestIndex > s.log.committed || !this.isSettledLeader
+      return isPending ? 'busy' : 'refused'
     }
     const index = appendMembership(s, next)
     broadcastAppend(s)
     return { index, term: s.term }
   }
 
-  /** Asks for a read index under the caller's `id`. False: no leader known, or too many waiting. */
+  /** Requests a read index. Returns false if no leader is known or the read queue is full. */
   read(id: number): boolean {
     const s = this.#s
     if (s.role === 'leader') return askRead(s, { id, from: s.options.id })
@@ -191,16 +193,16 @@ export class Raft {
     return true
   }
 
-  /** Begins to hand leadership to the voter `to`. False if this node cannot. */
+  /** Starts a leadership transfer to the voter `to`. Returns false if that is not possible. */
   transferLeadership(to: NodeId): boolean {
     return this.#s.role === 'leader' && transferTo(this.#s, to)
   }
 
-  /** Takes one message in. Messages for others, of old terms or from strangers change nothing. */
+  /** Processes a message. Misaddressed or stale messages and non-members' replies are ignored. */
   step(message: Message): void {
     const s = this.#s
     if (message.to !== s.options.id || message.from === s.options.id) return
-    if (!admit(s, message)) return
+    if (!checkTerm(s, message)) return
     switch (message.type) {
       case 'vote':
         return onVote(s, message)
@@ -226,19 +228,19 @@ export class Raft {
     }
   }
 
-  /** What to persist, send and apply next; null when there is nothing. One at a time. */
+  /** Returns the pending work, or null if there is none. Call `advance` before the next call. */
   ready(): Ready | null {
-    assert(this.#taken === null, 'A Ready was taken before the last one was advanced')
+    assert(this.#pendingReady === null, 'A Ready was taken before the last one was advanced')
     beginReadRound(this.#s)
-    this.#taken = takeReady(this.#s)
-    return this.#taken
+    this.#pendingReady = takeReady(this.#s)
+    return this.#pendingReady
   }
 
-  /** The last Ready is durable, its messages are on their way, its entries are applied. */
+  /** Reports that the last Ready is persisted, its messages sent and its entries applied. */
   advance(): void {
-    const taken = this.#taken
-    assert(taken !== null, 'Nothing was taken that could be advanced')
-    this.#taken = null
+    const ready = this.#pendingReady
+    assert(ready !== null, 'advance() called without a pending Ready')
+    this.#pendingReady = null
     const s = this.#s
     s.log.persisted()
     const durable = s.handed.term === s.term && s.handed.vote === s.vote
@@ -247,22 +249,23 @@ export class Raft {
   }
 
   /**
-   * The snapshot that `data`, the state machine's image after the entry `index`, makes. `termAt`
-   * of it must not be null: a leader's newer snapshot may have come in, and awaits its Ready.
+   * Builds a snapshot from `data`, the state machine as of entry `index`. Check first that
+   * `termAt(index)` is not null, because a newer snapshot from the leader may have replaced the
+   * log.
    */
   snapshotAt(index: number, data: Uint8Array): Snapshot {
     const s = this.#s
-    const at = s.log.termAt(index)
-    assert(at !== null, 'A snapshot is taken outside the log')
-    assert(index <= s.log.applied, 'A snapshot is taken of what was not applied')
-    return { index, term: at, membership: s.history.at(index), data }
+    const term = s.log.termAt(index)
+    assert(term !== null, 'A snapshot is taken outside the log')
+    assert(index <= s.log.applied, 'Snapshot index exceeds the applied index')
+    return { index, term, membership: s.history.at(index), data }
   }
 
-  /** `snapshot` is durable: forget entries before it, but for the last `keep` ones. */
+  /** Discards the entries covered by `snapshot`, except the last `keep`. It must be durable. */
   compact(snapshot: Snapshot, keep: number): void {
     const s = this.#s
     if (snapshot.index <= s.snapshot.index) return
-    assert(s.log.termAt(snapshot.index) === snapshot.term, 'A snapshot is of another log')
+    assert(s.log.termAt(snapshot.index) === snapshot.term, 'Snapshot term does not match the log')
     s.snapshot = snapshot
     s.history.compact(snapshot.index)
     s.log.compact(Math.min(Math.max(s.log.baseIndex, snapshot.index - keep), s.log.stable))
@@ -277,7 +280,7 @@ function initialState(options: RaftOptions, start: RaftStart): State {
     if (entry.kind !== 'membership' || entry.index <= snapshot.index) continue
     history.push(entry.index, decodeMembership(entry.data))
   }
-  // Entries at or below the snapshot are dropped, but for knowing the term of the base.
+  // Drop the entries that the snapshot covers. The snapshot supplies the base term.
   const kept = entries.filter((entry) => entry.index > snapshot.index)
   if (first !== undefined && first.index > snapshot.index + 1) {
     throw new FormatError('The log begins after the snapshot ends')
@@ -321,9 +324,12 @@ function initialState(options: RaftOptions, start: RaftStart): State {
   return s
 }
 
-/** Terms (5.1): a newer one makes a follower, an older one is answered or ignored. */
-function admit(s: State, message: Message): boolean {
-  const leads =
+/**
+ * Applies the term rules (5.1) and returns whether to process the message. A newer term makes this
+ * node a follower. A message with an older term is rejected or dropped.
+ */
+function checkTerm(s: State, message: Message): boolean {
+  const isFromLeader =
     message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshot'
   if (message.term > s.term) {
     if (message.type === 'vote') {
@@ -331,14 +337,14 @@ function admit(s: State, message: Message): boolean {
       if (message.pre) return true
     }
     if (message.type === 'vote-reply' && message.pre && message.granted) return true
-    becomeFollower(s, message.term, leads ? message.from : NOBODY)
+    becomeFollower(s, message.term, isFromLeader ? message.from : NOBODY)
     return true
   }
   if (message.term === s.term) return true
-  if (leads) {
-    // A deposed leader that does not know: the reply's term tells it.
-    const none = { rejected: true, index: 0, hintIndex: 0, hintTerm: s.term }
-    send(s, { type: 'append-reply', to: message.from, ...none })
+  if (isFromLeader) {
+    // The sender is a deposed leader. The term in this reply makes it step down.
+    const rejection = { rejected: true, index: 0, hintIndex: 0, hintTerm: s.term }
+    send(s, { type: 'append-reply', to: message.from, ...rejection })
   } else if (message.type === 'vote' && message.pre) {
     send(s, { type: 'vote-reply', to: message.from, pre: true, granted: false })
   }

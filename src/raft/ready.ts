@@ -1,61 +1,62 @@
-// What a node wants done, in one value. The order is the contract: make `hardState`, `snapshot`
-// and `entries` durable, then send `messages`, then install `snapshot` and apply `committed`,
-// then call `advance`. Nothing in `messages` may leave before that durability: votes and
-// acknowledgements are promises.
+// A Ready is a batch of work that the Raft core passes to its driver. The driver must, in order:
+//
+// 1. Persist `hardState`, `snapshot` and `entries`.
+// 2. Send `messages`. Votes and acknowledgements must survive a crash, so this follows step 1.
+// 3. Restore `snapshot` and apply `committed`.
+// 4. Call `advance`.
 import { assert } from '../base/assert.ts'
 import type { Entry, HardState, Message, Snapshot } from './messages.ts'
 import type { ReadState, State } from './state.ts'
 
-/** Bytes of committed entries handed out at once, so that a long backlog is applied in portions. */
+/** Maximum bytes of committed entries per Ready. A long backlog is applied in several batches. */
 const COMMITTED_BYTES_MAX = 4 * 1024 * 1024
 
-/** One portion of work. Its arrays belong to the caller. */
+/** A batch of work. The caller owns its arrays. */
 export interface Ready {
   /** New term, vote or commit hint; null when none changed. */
   readonly hardState: HardState | null
-  /** Whether something must be durable before `messages` leave; a commit hint alone need not be. */
+  /** Whether to sync before sending `messages`. A new commit hint alone needs no sync. */
   readonly mustSync: boolean
-  /** A leader's snapshot: replaces the log on disk and the state machine; null for none. */
+  /** A snapshot from the leader that replaces the stored log and the state machine, or null. */
   readonly snapshot: Snapshot | null
-  /** To append to the log on disk. The first may lie at or below its end: it replaces that tail. */
+  /** Entries to persist. If they overlap the stored log, they replace its tail. */
   readonly entries: readonly Entry[]
   readonly messages: readonly Message[]
-  /** To apply, in order, each exactly once. */
+  /** Entries to apply in order, each exactly once. */
   readonly committed: readonly Entry[]
   /** Reads that may be served once their index is applied. */
   readonly reads: readonly ReadState[]
 }
 
-/** Takes out what waits; null when nothing does. */
+/** Removes the pending work from `s` and returns it. Returns null if there is none. */
 export function takeReady(s: State): Ready | null {
   const forgets = s.bugs.has('forget-vote')
-  const now: HardState = { term: s.term, vote: s.vote, commit: s.log.committed }
-  const promised = now.term !== s.handed.term || now.vote !== s.handed.vote
-  const changed = promised || now.commit !== s.handed.commit
+  const hardState: HardState = { term: s.term, vote: s.vote, commit: s.log.committed }
+  const termOrVoteChanged = hardState.term !== s.handed.term || hardState.vote !== s.handed.vote
+  const changed = termOrVoteChanged || hardState.commit !== s.handed.commit
   const snapshot = s.install
   const entries = s.log.hasUnstable ? s.log.handUnstable() : []
   const committed = s.log.handCommitted(COMMITTED_BYTES_MAX)
   const idle = s.outbox.length === 0 && s.reads.length === 0 && committed.length === 0
   if (!changed && snapshot === null && entries.length === 0 && idle) return null
   const ready: Ready = {
-    hardState: changed ? (forgets ? { ...now, vote: 0 } : now) : null,
-    mustSync: promised || snapshot !== null || entries.length > 0,
+    hardState: changed ? (forgets ? { ...hardState, vote: 0 } : hardState) : null,
+    mustSync: termOrVoteChanged || snapshot !== null || entries.length > 0,
     snapshot,
     entries,
     messages: s.outbox,
     committed: s.bugs.has('apply-twice') ? again(committed) : committed,
     reads: s.reads,
   }
-  s.handed = now
+  s.handed = hardState
   s.install = null
   s.outbox = []
   s.reads = []
-  assert(!s.log.hasUnstable, 'Entries were left behind')
+  assert(!s.log.hasUnstable, 'Ready must include all unstable entries')
   assert(s.log.applied <= s.log.committed, 'An entry is applied before it is committed')
   return ready
 }
 
-/** The planted bug: the first entry of every portion of four or more comes once more. */
 function again(committed: readonly Entry[]): readonly Entry[] {
   return committed.length < 4 ? committed : [...committed, ...committed.slice(0, 1)]
 }

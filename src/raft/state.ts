@@ -1,7 +1,6 @@
-// The state of one node and the steps between roles. Every other file of this folder is a set of
-// functions over this state: election, leader, follower; raft.ts puts them behind one door. All
-// of it is synchronous and reads neither clock nor randomness: ticks come in, and the jitter of
-// election timeouts is drawn from the seed it was given.
+// The state of a Raft node and its role transitions. election.ts, leader.ts and follower.ts are
+// functions over this state, and raft.ts is the entry point. The code is synchronous and
+// deterministic. Time arrives as ticks, and election jitter derives from a seed.
 //
 // Legal transitions:
 //   follower      ──timeout──▶ pre-candidate      candidate ──majority──▶ leader
@@ -20,13 +19,9 @@ import { NOBODY } from './messages.ts'
 import { Progress } from './progress.ts'
 import { Tally } from './quorum.ts'
 
-/** What a node is at the moment. */
+/** The role of a node. */
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-/**
- * Bugs that tests plant to see that the simulator finds them; empty in production. Each names the
- * rule it breaks.
- */
 export type PlantedBug =
   | 'count-duplicate-votes'
   | 'count-lost-disk'
@@ -42,10 +37,10 @@ export type PlantedBug =
   | 'two-changes-at-once'
   | 'read-without-round'
 
-/** Settings of one node. Ticks are counted by the caller. */
+/** Settings of a node. The caller decides how long a tick is. */
 export interface RaftOptions {
   readonly id: NodeId
-  /** Identity of this node's disk, 32 bits; a replaced disk must have another one. */
+  /** The 32-bit id of this node's disk. A replacement disk must have a new id. */
   readonly disk: number
   /** Seeds the jitter of election timeouts; 32 bits, different on every node and start. */
   readonly seed: number
@@ -54,24 +49,24 @@ export interface RaftOptions {
   readonly heartbeatTicks: number
   /** Ticks after which a snapshot that was not acknowledged is sent again. */
   readonly snapshotTicks: number
-  /** Bytes of entries in one append; a larger single entry still goes alone. */
+  /** Maximum bytes of entries per append. A larger entry is sent alone. */
   readonly appendBytesMax: number
-  /** Appends in flight to one follower. */
+  /** Maximum appends in flight per follower. */
   readonly inflightMax: number
-  /** Bytes of proposals that are not yet committed; more are answered `busy`. */
+  /** Maximum bytes of uncommitted entries. Further proposals return `busy`. */
   readonly uncommittedBytesMax: number
-  /** Reads waiting for confirmation; more are refused. */
+  /** Maximum reads awaiting confirmation. Further reads are rejected. */
   readonly readsMax: number
   readonly bugs?: ReadonlySet<PlantedBug>
 }
 
-/** A read waiting to be confirmed, or just confirmed. */
+/** A read that awaits confirmation by a majority. */
 export interface ReadAsk {
   readonly id: number
   readonly from: NodeId
 }
 
-/** A confirmed read: serve it once `index` is applied; -1 when leadership was lost: ask again. */
+/** A read to serve once `index` is applied. An index of -1 means leadership was lost: retry. */
 export interface ReadState {
   readonly id: number
   readonly index: number
@@ -84,7 +79,7 @@ export interface ReadRound {
   readonly asks: readonly ReadAsk[]
 }
 
-/** Everything a node knows. Changed only by the functions of this folder. */
+/** The complete state of a node. Only the functions in this folder modify it. */
 export interface State {
   readonly options: RaftOptions
   readonly bugs: ReadonlySet<PlantedBug>
@@ -96,10 +91,10 @@ export interface State {
   vote: NodeId
   role: Role
   leader: NodeId
-  /** Ticks since the leader was heard, or since the leader last checked its quorum. */
+  /** Ticks since the last message from the leader. On a leader, since the last quorum check. */
   electionElapsed: number
   heartbeatElapsed: number
-  /** Ticks of silence after which this node campaigns; drawn anew with every change of role. */
+  /** The election timeout in ticks. Randomized on every role change. */
   patience: number
   random: number
 
@@ -108,12 +103,12 @@ export interface State {
   transferee: NodeId
   transferAge: number
   uncommittedBytes: number
-  /** Reads not yet in a round, reads in one, and the last round begun. */
+  /** Reads queued for the next round. */
   readAsks: ReadAsk[]
   readRounds: ReadRound[]
   round: number
 
-  /** What waits to be handed out. */
+  /** Messages for the next Ready. */
   outbox: Message[]
   reads: ReadState[]
   install: Snapshot | null
@@ -123,40 +118,40 @@ export interface State {
 /** A message without the fields that `send` fills in. */
 type Draft<M> = M extends Message ? Omit<M, 'from' | 'disk' | 'term'> & { term?: Term } : never
 
-/** Queues a message for the next Ready, with this node's name, disk and (unless given) term. */
+/** Queues a message for the next Ready. Fills in the sender, its disk id and the default term. */
 export function send(s: State, draft: Draft<Message>): void {
   assert(draft.to !== s.options.id, 'A node sends to itself')
-  assert(draft.to !== NOBODY, 'A node sends to nobody')
+  assert(draft.to !== NOBODY, 'Message has no recipient')
   const { id, disk } = s.options
   s.outbox.push({ ...draft, from: id, disk, term: draft.term ?? s.term })
 }
 
-/** The membership in force. */
+/** The effective membership. */
 export const members = (s: State): Membership => s.history.latest
 
-/** Everyone else, voters and learners. */
+/** The ids of all other voters and learners. */
 export const others = (s: State): readonly NodeId[] => {
   const { voters, learners } = members(s)
   return [...voters.map((voter) => voter.id), ...learners].filter((id) => id !== s.options.id)
 }
 
-/** This node's vote counts: it is a voter and has the disk that the membership names. */
+/** Whether this node is a voter and has the disk id recorded in the membership. */
 export const isEligible = (s: State): boolean => isVoter(members(s), s.options.id, s.options.disk)
 
 /**
- * May campaign: it votes, or it did until an entry that is not yet committed. A leader that was
- * removing itself may be the only one with a log that can win (dissertation 4.2.2); its own ballot
- * then does not count.
+ * Whether this node is a voter in the latest or the committed membership. A leader that was
+ * removing itself may have the only log that can win an election (dissertation 4.2.2). It may then
+ * campaign, but its own vote does not count.
  */
 export const mayCampaign = (s: State): boolean =>
   isEligible(s) || isVoter(s.history.at(s.log.committed), s.options.id, s.options.disk)
 
-/** A leader was heard within the shortest election timeout: its lease stands. */
+/** Whether the leader has been in contact within the minimum election timeout. */
 export const hasLease = (s: State): boolean =>
   s.leader !== NOBODY && s.electionElapsed < s.options.electionTicks
 
-/** A new draw of how long to wait before campaigning (mulberry32 over the seed). */
-function drawPatience(s: State): void {
+/** Picks a new election timeout with the seeded mulberry32 generator. */
+function randomizeElectionTimeout(s: State): void {
   s.random = (s.random + 0x6d2b79f5) >>> 0
   let mixed = s.random
   mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1)
@@ -166,10 +161,10 @@ function drawPatience(s: State): void {
   assert(s.patience >= s.options.electionTicks, 'An election timeout is too short')
 }
 
-/** What every change of role has in common. */
-function leave(s: State, role: Role): void {
-  for (const ask of s.readAsks) dropRead(s, ask)
-  for (const round of s.readRounds) for (const ask of round.asks) dropRead(s, ask)
+/** Switches to `role` and resets all per-role state. */
+function enterRole(s: State, role: Role): void {
+  for (const read of s.readAsks) dropRead(s, read)
+  for (const round of s.readRounds) for (const read of round.asks) dropRead(s, read)
   s.readAsks = []
   s.readRounds = []
   s.progress.clear()
@@ -180,57 +175,57 @@ function leave(s: State, role: Role): void {
   s.heartbeatElapsed = 0
   s.tally = new Tally(s.bugs.has('count-duplicate-votes'))
   s.role = role
-  drawPatience(s)
+  randomizeElectionTimeout(s)
 }
 
-function dropRead(s: State, ask: ReadAsk): void {
-  if (ask.from === s.options.id) s.reads.push({ id: ask.id, index: -1 })
+function dropRead(s: State, read: ReadAsk): void {
+  if (read.from === s.options.id) s.reads.push({ id: read.id, index: -1 })
 }
 
-/** Raises the term and forgets the vote of the old one. */
+/** Advances the term. A new term clears the vote. */
 function raiseTerm(s: State, to: Term): void {
-  assert(to >= s.term, 'A term goes back')
+  assert(to >= s.term, 'Term must not decrease')
   if (to === s.term) return
   s.term = to
   s.vote = NOBODY
 }
 
-/** Follows `leader` (or waits for one) in `term`. */
+/** Becomes a follower in term `to`. `leader` is `NO_NODE` if unknown. */
 export function becomeFollower(s: State, to: Term, leader: NodeId): void {
   assert(leader !== s.options.id, 'A node follows itself')
   raiseTerm(s, to)
-  leave(s, 'follower')
+  enterRole(s, 'follower')
   s.leader = leader
 }
 
-/** Asks around whether an election could be won, without disturbing anyone's term. */
+/** Becomes a pre-candidate. The term and the vote do not change. */
 export function becomePreCandidate(s: State): void {
-  assert(s.role !== 'leader', 'A leader campaigns')
-  leave(s, 'pre-candidate')
+  assert(s.role !== 'leader', 'A leader must not campaign')
+  enterRole(s, 'pre-candidate')
   s.leader = NOBODY
 }
 
-/** Opens a new term and votes for itself; the vote counts once it is durable. */
+/** Starts a new term and votes for this node. The vote counts once it is durable. */
 export function becomeCandidate(s: State): void {
-  assert(s.role !== 'leader', 'A leader campaigns')
-  assert(mayCampaign(s), 'A node without a vote campaigns')
+  assert(s.role !== 'leader', 'A leader must not campaign')
+  assert(mayCampaign(s), 'Only a voter may campaign')
   raiseTerm(s, asTerm(s.term + 1))
-  leave(s, 'candidate')
+  enterRole(s, 'candidate')
   s.vote = s.options.id
   s.leader = NOBODY
 }
 
-/** Leads the term in which it just won. The caller appends the term's first entry. */
+/** Becomes the leader of the current term. The caller appends the term's first entry. */
 export function becomeLeader(s: State): void {
   assert(s.role === 'candidate', 'A node leads without an election')
   assert(s.vote === s.options.id, 'A leader did not vote for itself')
-  leave(s, 'leader')
+  enterRole(s, 'leader')
   s.leader = s.options.id
   s.round = 0
   syncProgress(s)
 }
 
-/** Keeps one Progress for everyone else in the membership in force. Leaders only. */
+/** Adds and removes Progress entries to match the effective membership. Leaders only. */
 export function syncProgress(s: State): void {
   assert(s.role === 'leader', 'Only a leader tracks progress')
   for (const id of s.progress.keys()) {
@@ -238,10 +233,10 @@ export function syncProgress(s: State): void {
   }
   for (const id of others(s)) {
     if (s.progress.has(id)) continue
-    const fresh = new Progress(s.log.lastIndex + 1, s.options.inflightMax)
-    // Give a new member one whole check of the quorum to show itself.
-    fresh.active = true
-    s.progress.set(id, fresh)
+    const progress = new Progress(s.log.lastIndex + 1, s.options.inflightMax)
+    // A new member counts as active until the next quorum check.
+    progress.active = true
+    s.progress.set(id, progress)
   }
   assert(s.progress.size === others(s).length, 'Progress and membership disagree')
 }
