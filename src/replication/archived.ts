@@ -7,19 +7,19 @@ import type { PartitionTier } from '../tier/partition-tier.ts'
 import type { ColdLimits } from '../tier/read/cold-reader.ts'
 import type { Isolation, ReadOutcome, TimestampHit } from './partition.ts'
 
-/** How much an archived read may return, and to whom. */
+/** Limits of a read from the archive. */
 export interface ArchivedLimits extends ColdLimits {
   readonly isolation: Isolation
 }
 
-/** Whole archived batches from the one that holds `from` on. Throws what the archive throws. */
+/** Reads archived batches, starting with the one that contains `from`. Throws archive errors. */
 export async function readArchived(
   tier: PartitionTier,
   from: Offset,
   limits: ArchivedLimits,
 ): Promise<ReadOutcome> {
   const read = await tier.read(from, limits)
-  // What is not here and not there is missing: the reader must not take it for the end.
+  // The records are neither on disk nor archived. An empty result would look like the log end.
   if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
   }
@@ -28,8 +28,8 @@ export async function readArchived(
 }
 
 /**
- * The first hit of a search of the archive and then of the disk. What leaves the disk meanwhile
- * would be looked for neither there nor here, so the search begins anew when anything does.
+ * Searches the archive, then the local disk, and returns the first hit. Restarts if a segment is
+ * evicted from disk meanwhile, because both searches could miss that segment.
  */
 export async function findAcross(
   log: Pick<PartitionLog, 'localStart'>,
@@ -38,15 +38,15 @@ export async function findAcross(
 ): Promise<TimestampHit | null> {
   for (;;) {
     const { localStart } = log
-    const there = await archived()
-    if (there !== null) return there
+    const archivedHit = await archived()
+    if (archivedHit !== null) return archivedHit
     if (log.localStart > localStart) continue
-    const here = await local()
-    if (log.localStart === localStart) return here
+    const localHit = await local()
+    if (log.localStart === localStart) return localHit
   }
 }
 
-/** A read that gives nothing but an error code, and maybe why. */
+/** An empty read result with an error code and an optional reason. */
 export const failedRead = (code: number, from: Offset, why?: string): ReadOutcome => ({
   code,
   ...(why !== undefined && { why }),
@@ -57,7 +57,7 @@ export const failedRead = (code: number, from: Offset, why?: string): ReadOutcom
   release: () => undefined,
 })
 
-/** The later of two records by time; of two at the same time the first, which has less offset. */
+/** The hit with the later timestamp. A tie goes to `first`, which has the lower offset. */
 export function newerOf(
   first: TimestampHit | null,
   second: TimestampHit | null,

@@ -1,39 +1,41 @@
-// Opening an epoch over an older one: what a replica promises, what it then still accepts, and what
-// the new leader concludes from the answers of the old copyset (the seal). A promise is durable
-// before it is told; after it the replica takes nothing from older epochs, so an old leader that
-// was merely asleep can never again gather a write quorum. All of it pure values: the replica's
-// driver keeps PromiseState on disk, the leader's driver sends and collects.
+// The rules for starting a new leader epoch. The new leader first seals the old epoch: it collects
+// promises from R replicas of the old copyset (the seal quorum). A replica persists its promise
+// before it replies and rejects older epochs from then on. A paused old leader can therefore never
+// reach W replicas (the write quorum) again.
 //
-//   replica: promised(p) ──promise(e > p)──▶ promised(e); append(e < p) is refused as fenced
+// The code does no I/O. The replica's driver persists PromiseState, and the leader's driver
+// exchanges the messages.
+//
+//   replica: promised(p) ──promise(e > p)──▶ promised(e); append(e < p) is rejected as fenced
 //   leader:  collecting ──R answers──▶ sealed(start) ──W hold the start──▶ open
 import { assert, must } from '../base/assert.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { leaderEpoch, offset } from '../base/units.ts'
 import type { ReplicaId } from './quorum.ts'
 
-/** One epoch of a partition's history: its records begin at `start`. */
+/** A leader epoch and the offset at which its records start. */
 export interface EpochStart {
   readonly epoch: LeaderEpoch
   readonly start: Offset
 }
 
-/** What a replica knows of a partition. `lineage` ascends in epoch and never goes back in start. */
+/** A replica's state. In `lineage`, epochs increase and start offsets never decrease. */
 export interface PromiseState {
-  /** Nothing of an older epoch is taken any more; -1 before the first promise. */
+  /** The replica rejects epochs below this one. -1 before the first promise. */
   readonly promised: LeaderEpoch
   readonly lineage: readonly EpochStart[]
   readonly end: Offset
   readonly highWatermark: Offset
 }
 
-/** A replica's answer to a seal, given after its promise is durable. */
+/** A replica's response to a seal request. It is sent after the promise is durable. */
 export interface SealAnswer {
   readonly lastEpoch: LeaderEpoch
   readonly end: Offset
   readonly highWatermark: Offset
 }
 
-/** A replica that holds nothing. */
+/** The state of a new, empty replica. */
 export const EMPTY_REPLICA: PromiseState = {
   promised: leaderEpoch(-1),
   lineage: [],
@@ -41,13 +43,14 @@ export const EMPTY_REPLICA: PromiseState = {
   highWatermark: offset(0),
 }
 
-/** Epoch of the last entry, the zero-width start of an epoch counting as one; -1 when empty. */
+/** The last epoch in the lineage, even if it has no records. -1 if the lineage is empty. */
 export const lastEpochOf = (state: PromiseState): LeaderEpoch =>
   state.lineage.at(-1)?.epoch ?? leaderEpoch(-1)
 
 /**
- * The replica's next state and its answer when asked to promise `epoch`; null when it has promised
- * a newer one. Asking again for the same epoch is answered again: the first answer may be lost.
+ * Promises `epoch` and returns the new state with the response. Returns null if the replica has
+ * promised a newer epoch or its log has reached this one. A repeated request succeeds, because the
+ * first response may have been lost.
  */
 export function promise(
   state: PromiseState,
@@ -55,20 +58,20 @@ export function promise(
 ): { readonly state: PromiseState; readonly answer: SealAnswer } | null {
   if (epoch < state.promised || epoch <= lastEpochOf(state)) return null
   const { end, highWatermark } = state
-  assert(highWatermark <= end, 'A high watermark lies above the log')
+  assert(highWatermark <= end, 'High watermark exceeds the log end offset')
   const answer = { lastEpoch: lastEpochOf(state), end, highWatermark }
   return { state: { ...state, promised: epoch }, answer }
 }
 
-/** What a replica does with an append. */
+/** A replica's decision on an append. */
 export type AppendVerdict =
-  | 'take' // it follows the log
+  | 'take' // contiguous with the log
   | 'fenced' // its epoch is older than the promise or the log
-  | 'gap' // something before it is missing
-  | 'diverged' // what is at its place is of another epoch: cut by lineage first
-  | 'duplicate' // it is there already
+  | 'gap' // earlier records or an epoch start are missing
+  | 'diverged' // conflicts with another epoch; truncate by lineage first
+  | 'duplicate' // already in the log
 
-/** An append names its epoch and the entry before it. */
+/** The position of an append: its epoch, the preceding epoch and the offsets [from, to). */
 export interface AppendPlace {
   readonly epoch: LeaderEpoch
   readonly previousEpoch: LeaderEpoch
@@ -76,49 +79,49 @@ export interface AppendPlace {
   readonly to: Offset
 }
 
-/** Whether an append, or (with `from` = `to`) the start of an epoch, may be taken. */
-export function judgeAppend(state: PromiseState, place: AppendPlace): AppendVerdict {
-  assert(place.from <= place.to, 'An append ends before it begins')
-  assert(place.previousEpoch <= place.epoch, 'An append follows a later epoch')
+/** Decides whether to accept an append. An empty range denotes the start of an epoch. */
+export function judgeAppend(state: PromiseState, position: AppendPlace): AppendVerdict {
+  assert(position.from <= position.to, 'An append ends before it begins')
+  assert(position.previousEpoch <= position.epoch, 'An append follows a later epoch')
   const last = lastEpochOf(state)
-  if (place.epoch < state.promised || place.epoch < last) return 'fenced'
-  if (place.from > state.end) return 'gap'
-  if (place.epoch === last) {
-    const { start } = must(state.lineage.at(-1), 'A lineage vanished')
-    if (place.from < start) return 'diverged'
-    if (place.from === state.end) return place.from === place.to ? 'duplicate' : 'take'
-    return place.to <= state.end ? 'duplicate' : 'diverged'
+  if (position.epoch < state.promised || position.epoch < last) return 'fenced'
+  if (position.from > state.end) return 'gap'
+  if (position.epoch === last) {
+    const { start } = must(state.lineage.at(-1), 'Lineage is empty')
+    if (position.from < start) return 'diverged'
+    if (position.from === state.end) return position.from === position.to ? 'duplicate' : 'take'
+    return position.to <= state.end ? 'duplicate' : 'diverged'
   }
-  // The first append of a newer epoch: it must stand on exactly the history that it names.
-  if (place.previousEpoch > last) return 'gap'
-  if (place.from < state.end || place.previousEpoch < last) return 'diverged'
-  // Records of an epoch may only follow its start, which is an append of no width.
-  return place.from === place.to ? 'take' : 'gap'
+  // The first append of a new epoch must match the replica's last epoch and end offset exactly.
+  if (position.previousEpoch > last) return 'gap'
+  if (position.from < state.end || position.previousEpoch < last) return 'diverged'
+  // The epoch start, an empty append, must arrive before the epoch's records.
+  return position.from === position.to ? 'take' : 'gap'
 }
 
-/** The state after a taken append, or a taken epoch start. */
-export function afterAppend(state: PromiseState, place: AppendPlace): PromiseState {
-  assert(judgeAppend(state, place) === 'take', 'An append is taken that must not be')
-  const isStart = place.epoch > lastEpochOf(state)
+/** The state after an accepted append or epoch start. */
+export function afterAppend(state: PromiseState, position: AppendPlace): PromiseState {
+  assert(judgeAppend(state, position) === 'take', 'Cannot apply a rejected append')
+  const isStart = position.epoch > lastEpochOf(state)
   const lineage = isStart
-    ? [...state.lineage, { epoch: place.epoch, start: place.from }]
+    ? [...state.lineage, { epoch: position.epoch, start: position.from }]
     : state.lineage
-  const promised = place.epoch > state.promised ? place.epoch : state.promised
-  return { ...state, promised, lineage, end: place.to }
+  const promised = position.epoch > state.promised ? position.epoch : state.promised
+  return { ...state, promised, lineage, end: position.to }
 }
 
-/** What the new leader concludes from a seal. */
+/** The result of a seal. */
 export interface SealOutcome {
-  /** Where the new epoch begins: the end of the longest history of the last epoch. */
+  /** Start offset of the new epoch: the largest end offset among logs with the latest epoch. */
   readonly start: Offset
   readonly lastEpoch: LeaderEpoch
-  /** Who holds that history, ascending by id; the leader copies from one of them what it lacks. */
+  /** The replicas with that log, sorted by id. The leader copies missing records from one. */
   readonly sources: readonly ReplicaId[]
-  /** From here to `start` W replicas must hold the tail before the high watermark may move. */
+  /** The high watermark stays here until W replicas hold the records up to `start`. */
   readonly highWatermark: Offset
 }
 
-/** Collects the answers to one seal: R eligible replicas of the old copyset, each counted once. */
+/** Collects seal responses from R eligible replicas of the old copyset. Each counts once. */
 export class SealTally {
   readonly #copyset: ReadonlySet<ReplicaId>
   readonly #needed: number
@@ -132,22 +135,23 @@ export class SealTally {
   }
 
   /**
-   * Notes an answer. `eligible` is false for a replica that may have forgotten what it acknowledged
-   * (an unclean restart in a weaker mode): it promises like the others and proves nothing. The last
-   * answer of a replica stands; after its promise it can only be the same.
+   * Records a response. Pass `eligible` false for a replica that may have lost acknowledged
+   * records, as after an unclean restart without fsync. Such a replica still promises but does not
+   * count. A repeated response overwrites the first, and the promise guarantees that they are
+   * equal.
    */
   answer(replica: ReplicaId, answer: SealAnswer, eligible: boolean): void {
-    assert(answer.highWatermark <= answer.end, 'A high watermark lies above the log')
+    assert(answer.highWatermark <= answer.end, 'High watermark exceeds the log end offset')
     if (!eligible || !this.#copyset.has(replica)) return
     this.#answers.set(replica, answer)
   }
 
-  /** Answers that count so far. */
+  /** Number of eligible responses so far. */
   get count(): number {
     return this.#answers.size
   }
 
-  /** The conclusion, or null while fewer than R have answered. */
+  /** The result, or null until R replicas have responded. */
   outcome(): SealOutcome | null {
     if (this.#answers.size < this.#needed) return null
     let best: SealAnswer | null = null
@@ -161,27 +165,27 @@ export class SealTally {
       .filter(([, answer]) => answer.lastEpoch === lastEpoch && answer.end === end)
       .map(([replica]) => replica)
       .sort((a, b) => a - b)
-    assert(sources.length > 0, 'A history is held by nobody')
+    assert(sources.length > 0, 'No replica holds the chosen log')
     return { start: end, lastEpoch, sources, highWatermark: offset(Math.min(highWatermark, end)) }
   }
 }
 
-/** Positive when `a` holds the newer history: later last epoch first, then the longer one. */
-export const compareHistories = (
+/** Orders logs by last epoch, then by end offset. Positive if `a` is newer. */
+const compareHistories = (
   a: Pick<SealAnswer, 'lastEpoch' | 'end'>,
   b: Pick<SealAnswer, 'lastEpoch' | 'end'>,
 ): number => (a.lastEpoch === b.lastEpoch ? a.end - b.end : a.lastEpoch - b.lastEpoch)
 
-/** What two logs share: records below `end`, and the first `epochs` entries of the lineage. */
+/** The common prefix of two logs: records below `end` and the first `epochs` lineage entries. */
 export interface Agreement {
   readonly end: Offset
   readonly epochs: number
 }
 
 /**
- * How far a replica's log and its leader's agree: by lineage, never by high watermark. The count of
- * epochs matters beside the offset, because an epoch's start has no width: two logs may end at the
- * same offset and differ in who opened an epoch there.
+ * Finds the common prefix of a replica's log and its leader's. It compares lineages and ignores the
+ * high watermark. An offset alone is not enough, because an epoch start takes no offset. Two logs
+ * can end at the same offset with different epochs started there.
  */
 export function agreement(
   own: Pick<PromiseState, 'lineage' | 'end'>,
@@ -198,11 +202,11 @@ export function agreement(
     epochs = i + 1
     if (myEnd !== theirEnd) break
   }
-  assert(end <= own.end, 'A log agrees beyond its end')
+  assert(end <= own.end, 'Common prefix exceeds the log end offset')
   return { end, epochs }
 }
 
-/** The state after everything beyond an agreement was cut off. What is committed is never cut. */
+/** The state after truncating to a common prefix. Committed records must not be truncated. */
 export function afterCut(state: PromiseState, to: Agreement): PromiseState {
   assert(to.end <= state.end, 'A log is cut beyond its end')
   assert(to.end >= state.highWatermark, 'A log is cut below its high watermark')

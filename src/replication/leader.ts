@@ -1,9 +1,12 @@
-// The leader of one partition: validates and de-duplicates what producers send, appends it to the
-// local log, counts acknowledgements in the quorum of the partition's epoch, and moves the high
-// watermark, which answers producers and wakes readers. With a copyset of one the local replica is
-// the quorum; followers join by acknowledging through the same door.
+// The leader of one partition. It validates and de-duplicates produced batches, appends them to the
+// local log and counts acknowledgements in the epoch's quorum. When the high watermark advances, it
+// completes produce requests and wakes readers. The copyset contains only the local replica, so
+// that replica is the quorum.
 //
-//   leading ──▶ resigned (deleted, or another broker leads: all waiters get NOT_LEADER)
+// Reads and timestamp searches span the archive and the local disk. Both return the same outcomes,
+// so clients cannot tell where a record is stored.
+//
+//   leading ──▶ resigned (partition deleted or leadership moved; all waiters fail)
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { asError, isClosed } from '../base/errors.ts'
@@ -39,14 +42,14 @@ import type { PartitionTier } from '../tier/partition-tier.ts'
 import { Waiters } from './waiters.ts'
 
 const NONE = offset(-1)
-/** What an archived offset counts for in a fetch: there is always enough behind it. */
+/** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
 const ARCHIVED_BYTES = 2 ** 31
-/** Longest that a look-up waits for a sync that does not end. */
+/** Maximum time that an offset lookup waits for a pending sync. */
 const READABLE_WAIT_MS = 5000
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
-/** What a leader works with. */
+/** Dependencies of a leader. */
 export interface LeaderDeps {
   readonly store: LogStore
   readonly log: PartitionLog
@@ -71,13 +74,13 @@ export class Leader implements Partition, LogListener {
   readonly #quorum: DataQuorum
   #rules: Mutable<TopicRules>
   #highWatermark: Offset
-  /** The local journal has everything below. */
+  /** End offset of the records written to the local journal. */
   #writtenEnd: Offset
-  /** End of what producers with acks=1 were told is here, or soon will be. */
-  #promised = NONE
+  /** End offset of the acks=1 appends that have been or are about to be acknowledged. */
+  #leaderAckedEnd = NONE
   #resigned = false
-  readonly #acknowledged = new Waiters()
-  readonly #written = new Waiters()
+  readonly #commitWaiters = new Waiters()
+  readonly #writeWaiters = new Waiters()
   #watchers = new Set<() => void>()
   readonly #verdict = new BatchVerdict()
   readonly #outcome = newOutcome()
@@ -99,7 +102,7 @@ export class Leader implements Partition, LogListener {
     this.#rules = { ...rules }
     const latest = this.log.state.lineage.latestEpoch
     if (latest === null || epoch > latest) this.log.startEpoch(epoch)
-    // With one replica all that recovery kept is committed: nobody else could disagree.
+    // With a single replica, every recovered record is committed.
     this.#highWatermark = this.log.nextOffset
     this.#writtenEnd = this.#highWatermark
     this.#quorum = new DataQuorum({
@@ -131,19 +134,19 @@ export class Leader implements Partition, LogListener {
     return this.log.sizeBytes
   }
 
-  /** Takes changed topic settings. */
+  /** Applies changed topic settings. */
   configure(rules: TopicRules): void {
     this.#rules = { ...rules }
   }
 
   append(batch: Uint8Array, produceVersion: number): AppendOutcome {
     const outcome = clearOutcome(this.#outcome)
-    if (this.#resigned) return this.#refuse(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
+    if (this.#resigned) return this.#reject(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
     if (this.#store.failure !== null) {
-      return this.#refuse(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker cannot write to its disk')
+      return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker cannot write to its disk')
     }
     if (this.#store.full) {
-      return this.#refuse(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker has too little free disk')
+      return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker has too little free disk')
     }
     const rules = this.#rules
     const nowMs = this.#store.clock.wallMs()
@@ -152,23 +155,23 @@ export class Leader implements Partition, LogListener {
     const verdict = this.#verdict
     if (!validateBatch(batch, rules, this.#tools, verdict)) {
       outcome.badRecordIndexes = verdict.badIndexes
-      return this.#refuse(verdict.code, verdict.message)
+      return this.#reject(verdict.code, verdict.message)
     }
     if (verdict.transactional) {
-      // No coordinator is served that could end it, and readers of committed records would wait
-      // for its end for ever.
-      return this.#refuse(ErrorCode.INVALID_TXN_STATE, 'Transactions are not served')
+      // There is no transaction coordinator. The transaction would stay open and block
+      // read_committed consumers forever.
+      return this.#reject(ErrorCode.INVALID_TXN_STATE, 'Transactions are not served')
     }
     if (verdict.producerId >= 0 && this.#checkProducer(verdict)) return outcome
     return this.#appendValid(batch, nowMs)
   }
 
-  /** Whether the producer check has already decided the outcome: a duplicate or a refusal. */
+  /** Checks producer state. For a duplicate or rejection, sets the outcome and returns true. */
   #checkProducer(verdict: BatchVerdict): boolean {
     const outcome = this.#outcome
     const found = this.log.state.producers.check(verdict, false)
     if (found.code !== 0) {
-      this.#refuse(found.code, null)
+      this.#reject(found.code, null)
       return true
     }
     if (!found.duplicate) return false
@@ -186,7 +189,7 @@ export class Leader implements Partition, LogListener {
     if (rules.compression !== 'producer' && rules.compression !== this.#verdict.codec) {
       stored = recompress(batch, rules.compression, this.#tools, rules.decompressedMax)
       if (stored.length > rules.maxBytes) {
-        return this.#refuse(ErrorCode.MESSAGE_TOO_LARGE, 'Recompressed batch exceeds the limit')
+        return this.#reject(ErrorCode.MESSAGE_TOO_LARGE, 'Recompressed batch exceeds the limit')
       }
     }
     if (rules.timestampType === 'append') {
@@ -195,113 +198,113 @@ export class Leader implements Partition, LogListener {
     } else if (this.#verdict.maxTimestampDiffers) {
       header.setMaxTimestamp(stored, 0, this.#verdict.maxTimestamp)
     }
-    return this.#appended(this.log.append(stored, nowMs))
+    return this.#accept(this.log.append(stored, nowMs))
   }
 
-  #appended(base: Offset): AppendOutcome {
+  #accept(base: Offset): AppendOutcome {
     this.#outcome.baseOffset = base
     this.#outcome.endOffset = this.log.nextOffset
     assert(this.#outcome.endOffset > base, 'A batch takes at least one offset')
     return this.#outcome
   }
 
-  #refuse(code: number, message: string | null): AppendOutcome {
+  #reject(code: number, message: string | null): AppendOutcome {
     this.#outcome.code = code
     this.#outcome.message = message
     return this.#outcome
   }
 
-  /** Appends a batch of the broker's own, such as a group's records; it is taken as valid. */
+  /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome {
     clearOutcome(this.#outcome)
-    if (this.#resigned) return this.#refuse(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
+    if (this.#resigned) return this.#reject(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
     const { failure, stalled } = this.#store
-    if (failure !== null || stalled) return this.#refuse(ErrorCode.KAFKA_STORAGE_ERROR, null)
-    return this.#appended(this.log.append(batch, this.#store.clock.wallMs()))
+    if (failure !== null || stalled) return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, null)
+    return this.#accept(this.log.append(batch, this.#store.clock.wallMs()))
   }
 
   acknowledged(end: Offset, deadlineMs: number, done: (code: number) => void): void {
     if (end <= this.#highWatermark) done(0)
     else if (this.#resigned) done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
-    else this.#acknowledged.add(end, deadlineMs, done)
+    else this.#commitWaiters.add(end, deadlineMs, done)
   }
 
   appended(end: Offset, done: (code: number) => void): void {
     if (end <= this.#highWatermark) return done(0)
-    if (end > this.#promised) this.#promised = end
-    this.#written.add(end, Infinity, done)
+    if (end > this.#leaderAckedEnd) this.#leaderAckedEnd = end
+    this.#writeWaiters.add(end, Infinity, done)
   }
 
   /**
-   * Resolves once readers may see all that producers with acks=1 have been told is here; null if
-   * they do. Those are answered before the sync, so who then asks where the log ends waits for it.
-   * With followers acks=1 promises readers nothing, and nobody waits.
+   * Resolves once all records acknowledged with acks=1 are readable. Returns null if they already
+   * are. An acks=1 response precedes the sync, so a lookup of the log end has to wait for that
+   * sync. With followers, acks=1 guarantees nothing to readers and the result is always null.
    */
   readable(): Promise<void> | null {
-    const end = this.#promised
+    const end = this.#leaderAckedEnd
     if (end <= this.#highWatermark || this.#resigned) return null
     if (this.#quorum.copyset.length > 1) return null
     const deadlineMs = this.#store.clock.monotonicMs() + READABLE_WAIT_MS
-    return new Promise((resolve) => this.#acknowledged.add(end, deadlineMs, () => resolve()))
+    return new Promise((resolve) => this.#commitWaiters.add(end, deadlineMs, () => resolve()))
   }
 
-  /** The local journal has everything below `end`: what acks=1 waits for. */
+  /** Completes acks=1 requests. Called when the local journal has all records below `end`. */
   written(end: Offset): void {
     this.#writtenEnd = end
-    this.#written.reach(end)
+    this.#writeWaiters.reach(end)
   }
 
   /**
-   * The disk is full: producers are told, as they are while it is. Their batches keep their offsets
-   * and are in the log once there is room, so a repeat of an idempotent one is known.
+   * Fails waiting producers because the disk is full. Their batches keep their offsets and are
+   * written once space is available, so an idempotent retry is recognized as a duplicate.
    */
   delayed(): void {
-    this.#written.fail(ErrorCode.KAFKA_STORAGE_ERROR)
-    this.#acknowledged.failAbove(this.#writtenEnd, ErrorCode.KAFKA_STORAGE_ERROR)
+    this.#writeWaiters.fail(ErrorCode.KAFKA_STORAGE_ERROR)
+    this.#commitWaiters.failAbove(this.#writtenEnd, ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
-  /** The local replica holds everything below `end` at the level the topic asks for. */
+  /** Acknowledges the local replica's records below `end`, now at the topic's durability level. */
   held(end: Offset): void {
     const before = this.#highWatermark
     const after = this.#quorum.acknowledge(this.#replicaId, end)
     if (after <= before) return
-    assert(after <= this.log.nextOffset, 'The high watermark stays in the log')
+    assert(after <= this.log.nextOffset, 'High watermark exceeds the log end offset')
     this.#highWatermark = after
-    this.#acknowledged.reach(after)
+    this.#commitWaiters.reach(after)
     this.#wake()
   }
 
-  /** Fails produce requests that waited too long; called by the broker's clock. */
+  /** Fails produce requests that are past their deadline. The broker calls it periodically. */
   expire(nowMs: number): void {
-    if (this.#acknowledged.size > 0) this.#acknowledged.expire(nowMs, ErrorCode.REQUEST_TIMED_OUT)
+    if (this.#commitWaiters.size > 0) this.#commitWaiters.expire(nowMs, ErrorCode.REQUEST_TIMED_OUT)
   }
 
-  /** Stops leading: every waiter is told. */
+  /** Stops leading and fails all waiters with `code`. */
   resign(code: number): void {
     if (this.#resigned) return
     this.#resigned = true
     this.log.listener = null
-    this.#acknowledged.fail(code)
-    this.#written.fail(code)
+    this.#commitWaiters.fail(code)
+    this.#writeWaiters.fail(code)
     this.#wake()
   }
 
   read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
     const read = this.#readFrom(from, limits)
-    if (!(read instanceof Promise)) return this.#passEmpty(read, limits)
-    return read.then((found) => this.#passEmpty(found, limits))
+    if (!(read instanceof Promise)) return this.#skipEmptyBatches(read, limits)
+    return read.then((found) => this.#skipEmptyBatches(found, limits))
   }
 
-  /** Some clients never come past an answer of empty batches alone: they get what lies behind. */
-  #passEmpty(read: ReadOutcome, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
+  /** Reads past a result that has only empty batches. Some clients get stuck on such a result. */
+  #skipEmptyBatches(read: ReadOutcome, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
     if (read.bytes === 0 || hasRecords(read.parts)) return read
-    if (read.nextOffset >= this.#endFor(limits.isolation)) return read
+    if (read.nextOffset >= this.#visibleEnd(limits.isolation)) return read
     read.release()
     return this.read(read.nextOffset, limits)
   }
 
-  /** Exclusive end of what readers may see. */
-  #endFor(isolation: Isolation): Offset {
+  /** Exclusive end offset of the records visible at this isolation level. */
+  #visibleEnd(isolation: Isolation): Offset {
     return isolation === 1 ? this.#lastStable() : this.#highWatermark
   }
 
@@ -310,26 +313,26 @@ export class Leader implements Partition, LogListener {
       return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
     }
     const { maxBytes, atLeastOne, isolation } = limits
-    const end = this.#endFor(isolation)
+    const end = this.#visibleEnd(isolation)
     if (from < this.log.localStart) return this.#readArchived(from, { ...limits, end })
     const read = this.#reader.read(from, { end, maxBytes, atLeastOne })
-    if (!(read instanceof Promise)) return this.#given(read, from, isolation)
+    if (!(read instanceof Promise)) return this.#toReadOutcome(read, from, isolation)
     return read.then(
       (found) => {
         this.#store.reportRead(this, from)
-        return this.#given(found, from, isolation)
+        return this.#toReadOutcome(found, from, isolation)
       },
       (error: unknown) => this.#readFailure(error, from),
     )
   }
 
-  #given(read: LogRead, from: Offset, isolation: Isolation): ReadOutcome {
+  #toReadOutcome(read: LogRead, from: Offset, isolation: Isolation): ReadOutcome {
     const aborted = isolation === 1 ? this.#abortedIn(from, read.nextOffset) : null
     const { parts, bytes, nextOffset, release } = read
     return { code: 0, parts, bytes, nextOffset, aborted, release }
   }
 
-  /** Reads what is on this disk no more. */
+  /** Reads records that have been evicted from the local disk. */
   #readArchived(from: Offset, limits: ArchivedLimits): Promise<ReadOutcome> {
     if (this.tier === null) {
       return Promise.resolve(failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from))
@@ -337,7 +340,7 @@ export class Leader implements Partition, LogListener {
     return readArchived(this.tier, from, limits).then(
       (read) => {
         this.#store.reportRead(this, from)
-        // Of what is archived the last batches may be compacted away: what is here goes on.
+        // Compaction may have removed the last archived batches. Continue with the local log.
         return read.bytes === 0 && read.nextOffset > from
           ? this.read(read.nextOffset, limits)
           : read
@@ -347,7 +350,7 @@ export class Leader implements Partition, LogListener {
   }
 
   #readFailure(error: unknown, from: Offset): ReadOutcome {
-    // A segment that retention dropped while it was being read is simply out of range now.
+    // Retention deleted the segment during the read, so the offset is now out of range.
     if (from < this.log.logStart) return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
     if (!isClosed(error)) this.#store.reportReadError(error, this, from)
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, asError(error).message)
@@ -356,7 +359,7 @@ export class Leader implements Partition, LogListener {
   readableBytes(from: Offset, isolation: Isolation): number {
     if (from < this.log.logStart) return 0
     if (from < this.log.localStart && this.tier?.hasRecords(from) !== false) return ARCHIVED_BYTES
-    return this.#reader.bytesBetween(from, this.#endFor(isolation))
+    return this.#reader.bytesBetween(from, this.#visibleEnd(isolation))
   }
 
   watch(wake: () => void): () => void {
@@ -365,7 +368,7 @@ export class Leader implements Partition, LogListener {
   }
 
   findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null> {
-    const end = this.#endFor(isolation)
+    const end = this.#visibleEnd(isolation)
     return findAcross(
       this.log,
       () => this.#archive?.findTimestamp(this.#tools, timestampMs) ?? null,
@@ -379,7 +382,7 @@ export class Leader implements Partition, LogListener {
     return newerOf(archived, local)
   }
 
-  /** The archive, when it has records that this disk has not. */
+  /** The archive, or null if all records are on the local disk. */
   get #archive(): PartitionTier | null {
     return this.log.logStart < this.log.localStart ? this.tier : null
   }

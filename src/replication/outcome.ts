@@ -3,13 +3,12 @@
 import { offset } from '../base/units.ts'
 import type { AppendOutcome } from './partition.ts'
 
-/** An outcome that its leader fills. */
+/** Each leader reuses one outcome object, so the append path does not allocate. */
 export type MutableOutcome = { -readonly [K in keyof AppendOutcome]: AppendOutcome[K] }
 
 const NONE = offset(-1)
 const NO_INDEXES: readonly number[] = []
 
-/** An outcome that says nothing yet. */
 export const newOutcome = (): MutableOutcome => ({
   code: 0,
   baseOffset: NONE,
@@ -20,7 +19,7 @@ export const newOutcome = (): MutableOutcome => ({
   badRecordIndexes: NO_INDEXES,
 })
 
-/** Makes `outcome` say nothing again, and returns it. */
+/** Resets `outcome` for the next append and returns it. */
 export function clearOutcome(outcome: MutableOutcome): MutableOutcome {
   outcome.code = 0
   outcome.baseOffset = NONE

@@ -1,33 +1,33 @@
-// What the broker's request handlers see of one partition that this broker leads: its offsets, an
-// append that is acknowledged once the write quorum holds it, reads that are bounded by the high
-// watermark, and look-ups. How bytes reach the disk and the quorum is behind it.
+// The interface between request handlers and a partition that this broker leads. An append is
+// acknowledged once the write quorum holds it. Reads and offset lookups stop at the high watermark.
+// The interface hides storage and replication, and leader.ts implements it.
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 
 /** The offsets that clients see. Invariants: logStart ≤ lastStable ≤ highWatermark ≤ logEnd. */
 export interface PartitionOffsets {
   /** First offset that can be read. */
   readonly logStart: Offset
-  /** End (exclusive) of what read_committed readers may see. */
+  /** Exclusive end of the records visible to read_committed consumers. */
   readonly lastStable: Offset
-  /** End (exclusive) of what the write quorum holds, and of what readers may see. */
+  /** Exclusive end of the records held by the write quorum and visible to consumers. */
   readonly highWatermark: Offset
-  /** End (exclusive) of what the leader has appended. */
+  /** Exclusive end of the leader's log. */
   readonly logEnd: Offset
 }
 
-/** The immediate outcome of an append; a value, because one bad partition fails no other. */
+/** The immediate result of an append. Errors are values, so they affect only one partition. */
 export interface AppendOutcome {
-  /** 0, or the Kafka error code with which the batch was refused; then nothing was appended. */
+  /** 0, or the Kafka error code of a rejected batch. A rejected batch is not appended. */
   readonly code: number
-  /** First offset given to the batch (of the original, for a duplicate); -1 when refused. */
+  /** The batch's first offset, or -1 if rejected. A duplicate gets the original's offset. */
   readonly baseOffset: Offset
   /** Exclusive end of the batch; the append is acknowledged once the high watermark reaches it. */
   readonly endOffset: Offset
-  /** Whether the producer had sent the same before: nothing was appended now. */
+  /** Whether the batch is a producer's retry, which was not appended again. */
   readonly isDuplicate: boolean
   /** Broker time for LogAppendTime topics, else -1. */
   readonly logAppendTimeMs: number
-  /** For Kafka's record_errors: why, and which record; null where there is nothing to say. */
+  /** The error message for Kafka's record_errors, or null. */
   readonly message: string | null
   readonly badRecordIndexes: readonly number[]
 }
@@ -45,24 +45,24 @@ export interface AbortedTransaction {
 export interface ReadOutcome {
   /** 0, 1 OFFSET_OUT_OF_RANGE, or 56 KAFKA_STORAGE_ERROR. */
   readonly code: number
-  /** What stands behind the code, as a sentence, where that is known. */
+  /** A sentence that explains the error code, if the cause is known. */
   readonly why?: string
   /**
-   * Whole batches in order; the first one contains the offset asked for, or begins behind it where
-   * no record lies between. Borrowed until `release`.
+   * Whole batches in order, borrowed until `release`. The first batch contains the requested
+   * offset, or follows it if no record exists in between.
    */
   readonly parts: readonly Uint8Array[]
   /** Sum of the parts' lengths. */
   readonly bytes: number
-  /** Exclusive end of the last batch returned; the offset asked for when nothing was. */
+  /** Exclusive end of the last batch returned, or the requested offset if the read is empty. */
   readonly nextOffset: Offset
-  /** For read_committed: aborted transactions that overlap what was returned; else null. */
+  /** The aborted transactions that overlap a read_committed result. Otherwise null. */
   readonly aborted: readonly AbortedTransaction[] | null
-  /** Gives the memory back; called exactly once, when the parts were sent or dropped. */
+  /** Releases the buffers. Call it exactly once, after the parts are sent or dropped. */
   release(): void
 }
 
-/** How much a read may return, and who may end it. */
+/** The size limit, isolation level and abort signal of a read. */
 export interface FetchLimits {
   readonly maxBytes: number
   /** Return the first batch even if it is larger than `maxBytes`. */
@@ -85,7 +85,7 @@ export interface Partition {
   readonly index: number
   readonly leaderEpoch: LeaderEpoch
   readonly offsets: PartitionOffsets
-  /** Bytes of all its segments on local disk, and of what is not yet in one. */
+  /** Bytes in local segments, plus bytes not yet flushed to a segment. */
   readonly sizeBytes: number
 
   /**
@@ -96,11 +96,12 @@ export interface Partition {
    */
   append(batch: Uint8Array, produceVersion: number): AppendOutcome
   /**
-   * Calls `done` once the high watermark has reached `end` (code 0), the deadline has passed
-   * (7 REQUEST_TIMED_OUT), or the partition was lost (6). May call at once.
+   * Calls `done` with 0 once the high watermark reaches `end`. Calls it with REQUEST_TIMED_OUT
+   * after the deadline, or with NOT_LEADER_OR_FOLLOWER if leadership is lost. The call may be
+   * synchronous.
    */
   acknowledged(end: Offset, deadlineMs: number, done: (code: number) => void): void
-  /** Calls `done` once the leader alone has journaled up to `end`: what acks=1 waits for. */
+  /** Calls `done` once the leader has journaled the records below `end`. Used for acks=1. */
   appended(end: Offset, done: (code: number) => void): void
 
   /**
@@ -110,13 +111,13 @@ export interface Partition {
    */
   read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome>
   /**
-   * Bytes readable from `from` without touching the disk's data; for min_bytes. Approximate below
-   * the write cache; 0 where no record follows.
+   * Counts the bytes readable from `from`, for `min_bytes`, without reading record data. The count
+   * is approximate below the write cache. It is 0 if no record follows.
    */
   readableBytes(from: Offset, isolation: Isolation): number
   /**
-   * Calls `wake` once, when more becomes readable, the log start moves or leadership is lost.
-   * Returns the cancel.
+   * Calls `wake` once when new records become readable, the log start moves or leadership is lost.
+   * Returns a function that cancels the watch.
    */
   watch(wake: () => void): () => void
 
@@ -130,8 +131,8 @@ export interface Partition {
   /** Largest epoch at or below `epoch` and the exclusive end of its records; null when unknown. */
   endOfEpoch(epoch: LeaderEpoch): { readonly epoch: LeaderEpoch; readonly end: Offset } | null
   /**
-   * Moves the log start up to `to` (durable before it resolves); 1 when `to` lies above the high
-   * watermark.
+   * Advances the log start to `to` and resolves once that is durable. The code is
+   * OFFSET_OUT_OF_RANGE if `to` exceeds the high watermark.
    */
   deleteRecords(to: Offset): Promise<{ readonly code: number; readonly logStart: Offset }>
 }

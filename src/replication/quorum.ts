@@ -1,21 +1,22 @@
-// Counting the data quorum of one partition in one epoch: who of the copyset has acknowledged how
-// far, and what therefore is the high watermark. The W-th largest acknowledged end is held by W
-// replicas; an acknowledgement counts only once it covers the epoch's start, so the high watermark
-// stands still in a new epoch until W replicas hold that start and the tail below it. A new epoch
-// is a new object: copyset and quorums never change within one. It knows no replicas' addresses and
-// no bytes. With one replica an acknowledgement is one comparison and one store.
+// Computes a partition's high watermark from replica acknowledgements within one leader epoch. With
+// a write quorum of W, the high watermark is the W-th largest acknowledged end offset.
+//
+// An acknowledgement counts only if it reaches the epoch's start offset. In a new epoch the high
+// watermark therefore waits until W replicas hold all earlier records. The copyset and the quorum
+// sizes are fixed per epoch, so each epoch has its own DataQuorum. A single replica takes a fast
+// path without sorting.
 import { assert } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { offset } from '../base/units.ts'
 
-/** A replica by its broker's node id. */
+/** The node id of a replica's broker. */
 export type ReplicaId = number
 
-/** Largest copyset. */
-export const COPYSET_MAX = 16
+/** Maximum number of replicas in a copyset. */
+const COPYSET_MAX = 16
 
-/** How many must hold a record before it is acknowledged (W), and answer before a seal is (R). */
+/** The N replicas, and how many must acknowledge a write (W) or respond to a seal (R). */
 export interface QuorumSizes {
   readonly copyset: readonly ReplicaId[]
   readonly writeQuorum: number
@@ -34,8 +35,8 @@ export interface QuorumEpoch extends QuorumSizes {
 }
 
 /**
- * Why such quorums cannot be, or null. With W + R > N every seal meets every acknowledged record at
- * one replica at least (INV-26); without it, only a topic that asked for availability may go on.
+ * Returns why the quorum sizes are invalid, or null. W + R > N ensures that every seal reaches a
+ * replica with every acknowledged record (INV-26). Only `available` topics may break that rule.
  */
 export function quorumProblem(sizes: QuorumSizes): string | null {
   const { copyset, writeQuorum: w, sealQuorum: r, consistency } = sizes
@@ -52,7 +53,7 @@ export function quorumProblem(sizes: QuorumSizes): string | null {
   return null
 }
 
-/** Acknowledgements of one epoch. Not for use in another. */
+/** Tracks the acknowledgements of a single epoch. */
 export class DataQuorum {
   readonly epoch: LeaderEpoch
   readonly start: Offset
@@ -61,16 +62,16 @@ export class DataQuorum {
   readonly sealQuorum: number
   /** Acknowledged ends in the copyset's order; -1 before a replica holds the epoch's start. */
   readonly #ends: Float64Array
-  /** The same in descending order, kept sorted by every acknowledgement. */
+  /** The values of `#ends` in descending order. */
   readonly #sorted: Float64Array
   #highWatermark: Offset
 
-  /** Throws `refused` for quorums that cannot be or are unsafe without having been asked for. */
+  /** Throws `refused` if `quorumProblem` finds the quorum sizes invalid. */
   constructor(options: QuorumEpoch) {
     const problem = quorumProblem(options)
     if (problem !== null) throw new OperatingError('refused', `Cannot open an epoch: ${problem}`)
     assert(options.start >= 0, 'An epoch starts before the log')
-    assert(options.highWatermark <= options.start, 'A high watermark lies above the epoch start')
+    assert(options.highWatermark <= options.start, 'High watermark exceeds the epoch start')
     this.epoch = options.epoch
     this.start = options.start
     this.copyset = [...options.copyset]
@@ -81,26 +82,26 @@ export class DataQuorum {
     this.#highWatermark = options.highWatermark
   }
 
-  /** End (exclusive) of what the write quorum holds. Never goes back. */
+  /** Exclusive end of the records held by the write quorum. Never decreases. */
   get highWatermark(): Offset {
     return this.#highWatermark
   }
 
-  /** The quorum holds the epoch's start: appends of this epoch can be acknowledged from now on. */
+  /** Whether the write quorum holds the epoch start, so that new appends can be acknowledged. */
   get isOpen(): boolean {
     return (this.#sorted[this.writeQuorum - 1] ?? -1) >= 0
   }
 
-  /** What `replica` has acknowledged in this epoch, or null before it holds the start. */
+  /** The end offset acknowledged by `replica`, or null until it reaches the epoch start. */
   acknowledgedEnd(replica: ReplicaId): Offset | null {
     const end = this.#ends[this.copyset.indexOf(replica)] ?? -1
     return end < 0 ? null : offset(end)
   }
 
   /**
-   * `replica` holds everything below `end` at the level asked, the epoch's start included if `end`
-   * reaches it. Late and repeated acknowledgements change nothing; strangers' do not count. Returns
-   * the high watermark.
+   * Records that `replica` holds all records below `end` at the required durability level. An `end`
+   * at or after the start offset also acknowledges the epoch start. Ignores stale and duplicate
+   * acknowledgements and replicas outside the copyset. Returns the high watermark.
    */
   acknowledge(replica: ReplicaId, end: Offset): Offset {
     const ends = this.#ends
@@ -109,7 +110,7 @@ export class DataQuorum {
       if (end > (ends[0] ?? -1)) {
         ends[0] = end
         this.#sorted[0] = end
-        this.#raise(end)
+        this.#advanceHighWatermark(end)
       }
       return this.#highWatermark
     }
@@ -118,17 +119,17 @@ export class DataQuorum {
     const before = ends[at] ?? -1
     if (end <= before) return this.#highWatermark
     ends[at] = end
-    this.#lift(before, end)
+    this.#updateSorted(before, end)
     const reached = this.#sorted[this.writeQuorum - 1] ?? -1
-    if (reached >= 0) this.#raise(offset(reached))
+    if (reached >= 0) this.#advanceHighWatermark(offset(reached))
     return this.#highWatermark
   }
 
-  /** Replaces one `before` by the larger `end` in descending order; moves what lies between. */
-  #lift(before: number, end: number): void {
+  /** Replaces one occurrence of `before` with the larger `end` and restores the sort order. */
+  #updateSorted(before: number, end: number): void {
     const sorted = this.#sorted
     let at = sorted.lastIndexOf(before)
-    assert(at >= 0, 'An acknowledged end is not among the sorted ones')
+    assert(at >= 0, 'End offset is missing from the sorted list')
     while (at > 0 && (sorted[at - 1] ?? 0) < end) {
       sorted[at] = sorted[at - 1] ?? 0
       at -= 1
@@ -136,7 +137,7 @@ export class DataQuorum {
     sorted[at] = end
   }
 
-  #raise(to: Offset): void {
+  #advanceHighWatermark(to: Offset): void {
     assert(to >= this.start, 'A high watermark moves before the epoch is open')
     if (to > this.#highWatermark) this.#highWatermark = to
   }

@@ -3,8 +3,8 @@
 import type { Codec } from '../ports/compression.ts'
 import type { BatchRules } from '../record/validate.ts'
 
-/** The rules of one topic. `nowMs` and `produceVersion` are filled in for each append. */
+/** A topic's parsed settings. The leader sets `nowMs` and `produceVersion` for each append. */
 export interface TopicRules extends BatchRules {
-  /** `compression.type`: `producer` keeps what the client sent. */
+  /** The topic's `compression.type`. `producer` keeps the client's codec. */
   readonly compression: Codec | 'producer'
 }

@@ -1,6 +1,6 @@
-// Who waits for an offset to be reached: produce requests for the high watermark. Kept in order of
-// the offset, which is the order of appends, so that reaching one takes from the front only.
-// Deadlines are looked at by whoever owns the time; nothing here reads a clock.
+// A queue of requests that wait for an offset, such as produce requests waiting for the high
+// watermark. The queue is sorted by offset, so completion only removes from the front. It has no
+// clock. The owner enforces deadlines by calling `expire`.
 import { must } from '../base/assert.ts'
 
 interface Waiter {
@@ -14,12 +14,12 @@ export class Waiters {
   #queue: Waiter[] = []
   #head = 0
 
-  /** How many wait. */
+  /** Number of pending waiters. */
   get size(): number {
     return this.#queue.length - this.#head
   }
 
-  /** Adds a waiter; ends mostly arrive in ascending order. */
+  /** Adds a waiter. Takes constant time if offsets arrive in ascending order, as most do. */
   add(end: number, deadlineMs: number, done: (code: number) => void): void {
     const queue = this.#queue
     let at = queue.length
@@ -28,7 +28,7 @@ export class Waiters {
     else queue.splice(at, 0, { end, deadlineMs, done })
   }
 
-  /** Calls back with code 0 all that wait for an offset at or below `end`. */
+  /** Completes the waiters at or below offset `end` with code 0. */
   reach(end: number): void {
     while (this.#head < this.#queue.length) {
       const waiter = must(this.#queue[this.#head], 'waiter')
@@ -45,7 +45,7 @@ export class Waiters {
     }
   }
 
-  /** Calls back with `code` all whose deadline is at or before `nowMs`. */
+  /** Fails the waiters whose deadline is at or before `nowMs`. */
   expire(nowMs: number, code: number): void {
     const waiting = this.#queue.slice(this.#head)
     if (!waiting.some((waiter) => waiter.deadlineMs <= nowMs)) return
@@ -54,7 +54,7 @@ export class Waiters {
     for (const waiter of waiting) if (waiter.deadlineMs <= nowMs) waiter.done(code)
   }
 
-  /** Calls back with `code` all that wait for an offset above `end`. */
+  /** Fails the waiters above offset `end`. */
   failAbove(end: number, code: number): void {
     const waiting = this.#queue.slice(this.#head)
     this.#queue = waiting.filter((waiter) => waiter.end <= end)
@@ -62,7 +62,7 @@ export class Waiters {
     for (const waiter of waiting) if (waiter.end > end) waiter.done(code)
   }
 
-  /** Calls all back with `code`. */
+  /** Fails all waiters. */
   fail(code: number): void {
     const waiting = this.#queue.slice(this.#head)
     this.#queue = []
