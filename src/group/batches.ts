@@ -1,6 +1,6 @@
-// Record batches of `__consumer_offsets`: packing many small records into few batches, and
-// reading them back for a replay. Control batches are skipped. So are transactional ones: what a
-// transaction staged counts only with its marker, and staging is not kept here yet.
+// Packs coordinator records into batches for `__consumer_offsets` and unpacks them for replay.
+// Replay skips control batches and transactional batches. A transactional commit takes effect only
+// with its marker, and the coordinator does not track pending transactions.
 import { batchLength, isControl, isTransactional } from '../record/header.ts'
 import { buildBatch } from '../record/builder.ts'
 import type { NewRecord } from '../record/builder.ts'
@@ -9,22 +9,22 @@ import type { RecordTools } from '../record/section.ts'
 import { decodeRecord } from './records.ts'
 import type { GroupRecord, KeyValue } from './records.ts'
 
-/** Bytes of a batch's header, and at most of one record's own fields. */
+/** Size of a batch header, and the maximum overhead per record, in bytes. */
 const BATCH_OVERHEAD = 61
 const RECORD_OVERHEAD = 32
 
-/** Bytes that a record takes in a batch, rounded up. */
-export const packedBytes = ({ key, value }: KeyValue): number =>
+/** An upper bound on a record's size in a batch. */
+const packedBytes = ({ key, value }: KeyValue): number =>
   RECORD_OVERHEAD + key.length + (value?.length ?? 0)
 
-/** Whether a record fits a batch of `bytesMax`, to the byte. */
+/** Whether a batch with only this record fits in `bytesMax`. The check is exact. */
 export const fits = (record: KeyValue, bytesMax: number, tools: RecordTools): boolean =>
   BATCH_OVERHEAD + packedBytes(record) <= bytesMax ||
   packBatch([record], 0, bytesMax, 0, tools).batch.length <= bytesMax
 
 /**
- * One batch of as many records from `from` on as fit `bytesMax`, at least one; `end` is the
- * exclusive index of the last one taken.
+ * Packs records into one batch of up to `bytesMax`, starting at index `from`. Always packs at least
+ * one. `end` is the index of the first record left out.
  */
 export function packBatch(
   records: readonly KeyValue[],
@@ -33,22 +33,19 @@ export function packBatch(
   wallMs: number,
   tools: RecordTools,
 ): { readonly batch: Uint8Array; readonly end: number } {
-  const taken: NewRecord[] = []
+  const packed: NewRecord[] = []
   let bytes = BATCH_OVERHEAD
   let end = from
   for (; end < records.length; end++) {
     const record = records[end] as KeyValue
     bytes += packedBytes(record)
     if (bytes > bytesMax && end > from) break
-    taken.push({ timestampMs: wallMs, key: record.key, value: record.value })
+    packed.push({ timestampMs: wallMs, key: record.key, value: record.value })
   }
-  return { batch: buildBatch(taken, {}, tools), end }
+  return { batch: buildBatch(packed, {}, tools), end }
 }
 
-/**
- * The records of a chunk of whole batches, in order. Throws FormatError on bytes that are neither
- * batches nor coordinator records.
- */
+/** Decodes the records in a chunk of whole batches. Throws FormatError on malformed input. */
 export function* unpackBatches(
   chunk: Uint8Array,
   compression: RecordTools['compression'],

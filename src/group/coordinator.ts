@@ -1,9 +1,11 @@
-// The group coordinator of one broker: which partitions of `__consumer_offsets` it leads, and the
-// way of each request to the one that keeps the group. Every answer is a value with a code. While
-// a partition loads its groups answer COORDINATOR_LOAD_IN_PROGRESS, elsewhere NOT_COORDINATOR
-// [G19]. Partitions that load together open together, because a group may lie in a partition that
-// should not keep it: it moves before anybody is served. Offsets have a file of their own; the
-// wire's messages are the handlers' business.
+// The broker's group coordinator. It loads the `__consumer_offsets` partitions that this broker
+// leads and routes each request to the group's partition. Errors are returned as codes. A group
+// gets COORDINATOR_LOAD_IN_PROGRESS while its partition loads, and NOT_COORDINATOR if another
+// broker leads the partition [G19].
+//
+// Partitions that load together also open together, because a group stored in the wrong partition
+// must move before it is served. offset-service.ts handles offsets, and the broker's handlers deal
+// with the wire format.
 import { assert, must } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { eachAtOnce } from '../flow/each.ts'
@@ -22,22 +24,22 @@ import { relocate } from './relocation.ts'
 import type { Relocation } from './relocation.ts'
 import type { GroupEntry } from './shard.ts'
 
-/** Bytes that follow a client's id, or an instance's, in the id of a new member. */
+/** Length of the "-UUID" suffix that turns a client id or instance id into a member id. */
 const MEMBER_SUFFIX_BYTES = 37
 
-/** Loads of one partition that may fail before the others open without it. */
-const LOAD_TRIES = 10
+/** Failed loads of one partition after which the others open without it. */
+const LOAD_ATTEMPTS_MAX = 10
 
-/** Partitions from which groups move at the same time: it bounds the memory for copies. */
-const RELOCATIONS_AT_ONCE = 8
+/** Maximum concurrent relocations. Bounds the memory for copied records. */
+const RELOCATION_CONCURRENCY = 8
 
-/** Where a partition stands on this broker. Every take-over has a slot of its own. */
+/** The load state of a partition. Each period of leadership gets a new slot. */
 interface Slot {
   /** Null until it is loaded. */
   partition: PartitionCoordinator | null
   /** Whether its groups are served. */
   isOpen: boolean
-  /** Loads that failed since the last one that did not. */
+  /** Number of consecutive failed loads. */
   failures: number
   retry: Cancel | null
 }
@@ -49,11 +51,11 @@ export interface ListedGroup {
   readonly state: string
 }
 
-/** Answer to a LeaveGroup. */
+/** A LeaveGroup response. */
 export interface LeaveReply {
-  /** For the request as a whole. */
+  /** The top-level error code. */
   readonly code: number
-  /** One code for each identity; empty when the whole failed. */
+  /** One code per member. Empty after a top-level error. */
   readonly codes: readonly number[]
 }
 
@@ -64,7 +66,7 @@ export class GroupCoordinator {
   readonly #ports: GroupPorts
   readonly #shared: PartitionShared
   readonly #slots = new Map<number, Slot>()
-  /** Partitions of the topic; 0 while there is none. */
+  /** Partition count of `__consumer_offsets`, or 0 if the topic does not exist. */
   #partitionCount = 0
   #isRelocating = false
   #cancelExpiry: Cancel | null = null
@@ -79,17 +81,17 @@ export class GroupCoordinator {
       limits,
       counters: this.counters,
       hasRoomForGroup: () => this.groupCount < limits.groupsMax,
-      onLost: (index, isFenced) => this.#lost(index, isFenced),
+      onLost: (index, isFenced) => this.#onLost(index, isFenced),
       homeOf: (groupId) => this.partitionFor(groupId),
     }
   }
 
-  /** Registers the gauges and begins to look for what has expired. */
+  /** Registers the gauges and starts the periodic expiry check. */
   start(): void {
     this.#ports.telemetry.gauge('stratalog_groups', 'Groups on this broker by state', () =>
       this.#countStates(),
     )
-    this.#planExpiry()
+    this.#scheduleExpiry()
   }
 
   /** Groups on this broker. */
@@ -104,43 +106,43 @@ export class GroupCoordinator {
     return this.#partitionCount === 0 ? 0 : partitionFor(groupId, this.#partitionCount)
   }
 
-  /** How many partitions `__consumer_offsets` has, 0 without it. With another count groups move. */
+  /** Sets the partition count of `__consumer_offsets` (0 if absent). A change moves groups. */
   resize(partitions: number): void {
     if (partitions === this.#partitionCount) return
     this.#partitionCount = partitions
     const led = [...this.#slots.keys()]
-    for (const index of led) this.#drop(index)
+    for (const index of led) this.#unload(index)
     for (const index of led) if (index < partitions) this.lead(index)
   }
 
-  /** This broker leads the partition now: loads it; requests are sent away until that is done. */
+  /** Starts loading a partition that this broker now leads. Requests fail until it is loaded. */
   lead(index: number): void {
-    assert(index >= 0 && index < this.#partitionCount, 'No such partition of groups')
+    assert(index >= 0 && index < this.#partitionCount, 'Offsets partition is out of range')
     if (this.#isClosed || this.#slots.has(index)) return
     const slot: Slot = { partition: null, isOpen: false, failures: 0, retry: null }
     this.#slots.set(index, slot)
     this.#load(index, slot)
   }
 
-  /** This broker does not lead the partition any more: everybody is sent to the new one. */
+  /** Unloads a partition that this broker no longer leads. Requests get NOT_COORDINATOR. */
   resign(index: number): void {
-    this.#drop(index)
+    this.#unload(index)
     this.#openLoaded()
   }
 
-  /** Ends everything; requests that wait are sent away. */
+  /** Unloads all partitions and fails pending requests. */
   close(): void {
     this.#isClosed = true
     this.#cancelExpiry?.()
     for (const index of [...this.#slots.keys()]) this.resign(index)
   }
 
-  /** The active coordinator of a group, or the code to answer with. */
+  /** Returns the group's active partition coordinator, or an error code. */
   locate(groupId: string): PartitionCoordinator | number {
     if (this.#isClosed) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const slot = this.#slots.get(this.partitionFor(groupId))
     if (slot === undefined) return ErrorCode.NOT_COORDINATOR
-    return slot.partition !== null && slot.isOpen ? slot.partition : codeOf(slot)
+    return slot.partition !== null && slot.isOpen ? slot.partition : unavailableCode(slot)
   }
 
   /** The active coordinators of this broker. */
@@ -148,12 +150,12 @@ export class GroupCoordinator {
     return [...this.#active()]
   }
 
-  /** Partitions that this broker leads and whose groups are not there: loading, or failed to. */
+  /** The partitions led by this broker that are still loading or failed to load. */
   get unloaded(): ReadonlySet<number> {
     return new Set([...this.#slots].flatMap(([index, { isOpen }]) => (isOpen ? [] : [index])))
   }
 
-  /** Answers when the joining phase ends, or at once with an error. Byte arrays are kept. */
+  /** Handles a JoinGroup. Resolves when the join phase ends. Retains the request's bytes. */
   join(groupId: string, request: JoinRequest): Promise<JoinReply> | JoinReply {
     const { memberId } = request
     if (groupId === '' || !isStorable(groupId)) {
@@ -164,18 +166,18 @@ export class GroupCoordinator {
     if (sessionTimeoutMs < sessionTimeoutMinMs || sessionTimeoutMs > sessionTimeoutMaxMs) {
       return joinFailed(ErrorCode.INVALID_SESSION_TIMEOUT, memberId)
     }
-    if (!areNames(request)) return joinFailed(ErrorCode.INVALID_REQUEST, memberId)
+    if (!hasStorableNames(request)) return joinFailed(ErrorCode.INVALID_REQUEST, memberId)
     const partition = this.locate(groupId)
     if (typeof partition === 'number') return joinFailed(partition, memberId)
     if (partition.isFull) return joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId)
-    // Only a member without an id may bring a group into being.
+    // Only a join without a member id may create a group.
     const entry = memberId === '' ? partition.obtain(groupId) : partition.shard.get(groupId)
     if (entry === undefined) return joinFailed(ErrorCode.UNKNOWN_MEMBER_ID, memberId)
     if (entry === null) return joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId)
     return new Promise((resolve) => partition.join(entry, request, resolve))
   }
 
-  /** Answers when the leader's assignment is durable, or at once. Byte arrays are kept. */
+  /** Handles a SyncGroup. Resolves when the assignment is durable. Retains the request's bytes. */
   sync(groupId: string, request: SyncRequest): Promise<SyncReply> | SyncReply {
     const found = this.#find(groupId)
     if (typeof found === 'number') return syncFailed(found)
@@ -184,18 +186,18 @@ export class GroupCoordinator {
     return new Promise((resolve) => partition.sync(entry, request, resolve))
   }
 
-  /** The code for a Heartbeat. While loading it is 0: the member is not known to be gone. */
-  heartbeat(groupId: string, who: MemberIdentity, generation: number): number {
+  /** Handles a Heartbeat. Returns 0 during a load, because the member may still be valid. */
+  heartbeat(groupId: string, identity: MemberIdentity, generation: number): number {
     const found = this.#find(groupId)
     if (found === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return ErrorCode.NONE
     if (typeof found === 'number') return found
     const { partition, entry } = found
     if (entry === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-    // A heartbeat only moves a deadline further away, so that the group's timer stays right.
-    return entry.group.heartbeat(who, generation, partition.now())
+    // A heartbeat only extends a deadline, so the group's timer needs no update.
+    return entry.group.heartbeat(identity, generation, partition.now())
   }
 
-  /** Answers once the departure is durable, if it has to be. */
+  /** Handles a LeaveGroup. Resolves once any resulting change is durable. */
   leave(groupId: string, leaving: readonly MemberIdentity[]): Promise<LeaveReply> | LeaveReply {
     const found = this.#find(groupId)
     if (typeof found === 'number') return { code: found, codes: [] }
@@ -208,19 +210,19 @@ export class GroupCoordinator {
     })
   }
 
-  /** A group's members and state; null when there is no such group. A number is the code. */
+  /** Returns the group's description, null if it does not exist, or an error code. */
   describe(groupId: string): GroupDescription | null | number {
     const partition = this.locate(groupId)
     if (typeof partition === 'number') return partition
     return partition.shard.get(groupId)?.group.describe() ?? null
   }
 
-  /** All groups of this broker; COORDINATOR_LOAD_IN_PROGRESS while one of its partitions loads. */
+  /** Lists this broker's groups. Returns an error code until all its partitions are loaded. */
   list(): readonly ListedGroup[] | number {
     if (this.#isClosed) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const groups: ListedGroup[] = []
     for (const slot of this.#slots.values()) {
-      if (slot.partition === null || !slot.isOpen) return codeOf(slot)
+      if (slot.partition === null || !slot.isOpen) return unavailableCode(slot)
       for (const { groupId, group } of slot.partition.shard.entries()) {
         groups.push({ groupId, protocolType: group.protocolType ?? '', state: group.state })
       }
@@ -228,7 +230,7 @@ export class GroupCoordinator {
     return groups
   }
 
-  /** Deletes a group that has no members, with its offsets; answers once that is durable [G22]. */
+  /** Deletes an empty group and its offsets. Resolves once the deletion is durable [G22]. */
   delete(groupId: string): Promise<number> | number {
     const partition = this.locate(groupId)
     if (typeof partition === 'number') return partition
@@ -241,7 +243,7 @@ export class GroupCoordinator {
     return new Promise((resolve) => partition.whenDurable(resolve))
   }
 
-  /** Forgets all offsets of deleted topics. */
+  /** Deletes all committed offsets of the given topics. */
   topicsDeleted(topics: ReadonlySet<string>): void {
     for (const { partition } of this.#slots.values()) partition?.forgetTopics(topics)
   }
@@ -261,7 +263,7 @@ export class GroupCoordinator {
     }
   }
 
-  #drop(index: number): void {
+  #unload(index: number): void {
     const slot = this.#slots.get(index)
     if (slot === undefined) return
     this.#slots.delete(index)
@@ -272,39 +274,40 @@ export class GroupCoordinator {
   #load(index: number, slot: Slot): void {
     const { telemetry, clock } = this.#ports
     slot.retry = null
-    const beganMs = clock.monotonicMs()
-    const isWanted = (): boolean => this.#slots.get(index) === slot
-    PartitionCoordinator.load(index, this.#shared, isWanted).then(
+    const startMs = clock.monotonicMs()
+    const isCurrent = (): boolean => this.#slots.get(index) === slot
+    PartitionCoordinator.load(index, this.#shared, isCurrent).then(
       (partition) => {
         if (partition === null) return
-        if (!isWanted()) return partition.close(ErrorCode.NOT_COORDINATOR)
+        if (!isCurrent()) return partition.close(ErrorCode.NOT_COORDINATOR)
         slot.partition = partition
         slot.failures = 0
-        const ms = Math.round(clock.monotonicMs() - beganMs)
+        const ms = Math.round(clock.monotonicMs() - startMs)
         const groups = partition.shard.size
-        // Most partitions of a young cluster have none: fifty lines that say nothing.
+        // Most partitions of a new cluster are empty. Keep their fifty lines out of the info log.
         const level = groups === 0 ? 'debug' : 'info'
         telemetry.log(level, 'group.loaded', { partition: index, groups, ms })
         this.#openLoaded()
       },
       (cause: unknown) => {
-        if (!isWanted()) return
+        if (!isCurrent()) return
         telemetry.log('error', 'group.load-failed', { partition: index, cause })
         slot.failures++
-        this.#retry(index, slot)
+        this.#scheduleReload(index, slot)
         this.#openLoaded()
       },
     )
   }
 
   /**
-   * Serves the partitions that are loaded, once no other one is on its way and no group of theirs
-   * lies elsewhere. A partition that cannot be read holds the others up for a while only.
+   * Opens the loaded partitions once all loads have finished and misplaced groups have moved. An
+   * unreadable partition delays the others for at most `LOAD_ATTEMPTS_MAX` attempts.
    */
   #openLoaded(): void {
     if (this.#isClosed || this.#isRelocating) return
     const slots = [...this.#slots.values()]
-    if (slots.some(({ partition, failures }) => partition === null && !isGivenUp(failures))) return
+    if (slots.some(({ partition, failures }) => partition === null && !isOutOfAttempts(failures)))
+      return
     if (slots.every(({ partition, isOpen }) => partition === null || isOpen)) return
     const relocations = this.#relocations()
     if (relocations === null) return
@@ -322,76 +325,76 @@ export class GroupCoordinator {
   }
 
   /**
-   * The groups that lie in the wrong one of the partitions led here. Null when the right one is in
-   * use: it is loaded anew, so that its groups are at rest while others come.
+   * Lists the groups to move between partitions led by this broker. If a target partition is
+   * already open, reloads it and returns null. A target must not serve requests during a move.
    */
   #relocations(): Relocation[] | null {
     const found = new Map<string, { from: PartitionCoordinator; to: Slot; groups: GroupEntry[] }>()
     const inUse = new Set<number>()
     for (const [index, { partition: from }] of this.#slots) {
       for (const entry of from?.shard.strays() ?? []) {
-        const home = this.partitionFor(entry.groupId)
-        const to = this.#slots.get(home)
-        // Led elsewhere, or broken: the group stays in the log where it is.
+        const target = this.partitionFor(entry.groupId)
+        const to = this.#slots.get(target)
+        // If the target is led elsewhere or failed to load, the group stays in its current log.
         if (from === null || to === undefined || to.partition === null) continue
-        if (to.isOpen) inUse.add(home)
-        const key = `${index} ${home}`
+        if (to.isOpen) inUse.add(target)
+        const key = `${index} ${target}`
         const relocation = found.get(key) ?? { from, to, groups: [] }
         found.set(key, relocation)
         relocation.groups.push(entry)
       }
     }
     for (const index of inUse) {
-      this.#drop(index)
+      this.#unload(index)
       this.lead(index)
     }
     if (inUse.size > 0) return null
     return Array.from(found.values(), ({ from, to, groups }) => {
-      return { from, to: must(to.partition, 'A group moves to no partition'), groups }
+      return { from, to: must(to.partition, 'Relocation target is not loaded'), groups }
     })
   }
 
   #relocate(relocations: readonly Relocation[]): void {
     const { telemetry, clock } = this.#ports
-    const beganMs = clock.monotonicMs()
-    const groups = relocations.reduce((sum, one) => sum + one.groups.length, 0)
+    const startMs = clock.monotonicMs()
+    const groups = relocations.reduce((sum, relocation) => sum + relocation.groups.length, 0)
     this.#isRelocating = true
-    const ended = (): void => {
+    const finish = (): void => {
       this.#isRelocating = false
       this.#openLoaded()
     }
-    eachAtOnce(relocations, RELOCATIONS_AT_ONCE, relocate).then(
+    eachAtOnce(relocations, RELOCATION_CONCURRENCY, relocate).then(
       () => {
-        const ms = Math.round(clock.monotonicMs() - beganMs)
+        const ms = Math.round(clock.monotonicMs() - startMs)
         telemetry.log('info', 'group.relocated', { groups, ms })
-        ended()
+        finish()
       },
       (cause: unknown) => {
-        // A partition was lost: it is loaded again, and what is left moves then.
+        // A partition failed. The remaining groups move after it is reloaded.
         if (!this.#isClosed) telemetry.log('warn', 'group.relocation-failed', { groups, cause })
-        ended()
+        finish()
       },
     )
   }
 
-  #retry(index: number, slot: Slot): void {
+  #scheduleReload(index: number, slot: Slot): void {
     slot.partition = null
     slot.isOpen = false
     slot.retry = this.#ports.clock.after(this.limits.reloadDelayMs, () => this.#load(index, slot))
   }
 
-  #lost(index: number, isFenced: boolean): void {
+  #onLost(index: number, isFenced: boolean): void {
     const slot = this.#slots.get(index)
     if (slot === undefined) return
-    // Fenced: another broker leads. Forgotten here, so that a later `lead` begins afresh.
+    // If fenced, another broker leads. Drop the slot so that a later `lead` reloads it.
     if (isFenced) this.resign(index)
-    else this.#retry(index, slot)
+    else this.#scheduleReload(index, slot)
   }
 
-  #planExpiry(): void {
+  #scheduleExpiry(): void {
     this.#cancelExpiry = this.#ports.clock.after(this.limits.expiryIntervalMs, () => {
       for (const partition of this.partitions()) partition.expire()
-      this.#planExpiry()
+      this.#scheduleExpiry()
     })
   }
 
@@ -406,15 +409,15 @@ export class GroupCoordinator {
   }
 }
 
-const isGivenUp = (failures: number): boolean => failures >= LOAD_TRIES
+const isOutOfAttempts = (failures: number): boolean => failures >= LOAD_ATTEMPTS_MAX
 
-/** The code while a partition does not serve. */
-const codeOf = ({ partition, retry }: Slot): number =>
+/** The error code for a partition that is not open. */
+const unavailableCode = ({ partition, retry }: Slot): number =>
   partition === null && retry !== null
     ? ErrorCode.COORDINATOR_NOT_AVAILABLE
     : ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
-const areNames = (request: JoinRequest): boolean =>
+const hasStorableNames = (request: JoinRequest): boolean =>
   isStorable(request.memberId) &&
   isStorable(request.instanceId ?? '', MEMBER_SUFFIX_BYTES) &&
   isStorable(request.clientId, MEMBER_SUFFIX_BYTES) &&

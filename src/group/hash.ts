@@ -1,5 +1,5 @@
-// Which partition of `__consumer_offsets` keeps a group: Kafka's own rule, so that every broker
-// and every tool finds the same one.
+// Maps a group id to its `__consumer_offsets` partition. The hash is the same as Kafka's, so all
+// brokers and tools agree on the partition.
 
 /** Java's `String.hashCode` over UTF-16 code units, as a signed 32-bit number. */
 export function javaHash(text: string): number {
@@ -9,8 +9,8 @@ export function javaHash(text: string): number {
 }
 
 /**
- * The partition, in [0, partitions), that keeps `groupId`: the hash's absolute value, and 0 for the
- * one number that has none in 32 bits (Kafka's `Utils.abs`).
+ * Returns the group's partition in [0, partitions). Like Kafka's `Utils.abs`, it maps the hash -2³¹
+ * to 0, because that value has no 32-bit absolute value.
  */
 export function partitionFor(groupId: string, partitions: number): number {
   const hash = javaHash(groupId)

@@ -1,14 +1,16 @@
-// The way of one partition's changes into the log: group commit. Records that arrive in one turn,
-// or while an append is under way, become one batch; there is one append at a time, so that order
-// in the log is order of arrival. Whoever waits is told in that order too. After a failed append
-// nothing is known of the log's end, so the journal is finished and its owner loads anew.
+// Batches the coordinator's writes to one `__consumer_offsets` partition. Records that arrive in
+// the same turn, or while an append is in flight, share a batch. Only one append is in flight at a
+// time, so records are logged and waiters are called in arrival order.
+//
+// After a failed append the end of the log is unknown. The writer then closes, and its owner
+// reloads the partition.
 import { assert } from '../base/assert.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { RecordTools } from '../record/section.ts'
 import { packBatch } from './batches.ts'
 import type { KeyValue } from './records.ts'
 
-/** What a journal needs. */
+/** Options of a batch writer. */
 export interface JournalOptions {
   readonly clock: Clock
   readonly tools: RecordTools
@@ -16,7 +18,7 @@ export interface JournalOptions {
   readonly queuedRecordsMax: number
   /** Appends one batch; see OffsetsLog. */
   readonly append: (batch: Uint8Array) => Promise<{ readonly offset: number }>
-  /** Called once, after the last waiter was dropped, with what the append failed with. */
+  /** Called once with the error of a failed append, after all waiters are dropped. */
   readonly onFailure: (reason: unknown) => void
 }
 
@@ -26,15 +28,15 @@ interface Waiter {
   readonly run: () => void
 }
 
-/** The journal of one partition, from one load to the next. */
+/** The writer of one partition. Each load of the partition creates a new one. */
 export class Journal {
   readonly #options: JournalOptions
   #queue: KeyValue[] = []
   #waiters: Waiter[] = []
-  /** Records taken in, and records known durable, since the beginning. */
-  #taken = 0
+  /** Total records enqueued, and how many of them are durable. */
+  #enqueued = 0
   #durable = 0
-  #isPlanned = false
+  #isFlushScheduled = false
   #isAppending = false
   #isClosed = false
   #marks: { readonly at: number; readonly run: (offset: number) => void }[] = []
@@ -43,42 +45,42 @@ export class Journal {
     this.#options = options
   }
 
-  /** Records taken in since the beginning. */
+  /** Total records enqueued. */
   get taken(): number {
-    return this.#taken
+    return this.#enqueued
   }
 
-  /** Whether a request must be refused because too much waits already. */
+  /** Whether the queue is full. Callers must then reject new requests. */
   get isFull(): boolean {
     return this.#queue.length >= this.#options.queuedRecordsMax
   }
 
-  /** Takes records in; they reach the log in this order. */
+  /** Enqueues records. They are written in order. */
   append(records: readonly KeyValue[]): void {
-    assert(!this.#isClosed, 'Journal takes records after its end')
+    assert(!this.#isClosed, 'Cannot append to a closed writer')
     for (const record of records) this.#queue.push(record)
-    this.#taken += records.length
-    if (this.#isPlanned || this.#isAppending || this.#queue.length === 0) return
-    this.#isPlanned = true
+    this.#enqueued += records.length
+    if (this.#isFlushScheduled || this.#isAppending || this.#queue.length === 0) return
+    this.#isFlushScheduled = true
     this.#options.clock.turn(() => {
-      this.#isPlanned = false
+      this.#isFlushScheduled = false
       this.#flush()
     })
   }
 
-  /** Runs `run` once all taken in so far is durable; at once if it is. Never after a failure. */
+  /** Calls `run` once all records enqueued so far are durable. Never calls it after a failure. */
   whenDurable(run: () => void): void {
-    assert(!this.#isClosed, 'Journal is waited for after its end')
-    if (this.#durable === this.#taken) run()
-    else this.#waiters.push({ at: this.#taken, run })
+    assert(!this.#isClosed, 'Cannot wait on a closed writer')
+    if (this.#durable === this.#enqueued) run()
+    else this.#waiters.push({ at: this.#enqueued, run })
   }
 
-  /** Calls `run` with the first offset of the batch that brings the next record, once durable. */
+  /** Calls `run` with the base offset of the next record's batch, once that batch is durable. */
   markNext(run: (offset: number) => void): void {
-    this.#marks.push({ at: this.#taken, run })
+    this.#marks.push({ at: this.#enqueued, run })
   }
 
-  /** Ends it without telling anyone; what the log still acknowledges is not looked at. */
+  /** Drops queued records and waiters without calling them. Ignores later acknowledgements. */
   close(): void {
     this.#isClosed = true
     this.#queue = []
@@ -88,25 +90,25 @@ export class Journal {
 
   #flush(): void {
     if (this.#isClosed || this.#queue.length === 0) return
-    assert(!this.#isAppending, 'Journal appends two batches at a time')
+    assert(!this.#isAppending, 'An append is already in flight')
     const { clock, tools, batchBytesMax, append } = this.#options
     const { batch, end } = packBatch(this.#queue, 0, batchBytesMax, clock.wallMs(), tools)
     this.#queue = end === this.#queue.length ? [] : this.#queue.slice(end)
     this.#isAppending = true
     append(batch).then(
-      ({ offset }) => this.#acknowledged(offset, end),
-      (reason: unknown) => this.#failed(reason),
+      ({ offset }) => this.#onAppended(offset, end),
+      (reason: unknown) => this.#onFailed(reason),
     )
   }
 
-  #acknowledged(offset: number, count: number): void {
+  #onAppended(offset: number, count: number): void {
     if (this.#isClosed) return
     this.#isAppending = false
     this.#durable += count
     const marks = this.#marks.filter(({ at }) => at < this.#durable)
     if (marks.length > 0) this.#marks = this.#marks.filter(({ at }) => at >= this.#durable)
     for (const { run } of marks) run(offset)
-    // Begun before the waiters run, so that what they append shares the batch after.
+    // Flush before the waiters run, so that the records they append share the following batch.
     this.#flush()
     let done = 0
     for (const waiter of this.#waiters) {
@@ -117,7 +119,7 @@ export class Journal {
     for (const { run } of ready) if (!this.#isClosed) run()
   }
 
-  #failed(reason: unknown): void {
+  #onFailed(reason: unknown): void {
     if (this.#isClosed) return
     this.close()
     this.#options.onFailure(reason)

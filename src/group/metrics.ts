@@ -1,21 +1,22 @@
-// What the group coordinator counts. Groups by state are gauges, read when they are asked for.
+// The group coordinator's counters. coordinator.ts registers the gauge of groups by state, which is
+// computed on each scrape.
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
 
-/** The counters, touched without a look-up. */
+/** Direct references to the counters, so that an increment needs no lookup. */
 export interface GroupCounters {
   /** Partitions for which an offset was committed. */
   readonly commits: Counter
-  /** Groups written to the log: assignments, new ids of static members, groups become empty. */
+  /** Group records written for an assignment, a static member's new id or an emptied group. */
   readonly stores: Counter
   /** Groups too large for one record. */
   readonly refusedStores: Counter
-  /** Offsets and groups forgotten because nobody used them. */
+  /** Unused offsets and groups that expired. */
   readonly expired: Counter
   /** Timers that fired so late that the sessions were extended. */
   readonly lateTimers: Counter
 }
 
-/** The counters of one coordinator. */
+/** Registers the counters of one coordinator. */
 export const groupCounters = (telemetry: Telemetry): GroupCounters => ({
   commits: telemetry.counter(
     'stratalog_group_offset_commits_total',
@@ -23,7 +24,7 @@ export const groupCounters = (telemetry: Telemetry): GroupCounters => ({
   ),
   stores: telemetry.counter(
     'stratalog_group_stores_total',
-    'Groups written to __consumer_offsets: assignments, static members, groups become empty',
+    'Group records written to __consumer_offsets after assignment or membership changes',
   ),
   refusedStores: telemetry.counter(
     'stratalog_group_refused_stores_total',
@@ -31,7 +32,7 @@ export const groupCounters = (telemetry: Telemetry): GroupCounters => ({
   ),
   expired: telemetry.counter(
     'stratalog_group_expired_total',
-    'Offsets and groups forgotten because nobody used them',
+    'Unused offsets and groups that expired',
   ),
   lateTimers: telemetry.counter(
     'stratalog_group_late_timers_total',

@@ -1,7 +1,7 @@
-// Committing, fetching and deleting offsets through the group coordinator. A commit changes state
-// at once and is answered once it is durable; a fetch is answered once everything it saw is
-// durable, so that a committed offset never goes back. A failed look-up is an error with offset
-// -1, never offset 0 [O10].
+// Commits, fetches and deletes group offsets. A commit changes memory immediately and responds once
+// it is durable. A fetch responds once all state that it read is durable, so a crash cannot roll
+// back an offset that a client has seen. A failed lookup returns an error with offset -1, never
+// offset 0 [O10].
 import { ErrorCode } from '../base/error-codes.ts'
 import type { MemberIdentity } from './classic/types.ts'
 import type { GroupCoordinator } from './coordinator.ts'
@@ -21,77 +21,77 @@ export interface CommitItem extends TopicPartition {
   readonly metadata: string | null
 }
 
-/** A commit by a member, or by anybody while the group is empty. */
+/** An offset commit. Non-members may commit only while the group is empty. */
 export interface CommitRequest {
   readonly groupId: string
   readonly who: MemberIdentity
   /** -1 outside a generation. */
   readonly generation: number
-  /** Retention that old clients ask for; -1 for the broker's. */
+  /** The retention requested by older clients, or -1 for the broker's default. */
   readonly retentionMs: number
-  /** What a generation of an unknown group gets: GROUP_ID_NOT_FOUND from version 9 [O1]. */
+  /** The code for an unknown group with a generation. GROUP_ID_NOT_FOUND from version 9 [O1]. */
   readonly unknownGroupCode: number
   readonly items: readonly CommitItem[]
 }
 
-/** One partition's answer to a fetch. */
+/** The fetch result of one partition. */
 export interface FetchedOffset {
   readonly partition: number
   readonly code: number
-  /** -1 when there is none or with an error. */
+  /** -1 if no offset is committed or on error. */
   readonly offset: number
   readonly leaderEpoch: number
   readonly metadata: string
 }
 
-/** One topic of a fetch; `topicId` is what the topic has now, null when unknown. */
+/** A topic to fetch offsets for. `topicId` is its current id, or null if unknown. */
 export interface FetchTopic {
   readonly topic: string
   readonly topicId: string | null
   readonly partitions: readonly number[]
 }
 
-/** One topic's answer to a fetch. */
+/** The fetch result of one topic. */
 export interface FetchedTopic {
   readonly topic: string
   readonly partitions: readonly FetchedOffset[]
 }
 
-/** Answer to a fetch. */
+/** An OffsetFetch response. */
 export interface FetchReply {
-  /** For the group as a whole; then `topics` is empty. */
+  /** The group-level error code. `topics` is empty on error. */
   readonly code: number
   readonly topics: readonly FetchedTopic[]
 }
 
-/** Answer to deleting offsets. */
+/** An OffsetDelete response. */
 export interface DeleteReply {
-  /** For the group as a whole; then `codes` is empty. */
+  /** The group-level error code. `codes` is empty on error. */
   readonly code: number
   /** One code for each partition, in the order of the request. */
   readonly codes: readonly number[]
 }
 
-/** One code for each item, in order; answered once the commit is durable. */
+/** Commits offsets. Resolves with one code per item, in order, once the commit is durable. */
 export function commitOffsets(
   coordinator: GroupCoordinator,
   request: CommitRequest,
 ): Promise<readonly number[]> | readonly number[] {
   const { groupId, who, generation, items } = request
-  const all = (code: number): readonly number[] => items.map(() => code)
+  const failAll = (code: number): readonly number[] => items.map(() => code)
   const partition = coordinator.locate(groupId)
-  if (typeof partition === 'number') return all(partition)
-  if (partition.isFull) return all(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  if (typeof partition === 'number') return failAll(partition)
+  if (partition.isFull) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   let entry: GroupEntry | null | undefined = partition.shard.get(groupId)
   if (entry === undefined) {
-    if (generation >= 0) return all(request.unknownGroupCode)
-    if (!isStorable(groupId)) return all(ErrorCode.INVALID_GROUP_ID)
+    if (generation >= 0) return failAll(request.unknownGroupCode)
+    if (!isStorable(groupId)) return failAll(ErrorCode.INVALID_GROUP_ID)
     entry = partition.obtain(groupId)
   }
-  if (entry === null) return all(ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  if (entry === null) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const at = partition.now()
   const code = entry.group.checkCommit(who, generation, at, false)
-  if (code !== ErrorCode.NONE) return all(code)
+  if (code !== ErrorCode.NONE) return failAll(code)
   const { metadataLengthMax } = coordinator.limits
   const expireMs = request.retentionMs < 0 ? -1 : at.wallMs + request.retentionMs
   const records: GroupRecord[] = []
@@ -111,11 +111,13 @@ export function commitOffsets(
   if (records.length === 0) return codes
   coordinator.counters.commits.value += records.length
   return new Promise((resolve) => {
-    partition.whenDurable((lost) => resolve(lost === ErrorCode.NONE ? codes : all(lost)))
+    partition.whenDurable((writeCode) =>
+      resolve(writeCode === ErrorCode.NONE ? codes : failAll(writeCode)),
+    )
   })
 }
 
-/** The offsets of a group: of the topics asked for, or of all that it has for null [O5, O6]. */
+/** Fetches a group's offsets for `topics`, or for all topics if null [O5, O6]. */
 export function fetchOffsets(
   coordinator: GroupCoordinator,
   groupId: string,
@@ -125,9 +127,11 @@ export function fetchOffsets(
   const partition = coordinator.locate(groupId)
   if (typeof partition === 'number') return { code: partition, topics: [] }
   const offsets = partition.shard.get(groupId)?.offsets
-  const found = (topics ?? allTopics(offsets)).map((asked) => ({
-    topic: asked.topic,
-    partitions: asked.partitions.map((index) => fetchOne(offsets, asked, index, requireStable)),
+  const found = (topics ?? allTopics(offsets)).map((requested) => ({
+    topic: requested.topic,
+    partitions: requested.partitions.map((index) =>
+      fetchPartition(offsets, requested, index, requireStable),
+    ),
   }))
   return new Promise((resolve) => {
     partition.whenDurable((code) => {
@@ -136,7 +140,7 @@ export function fetchOffsets(
   })
 }
 
-/** Deletes offsets of topics that no member reads [G22]; answered once that is durable. */
+/** Deletes offsets of unsubscribed topics. Resolves once the deletion is durable [G22]. */
 export function deleteOffsets(
   coordinator: GroupCoordinator,
   groupId: string,
@@ -160,36 +164,38 @@ export function deleteOffsets(
   })
   for (const record of records) partition.shard.apply(record)
   if (partition.shard.get(groupId) === undefined) {
-    const kept = keptGroup(groupId)
-    partition.shard.apply(kept)
-    records.push(kept)
+    const placeholder = keptGroup(groupId)
+    partition.shard.apply(placeholder)
+    records.push(placeholder)
   }
   partition.write(records)
   partition.settle(entry)
   return new Promise((resolve) => {
-    partition.whenDurable((lost) => resolve({ code: lost, codes: lost === 0 ? codes : [] }))
+    partition.whenDurable((writeCode) =>
+      resolve({ code: writeCode, codes: writeCode === 0 ? codes : [] }),
+    )
   })
 }
 
-function fetchOne(
+function fetchPartition(
   offsets: GroupOffsets | undefined,
-  asked: FetchTopic,
+  requested: FetchTopic,
   partition: number,
   requireStable: boolean,
 ): FetchedOffset {
   const none = { partition, code: ErrorCode.NONE, offset: -1, leaderEpoch: -1, metadata: '' }
   if (offsets === undefined) return none
-  if (requireStable && offsets.isStaged(asked.topic, partition)) {
+  if (requireStable && offsets.isStaged(requested.topic, partition)) {
     return { ...none, code: ErrorCode.UNSTABLE_OFFSET_COMMIT }
   }
-  const committed = offsets.get(asked.topic, partition)
-  if (committed === undefined || isOfOtherTopic(committed, asked.topicId)) return none
+  const committed = offsets.get(requested.topic, partition)
+  if (committed === undefined || hasStaleTopicId(committed, requested.topicId)) return none
   const { offset, leaderEpoch, metadata } = committed
   return { partition, code: ErrorCode.NONE, offset, leaderEpoch, metadata }
 }
 
-/** An offset of a topic that was deleted, and another of its name made since, is of no use. */
-const isOfOtherTopic = (committed: CommittedOffset, topicId: string | null): boolean =>
+/** Whether the offset belongs to a deleted topic that had the same name. */
+const hasStaleTopicId = (committed: CommittedOffset, topicId: string | null): boolean =>
   committed.topicId !== null && topicId !== null && committed.topicId !== topicId
 
 const allTopics = (offsets: GroupOffsets | undefined): readonly FetchTopic[] =>

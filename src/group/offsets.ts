@@ -1,8 +1,9 @@
-// The committed offsets of one group: where it will go on reading each partition. A commit is a
-// value that replaces the one before it; order is the order in the log, so replay ends where the
-// live coordinator stood [O9]. Expiry and deletion are decided here and written as tombstones by
-// the driver. Transactional commits (staged until their marker lands) are not kept here yet:
-// `isStaged` is their place, and everything is stable while it answers false [O6].
+// The committed offsets of one group, and the rules for their expiry and deletion. Each commit
+// replaces the previous one in log order, so replay reproduces the live state [O9]. The caller
+// writes the tombstones.
+//
+// Transactional commits are not supported. `isStaged` is the hook for them and always returns
+// false, so every offset is stable [O6].
 import { ErrorCode } from '../base/error-codes.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic/subscription.ts'
 import type { GroupState } from './classic/types.ts'
@@ -12,11 +13,11 @@ export interface CommittedOffset {
   readonly offset: number
   /** Leader epoch of the last record consumed; -1 when unknown. */
   readonly leaderEpoch: number
-  /** What the client wants to keep with it; never null. */
+  /** Opaque client metadata. */
   readonly metadata: string
   /** Wall time of the commit. */
   readonly commitMs: number
-  /** Wall time from which it is gone, for clients that asked for a retention; -1 for none. */
+  /** Wall time of expiry if the client requested a retention, else -1. */
   readonly expireMs: number
   /** Id of the topic it belongs to; null when unknown. */
   readonly topicId: string | null
@@ -48,7 +49,7 @@ export class GroupOffsets {
     return this.#topics.entries()
   }
 
-  /** The partitions of a topic that have an offset; a list of its own. */
+  /** Returns a new array of the topic's partitions that have an offset. */
   partitionsOf(topic: string): readonly number[] {
     return [...(this.#topics.get(topic)?.keys() ?? [])]
   }
@@ -63,7 +64,7 @@ export class GroupOffsets {
     partitions.set(partition, committed)
   }
 
-  /** Forgets a partition; false when there was nothing. */
+  /** Deletes a partition's offset. Returns false if it had none. */
   delete(topic: string, partition: number): boolean {
     const partitions = this.#topics.get(topic)
     if (partitions === undefined || !partitions.delete(partition)) return false
@@ -79,36 +80,36 @@ export class GroupOffsets {
 
   /** The partitions whose offsets have expired at wall time `nowMs` [O8]. */
   expired(group: OffsetOwner, nowMs: number, retentionMs: number): TopicPartition[] {
-    const gone: TopicPartition[] = []
+    const expired: TopicPartition[] = []
     for (const [topic, partitions] of this.#topics) {
       if (isSubscribed(group, topic)) continue
       for (const [partition, committed] of partitions) {
         if (this.isStaged(topic, partition)) continue
-        if (isExpired(group, committed, nowMs, retentionMs)) gone.push({ topic, partition })
+        if (isExpired(group, committed, nowMs, retentionMs)) expired.push({ topic, partition })
       }
     }
-    return gone
+    return expired
   }
 }
 
-/** What the rules below need to know of a group. */
+/** The group state that the expiry and deletion rules depend on. */
 export interface OffsetOwner {
   readonly state: GroupState
   /** null for a simple group. */
   readonly protocolType: string | null
-  /** Topics its members read; null when the coordinator cannot know. */
+  /** The subscribed topics, or null if the subscriptions cannot be parsed. */
   readonly topics: ReadonlySet<string> | null
   /** Wall time of the last change of state; -1 when unknown. */
   readonly stateTimestampMs: number
 }
 
-/** The code for deleting a whole group [G22]. */
+/** Returns 0 if the group may be deleted, else an error code [G22]. */
 export function checkDelete(group: OffsetOwner): number {
   if (group.state === 'Dead') return ErrorCode.GROUP_ID_NOT_FOUND
   return group.state === 'Empty' ? ErrorCode.NONE : ErrorCode.NON_EMPTY_GROUP
 }
 
-/** The code for deleting single offsets of a group; `isSubscribed` decides for each topic [G22]. */
+/** Returns 0 if the group allows offset deletion. Check `isSubscribed` per topic too [G22]. */
 export function checkOffsetDelete(group: OffsetOwner): number {
   if (group.state === 'Dead') return ErrorCode.GROUP_ID_NOT_FOUND
   if (group.state === 'Empty') return ErrorCode.NONE
@@ -123,14 +124,14 @@ export function isSubscribed(group: OffsetOwner, topic: string): boolean {
 }
 
 /**
- * Wall time from which an offset that nobody uses ages: the commit for simple groups and for
- * topics that a stable group reads no more, the moment it became empty for the others; null
- * while offsets may not expire.
+ * The wall time at which an unused offset's retention starts, or null if it cannot expire now. For
+ * simple groups, and for topics that a stable group no longer reads, this is the commit time. For
+ * an empty group it is the time at which the group became empty.
  */
-function agesFrom(group: OffsetOwner, committed: CommittedOffset): number | null {
+function retentionStartMs(group: OffsetOwner, committed: CommittedOffset): number | null {
   if (group.protocolType === null) return committed.commitMs
   if (group.state === 'Empty') {
-    // A commit after the last member left is as fresh as itself (an administrator's reset).
+    // A commit after the last member left, such as an admin reset, restarts the retention.
     return Math.max(group.stateTimestampMs, committed.commitMs)
   }
   return group.state === 'Stable' && group.topics !== null ? committed.commitMs : null
@@ -142,7 +143,7 @@ function isExpired(
   nowMs: number,
   retentionMs: number,
 ): boolean {
-  const fromMs = agesFrom(group, committed)
+  const fromMs = retentionStartMs(group, committed)
   if (fromMs === null) return false
   if (committed.expireMs >= 0) return nowMs >= committed.expireMs
   return nowMs - fromMs >= retentionMs

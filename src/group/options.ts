@@ -1,53 +1,54 @@
-// What a group coordinator is built with: its bounds, its delays and the ports it acts through.
-// The values come from the settings; this file has none.
+// The limits and ports that a group coordinator is constructed with. The broker supplies the values
+// from its settings, so this file has no defaults.
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { ClassicLimits } from './classic/types.ts'
 
-/** The partitions of `__consumer_offsets` as the coordinator needs them. */
+/** The coordinator's access to the partitions of `__consumer_offsets`. */
 export interface OffsetsLog {
   /**
-   * Appends one batch, which is the log's to keep; resolves with its first offset once it is as
-   * durable as an acknowledged record. Batches of one partition are appended in call order. Rejects
-   * with an OperatingError, in bounded time: `fenced` or `closed` when this broker leads no more.
-   * After a rejection it is unknown whether the batch is in the log.
+   * Appends a batch and takes ownership of it. Resolves with its base offset once it is as durable
+   * as any acknowledged record. Batches of one partition are appended in call order.
+   *
+   * Rejects with an OperatingError in bounded time. The kind is `fenced` or `closed` if this broker
+   * no longer leads. A rejected batch may still be in the log.
    */
   append(partition: number, batch: Uint8Array): Promise<{ readonly offset: number }>
   /**
-   * Whole batches (one or several per chunk) from offset `from`, or the log's start if that is
-   * later, up to the end that the log had when it was called. Chunks are borrowed until the next.
+   * Reads chunks of whole batches from `from`, or from the log start if that is later. Stops at the
+   * log end as of the call. Each chunk is valid until the next one is requested.
    */
   read(partition: number, from: number): AsyncIterable<Uint8Array>
-  /** Bytes of the largest batch that the topic takes: its max.message.bytes. */
+  /** The topic's `max.message.bytes`. */
   batchBytesMax(): number
-  /** Lets the log forget what lies before offset `before`. */
+  /** Allows the log to delete the records below offset `before`. */
   trim(partition: number, before: number): Promise<void>
 }
 
 /** Bounds and delays of the whole coordinator. */
 export interface GroupLimits extends ClassicLimits {
-  /** Groups on this broker; one more gets COORDINATOR_NOT_AVAILABLE. */
+  /** Maximum groups on this broker. Further groups get COORDINATOR_NOT_AVAILABLE. */
   readonly groupsMax: number
-  /** UTF-16 units of a commit's metadata, as in Kafka; more gets OFFSET_METADATA_TOO_LARGE. */
+  /** Maximum commit metadata in UTF-16 units, as in Kafka. More gets OFFSET_METADATA_TOO_LARGE. */
   readonly metadataLengthMax: number
-  /** Session timeouts that a member may ask for, inclusive. */
+  /** The inclusive range of allowed session timeouts. */
   readonly sessionTimeoutMinMs: number
   readonly sessionTimeoutMaxMs: number
-  /** Unused offsets are forgotten after this long. */
+  /** How long unused offsets are retained. */
   readonly offsetsRetentionMs: number
-  /** How often unused offsets and empty groups are looked for. */
+  /** Interval between checks for expired offsets and empty groups. */
   readonly expiryIntervalMs: number
-  /** Bytes up to which records share a batch of `__consumer_offsets`. */
+  /** Maximum size of a batch of several records. */
   readonly batchBytesMax: number
-  /** Records of one partition that wait for the log; further ones are refused. */
+  /** Maximum records queued for writing per partition. Further requests are rejected. */
   readonly queuedRecordsMax: number
-  /** A partition's log is rewritten when it has this many records that live state does not need. */
+  /** Minimum number of superseded records before a partition's log is rewritten. */
   readonly rewriteRecordsMin: number
-  /** Wait before state that was lost to a failed append is loaded again. */
+  /** Delay before a partition is reloaded after a failed append or load. */
   readonly reloadDelayMs: number
-  /** A timer this late means that the coordinator slept, not that its members were silent. */
+  /** A timer that fires this late indicates a coordinator stall, so sessions are extended. */
   readonly lateTimerMs: number
 }
 

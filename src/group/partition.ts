@@ -1,8 +1,9 @@
-// The coordinator of the groups of one partition of `__consumer_offsets`, from the moment this
-// broker leads it until it does not. Requests change state at once; an answer that depends on
-// state leaves when that state is durable. One timer per group, armed for its earliest deadline.
-// A failed append means that memory may be ahead of the log: everybody is sent away and the state
-// is loaded anew. It does not know of other partitions.
+// Coordinates the groups of one `__consumer_offsets` partition while this broker leads it. Requests
+// change memory immediately. A response that depends on a change waits until the change is durable.
+// Each group has one timer, set to its earliest deadline.
+//
+// After a failed append, memory may be ahead of the log. All pending requests then fail, and
+// coordinator.ts reloads the partition.
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { OperatingError } from '../base/errors.ts'
@@ -27,48 +28,45 @@ import { Rewrite } from './rewrite.ts'
 import { Shard } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
-/** Bytes that a batch of the log may decompress to: Kafka may have written it. */
+/** Maximum decompressed batch size. Batches written by Kafka may be compressed. */
 const DECOMPRESSED_MAX = 128 * MiB
 
-/** A JoinGroup without what the coordinator adds. */
+/** The client-supplied fields of a JoinGroup. */
 export type JoinRequest = Omit<JoinEvent, 'at' | 'ticket' | 'freshMemberId'>
-/** A SyncGroup without what the coordinator adds. */
+/** The client-supplied fields of a SyncGroup. */
 export type SyncRequest = Omit<SyncEvent, 'at' | 'ticket'>
-
-/** What a waiting request is told: its result, or the code with which the partition was lost. */
-export type Answer<T> = (code: number, result: T | null) => void
 
 interface Timer {
   readonly dueMs: number
   readonly cancel: Cancel
 }
 
-/** What one partition's coordinator shares with the others. */
+/** Dependencies shared by all partition coordinators of a broker. */
 export interface PartitionShared {
   readonly ports: GroupPorts
   readonly limits: GroupLimits
   readonly counters: GroupCounters
   /** Whether this broker may take one more group. */
   readonly hasRoomForGroup: () => boolean
-  /** The partition lost its state to a failed append and must be loaded again, or was fenced. */
+  /** Called after a failed append. The partition must be reloaded unless it was fenced. */
   readonly onLost: (partition: number, isFenced: boolean) => void
-  /** The partition that has to keep a group. */
+  /** Returns the partition that a group belongs to. */
   readonly homeOf: (groupId: string) => number
 }
 
-/** The active coordinator of one partition. Made by `load`; `close` ends it. */
+/** The coordinator of one partition. Create it with `load`. */
 export class PartitionCoordinator {
   readonly index: number
   readonly shard: Shard
   readonly #shared: PartitionShared
-  readonly #journal: Journal
+  readonly #writer: Journal
   readonly #rewrite: Rewrite
   readonly #joins = new Map<number, (reply: JoinReply) => void>()
   readonly #syncs = new Map<number, (reply: SyncReply) => void>()
   readonly #timers = new Map<string, Timer>()
-  /** Answers that wait for the log, told the code if it fails. */
+  /** Callbacks that wait for durability. They receive an error code if the log fails. */
   readonly #waiting = new Set<(code: number) => void>()
-  #tickets = 0
+  #lastTicket = 0
   #isClosed = false
 
   private constructor(index: number, shard: Shard, replayed: number, shared: PartitionShared) {
@@ -76,7 +74,7 @@ export class PartitionCoordinator {
     this.shard = shard
     this.#shared = shared
     const { ports, limits } = shared
-    this.#journal = new Journal({
+    this.#writer = new Journal({
       clock: ports.clock,
       tools: ports,
       batchBytesMax: limits.batchBytesMax,
@@ -86,7 +84,7 @@ export class PartitionCoordinator {
     })
     this.#rewrite = new Rewrite({
       shard,
-      journal: this.#journal,
+      journal: this.#writer,
       recordsBefore: replayed,
       recordsMin: limits.rewriteRecordsMin,
       trim: (before) => this.#trim(before),
@@ -94,31 +92,31 @@ export class PartitionCoordinator {
   }
 
   /**
-   * Replays the partition's log; its groups sleep until `activate`. `isWanted` is asked between
-   * chunks: it answers false once the partition is led by another broker, and null is returned.
-   * Throws FormatError on a log that cannot be understood, and whatever the log's reader throws.
+   * Replays the partition's log. The groups stay inactive until `activate`. Checks `isCurrent`
+   * between chunks and returns null once leadership has moved. Throws FormatError on a malformed
+   * log and propagates read errors.
    */
   static async load(
     index: number,
     shared: PartitionShared,
-    isWanted: () => boolean,
+    isCurrent: () => boolean,
   ): Promise<PartitionCoordinator | null> {
     const { ports, limits } = shared
     const shard = new Shard(limits)
     let replayed = 0
     for await (const chunk of ports.log.read(index, 0)) {
-      if (!isWanted()) return null
+      if (!isCurrent()) return null
       for (const record of unpackBatches(chunk, ports.compression, DECOMPRESSED_MAX)) {
         shard.apply(record)
         replayed++
       }
     }
-    if (!isWanted()) return null
+    if (!isCurrent()) return null
     shard.setAside((groupId) => shared.homeOf(groupId) === index)
     return new PartitionCoordinator(index, shard, replayed, shared)
   }
 
-  /** Every group goes on as it was stored, with a full session for each member. */
+  /** Resumes every group from its stored state, with a new session for each member. */
   activate(): void {
     this.shard.activate(this.now())
     for (const entry of this.shard.entries()) this.#arm(entry)
@@ -130,12 +128,12 @@ export class PartitionCoordinator {
     return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() }
   }
 
-  /** Whether so much waits for the log that a change must be refused. */
+  /** Whether the write queue is full. Callers must then reject changes. */
   get isFull(): boolean {
-    return this.#journal.isFull
+    return this.#writer.isFull
   }
 
-  /** The group, made if need be; null when there are too many. */
+  /** Returns the group, creating it if needed. Returns null if the group limit is reached. */
   obtain(groupId: string): GroupEntry | null {
     const entry = this.shard.get(groupId)
     if (entry !== undefined) return entry
@@ -143,35 +141,35 @@ export class PartitionCoordinator {
   }
 
   join(entry: GroupEntry, request: JoinRequest, done: (reply: JoinReply) => void): void {
-    const ticket = ++this.#tickets
+    const ticket = ++this.#lastTicket
     this.#joins.set(ticket, done)
     const prefix = request.instanceId ?? request.clientId
     const freshMemberId = `${prefix}-${this.#shared.ports.crypto.uuid()}`
-    this.#follow(entry, entry.group.join({ ...request, at: this.now(), ticket, freshMemberId }))
+    this.#runEffects(entry, entry.group.join({ ...request, at: this.now(), ticket, freshMemberId }))
   }
 
   sync(entry: GroupEntry, request: SyncRequest, done: (reply: SyncReply) => void): void {
-    const ticket = ++this.#tickets
+    const ticket = ++this.#lastTicket
     this.#syncs.set(ticket, done)
-    this.#follow(entry, entry.group.sync({ ...request, at: this.now(), ticket }))
+    this.#runEffects(entry, entry.group.sync({ ...request, at: this.now(), ticket }))
   }
 
   leave(entry: GroupEntry, leaving: readonly MemberIdentity[]): readonly number[] {
     const { codes, effects } = entry.group.leave(leaving, this.now())
-    this.#follow(entry, effects)
+    this.#runEffects(entry, effects)
     return codes
   }
 
-  /** Makes changes of state durable; they have been applied already. */
+  /** Queues records for writing. The caller has already applied them to the shard. */
   write(records: readonly GroupRecord[]): void {
     if (records.length === 0) return
-    this.#journal.append(records.map(encodeRecord))
+    this.#writer.append(records.map(encodeRecord))
     this.#rewrite.consider()
   }
 
   /**
-   * Makes changes of state durable and resolves when they are. Rejects with `closed` once the
-   * partition is lost; whether they are in the log is unknown then.
+   * Writes records and resolves once they are durable. Rejects with `closed` if the partition is
+   * unloaded first. The records may then still be in the log.
    */
   async persist(records: readonly GroupRecord[]): Promise<void> {
     let code: number = ErrorCode.NOT_COORDINATOR
@@ -180,23 +178,26 @@ export class PartitionCoordinator {
       code = await new Promise<number>((resolve) => this.whenDurable(resolve))
     }
     if (code === ErrorCode.NONE) return
-    throw new OperatingError('closed', `Partition ${this.index} of groups was lost meanwhile`)
+    throw new OperatingError(
+      'closed',
+      `Cannot write to __consumer_offsets-${this.index}: the partition was unloaded`,
+    )
   }
 
-  /** Calls `run` with 0 once all state is durable, or with the code with which it was lost. */
+  /** Calls `run` with 0 once all state is durable, or with an error code on close. */
   whenDurable(run: (code: number) => void): void {
     this.#waiting.add(run)
-    this.#journal.whenDurable(() => {
+    this.#writer.whenDurable(() => {
       if (this.#waiting.delete(run)) run(ErrorCode.NONE)
     })
   }
 
-  /** Keeps timer and existence of a group right after its offsets or sessions changed. */
+  /** Updates a group's timer after a change, or removes the group if it has no state left. */
   settle(entry: GroupEntry): void {
-    this.#follow(entry, [])
+    this.#runEffects(entry, [])
   }
 
-  /** Forgets what has expired. */
+  /** Deletes expired offsets and groups. */
   expire(): void {
     const { limits } = this.#shared
     const records = this.shard.expire(this.now().wallMs, limits.offsetsRetentionMs)
@@ -207,7 +208,7 @@ export class PartitionCoordinator {
     this.write(records)
   }
 
-  /** Forgets all offsets of deleted topics. */
+  /** Deletes all committed offsets of the given topics. */
   forgetTopics(topics: ReadonlySet<string>): void {
     const records = this.shard.forgetTopics(topics)
     this.write(records)
@@ -217,47 +218,47 @@ export class PartitionCoordinator {
     }
   }
 
-  /** Removes a group with its offsets; the log is told. */
+  /** Deletes a group and its offsets, and writes the tombstones. */
   delete(entry: GroupEntry): void {
     const records = this.shard.tombstones(entry)
     this.shard.remove(entry)
     this.#disarm(entry.groupId)
-    this.#follow(entry, entry.group.end(ErrorCode.GROUP_ID_NOT_FOUND, this.now()))
+    this.#runEffects(entry, entry.group.end(ErrorCode.GROUP_ID_NOT_FOUND, this.now()))
     this.write(records)
   }
 
-  /** Sends everybody away with `code`; nothing is written any more. */
+  /** Stops writing and fails all pending requests with `code`. */
   close(code: number): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#journal.close()
+    this.#writer.close()
     for (const { cancel } of this.#timers.values()) cancel()
     this.#timers.clear()
-    for (const { group } of this.shard.entries()) this.#answer(group.end(code, this.now()))
+    for (const { group } of this.shard.entries()) this.#sendReplies(group.end(code, this.now()))
     const waiting = [...this.#waiting]
     this.#waiting.clear()
     for (const run of waiting) run(code)
-    assert(this.#joins.size === 0, 'A partition closes with joins unanswered')
-    assert(this.#syncs.size === 0, 'A partition closes with syncs unanswered')
+    assert(this.#joins.size === 0, 'Partition closed with pending JoinGroup requests')
+    assert(this.#syncs.size === 0, 'Partition closed with pending SyncGroup requests')
   }
 
-  /** Does what a group asked for, keeps its timer right, and drops it if nothing is left of it. */
-  #follow(entry: GroupEntry, effects: readonly GroupEffect[]): void {
+  /** Runs a group's effects and updates its timer. Removes the group if it has no state left. */
+  #runEffects(entry: GroupEntry, effects: readonly GroupEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'store') this.#store(entry, effect)
     }
-    this.#answer(effects)
-    const present = this.shard.get(entry.groupId)
-    if (present === undefined) this.#disarm(entry.groupId)
-    if (present !== entry) return
-    const isBare = entry.stored === null && entry.offsets.size === 0
-    if (isBare && entry.group.isVacant) {
+    this.#sendReplies(effects)
+    const current = this.shard.get(entry.groupId)
+    if (current === undefined) this.#disarm(entry.groupId)
+    if (current !== entry) return
+    const hasNoRecords = entry.stored === null && entry.offsets.size === 0
+    if (hasNoRecords && entry.group.isVacant) {
       this.shard.remove(entry)
       this.#disarm(entry.groupId)
     } else this.#arm(entry)
   }
 
-  #answer(effects: readonly GroupEffect[]): void {
+  #sendReplies(effects: readonly GroupEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'joined') {
         const done = this.#joins.get(effect.ticket)
@@ -281,17 +282,17 @@ export class PartitionCoordinator {
     if (!fits(record, log.batchBytesMax(), this.#shared.ports)) {
       const code = ErrorCode.UNKNOWN_SERVER_ERROR
       this.#shared.counters.refusedStores.value++
-      // Told in a turn of its own: the group is still in the midst of this one.
+      // Defer the failure, because the group's current effects are still being processed.
       this.#shared.ports.clock.turn(() => {
         if (this.#isClosed) return
-        this.#follow(entry, entry.group.storeRefused(token, code, this.now()))
+        this.#runEffects(entry, entry.group.storeRefused(token, code, this.now()))
       })
       return
     }
     entry.stored = effect.group
     this.#shared.counters.stores.value++
-    this.#journal.append([record])
-    this.#journal.whenDurable(() => this.#follow(entry, entry.group.stored(token, this.now())))
+    this.#writer.append([record])
+    this.#writer.whenDurable(() => this.#runEffects(entry, entry.group.stored(token, this.now())))
     this.#rewrite.consider()
   }
 
@@ -304,7 +305,7 @@ export class PartitionCoordinator {
     if (dueMs === Number.POSITIVE_INFINITY) return
     const { clock } = this.#shared.ports
     const delayMs = Math.max(0, dueMs - clock.monotonicMs())
-    const cancel = clock.after(delayMs, () => this.#fire(entry, dueMs))
+    const cancel = clock.after(delayMs, () => this.#onTimer(entry, dueMs))
     this.#timers.set(groupId, { dueMs, cancel })
   }
 
@@ -313,7 +314,7 @@ export class PartitionCoordinator {
     this.#timers.delete(groupId)
   }
 
-  #fire(entry: GroupEntry, dueMs: number): void {
+  #onTimer(entry: GroupEntry, dueMs: number): void {
     assert(!this.#isClosed, 'A timer fires in a partition that is closed')
     this.#timers.delete(entry.groupId)
     assert(this.shard.get(entry.groupId) === entry, 'A timer outlives its group')
@@ -324,14 +325,14 @@ export class PartitionCoordinator {
       this.#shared.counters.lateTimers.value++
       entry.group.forgive(lateMs + lateTimerMs, at)
     }
-    this.#follow(entry, entry.group.expire(at))
+    this.#runEffects(entry, entry.group.expire(at))
   }
 
   #trim(before: number): void {
     const { log, telemetry } = this.#shared.ports
     log.trim(this.index, before).then(
       () => telemetry.log('info', 'group.log.trimmed', { partition: this.index, before }),
-      // Only room is lost: the next rewrite trims further.
+      // A failed trim only wastes disk space until the next rewrite.
       (cause: unknown) =>
         telemetry.log('warn', 'group.log.trim-failed', { partition: this.index, cause }),
     )

@@ -1,8 +1,10 @@
-// The keys and values of `__consumer_offsets` in Kafka's own layout, so that Kafka's tools read
-// what is written here and a log that Kafka wrote can be taken over. A key begins with its kind
-// (0 and 1: an offset, 2: a group), a value with its version. Written: groups as version 3,
-// offsets as 3, as 1 for clients that ask for a retention, as 4 when the topic's id is known.
-// Read: all versions. Kinds that are not known are skipped, as Kafka skips them after a downgrade.
+// Encodes the keys and values of `__consumer_offsets` in Kafka's format. Kafka's tools can read
+// these records, and the coordinator can load a log that Kafka wrote. A key starts with its kind (0
+// or 1 for an offset, 2 for a group). A value starts with its version.
+//
+// Groups are written as version 3. Offsets are written as version 1 if the client requested a
+// retention, as version 4 if the topic id is known, and otherwise as version 3. All versions are
+// readable. Unknown kinds are skipped, as Kafka does after a downgrade.
 import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
@@ -37,54 +39,55 @@ export type GroupRecord =
     }
 
 /**
- * Whether a record was written after another one of the same key that lies in another partition,
- * where offsets of the log tell no order. A tombstone says nothing of its time and is the older.
+ * Whether `record` is newer than a record with the same key in another partition. Log offsets are
+ * not comparable across partitions, so this compares timestamps. A tombstone has no timestamp and
+ * counts as older.
  */
-export function isNewer(record: GroupRecord, than: GroupRecord): boolean {
-  if (record.kind === 'group' && than.kind === 'group') {
-    if (record.group === null || than.group === null) return record.group !== null
-    const laterMs = record.group.stateTimestampMs - than.group.stateTimestampMs
-    return laterMs === 0 ? record.group.generation > than.group.generation : laterMs > 0
+export function isNewer(record: GroupRecord, other: GroupRecord): boolean {
+  if (record.kind === 'group' && other.kind === 'group') {
+    if (record.group === null || other.group === null) return record.group !== null
+    const deltaMs = record.group.stateTimestampMs - other.group.stateTimestampMs
+    return deltaMs === 0 ? record.group.generation > other.group.generation : deltaMs > 0
   }
-  assert(record.kind === 'offset' && than.kind === 'offset', 'Records of two kinds are compared')
-  if (record.committed === null || than.committed === null) return record.committed !== null
-  return record.committed.commitMs > than.committed.commitMs
+  assert(record.kind === 'offset' && other.kind === 'offset', 'Cannot compare different kinds')
+  if (record.committed === null || other.committed === null) return record.committed !== null
+  return record.committed.commitMs > other.committed.commitMs
 }
 
-/** A record as the log holds it. */
+/** An encoded record. */
 export interface KeyValue {
   readonly key: Uint8Array
   /** null for a tombstone. */
   readonly value: Uint8Array | null
 }
 
-/** Bytes of the longest text in a record: its length is an int16. */
+/** Maximum size of a string in a record. The length prefix is an int16. */
 export const TEXT_BYTES_MAX = 32_767
 
 const utf8 = new TextEncoder()
 
-/** Whether a record can hold `text`, with `room` more bytes behind it. */
-export function isStorable(text: string, room = 0): boolean {
-  const bytesMax = TEXT_BYTES_MAX - room
+/** Whether `text` fits in a record's string field with `suffixBytes` to spare. */
+export function isStorable(text: string, suffixBytes = 0): boolean {
+  const bytesMax = TEXT_BYTES_MAX - suffixBytes
   if (text.length * 3 <= bytesMax) return true
   return text.length <= bytesMax && utf8.encode(text).length <= bytesMax
 }
 
-/** The bytes of a record; fresh arrays that the caller owns. */
+/** Encodes a record into new arrays that the caller owns. */
 export function encodeRecord(record: GroupRecord): KeyValue {
   if (record.kind === 'group') {
     const { groupId, group } = record
-    const key = tagged(KIND_GROUP, groupMetadataKey, 0, { group: groupId })
+    const key = encodeTagged(KIND_GROUP, groupMetadataKey, 0, { group: groupId })
     return { key, value: group === null ? null : encodeGroup(group) }
   }
   const { groupId, topic, partition, committed } = record
-  const key = tagged(KIND_OFFSET, offsetCommitKey, 0, { group: groupId, topic, partition })
+  const key = encodeTagged(KIND_OFFSET, offsetCommitKey, 0, { group: groupId, topic, partition })
   return { key, value: committed === null ? null : encodeOffset(committed) }
 }
 
 /**
- * The record behind key and value bytes; null for kinds that are not known. The bytes in it are
- * copies. Throws FormatError when the bytes do not follow their layout.
+ * Decodes a record and copies its byte fields. Returns null for an unknown kind. Throws FormatError
+ * on malformed input.
  */
 export function decodeRecord(key: Uint8Array, value: Uint8Array | null): GroupRecord | null {
   const reader = new Reader(key)
@@ -117,11 +120,11 @@ function encodeGroup(group: StoredGroup): Uint8Array {
       assignment: member.assignment,
     })),
   }
-  return tagged(GROUP_VERSION, groupMetadataValue, GROUP_VERSION, value, new Writer(1024))
+  return encodeTagged(GROUP_VERSION, groupMetadataValue, GROUP_VERSION, value, new Writer(1024))
 }
 
 function decodeGroup(groupId: string, bytes: Uint8Array): StoredGroup {
-  const value = untagged(groupMetadataValue, bytes)
+  const value = decodeVersioned(groupMetadataValue, bytes)
   return {
     groupId,
     protocolType: value.protocolType,
@@ -134,11 +137,11 @@ function decodeGroup(groupId: string, bytes: Uint8Array): StoredGroup {
       instanceId: member.groupInstanceId,
       clientId: member.clientId,
       clientHost: member.clientHost,
-      // Version 0 had none: the session timeout counted for both.
+      // Version 0 has no rebalance timeout and uses the session timeout instead.
       rebalanceTimeoutMs:
         member.rebalanceTimeout === -1 ? member.sessionTimeout : member.rebalanceTimeout,
       sessionTimeoutMs: member.sessionTimeout,
-      // Copies: they live on in the group, long after the batch's buffer is gone.
+      // Copy these, because the group outlives the batch's buffer.
       subscription: Uint8Array.from(member.subscription),
       assignment: Uint8Array.from(member.assignment),
     })),
@@ -152,7 +155,7 @@ function encodeOffset(committed: CommittedOffset): Uint8Array {
       : committed.topicId !== null
         ? OFFSET_VERSION_WITH_TOPIC_ID
         : OFFSET_VERSION
-  return tagged(version, offsetCommitValue, version, {
+  return encodeTagged(version, offsetCommitValue, version, {
     offset: committed.offset,
     leaderEpoch: committed.leaderEpoch,
     metadata: committed.metadata,
@@ -163,7 +166,7 @@ function encodeOffset(committed: CommittedOffset): Uint8Array {
 }
 
 function decodeOffset(bytes: Uint8Array): CommittedOffset {
-  const value = untagged(offsetCommitValue, bytes)
+  const value = decodeVersioned(offsetCommitValue, bytes)
   return {
     offset: value.offset,
     leaderEpoch: value.leaderEpoch,
@@ -174,11 +177,11 @@ function decodeOffset(bytes: Uint8Array): CommittedOffset {
   }
 }
 
-/** One buffer for keys and offsets, which are small; what comes out of it is a copy. */
+/** A shared buffer for keys and offset values, which are small. Results are copied out. */
 const scratch = new Writer(1024)
 
-/** An int16 (a key's kind, a value's version) and the message behind it. */
-function tagged<T>(
+/** Encodes an int16 tag (a key's kind or a value's version) followed by the message. */
+function encodeTagged<T>(
   tag: number,
   schema: Schema<T>,
   version: number,
@@ -191,7 +194,7 @@ function tagged<T>(
   return writer.copy()
 }
 
-function untagged<T>(schema: Schema<T>, bytes: Uint8Array): T {
+function decodeVersioned<T>(schema: Schema<T>, bytes: Uint8Array): T {
   const reader = new Reader(bytes)
   const version = reader.int16()
   if (version < schema.min || version > schema.max) {

@@ -1,17 +1,18 @@
-// Moves groups that lie in a partition of `__consumer_offsets` where nobody looks for them: other
-// rules or another number of partitions placed them there. Each slice is written to the right
-// partition first, and once it is durable there, the wrong one gets tombstones. Neither partition's
-// groups are served meanwhile, so a process that ends between any two steps leaves copies that are
-// equal, and the next one goes on with what still has no tombstone.
+// Moves groups that are stored in the wrong `__consumer_offsets` partition, because a different
+// hash or partition count placed them. Each slice of groups is first made durable in the target
+// partition and then tombstoned in the source.
+//
+// The groups are not served during the move. A crash between the two steps therefore leaves
+// identical copies, and the next start moves the groups that have no tombstones yet.
 import type { PartitionCoordinator } from './partition.ts'
 import type { GroupRecord } from './records.ts'
 import { recordsOf } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
-/** Records of one slice, unless a single group has more. */
+/** Target number of records per slice. A group is never split across slices. */
 const SLICE_RECORDS = 2_000
 
-/** Groups on their way from one partition to another. */
+/** Groups to move from one partition to another. */
 export interface Relocation {
   readonly from: PartitionCoordinator
   readonly to: PartitionCoordinator
@@ -19,8 +20,9 @@ export interface Relocation {
 }
 
 /**
- * Moves the groups; of an offset that both partitions have, the later commit stays. Rejects with an
- * OperatingError when one of the partitions is lost; the groups are whole then, in one or in both.
+ * Moves the groups. If both partitions have the same offset key, the later commit wins. Rejects
+ * with an OperatingError if either partition is unloaded. Each group is then still complete in at
+ * least one of them.
  */
 export async function relocate({ from, to, groups }: Relocation): Promise<void> {
   for (let at = 0; at < groups.length;) {

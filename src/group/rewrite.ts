@@ -1,35 +1,36 @@
-// Keeps a partition of `__consumer_offsets` small without a compactor. When the log holds many
-// more records than live state needs, all live state is written again, slice by slice between
-// other changes, and then the log before the first slice is let go. That is safe at any moment:
-// whatever was live when the rewrite began has, by its end, a record at or behind its beginning,
-// be it the rewritten one, a newer value or a tombstone.
+// Keeps a `__consumer_offsets` partition small without the log compactor. When most records are
+// superseded, it appends all live state again in slices, interleaved with normal writes. It then
+// trims the log up to the first slice.
+//
+// The trim is safe because every key that was live at the start has a later record by the end: the
+// rewritten value, a newer value or a tombstone.
 import type { Journal } from './journal.ts'
 import { encodeRecord } from './records.ts'
 import type { GroupRecord } from './records.ts'
 import type { Shard } from './shard.ts'
 
-/** Records of one slice: small, so that commits are not kept waiting. */
+/** Records per slice. Small slices keep commit latency low. */
 const SLICE_RECORDS = 500
 
-/** Whether a log of `records` records, of which `live` are needed, should be written again. */
-export const isWorthRewriting = (records: number, live: number, recordsMin: number): boolean =>
+/** Whether a log with `records` records, `live` of them current, is worth rewriting. */
+const isWorthRewriting = (records: number, live: number, recordsMin: number): boolean =>
   records - live >= recordsMin && records >= 4 * live
 
-/** What a rewrite needs. */
+/** Options of a rewrite. */
 export interface RewriteOptions {
   readonly shard: Shard
   readonly journal: Journal
   /** Records that were in the log when it was loaded. */
   readonly recordsBefore: number
   readonly recordsMin: number
-  /** Lets the log forget what lies before an offset. */
+  /** Allows the log to delete the records below offset `before`. */
   readonly trim: (before: number) => void
 }
 
-/** Rewrites one partition's log when that is worth it; one rewrite at a time. */
+/** Schedules and runs the rewrites of one partition's log, one at a time. */
 export class Rewrite {
   readonly #options: RewriteOptions
-  /** Records in the log, less those taken in by the journal. */
+  /** Records in the log minus the writer's enqueued total. */
   #recordsBase: number
   #isRunning = false
 
@@ -38,40 +39,40 @@ export class Rewrite {
     this.#recordsBase = options.recordsBefore
   }
 
-  /** Begins a rewrite if it is time; cheap to ask after every change. */
+  /** Starts a rewrite if one is due. Cheap enough to call after every change. */
   consider(): void {
     const { shard, recordsMin } = this.#options
-    if (isWorthRewriting(this.#records, shard.liveRecords, recordsMin)) this.#begin()
+    if (isWorthRewriting(this.#records, shard.liveRecords, recordsMin)) this.#start()
   }
 
-  /** Begins a rewrite if the next load would take half the time or less. */
+  /** Starts a rewrite after a load if it would at least halve the next load time. */
   considerLoaded(): void {
     const { shard, recordsMin } = this.#options
     const superseded = this.#records - shard.liveRecords
-    if (superseded >= shard.liveRecords && superseded >= recordsMin / 10) this.#begin()
+    if (superseded >= shard.liveRecords && superseded >= recordsMin / 10) this.#start()
   }
 
   get #records(): number {
     return this.#recordsBase + this.#options.journal.taken
   }
 
-  #begin(): void {
+  #start(): void {
     const { shard, journal } = this.#options
     if (this.#isRunning) return
     this.#isRunning = true
     this.#recordsBase = -journal.taken
-    let first = -1
+    let firstOffset = -1
     journal.markNext((offset) => {
-      first = offset
+      firstOffset = offset
     })
-    this.#slice(shard.records(), () => {
+    this.#writeSlice(shard.records(), () => {
       this.#isRunning = false
-      // With nothing live there was no slice, and the log waits for the next rewrite.
-      if (first !== -1) this.#options.trim(first)
+      // Without live records no slice was written. The next rewrite trims the log.
+      if (firstOffset !== -1) this.#options.trim(firstOffset)
     })
   }
 
-  #slice(records: Generator<GroupRecord>, done: () => void): void {
+  #writeSlice(records: Generator<GroupRecord>, done: () => void): void {
     const { journal } = this.#options
     const slice: GroupRecord[] = []
     while (slice.length < SLICE_RECORDS) {
@@ -81,6 +82,6 @@ export class Rewrite {
     }
     if (slice.length === 0) return done()
     journal.append(slice.map(encodeRecord))
-    journal.whenDurable(() => this.#slice(records, done))
+    journal.whenDurable(() => this.#writeSlice(records, done))
   }
 }

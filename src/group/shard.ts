@@ -1,8 +1,9 @@
-// The groups of one partition of `__consumer_offsets`: each with its members and its offsets. The
-// same state is reached by replaying the log, so a record is all that it takes to move it. It
-// also answers what of it is live, for rewriting the log, and what has expired. Groups that another
-// partition should keep are set aside as strays: they stay in the log until they have moved. It
-// knows nothing of requests, timers or appends.
+// The in-memory groups and offsets of one `__consumer_offsets` partition. Replaying the log
+// rebuilds the same state, so records are enough to move it. The shard lists its live records for
+// log rewrites and finds expired offsets. partition.ts handles requests, timers and appends.
+//
+// A stray is a group that belongs to another partition. Strays are not served, but they stay in the
+// log until they are relocated.
 import { assert } from '../base/assert.ts'
 import { ClassicGroup } from './classic/group.ts'
 import type { ClassicLimits, Instant, StoredGroup } from './classic/types.ts'
@@ -10,18 +11,18 @@ import { GroupOffsets } from './offsets.ts'
 import { isNewer } from './records.ts'
 import type { GroupRecord } from './records.ts'
 
-/** One group with all that belongs to it. */
+/** A group with its offsets. */
 export interface GroupEntry {
   readonly groupId: string
   group: ClassicGroup
   readonly offsets: GroupOffsets
-  /** The group as the log last got it; null if the log has no record of it. */
+  /** The group's last logged state, or null if the log has no group record. */
   stored: StoredGroup | null
 }
 
 /**
- * What keeps an empty group that has lost its last offset by other means than age. It goes with the
- * next round of `expire`, as in Kafka, so that tools that delete offsets still find the group.
+ * A record that keeps an empty group alive after its last offset is deleted. As in Kafka, tools
+ * that delete offsets can then still find the group. The next `expire` removes it.
  */
 export const keptGroup = (groupId: string): GroupRecord & { readonly kind: 'group' } => ({
   kind: 'group',
@@ -42,33 +43,33 @@ export class Shard {
   readonly #limits: ClassicLimits
   readonly #entries = new Map<string, GroupEntry>()
   readonly #strays = new Map<string, GroupEntry>()
-  /** Of groups and strays together. */
-  #offsets = 0
+  /** Number of offsets, including those of strays. */
+  #offsetCount = 0
 
   constructor(limits: ClassicLimits) {
     this.#limits = limits
   }
 
-  /** How many groups there are. */
+  /** Number of groups, excluding strays. */
   get size(): number {
     return this.#entries.size
   }
 
-  /** Records that a log with nothing superseded would have, roughly. */
+  /** Approximate number of records in a fully compacted log. */
   get liveRecords(): number {
-    return this.#entries.size + this.#strays.size + this.#offsets
+    return this.#entries.size + this.#strays.size + this.#offsetCount
   }
 
   get strayCount(): number {
     return this.#strays.size
   }
 
-  /** Groups that another partition should keep; nobody is served from them. */
+  /** The groups that belong to another partition. */
   strays(): IterableIterator<GroupEntry> {
     return this.#strays.values()
   }
 
-  /** Sets every group aside that does not belong here. Before `activate`. */
+  /** Marks the groups that fail `belongs` as strays. Call it before `activate`. */
   setAside(belongs: (groupId: string) => boolean): void {
     for (const entry of this.#entries.values()) {
       if (belongs(entry.groupId)) continue
@@ -77,22 +78,22 @@ export class Shard {
     }
   }
 
-  /** Forgets a stray; what it still has in the log needs tombstones, see `tombstones`. */
+  /** Removes a stray from memory. The caller must write its `tombstones`. */
   removeStray(entry: GroupEntry): void {
-    assert(this.#strays.get(entry.groupId) === entry, 'Shard removes a stray it does not have')
-    this.#offsets -= entry.offsets.size
+    assert(this.#strays.get(entry.groupId) === entry, 'Cannot remove an unknown stray')
+    this.#offsetCount -= entry.offsets.size
     this.#strays.delete(entry.groupId)
   }
 
-  /** Follows a record of another partition, unless what is here is as new. Before `activate`. */
+  /** Applies a relocated record if it is newer than the local one. Call it before `activate`. */
   adopt(record: GroupRecord): boolean {
-    const known = this.#entries.get(record.groupId)
+    const existing = this.#entries.get(record.groupId)
     const isNew =
       record.kind === 'group'
-        ? isNewer(record, { ...record, group: known?.stored ?? null })
+        ? isNewer(record, { ...record, group: existing?.stored ?? null })
         : isNewer(record, {
             ...record,
-            committed: known?.offsets.get(record.topic, record.partition) ?? null,
+            committed: existing?.offsets.get(record.topic, record.partition) ?? null,
           })
     if (isNew) this.apply(record)
     return isNew
@@ -106,7 +107,7 @@ export class Shard {
     return this.#entries.values()
   }
 
-  /** The group of that name, made if need be: empty and without a protocol. */
+  /** Returns the group, creating an empty one without a protocol if needed. */
   obtain(groupId: string): GroupEntry {
     let entry = this.#entries.get(groupId)
     if (entry === undefined) {
@@ -117,14 +118,14 @@ export class Shard {
     return entry
   }
 
-  /** Forgets a group; what it still has in the log needs tombstones, see `tombstones`. */
+  /** Removes a group from memory. The caller must write its `tombstones`. */
   remove(entry: GroupEntry): void {
-    assert(this.#entries.get(entry.groupId) === entry, 'Shard removes a group it does not have')
-    this.#offsets -= entry.offsets.size
+    assert(this.#entries.get(entry.groupId) === entry, 'Cannot remove an unknown group')
+    this.#offsetCount -= entry.offsets.size
     this.#entries.delete(entry.groupId)
   }
 
-  /** Follows one record, live or replayed. Members are not rebuilt before `activate`. */
+  /** Applies a live or replayed record. Members are rebuilt only by `activate`. */
   apply(record: GroupRecord): void {
     if (record.kind === 'group') {
       const entry = this.obtain(record.groupId)
@@ -136,7 +137,7 @@ export class Shard {
     if (committed === null) {
       const entry = this.#entries.get(groupId)
       if (entry?.offsets.delete(topic, partition) !== true) return
-      this.#offsets--
+      this.#offsetCount--
       if (entry.offsets.size === 0 && entry.stored === null && entry.group.isVacant) {
         this.remove(entry)
       }
@@ -145,10 +146,10 @@ export class Shard {
     const entry = this.obtain(groupId)
     const before = entry.offsets.size
     entry.offsets.set(topic, partition, committed)
-    this.#offsets += entry.offsets.size - before
+    this.#offsetCount += entry.offsets.size - before
   }
 
-  /** After the last replayed record: every group goes on as it was stored, from `at`. */
+  /** Restores every group from its stored state after replay. Sessions start at `at`. */
   activate(at: Instant): void {
     for (const entry of this.#entries.values()) {
       if (entry.stored === null) continue
@@ -161,7 +162,7 @@ export class Shard {
     for (const groups of [this.#entries, this.#strays]) {
       for (const entry of groups.values()) {
         for (const record of recordsOf(entry)) {
-          // Removed since the record before: its tombstones must stay the last word.
+          // The group was removed during iteration. No record may follow its tombstones.
           if (groups.get(entry.groupId) !== entry) break
           yield record
         }
@@ -169,7 +170,7 @@ export class Shard {
     }
   }
 
-  /** What makes the log forget a group: a tombstone for each thing it has there. */
+  /** Returns a tombstone for each of the group's keys in the log. */
   tombstones(entry: GroupEntry): GroupRecord[] {
     const { groupId } = entry
     const records: GroupRecord[] = []
@@ -183,8 +184,8 @@ export class Shard {
   }
 
   /**
-   * Forgets the offsets that have expired at wall time `nowMs`, and groups that have nothing left;
-   * returns the tombstones to write [O8].
+   * Removes the offsets that have expired at wall time `nowMs`, and the groups left without offsets
+   * or members. Returns the tombstones to write [O8].
    */
   expire(nowMs: number, retentionMs: number): GroupRecord[] {
     const records: GroupRecord[] = []
@@ -193,7 +194,7 @@ export class Shard {
       for (const { topic, partition } of offsets.expired(group, nowMs, retentionMs)) {
         records.push({ kind: 'offset', groupId, topic, partition, committed: null })
         offsets.delete(topic, partition)
-        this.#offsets--
+        this.#offsetCount--
       }
       if (offsets.size > 0 || !group.isVacant) continue
       for (const tombstone of this.tombstones(entry)) records.push(tombstone)
@@ -202,7 +203,7 @@ export class Shard {
     return records
   }
 
-  /** Forgets all offsets of deleted topics; returns the tombstones to write. */
+  /** Removes all offsets of the given topics. Returns the records to write. */
   forgetTopics(topics: ReadonlySet<string>): GroupRecord[] {
     const records: GroupRecord[] = []
     for (const entry of this.#entries.values()) {
@@ -212,19 +213,19 @@ export class Shard {
         for (const partition of offsets.partitionsOf(topic)) {
           records.push({ kind: 'offset', groupId, topic, partition, committed: null })
           offsets.delete(topic, partition)
-          this.#offsets--
+          this.#offsetCount--
         }
       }
       if (before === 0 || offsets.size > 0 || entry.stored !== null) continue
-      const kept = keptGroup(groupId)
-      entry.stored = kept.group
-      records.push(kept)
+      const placeholder = keptGroup(groupId)
+      entry.stored = placeholder.group
+      records.push(placeholder)
     }
     return records
   }
 }
 
-/** All that a group has in the log. */
+/** Yields a group's live records. */
 export function* recordsOf(entry: GroupEntry): Generator<GroupRecord, void, undefined> {
   const { groupId, stored, offsets } = entry
   if (stored !== null) yield { kind: 'group', groupId, group: stored }

@@ -1,7 +1,7 @@
-// The requests of the classic group protocol against one group: for each state, what a JoinGroup,
-// SyncGroup, Heartbeat, LeaveGroup or commit means and which code it gets. A pure state machine:
-// an event goes in, effects come out; deadlines are asked for (`earliestMs`) and fed back by
-// `expire`. How generations follow each other, and the legal transitions: rebalance.ts.
+// Handles the classic protocol's requests for one group: JoinGroup, SyncGroup, Heartbeat,
+// LeaveGroup and the membership check of OffsetCommit. Each method validates a request, drives the
+// state machine in rebalance.ts and returns the resulting effects. The code has no I/O or timers.
+// The caller reads `earliestMs` and calls `expire` at that time.
 import { assert, must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { Rebalance } from './rebalance.ts'
@@ -21,18 +21,18 @@ import type {
 } from './types.ts'
 import { describeGroup, joinReplyOf, storedForm, syncReplyOf } from './views.ts'
 
-/** A static member's new id on its way to the log. */
+/** A static member's new id that is being persisted. */
 interface Replacement {
   readonly memberId: string
   readonly ticket: number
   readonly canSkipAssignment: boolean
-  /** The leader before: older clients must not take themselves for it. */
+  /** The previous leader id. Older clients receive it so that they do not act as leader. */
   readonly leaderBefore: string
 }
 
 type Effects = readonly GroupEffect[]
 
-/** One classic group. Methods take effect at once and return what has to be done, in order. */
+/** A classic group. Methods change state immediately and return effects to run in order. */
 export class ClassicGroup {
   readonly #core: Rebalance
   readonly #limits: ClassicLimits
@@ -43,7 +43,7 @@ export class ClassicGroup {
     this.#limits = limits
   }
 
-  /** The group as it was stored: nobody has to rejoin, every session begins anew [G20]. */
+  /** Restores a stored group. Members get new sessions and need not rejoin [G20]. */
   static restore(stored: StoredGroup, limits: ClassicLimits, at: Instant): ClassicGroup {
     const group = new ClassicGroup(stored.groupId, limits)
     const members = stored.members.map((member) => restoredMember(member, stored.protocol))
@@ -59,12 +59,12 @@ export class ClassicGroup {
     return this.#core.generation
   }
 
-  /** null for a simple group: one that only stores offsets. */
+  /** Null for a simple group, which only stores offsets. */
   get protocolType(): string | null {
     return this.#core.protocolType
   }
 
-  /** Topics its members read; null when the coordinator cannot know. */
+  /** The subscribed topics, or null if the subscriptions cannot be parsed. */
   get topics(): ReadonlySet<string> | null {
     return this.#core.topics
   }
@@ -78,25 +78,25 @@ export class ClassicGroup {
     return this.#core.stateTimestampMs
   }
 
-  /** Whether nobody is in it nor on the way to it. */
+  /** Whether the group has no members and no pending members. */
   get isVacant(): boolean {
     return this.state === 'Empty' && this.#core.roster.pending.size === 0
   }
 
-  /** Monotonic moment before which `expire` has nothing to do; Infinity for never. */
+  /** The monotonic time at which to call `expire` next, or Infinity. */
   get earliestMs(): number {
     return this.#core.earliestMs
   }
 
-  /** Answers the JoinGroup now or parks it until the joining phase ends. */
+  /** Handles a JoinGroup. The response may be delayed until the join phase ends. */
   join(event: JoinEvent): Effects {
-    if (!this.#hasRoom(event)) this.#turnAway(event)
+    if (!this.#hasRoom(event)) this.#rejectGroupFull(event)
     else if (event.memberId === '') this.#joinNew(event)
     else this.#joinKnown(event)
     return this.#core.take()
   }
 
-  /** Answers the SyncGroup now or parks it until the leader's assignment is durable. */
+  /** Handles a SyncGroup. The response may be delayed until the assignment is durable. */
   sync(event: SyncEvent): Effects {
     const code = this.#checkSync(event)
     if (code === ErrorCode.NONE) this.#acceptSync(event)
@@ -104,24 +104,24 @@ export class ClassicGroup {
     return this.#core.take()
   }
 
-  /** The code for a Heartbeat; renews the session if there is one [G10]. */
-  heartbeat(who: MemberIdentity, generation: number, at: Instant): number {
+  /** Handles a Heartbeat and returns its error code. Renews a valid member's session [G10]. */
+  heartbeat(identity: MemberIdentity, generation: number, at: Instant): number {
     const core = this.#core
     if (core.state === 'Dead') return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    const code = core.roster.check(who)
+    const code = core.roster.check(identity)
     if (code !== ErrorCode.NONE) return code
     if (generation !== core.generation) return ErrorCode.ILLEGAL_GENERATION
-    this.#renew(who.memberId, at)
+    this.#renewSession(identity.memberId, at)
     if (core.state === 'PreparingRebalance') return ErrorCode.REBALANCE_IN_PROGRESS
     return ErrorCode.NONE
   }
 
-  /** Removes members by id, or static ones by instance id alone; one code for each [G13]. */
+  /** Removes members by member id or by instance id alone. Returns one code each [G13]. */
   leave(
     leaving: readonly MemberIdentity[],
     at: Instant,
   ): { readonly codes: readonly number[]; readonly effects: Effects } {
-    const codes = leaving.map((who) => this.#leaveOne(who, at))
+    const codes = leaving.map((identity) => this.#leaveOne(identity, at))
     if (codes.includes(ErrorCode.NONE)) {
       if (this.state === 'Stable' || this.state === 'CompletingRebalance') this.#core.prepare(at)
       else this.#core.completeIfAllJoined(at)
@@ -129,9 +129,9 @@ export class ClassicGroup {
     return { codes, effects: this.#core.take() }
   }
 
-  /** The code for an offset commit by `who`; renews the session [G15, O2, O3]. */
+  /** Validates an offset commit and returns its error code. Renews the session [G15, O2, O3]. */
   checkCommit(
-    who: MemberIdentity,
+    identity: MemberIdentity,
     generation: number,
     at: Instant,
     isTransactional: boolean,
@@ -139,29 +139,29 @@ export class ClassicGroup {
     const core = this.#core
     if (core.state === 'Dead') return ErrorCode.COORDINATOR_NOT_AVAILABLE
     if (generation < 0 && core.state === 'Empty') return ErrorCode.NONE
-    if (generation >= 0 || who.memberId !== '' || who.instanceId !== null) {
-      const code = core.roster.check(who)
+    if (generation >= 0 || identity.memberId !== '' || identity.instanceId !== null) {
+      const code = core.roster.check(identity)
       if (code !== ErrorCode.NONE) return code
       if (generation !== core.generation) return ErrorCode.ILLEGAL_GENERATION
     } else if (!isTransactional) return ErrorCode.UNKNOWN_MEMBER_ID
     if (isTransactional) return ErrorCode.NONE
     if (core.state === 'CompletingRebalance') return ErrorCode.REBALANCE_IN_PROGRESS
-    this.#renew(who.memberId, at)
+    this.#renewSession(identity.memberId, at)
     return ErrorCode.NONE
   }
 
-  /** Does what is due at `at`. Calling it early is harmless. */
+  /** Processes the deadlines that have passed. Calling it early is harmless. */
   expire(at: Instant): Effects {
     this.#core.expire(at)
     return this.#core.take()
   }
 
-  /** The coordinator itself slept for `byMs`: nobody is to blame for what passed meanwhile. */
+  /** Extends all deadlines after a coordinator stall, so that the stall expires no member. */
   forgive(byMs: number, at: Instant): void {
     this.#core.forgive(byMs, at)
   }
 
-  /** The store effect with this token is durable. */
+  /** Reports that the store effect with this token is durable. */
   stored(token: number, at: Instant): Effects {
     const replacement = this.#replacements.get(token)
     if (replacement === undefined) this.#core.assigned(token, at)
@@ -172,7 +172,7 @@ export class ClassicGroup {
     return this.#core.take()
   }
 
-  /** The store effect with this token can never be durable: it is too large, say. */
+  /** Reports that a store effect failed permanently, for example because it is too large. */
   storeRefused(token: number, code: number, at: Instant): Effects {
     const replacement = this.#replacements.get(token)
     this.#replacements.delete(token)
@@ -181,14 +181,14 @@ export class ClassicGroup {
     return this.#core.take()
   }
 
-  /** Ends the group; all requests that wait are answered with `code`. */
+  /** Marks the group Dead and fails all pending requests with `code`. */
   end(code: number, at: Instant): Effects {
     this.#core.end(code, at)
     this.#replacements.clear()
     return this.#core.take()
   }
 
-  /** The group as it would be stored now. */
+  /** Returns the current state in its stored form. */
   toStored(): StoredGroup {
     return storedForm(this.#core, null)
   }
@@ -200,18 +200,18 @@ export class ClassicGroup {
   #hasRoom(event: JoinEvent): boolean {
     const { state, roster } = this.#core
     if (state === 'Empty' || state === 'Dead') return true
-    // A restarting static member replaces itself, so that it needs no room.
+    // A restarting static member replaces itself, so it does not grow the group.
     const owner = event.instanceId === null ? undefined : roster.ownerOf(event.instanceId)
     const known = roster.get(event.memberId === '' ? (owner ?? '') : event.memberId)
     if (state !== 'PreparingRebalance') {
       return known !== undefined || roster.size < this.#limits.membersMax
     }
-    // Who waits already is in; the last to rejoin a group that was shrunk are sent away.
+    // Members that have rejoined stay. If the limit was lowered, the last to rejoin are rejected.
     if (known !== undefined && known.joinTicket !== null) return true
     return roster.awaiting < this.#limits.membersMax
   }
 
-  #turnAway(event: JoinEvent): void {
+  #rejectGroupFull(event: JoinEvent): void {
     const member = this.#core.roster.get(event.memberId)
     const code = ErrorCode.GROUP_MAX_SIZE_REACHED
     if (member === undefined) this.#core.roster.remove(event.memberId)
@@ -225,9 +225,9 @@ export class ClassicGroup {
     const code = this.#checkProtocols(event)
     if (code !== ErrorCode.NONE) return core.joined(event.ticket, joinFailed(code, ''))
     const owner = event.instanceId === null ? undefined : core.roster.ownerOf(event.instanceId)
-    if (owner !== undefined) return this.#replace(owner, event)
+    if (owner !== undefined) return this.#replaceStaticMember(owner, event)
     if (event.instanceId !== null || !event.memberIdRequired) {
-      return this.#admit(event.freshMemberId, event)
+      return this.#addMember(event.freshMemberId, event)
     }
     if (core.roster.pending.size >= this.#limits.pendingJoinsMax) {
       const full = joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, '')
@@ -242,17 +242,18 @@ export class ClassicGroup {
     const code = this.#checkProtocols(event)
     if (code !== ErrorCode.NONE) return core.joined(event.ticket, joinFailed(code, event.memberId))
     if (core.roster.pending.has(event.memberId) && event.instanceId === null) {
-      return this.#admit(event.memberId, event)
+      return this.#addMember(event.memberId, event)
     }
-    const who = core.roster.check(event)
-    if (who !== ErrorCode.NONE) return core.joined(event.ticket, joinFailed(who, event.memberId))
-    const member = must(core.roster.get(event.memberId), 'ClassicGroup checked a member away')
+    const memberCode = core.roster.check(event)
+    if (memberCode !== ErrorCode.NONE)
+      return core.joined(event.ticket, joinFailed(memberCode, event.memberId))
+    const member = must(core.roster.get(event.memberId), 'Validated member is missing')
     const isSame = sameProtocols(member.protocols, event.protocols)
     const isLeader = core.roster.leader === member.id
-    // The answer was lost, or a follower asks for nothing new: the generation stands [G7, G8].
-    const stands =
+    // A retry after a lost response, or an unchanged follower, needs no rebalance [G7, G8].
+    const keepsGeneration =
       isSame && (core.state === 'CompletingRebalance' || (core.state === 'Stable' && !isLeader))
-    if (stands && member.joinTicket === null) {
+    if (keepsGeneration && member.joinTicket === null) {
       core.touch(member, event.at)
       return core.joined(event.ticket, joinReplyOf(core, member))
     }
@@ -261,7 +262,7 @@ export class ClassicGroup {
     core.prepareOrComplete(event.at)
   }
 
-  #admit(memberId: string, event: JoinEvent): void {
+  #addMember(memberId: string, event: JoinEvent): void {
     const member: Member = {
       id: memberId,
       instanceId: event.instanceId,
@@ -280,10 +281,10 @@ export class ClassicGroup {
     this.#core.admit(member, event.protocolType, event.at)
   }
 
-  /** A static member came back without its id: the old id is fenced from here on [G12]. */
-  #replace(oldId: string, event: JoinEvent): void {
+  /** Gives a restarted static member a new member id and fences the old one [G12]. */
+  #replaceStaticMember(oldId: string, event: JoinEvent): void {
     const core = this.#core
-    const old = must(core.roster.get(oldId), 'ClassicGroup maps an instance to nobody')
+    const old = must(core.roster.get(oldId), 'Instance id maps to a missing member')
     const leaderBefore = core.roster.leader ?? ''
     core.replyJoin(old, joinFailed(ErrorCode.FENCED_INSTANCE_ID, oldId), event.at)
     core.replySync(old, syncFailed(ErrorCode.FENCED_INSTANCE_ID), event.at)
@@ -297,15 +298,15 @@ export class ClassicGroup {
       this.#replacements.set(core.store(null), replacement)
       return
     }
-    // While the leader assigns, it may know the old id only: everybody joins again.
-    assert(core.state !== 'Empty', 'ClassicGroup has a static member in an empty group')
+    // The leader may be computing an assignment for the old id, so all members must rejoin.
+    assert(core.state !== 'Empty', 'Empty group has a static member')
     core.prepareOrComplete(event.at)
   }
 
   #finishReplacement(replacement: Replacement, at: Instant): void {
     const core = this.#core
     const member = core.roster.get(replacement.memberId)
-    // Gone, answered, or part of a rebalance that began meanwhile and will answer it.
+    // Skip if the member left or got its response. A new rebalance sends the response itself.
     if (member === undefined || member.joinTicket !== replacement.ticket) return
     if (core.state !== 'Stable') return
     const reply = joinReplyOf(core, member)
@@ -319,7 +320,7 @@ export class ClassicGroup {
 
   #park(member: Member, ticket: number): void {
     const displaced = this.#core.roster.park(member, ticket)
-    // An older request of the same member, sent over a connection that broke: it lost its place.
+    // Fail the member's earlier JoinGroup, which was probably sent on a broken connection.
     const code = ErrorCode.REBALANCE_IN_PROGRESS
     if (displaced !== null) this.#core.joined(displaced, joinFailed(code, member.id))
   }
@@ -327,11 +328,11 @@ export class ClassicGroup {
   #checkProtocols(event: JoinEvent): number {
     const core = this.#core
     if (core.state === 'Dead') return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    const fits =
+    const isCompatible =
       core.state === 'Empty'
         ? event.protocolType !== '' && event.protocols.length > 0
         : event.protocolType === core.protocolType && core.roster.supports(event.protocols)
-    return fits ? ErrorCode.NONE : ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+    return isCompatible ? ErrorCode.NONE : ErrorCode.INCONSISTENT_GROUP_PROTOCOL
   }
 
   #checkSync(event: SyncEvent): number {
@@ -341,53 +342,54 @@ export class ClassicGroup {
     if (code !== ErrorCode.NONE) return code
     if (event.generation !== core.generation) return ErrorCode.ILLEGAL_GENERATION
     const isOtherType = event.protocolType !== null && event.protocolType !== core.protocolType
-    const isOther = event.protocol !== null && event.protocol !== core.protocol
-    if (isOtherType || isOther) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
+    const isOtherProtocol = event.protocol !== null && event.protocol !== core.protocol
+    if (isOtherType || isOtherProtocol) return ErrorCode.INCONSISTENT_GROUP_PROTOCOL
     if (core.state === 'PreparingRebalance') return ErrorCode.REBALANCE_IN_PROGRESS
     return ErrorCode.NONE
   }
 
   #acceptSync(event: SyncEvent): void {
     const core = this.#core
-    const member = must(core.roster.get(event.memberId), 'ClassicGroup checked a member away')
+    const member = must(core.roster.get(event.memberId), 'Validated member is missing')
     core.hasSynced(member)
     if (core.state === 'Stable') {
       core.touch(member, event.at)
       return core.synced(event.ticket, syncReplyOf(core, member))
     }
-    assert(core.state === 'CompletingRebalance', 'ClassicGroup takes a sync outside its states')
+    assert(core.state === 'CompletingRebalance', 'SyncGroup accepted in an invalid state')
     if (member.syncTicket !== null) {
       core.synced(member.syncTicket, syncFailed(ErrorCode.REBALANCE_IN_PROGRESS))
     }
     member.syncTicket = event.ticket
-    // A leader that asks twice waits for its first assignment: a second one could differ.
+    // If the leader retries, keep its first assignment. The second one could differ.
     if (core.roster.leader !== member.id || core.isAssigning) return
     core.assign(event.assignments)
   }
 
-  #leaveOne(who: MemberIdentity, at: Instant): number {
+  #leaveOne(identity: MemberIdentity, at: Instant): number {
     const core = this.#core
     if (core.state === 'Dead') return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    if (who.memberId === '') {
-      const owner = who.instanceId === null ? undefined : core.roster.ownerOf(who.instanceId)
+    if (identity.memberId === '') {
+      const owner =
+        identity.instanceId === null ? undefined : core.roster.ownerOf(identity.instanceId)
       const member = owner === undefined ? undefined : core.roster.get(owner)
       if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
       core.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
       return ErrorCode.NONE
     }
-    if (core.roster.pending.has(who.memberId)) {
-      core.roster.remove(who.memberId)
+    if (core.roster.pending.has(identity.memberId)) {
+      core.roster.remove(identity.memberId)
       return ErrorCode.NONE
     }
-    const code = core.roster.check(who)
-    const member = core.roster.get(who.memberId)
+    const code = core.roster.check(identity)
+    const member = core.roster.get(identity.memberId)
     if (code === ErrorCode.NONE && member !== undefined) {
       core.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
     }
     return code
   }
 
-  #renew(memberId: string, at: Instant): void {
+  #renewSession(memberId: string, at: Instant): void {
     const member = this.#core.roster.get(memberId)
     if (member !== undefined) this.#core.touch(member, at)
   }

@@ -1,14 +1,14 @@
-// How a classic group moves from one generation to the next. Legal transitions, and why:
+// The state machine that takes a classic group from one generation to the next:
 //
-//   Empty → PreparingRebalance                a first member joins
-//   Stable, CompletingRebalance → PreparingRebalance   members come, go or change
-//   PreparingRebalance → CompletingRebalance  all known members joined, or time is up
-//   PreparingRebalance → Empty                nobody is left
-//   CompletingRebalance → Stable              the leader's assignment is durable
-//   any → Dead                                deleted, or led by another broker now
+//   Empty → PreparingRebalance                         the first member joins
+//   Stable, CompletingRebalance → PreparingRebalance   a member joins, leaves or changes
+//   PreparingRebalance → CompletingRebalance           all members rejoined, or timeout
+//   PreparingRebalance → Empty                         no members remain
+//   CompletingRebalance → Stable                       the leader's assignment is durable
+//   any → Dead                                         deleted, or the coordinator moved
 //
-// It owns the deadlines and answers the requests that wait. It does not know which request led
-// to a step: that is group.ts.
+// It owns the deadlines and builds the responses to pending requests. group.ts validates each
+// request before it calls this class.
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { isWaiting, Roster } from './roster.ts'
@@ -26,7 +26,7 @@ import type {
 import { joinedMembers, joinReplyOf, storedForm, syncReplyOf } from './views.ts'
 import { CONSUMER_PROTOCOL_TYPE, unionOfTopics } from './subscription.ts'
 
-const PREVIOUS: Readonly<Record<GroupState, readonly GroupState[]>> = {
+const VALID_PREVIOUS_STATES: Readonly<Record<GroupState, readonly GroupState[]>> = {
   Empty: ['PreparingRebalance'],
   PreparingRebalance: ['Empty', 'Stable', 'CompletingRebalance'],
   CompletingRebalance: ['PreparingRebalance'],
@@ -36,7 +36,7 @@ const PREVIOUS: Readonly<Record<GroupState, readonly GroupState[]>> = {
 
 const NEVER = Number.POSITIVE_INFINITY
 
-/** The heart of one classic group. Effects pile up until `take`. */
+/** The rebalance state of one classic group. Effects accumulate until `takeEffects`. */
 export class Rebalance {
   readonly groupId: string
   readonly roster: Roster = new Roster()
@@ -50,15 +50,15 @@ export class Rebalance {
   #stateTimestampMs = -1
   #joinDeadlineMs = NEVER
   #syncDeadlineMs = NEVER
-  /** While the first rebalance waits for more members. */
+  /** Set while the initial rebalance waits for more members. */
   #initial: { readonly delayMs: number; readonly remainingMs: number } | null = null
-  /** Whether a member came while the first rebalance waited. */
-  #grew = false
+  /** Whether a member joined during the current initial delay. */
+  #newMemberAdded = false
   /** The assignment that is being made durable. */
   #assigning: { token: number; assignments: ReadonlyMap<string, Uint8Array> } | null = null
-  /** Members that were told of this generation and have not synchronised. */
-  #owing = 0
-  #tokens = 0
+  /** Number of members that joined this generation and have not sent SyncGroup. */
+  #unsyncedCount = 0
+  #lastToken = 0
   #earliestMs = NEVER
   #effects: GroupEffect[] = []
 
@@ -83,7 +83,7 @@ export class Rebalance {
     return this.#protocol
   }
 
-  /** Topics its members subscribe to; null when the coordinator cannot know. */
+  /** The subscribed topics, or null if the subscriptions cannot be parsed. */
   get topics(): ReadonlySet<string> | null {
     return this.#topics
   }
@@ -93,26 +93,26 @@ export class Rebalance {
     return this.#stateTimestampMs
   }
 
-  /** No deadline passes before this moment; there may be none at it. Infinity without any. */
+  /** A lower bound on the next deadline, or Infinity if there is none. */
   get earliestMs(): number {
     return this.#earliestMs
   }
 
-  /** Whether the leader's assignment is on its way to the log. */
+  /** Whether the leader's assignment is being persisted. */
   get isAssigning(): boolean {
     return this.#assigning !== null
   }
 
-  /** Hands over what has to be done since the last call. */
+  /** Returns and clears the accumulated effects. */
   take(): readonly GroupEffect[] {
     const effects = this.#effects
     if (effects.length > 0) this.#effects = []
     return effects
   }
 
-  /** Takes over what was stored: the group goes on where it was, with a fresh session for all. */
+  /** Restores the stored state and starts a new session for every member. */
   restore(stored: StoredGroup, at: Instant, members: readonly Member[]): void {
-    assert(this.#stateTimestampMs === -1, 'Rebalance restores a group that is in use')
+    assert(this.#stateTimestampMs === -1, 'Cannot restore a group that is in use')
     this.#state = members.length === 0 ? 'Empty' : 'Stable'
     this.#previous = this.#state
     this.#generation = stored.generation
@@ -127,17 +127,17 @@ export class Rebalance {
     this.#topics = this.#subscriptions()
   }
 
-  /** Whether a rebalance may begin: not while one is preparing, not when dead. */
+  /** Whether the current state allows a new rebalance. */
   get canPrepare(): boolean {
-    return PREVIOUS.PreparingRebalance.includes(this.#state)
+    return VALID_PREVIOUS_STATES.PreparingRebalance.includes(this.#state)
   }
 
-  /** Adds a member whose JoinGroup waits, and goes on from there. */
+  /** Adds a member with a pending JoinGroup, then starts or advances the rebalance. */
   admit(member: Member, protocolType: string, at: Instant): void {
-    assert(member.joinTicket !== null, 'Rebalance admits a member that waits for nothing')
+    assert(member.joinTicket !== null, 'New member has no pending JoinGroup')
     if (this.roster.size === 0) this.#protocolType = protocolType
-    assert(this.#protocolType === protocolType, 'Rebalance admits a member of another type')
-    if (this.#initial !== null) this.#grew = true
+    assert(this.#protocolType === protocolType, 'New member has a different protocol type')
+    if (this.#initial !== null) this.#newMemberAdded = true
     this.roster.add(member)
     this.setDeadline(member, at.monotonicMs + this.#limits.newMemberJoinTimeoutMs)
     this.prepareOrComplete(at)
@@ -148,12 +148,12 @@ export class Rebalance {
     else this.completeIfAllJoined(at)
   }
 
-  /** Begins a rebalance. Members that wait for an assignment are sent back to join. */
+  /** Starts a rebalance. Pending SyncGroup requests fail, so those members rejoin. */
   prepare(at: Instant): void {
     const isInitial = this.#state === 'Empty'
     this.#assigning = null
     this.#syncDeadlineMs = NEVER
-    this.#owing = 0
+    this.#unsyncedCount = 0
     for (const member of this.roster.values()) {
       member.owesSync = false
       if (this.#state !== 'CompletingRebalance') continue
@@ -162,51 +162,51 @@ export class Rebalance {
     }
     this.#transition('PreparingRebalance', at)
     if (!isInitial) {
-      if (this.roster.allJoined) this.#complete(at)
+      if (this.roster.allJoined) this.#completeJoin(at)
       else this.#setJoinDeadline(at.monotonicMs + this.roster.rebalanceTimeoutMs())
       return
     }
     const delayMs = this.#limits.initialDelayMs
     const remainingMs = Math.max(this.roster.rebalanceTimeoutMs() - delayMs, 0)
     this.#initial = { delayMs, remainingMs }
-    this.#grew = false
+    this.#newMemberAdded = false
     this.#setJoinDeadline(at.monotonicMs + delayMs)
   }
 
-  /** Ends the joining phase if nobody is missing; the first rebalance waits its time. */
+  /** Ends the join phase if all members have joined. The initial delay is never cut short. */
   completeIfAllJoined(at: Instant): void {
     if (this.#state !== 'PreparingRebalance' || this.#previous === 'Empty') return
-    if (this.roster.allJoined) this.#complete(at)
+    if (this.roster.allJoined) this.#completeJoin(at)
   }
 
-  /** Answers a member's waiting requests with `code` and removes it; the caller goes on. */
+  /** Fails a member's pending requests and removes it. The caller advances the rebalance. */
   expel(member: Member, code: number, at: Instant): void {
     this.replyJoin(member, joinFailed(code, ''), at)
     this.replySync(member, syncFailed(code), at)
-    if (member.owesSync) this.#owing--
+    if (member.owesSync) this.#unsyncedCount--
     this.roster.remove(member.id)
   }
 
-  /** The moment at which `member` counts as gone. */
+  /** Sets the time at which the member's session expires. */
   setDeadline(member: Member, deadlineMs: number): void {
     member.deadlineMs = deadlineMs
     if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs
   }
 
-  /** A sign of life: a full session from now. */
+  /** Restarts the member's session timeout. */
   touch(member: Member, at: Instant): void {
     this.setDeadline(member, at.monotonicMs + member.sessionTimeoutMs)
   }
 
-  /** Remembers an id that was handed out until `deadlineMs`. */
+  /** Reserves a newly issued member id until `deadlineMs`. */
   expect(memberId: string, deadlineMs: number): void {
     this.roster.pending.set(memberId, deadlineMs)
     if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs
   }
 
-  /** The coordinator slept for `byMs`: deadlines move, and every member has a full session. */
+  /** Extends all deadlines by `byMs` after a stall. Each member gets at least a full session. */
   forgive(byMs: number, at: Instant): void {
-    assert(byMs >= 0, 'Rebalance shortens its deadlines')
+    assert(byMs >= 0, 'Deadline extension must not be negative')
     for (const [id, dueMs] of this.roster.pending) this.roster.pending.set(id, dueMs + byMs)
     for (const member of this.roster.values()) {
       const session = at.monotonicMs + member.sessionTimeoutMs
@@ -214,37 +214,37 @@ export class Rebalance {
     }
     this.#joinDeadlineMs += byMs
     this.#syncDeadlineMs += byMs
-    this.#findEarliest()
+    this.#updateEarliest()
   }
 
-  /** Does what is due: sessions first, then the joining phase, then missing syncs. */
+  /** Processes expired deadlines in order: sessions, the join phase, the sync phase. */
   expire(at: Instant): void {
     if (this.#state === 'Dead') return
     this.#expireMembers(at)
-    if (this.#joinDeadlineMs <= at.monotonicMs) this.#joinTimeIsUp(at)
-    if (this.#syncDeadlineMs <= at.monotonicMs) this.#syncTimeIsUp(at)
-    this.#findEarliest()
+    if (this.#joinDeadlineMs <= at.monotonicMs) this.#onJoinTimeout(at)
+    if (this.#syncDeadlineMs <= at.monotonicMs) this.#onSyncTimeout(at)
+    this.#updateEarliest()
   }
 
-  /** What has to be durable before the members may work by `assignments`. */
+  /** Starts persisting the leader's assignments. Members receive them once they are durable. */
   assign(assignments: ReadonlyMap<string, Uint8Array>): void {
-    assert(this.#state === 'CompletingRebalance', 'Rebalance assigns outside its state')
-    assert(this.#assigning === null, 'Rebalance assigns twice in one generation')
+    assert(this.#state === 'CompletingRebalance', 'Assignment received in an invalid state')
+    assert(this.#assigning === null, 'Generation already has an assignment')
     this.#assigning = { token: this.store(assignments), assignments }
   }
 
-  /** Emits a store of the group as it is, with `assignments` in place of the members' own. */
+  /** Emits a store effect and returns its token. `assignments` overrides the current ones. */
   store(assignments: ReadonlyMap<string, Uint8Array> | null): number {
-    const token = ++this.#tokens
+    const token = ++this.#lastToken
     this.#effects.push({ kind: 'store', token, group: storedForm(this, assignments) })
     return token
   }
 
-  /** If the assignment behind `token` is the present one, it is durable: hand it out. */
+  /** Sends the now durable assignment to the members. Ignores a stale `token`. */
   assigned(token: number, at: Instant): void {
     const assigning = this.#assigning
     if (assigning === null || assigning.token !== token) return
-    assert(this.#state === 'CompletingRebalance', 'Rebalance stored an assignment too late')
+    assert(this.#state === 'CompletingRebalance', 'Assignment stored in an invalid state')
     this.#assigning = null
     this.#transition('Stable', at)
     for (const member of this.roster.values()) {
@@ -253,21 +253,21 @@ export class Rebalance {
     }
   }
 
-  /** The log refused the assignment behind `token`: tell those who wait, begin again. */
+  /** Fails pending SyncGroup requests and rebalances, because the log rejected the assignment. */
   refused(token: number, code: number, at: Instant): void {
     if (this.#assigning === null || this.#assigning.token !== token) return
     for (const member of this.roster.values()) this.replySync(member, syncFailed(code), at)
     this.prepare(at)
   }
 
-  /** A member synchronised: it owes nothing any more. */
+  /** Records that the member has sent its SyncGroup. */
   hasSynced(member: Member): void {
     if (!member.owesSync) return
     member.owesSync = false
-    if (--this.#owing === 0) this.#syncDeadlineMs = NEVER
+    if (--this.#unsyncedCount === 0) this.#syncDeadlineMs = NEVER
   }
 
-  /** Ends the group: every request that waits gets `code`. */
+  /** Marks the group Dead and fails all pending requests with `code`. */
   end(code: number, at: Instant): void {
     if (this.#state === 'Dead') return
     for (const member of this.roster.values()) {
@@ -279,7 +279,7 @@ export class Rebalance {
     this.#earliestMs = NEVER
   }
 
-  /** Answers a member's JoinGroup if one waits; its session begins. */
+  /** Completes the member's pending JoinGroup, if any, and renews its session. */
   replyJoin(member: Member, reply: JoinReply, at: Instant): boolean {
     const ticket = this.roster.unpark(member)
     if (ticket === null) return false
@@ -288,7 +288,7 @@ export class Rebalance {
     return true
   }
 
-  /** Answers a member's SyncGroup if one waits; its session begins anew. */
+  /** Completes the member's pending SyncGroup, if any, and renews its session. */
   replySync(member: Member, reply: SyncReply, at: Instant): void {
     if (member.syncTicket === null) return
     this.synced(member.syncTicket, reply)
@@ -305,7 +305,7 @@ export class Rebalance {
   }
 
   #transition(to: GroupState, at: Instant): void {
-    assert(PREVIOUS[to].includes(this.#state), 'Rebalance makes an illegal transition')
+    assert(VALID_PREVIOUS_STATES[to].includes(this.#state), 'Illegal group state transition')
     this.#previous = this.#state
     this.#state = to
     this.#stateTimestampMs = at.wallMs
@@ -316,7 +316,7 @@ export class Rebalance {
     if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs
   }
 
-  #complete(at: Instant): void {
+  #completeJoin(at: Instant): void {
     this.#joinDeadlineMs = NEVER
     this.#initial = null
     for (const member of [...this.roster.values()]) {
@@ -324,7 +324,7 @@ export class Rebalance {
       if (member.joinTicket === null && member.instanceId === null) this.roster.remove(member.id)
     }
     if (this.roster.size > 0 && !this.roster.electJoined()) {
-      // Only silent static members: wait until they come or their sessions end.
+      // Only absent static members remain. Wait until they rejoin or their sessions expire.
       this.#setJoinDeadline(at.monotonicMs + this.roster.rebalanceTimeoutMs())
       return
     }
@@ -342,7 +342,7 @@ export class Rebalance {
     for (const member of this.roster.values()) {
       member.isNew = false
       member.owesSync = this.replyJoin(member, joinReplyOf(this, member), at)
-      if (member.owesSync) this.#owing++
+      if (member.owesSync) this.#unsyncedCount++
     }
     this.#syncDeadlineMs = at.monotonicMs + this.roster.rebalanceTimeoutMs()
     this.#earliestMs = Math.min(this.#earliestMs, this.#syncDeadlineMs)
@@ -364,11 +364,12 @@ export class Rebalance {
     else if (isChanged) this.completeIfAllJoined(at)
   }
 
-  #joinTimeIsUp(at: Instant): void {
-    assert(this.#state === 'PreparingRebalance', 'Rebalance waits for joins outside its state')
+  #onJoinTimeout(at: Instant): void {
+    assert(this.#state === 'PreparingRebalance', 'Join timeout fired in an invalid state')
     const initial = this.#initial
-    if (initial === null || !this.#grew || initial.remainingMs === 0) return this.#complete(at)
-    this.#grew = false
+    if (initial === null || !this.#newMemberAdded || initial.remainingMs === 0)
+      return this.#completeJoin(at)
+    this.#newMemberAdded = false
     this.#initial = {
       delayMs: Math.min(this.#limits.initialDelayMs, initial.remainingMs),
       remainingMs: Math.max(initial.remainingMs - initial.delayMs, 0),
@@ -376,15 +377,15 @@ export class Rebalance {
     this.#setJoinDeadline(at.monotonicMs + this.#initial.delayMs)
   }
 
-  #syncTimeIsUp(at: Instant): void {
+  #onSyncTimeout(at: Instant): void {
     this.#syncDeadlineMs = NEVER
     const missing = Array.from(this.roster.values()).filter((member) => member.owesSync)
-    assert(missing.length === this.#owing, 'Rebalance miscounts the members that owe a sync')
+    assert(missing.length === this.#unsyncedCount, 'Count of unsynced members is wrong')
     for (const member of missing) this.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
     this.prepare(at)
   }
 
-  #findEarliest(): void {
+  #updateEarliest(): void {
     let earliest = Math.min(this.#joinDeadlineMs, this.#syncDeadlineMs)
     for (const dueMs of this.roster.pending.values()) earliest = Math.min(earliest, dueMs)
     for (const member of this.roster.values()) {

@@ -1,7 +1,7 @@
-// The members of one classic group and the counts that decide its rebalances: who waits for a
-// join, who was given an id and has not come back, which static member owns which instance id,
-// and how many members support each protocol. All counts are kept as members change, so that a
-// thousand joins cost a thousand steps. It knows nothing of states, replies or time.
+// The members of one classic group. The roster tracks pending joins, issued member ids, static
+// instance ids and the number of members that support each protocol. It updates these counts
+// incrementally, so the cost of a join does not depend on the group size. Group states, responses
+// and timeouts belong to rebalance.ts.
 import { assert, must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
@@ -17,15 +17,15 @@ export interface Member {
   rebalanceTimeoutMs: number
   protocols: readonly GroupProtocol[]
   assignment: Uint8Array
-  /** The JoinGroup that waits, if any. Changed by the roster only. */
+  /** Ticket of the pending JoinGroup, if any. Only the roster changes it. */
   joinTicket: number | null
-  /** The SyncGroup that waits, if any. */
+  /** Ticket of the pending SyncGroup, if any. */
   syncTicket: number | null
-  /** True until its first JoinGroup was answered: it cannot heartbeat yet. */
+  /** True until the first JoinGroup response. A new member cannot heartbeat yet. */
   isNew: boolean
-  /** True from the answer to its JoinGroup until its SyncGroup. */
+  /** True between the member's JoinGroup response and its SyncGroup request. */
   owesSync: boolean
-  /** Monotonic deadline of its session; does not count while a known member's request waits. */
+  /** Monotonic session deadline. Ignored while `isWaiting` is true. */
   deadlineMs: number
 }
 
@@ -35,10 +35,12 @@ export const sameProtocols = (
   b: readonly GroupProtocol[],
 ): boolean => {
   if (a.length !== b.length) return false
-  return a.every((one, i) => {
+  return a.every((protocol, i) => {
     const other = b[i]
     return (
-      other !== undefined && one.name === other.name && equalBytes(one.metadata, other.metadata)
+      other !== undefined &&
+      protocol.name === other.name &&
+      equalBytes(protocol.metadata, other.metadata)
     )
   })
 }
@@ -47,7 +49,7 @@ export const sameProtocols = (
 export const metadataFor = (member: Member, protocol: string | null): Uint8Array | null =>
   member.protocols.find((offered) => offered.name === protocol)?.metadata ?? null
 
-/** A member as it comes back from the log: of its protocols only the chosen one was stored. */
+/** Rebuilds a member from the log, which stores only the selected protocol. */
 export const restoredMember = (stored: StoredMember, protocol: string | null): Member => ({
   id: stored.memberId,
   instanceId: stored.instanceId,
@@ -64,7 +66,7 @@ export const restoredMember = (stored: StoredMember, protocol: string | null): M
   deadlineMs: 0,
 })
 
-/** A known member whose request waits cannot heartbeat, so its silence means nothing. */
+/** Whether an established member has a pending request. It cannot heartbeat meanwhile. */
 export const isWaiting = (member: Member): boolean =>
   !member.isNew && (member.joinTicket !== null || member.syncTicket !== null)
 
@@ -75,7 +77,7 @@ export class Roster {
   readonly #static = new Map<string, string>()
   /** protocol name → how many members offer it */
   readonly #support = new Map<string, number>()
-  /** Ids handed out that have not come back, with the deadline of each. */
+  /** Issued member ids that have not joined yet, with their deadlines. */
   readonly pending: Map<string, number> = new Map()
   leader: string | null = null
   #awaiting = 0
@@ -84,12 +86,12 @@ export class Roster {
     return this.#members.size
   }
 
-  /** Members whose JoinGroup waits. */
+  /** Number of members with a pending JoinGroup. */
   get awaiting(): number {
     return this.#awaiting
   }
 
-  /** Whether nobody is missing: neither a known member nor one that was given an id. */
+  /** Whether all members have rejoined and no issued id is pending. */
   get allJoined(): boolean {
     return this.#members.size === this.#awaiting && this.pending.size === 0
   }
@@ -107,38 +109,38 @@ export class Roster {
     return this.#static.get(instanceId)
   }
 
-  /** Adds a member, which may have been pending. The first one leads. */
+  /** Adds a member and clears its pending id. The first member becomes the leader. */
   add(member: Member): void {
-    assert(!this.#members.has(member.id), 'Roster adds a member twice')
+    assert(!this.#members.has(member.id), 'Duplicate member id')
     if (member.instanceId !== null) {
-      assert(!this.#static.has(member.instanceId), 'Roster gives an instance id two owners')
+      assert(!this.#static.has(member.instanceId), 'Duplicate instance id')
       this.#static.set(member.instanceId, member.id)
     }
     this.#members.set(member.id, member)
-    this.#count(member.protocols, 1)
+    this.#countSupport(member.protocols, 1)
     if (member.joinTicket !== null) this.#awaiting++
     this.pending.delete(member.id)
     this.leader ??= member.id
   }
 
-  /** Removes a member or a pending id; its waiting requests must have been answered. */
+  /** Removes a member or a pending id. The member must have no pending requests. */
   remove(id: string): void {
     const member = this.#members.get(id)
     if (member !== undefined) {
-      assert(member.joinTicket === null, 'Roster removes a member whose join still waits')
-      assert(member.syncTicket === null, 'Roster removes a member whose sync still waits')
+      assert(member.joinTicket === null, 'Removed member has a pending JoinGroup')
+      assert(member.syncTicket === null, 'Removed member has a pending SyncGroup')
       this.#members.delete(id)
-      this.#count(member.protocols, -1)
+      this.#countSupport(member.protocols, -1)
       if (member.instanceId !== null) this.#static.delete(member.instanceId)
     }
     this.pending.delete(id)
     if (this.leader === id) this.leader = this.#members.keys().next().value ?? null
   }
 
-  /** Gives a static member a new id; all else it has stays. Its place in the order is last. */
+  /** Changes a static member's id and moves the member to the end of the join order. */
   replace(oldId: string, newId: string): Member {
-    const old = must(this.#members.get(oldId), 'Roster replaces a member it does not have')
-    assert(old.instanceId !== null, 'Roster replaces a member that is not static')
+    const old = must(this.#members.get(oldId), 'Cannot replace an unknown member')
+    assert(old.instanceId !== null, 'Cannot replace a dynamic member')
     const wasLeader = this.leader === oldId
     this.remove(oldId)
     const member: Member = { ...old, id: newId }
@@ -147,7 +149,7 @@ export class Roster {
     return member
   }
 
-  /** What a JoinGroup changes in a member that is already there. */
+  /** Updates an existing member's protocols and timeouts from a JoinGroup. */
   update(
     member: Member,
     joined: {
@@ -156,14 +158,14 @@ export class Roster {
       readonly rebalanceTimeoutMs: number
     },
   ): void {
-    this.#count(member.protocols, -1)
+    this.#countSupport(member.protocols, -1)
     member.protocols = joined.protocols
-    this.#count(member.protocols, 1)
+    this.#countSupport(member.protocols, 1)
     member.sessionTimeoutMs = joined.sessionTimeoutMs
     member.rebalanceTimeoutMs = joined.rebalanceTimeoutMs
   }
 
-  /** Parks a JoinGroup; returns the one it displaces, if any. */
+  /** Sets the member's pending JoinGroup. Returns the ticket that it replaces, if any. */
   park(member: Member, ticket: number): number | null {
     const displaced = member.joinTicket
     if (displaced === null) this.#awaiting++
@@ -171,7 +173,7 @@ export class Roster {
     return displaced
   }
 
-  /** Takes the JoinGroup that waits, if any. */
+  /** Clears the member's pending JoinGroup and returns its ticket, if any. */
   unpark(member: Member): number | null {
     const ticket = member.joinTicket
     if (ticket !== null) this.#awaiting--
@@ -179,14 +181,14 @@ export class Roster {
     return ticket
   }
 
-  /** 0 if `who` is a member, else UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. */
-  check(who: MemberIdentity): number {
-    if (who.instanceId !== null) {
-      const owner = this.#static.get(who.instanceId)
+  /** Returns 0 for a valid member, else UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID. */
+  check(identity: MemberIdentity): number {
+    if (identity.instanceId !== null) {
+      const owner = this.#static.get(identity.instanceId)
       if (owner === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-      if (owner !== who.memberId) return ErrorCode.FENCED_INSTANCE_ID
+      if (owner !== identity.memberId) return ErrorCode.FENCED_INSTANCE_ID
     }
-    return this.#members.has(who.memberId) ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
+    return this.#members.has(identity.memberId) ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID
   }
 
   /** Whether every member supports one of `protocols`. */
@@ -203,7 +205,7 @@ export class Roster {
     return longest
   }
 
-  /** Makes a member lead whose join waits; false if none does. The old leader stays if it waits. */
+  /** Picks a leader among rejoined members, preferring the current one. False if none exists. */
   electJoined(): boolean {
     const leader = this.leader === null ? undefined : this.#members.get(this.leader)
     if (leader === undefined) return false
@@ -217,8 +219,8 @@ export class Roster {
   }
 
   /**
-   * The protocol that most members vote for, of those that all support; a member votes for the
-   * first such one it offers. A tie goes to the one voted for first.
+   * Selects a protocol by vote. Each member votes for its first protocol that all members support.
+   * A tie goes to the protocol that received a vote first.
    */
   selectProtocol(): string {
     const votes = new Map<string, number>()
@@ -230,20 +232,20 @@ export class Roster {
       votes.set(vote.name, (votes.get(vote.name) ?? 0) + 1)
     }
     let best: string | null = null
-    let most = 0
+    let mostVotes = 0
     for (const [name, count] of votes) {
-      if (count <= most) continue
+      if (count <= mostVotes) continue
       best = name
-      most = count
+      mostVotes = count
     }
-    return must(best, 'Roster selects a protocol for nobody')
+    return must(best, 'Cannot select a protocol for an empty group')
   }
 
-  #count(protocols: readonly GroupProtocol[], by: 1 | -1): void {
+  #countSupport(protocols: readonly GroupProtocol[], delta: 1 | -1): void {
     // A list may name a protocol twice; the member still counts once.
     for (const name of new Set(protocols.map((protocol) => protocol.name))) {
-      const count = (this.#support.get(name) ?? 0) + by
-      assert(count >= 0, 'Roster counts a protocol below zero')
+      const count = (this.#support.get(name) ?? 0) + delta
+      assert(count >= 0, 'Protocol count is negative')
       if (count === 0) this.#support.delete(name)
       else this.#support.set(name, count)
     }

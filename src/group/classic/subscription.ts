@@ -1,6 +1,6 @@
-// Reads the topics out of a consumer's subscription, the member metadata of protocol type
-// "consumer". Version 0 is a prefix of all later versions, so only that part is read. The
-// coordinator needs the topics for two decisions only: which offsets may be deleted or may expire.
+// Parses the subscriptions and assignments of the "consumer" protocol type. Version 0 is a prefix
+// of all later versions, so only that part is read. The coordinator uses the subscribed topics only
+// to decide which offsets may expire or be deleted.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 
@@ -9,9 +9,9 @@ export const CONSUMER_PROTOCOL_TYPE = 'consumer'
 
 const TOPICS_MAX = 1_000_000
 
-/** The topics a subscription names; null when the bytes are not a subscription. */
+/** Returns a subscription's topics, or null if the bytes are not a valid subscription. */
 export function subscribedTopics(metadata: Uint8Array): readonly string[] | null {
-  // Checked by hand instead of caught: foreign bytes are ordinary here, not a failure.
+  // Other formats are common here, so check bounds explicitly instead of catching errors.
   const reader = new Reader(metadata)
   if (reader.left < 6) return null
   if (reader.int16() < 0) return null
@@ -27,7 +27,7 @@ export function subscribedTopics(metadata: Uint8Array): readonly string[] | null
   return topics
 }
 
-/** Every topic that one of the subscriptions names; null when one of them cannot be read. */
+/** Returns the topics of all subscriptions, or null if any of them cannot be parsed. */
 export function unionOfTopics(subscriptions: Iterable<Uint8Array>): ReadonlySet<string> | null {
   const union = new Set<string>()
   for (const subscription of subscriptions) {
@@ -44,10 +44,7 @@ export interface AssignedTopic {
   readonly partitions: readonly number[]
 }
 
-/**
- * The partitions of a consumer's assignment, for showing them; empty when there are none.
- * Throws FormatError on bytes that are no assignment.
- */
+/** Parses a consumer's assignment for display. Throws FormatError on malformed input. */
 export function assignedPartitions(assignment: Uint8Array): readonly AssignedTopic[] {
   if (assignment.length === 0) return []
   const reader = new Reader(assignment)

@@ -1,12 +1,12 @@
-// The words of the classic group protocol (KIP-62, KIP-345, KIP-394): states, what comes into the
-// state machine and what comes out. Time and new member ids are arguments, waiting requests are
-// tickets, and anything that must be durable is a `store` effect. Nothing here knows of promises,
-// clocks, connections or how a record is laid out.
+// The states, events and effects of the classic group protocol (KIP-62, KIP-345, KIP-394). Events
+// carry the time and new member ids. A numeric ticket identifies each pending request, and a
+// `store` effect requests persistence. The state machine therefore needs no promises, clocks,
+// connections or record formats.
 
 /** State of a classic group, spelled as Kafka's admin clients show it. */
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable' | 'Dead'
 
-/** One moment, seen on both clocks: monotonic for deadlines, wall time for what is stored. */
+/** A point in time. Deadlines use the monotonic clock, and stored values use the wall clock. */
 export interface Instant {
   readonly monotonicMs: number
   readonly wallMs: number
@@ -21,13 +21,13 @@ export interface GroupProtocol {
 /** A JoinGroup request. The group keeps the byte arrays, so they must not be borrowed views. */
 export interface JoinEvent {
   readonly at: Instant
-  /** Names the request that waits; answered exactly once by a `joined` effect. */
+  /** Identifies the request. Exactly one `joined` effect completes it. */
   readonly ticket: number
   /** "" for a member that has no id yet. */
   readonly memberId: string
   /** Set for static members (KIP-345). */
   readonly instanceId: string | null
-  /** The id to give if the group hands out a new one. */
+  /** The id to use if the group issues a new one. */
   readonly freshMemberId: string
   readonly clientId: string
   readonly clientHost: string
@@ -35,20 +35,20 @@ export interface JoinEvent {
   readonly rebalanceTimeoutMs: number
   readonly protocolType: string
   readonly protocols: readonly GroupProtocol[]
-  /** From version 4 a dynamic member must come back with the id it was given (KIP-394). */
+  /** From version 4, a new dynamic member must rejoin with its issued id (KIP-394). */
   readonly memberIdRequired: boolean
   /** From version 9 a rejoining static leader can be told to skip the assignment (KIP-814). */
   readonly canSkipAssignment: boolean
 }
 
-/** One member as the leader sees it. */
+/** A member as listed in the leader's JoinGroup response. */
 export interface JoinedMember {
   readonly memberId: string
   readonly instanceId: string | null
   readonly metadata: Uint8Array
 }
 
-/** Answer to a JoinGroup. */
+/** A JoinGroup response. */
 export interface JoinReply {
   readonly code: number
   readonly memberId: string
@@ -59,26 +59,26 @@ export interface JoinReply {
   /** "" with an error. */
   readonly leader: string
   readonly skipAssignment: boolean
-  /** Everybody for the leader, nobody for the others. */
+  /** All members in the leader's response. Empty for followers. */
   readonly members: readonly JoinedMember[]
 }
 
 /** A SyncGroup request. The group keeps the assignments' bytes. */
 export interface SyncEvent {
   readonly at: Instant
-  /** Names the request that waits; answered exactly once by a `synced` effect. */
+  /** Identifies the request. Exactly one `synced` effect completes it. */
   readonly ticket: number
   readonly memberId: string
   readonly instanceId: string | null
   readonly generation: number
-  /** null below version 5: not compared. */
+  /** Null before version 5, which skips the check. */
   readonly protocolType: string | null
   readonly protocol: string | null
-  /** What the leader assigned; empty from followers. */
+  /** The leader's assignments by member id. Empty for followers. */
   readonly assignments: ReadonlyMap<string, Uint8Array>
 }
 
-/** Answer to a SyncGroup. */
+/** A SyncGroup response. */
 export interface SyncReply {
   readonly code: number
   readonly protocolType: string | null
@@ -86,7 +86,7 @@ export interface SyncReply {
   readonly assignment: Uint8Array
 }
 
-/** Who speaks: heartbeats, leaves and commits carry it. */
+/** Identifies the sender of a heartbeat, leave or commit. */
 export interface MemberIdentity {
   readonly memberId: string
   readonly instanceId: string | null
@@ -102,7 +102,7 @@ export interface StoredMember extends MemberIdentity {
   readonly assignment: Uint8Array
 }
 
-/** A group as it is stored: all that a new coordinator needs to go on without a rebalance. */
+/** A group's stored state. A new coordinator resumes from it without a rebalance. */
 export interface StoredGroup {
   readonly groupId: string
   /** "" for a group that never had members. */
@@ -115,22 +115,22 @@ export interface StoredGroup {
   readonly members: readonly StoredMember[]
 }
 
-/** What the driver has to do, in order. */
+/** An action for the driver to perform. Effects are ordered. */
 export type GroupEffect =
   | { readonly kind: 'joined'; readonly ticket: number; readonly reply: JoinReply }
   | { readonly kind: 'synced'; readonly ticket: number; readonly reply: SyncReply }
-  /** Make the group durable, then call `stored(token)`; `storeRefused(token)` if it cannot. */
+  /** Persist the group, then call `onStored(token)`, or `onStoreRejected(token)` on failure. */
   | { readonly kind: 'store'; readonly token: number; readonly group: StoredGroup }
 
-/** The bounds and delays of classic groups; the values come from the settings. */
+/** The configured limits and delays of classic groups. */
 export interface ClassicLimits {
-  /** Members of one group; one more gets GROUP_MAX_SIZE_REACHED. */
+  /** Maximum members per group. Further joins get GROUP_MAX_SIZE_REACHED. */
   readonly membersMax: number
-  /** Ids handed out by MEMBER_ID_REQUIRED that have not come back. */
+  /** Maximum ids issued with MEMBER_ID_REQUIRED whose members have not rejoined. */
   readonly pendingJoinsMax: number
   /** How long the first rebalance of an empty group waits for more members. */
   readonly initialDelayMs: number
-  /** How long a new member may wait for its first JoinGroup answer before it counts as gone. */
+  /** How long a new member may wait for its first JoinGroup response before it is removed. */
   readonly newMemberJoinTimeoutMs: number
 }
 
@@ -156,10 +156,10 @@ export interface GroupDescription {
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Zero bytes, shared. */
+/** A shared empty byte array. */
 export const noBytes: Uint8Array = NO_BYTES
 
-/** The answer to a JoinGroup that failed. */
+/** Builds a JoinGroup error response. */
 export const joinFailed = (code: number, memberId: string): JoinReply => ({
   code,
   memberId,
@@ -171,7 +171,7 @@ export const joinFailed = (code: number, memberId: string): JoinReply => ({
   members: [],
 })
 
-/** The answer to a SyncGroup that failed. */
+/** Builds a SyncGroup error response. */
 export const syncFailed = (code: number): SyncReply => ({
   code,
   protocolType: null,

@@ -13,7 +13,6 @@ import type {
   SyncReply,
 } from './types.ts'
 
-/** The part of a group's state that can be seen. */
 export interface GroupView {
   readonly groupId: string
   readonly roster: Roster
@@ -26,7 +25,7 @@ export interface GroupView {
   readonly stateTimestampMs: number
 }
 
-/** Everybody with the metadata of the chosen protocol, as the leader gets it. */
+/** All members with their metadata for the selected protocol, as sent to the leader. */
 export const joinedMembers = (group: GroupView): readonly JoinedMember[] =>
   Array.from(group.roster.values(), (member) => ({
     memberId: member.id,
@@ -34,7 +33,7 @@ export const joinedMembers = (group: GroupView): readonly JoinedMember[] =>
     metadata: metadataFor(member, group.protocol) ?? noBytes,
   }))
 
-/** The JoinGroup answer of the current generation. */
+/** Builds a member's JoinGroup response for the current generation. */
 export const joinReplyOf = (group: GroupView, member: Member): JoinReply => ({
   code: ErrorCode.NONE,
   memberId: member.id,
@@ -46,7 +45,7 @@ export const joinReplyOf = (group: GroupView, member: Member): JoinReply => ({
   members: group.roster.leader === member.id ? joinedMembers(group) : [],
 })
 
-/** The SyncGroup answer of the current generation. */
+/** Builds a member's SyncGroup response for the current generation. */
 export const syncReplyOf = (group: GroupView, member: Member): SyncReply => ({
   code: ErrorCode.NONE,
   protocolType: group.protocolType,
@@ -54,7 +53,7 @@ export const syncReplyOf = (group: GroupView, member: Member): SyncReply => ({
   assignment: member.assignment,
 })
 
-/** The group as it is stored, with `assignments`, if given, in place of the members' own. */
+/** Builds the group's stored form. `assignments`, if set, overrides the current assignments. */
 export const storedForm = (
   group: GroupView,
   assignments: ReadonlyMap<string, Uint8Array> | null,
@@ -77,7 +76,7 @@ export const storedForm = (
   })),
 })
 
-/** The group for DescribeGroups and the command line: metadata only while it is Stable. */
+/** Describes the group for DescribeGroups and the CLI. Only a Stable group includes metadata. */
 export function describeGroup(group: GroupView): GroupDescription {
   const isStable = group.state === 'Stable'
   return {
