@@ -1,10 +1,10 @@
-// The one writer of the metadata. A request is decided at once, against an image that has all
-// earlier decisions in it whether or not they are committed yet. Decisions wait in a queue: one
-// proposal is in flight at a time, and takes along all that were decided meanwhile. So the log is
-// never asked to take a decision without the ones it was built on, and a slow disk is shared. When
-// a proposal fails, all that was decided on top of it fails too, and decisions begin again from
-// the committed image. It refuses to know how the log is agreed on (ControllerLog) and what
-// settings mean (the policy).
+// The controller is the only writer of cluster metadata. It decides each request immediately,
+// against a speculative image that includes all earlier decisions, committed or not.
+//
+// One proposal is in flight at a time, and the next one batches the decisions queued meanwhile. A
+// decision therefore never reaches the log without its predecessors, and decisions share disk
+// syncs. If a proposal fails, all later decisions fail too and the controller restarts from the
+// committed image. ControllerLog hides consensus, and ControllerPolicy interprets settings.
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
@@ -26,41 +26,41 @@ import { applyEntry } from './image-apply.ts'
 import type { ClusterImage } from './image.ts'
 import { encodeEntry } from './records.ts'
 
-/** The metadata log as the controller sees it: the Raft driver and the image that it applies to. */
+/** The controller's interface to the replicated metadata log. */
 export interface ControllerLog {
   /**
-   * Resolves once `entry`, which is taken over, is committed and applied to what `image()` returns.
-   * Rejects with `retry` when it was not taken; with anything else it is unknown whether it will be
-   * committed, and this node no longer leads in this term.
+   * Proposes `entry` and takes ownership of it. Resolves once it is committed and visible in
+   * `image()`. Rejects with `retry` if the entry was not accepted. After any other error, assume
+   * that the entry may still commit and that this node has lost leadership.
    */
   propose(entry: Uint8Array): Promise<unknown>
-  /** The image with everything applied that is committed here. */
+  /** The committed metadata on this node. */
   image(): ClusterImage
   /**
-   * The term in which this node may propose, or null. Not null only when all entries of earlier
-   * terms are applied to `image()`.
+   * The term in which this node may propose. Null unless this node leads and has applied all
+   * entries of earlier terms.
    */
   leadingTerm(): number | null
 }
 
-/** Bytes of one proposal, unless a single entry is larger. */
+/** Maximum size of a proposal. A larger entry is proposed alone. */
 export const PROPOSAL_BYTES_MAX = 1_048_576
 
-/** Decisions that wait at most; more are refused as if there were no controller. */
+/** Maximum queued entries. Further requests get NOT_CONTROLLER. */
 export const DECISIONS_QUEUED_MAX = 10_000
 
-/** Topics of one request that are decided without a pause. */
-const PIECE_ITEMS = 50
+/** Number of a request's topics to decide before yielding. */
+const CHUNK_ITEMS = 50
 
-/** One entry on its way; `done` and `fail` are those of its decision, for its last entry. */
-interface Queued {
+/** An entry that awaits commit. Only a decision's last entry resolves it through `done`. */
+interface QueuedEntry {
   readonly entry: Uint8Array
   readonly done: () => void
   readonly fail: (error: unknown) => void
 }
 
-const notController = (why: string): KafkaError =>
-  new KafkaError(ErrorCode.NOT_CONTROLLER, `Cannot change metadata: ${why}`)
+const notController = (reason: string): KafkaError =>
+  new KafkaError(ErrorCode.NOT_CONTROLLER, `Cannot change metadata: ${reason}`)
 
 const concatenate = (parts: readonly Uint8Array[]): Uint8Array => {
   const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
@@ -78,21 +78,21 @@ export interface BrokerIdentity {
   readonly epoch: number
 }
 
-/** Decides all changes of the metadata. Methods throw KafkaError 41 where it cannot decide. */
+/** Decides all metadata changes. Methods reject with NOT_CONTROLLER if it cannot propose. */
 export class Controller {
   readonly #log: ControllerLog
   readonly #policy: ControllerPolicy
   readonly #pause: () => Promise<void>
-  /** What the log will have made of the image once all that is queued is applied. */
-  #head: ClusterImage | null = null
-  #headTerm = -1
-  #queue: Queued[] = []
-  /** The proposal in flight, if any; these have left the queue. */
-  #inFlight: readonly Queued[] = []
-  /** The decision made last: entries are applied in order, so when it is done all are. */
-  #last: Promise<void> = Promise.resolve()
+  /** The committed image plus all pending decisions. Null if none are pending. */
+  #speculativeImage: ClusterImage | null = null
+  #speculativeTerm = -1
+  #queue: QueuedEntry[] = []
+  /** The entries of the proposal in flight. They are no longer in the queue. */
+  #inFlight: readonly QueuedEntry[] = []
+  /** Resolves when the latest decision, and therefore every earlier one, is applied. */
+  #lastDecision: Promise<void> = Promise.resolve()
 
-  /** `pause` lets others have their turn between the pieces of a long request. */
+  /** `pause` yields to other work between the chunks of a large request. */
   constructor(
     log: ControllerLog,
     policy: ControllerPolicy,
@@ -103,18 +103,18 @@ export class Controller {
     this.#pause = pause
   }
 
-  /** Creates the topics that can be, unless `validateOnly`. */
+  /** Creates the valid topics. With `validateOnly` it only checks them. */
   async createTopics(
     topics: readonly NewTopic[],
     validateOnly: boolean,
   ): Promise<readonly CreatedTopic[]> {
     const request = creationRequest(topics)
-    const created = await this.#inPieces(
+    const created = await this.#decideInChunks(
       topics,
-      (image, piece) => createTopics(image, this.#policy, piece, validateOnly, request),
+      (image, chunk) => createTopics(image, this.#policy, chunk, validateOnly, request),
       ({ name }, outcome) => notCreated(name, outcome),
     )
-    // A name that comes in two pieces is answered once, too.
+    // Return one result per name, even if the name occurs in several chunks.
     return [...new Map(created.map((topic) => [topic.name, topic])).values()]
   }
 
@@ -122,45 +122,46 @@ export class Controller {
     references: readonly TopicReference[],
   ): Promise<readonly (Outcome & TopicReference)[]> {
     const request = deletionRequest(references)
-    return this.#inPieces(
+    return this.#decideInChunks(
       request.distinct,
-      (image, piece) => deleteTopics(image, piece, request),
+      (image, chunk) => deleteTopics(image, chunk, request),
       (reference, outcome) => ({ ...reference, ...outcome }),
     )
   }
 
   /**
-   * Decides a long request in pieces, each committed before the next, so that others get their
-   * turn. When a later piece cannot be decided any more, the rest is answered with the reason.
+   * Decides a large request in chunks so that other requests can interleave. Each chunk commits
+   * before the next starts. If a later chunk throws a KafkaError, all remaining items get that
+   * error.
    */
-  async #inPieces<Item, Result>(
+  async #decideInChunks<Item, Result>(
     items: readonly Item[],
-    decide: (image: ClusterImage, piece: readonly Item[]) => Decision<readonly Result[]>,
-    refused: (item: Item, outcome: Outcome) => Result,
+    decide: (image: ClusterImage, chunk: readonly Item[]) => Decision<readonly Result[]>,
+    toFailure: (item: Item, outcome: Outcome) => Result,
   ): Promise<readonly Result[]> {
     const results: Result[] = []
     let at = 0
     do {
       if (at > 0) await this.#pause()
-      const piece = items.slice(at, at + PIECE_ITEMS)
+      const chunk = items.slice(at, at + CHUNK_ITEMS)
       try {
-        results.push(...(await this.#decide((image) => decide(image, piece))))
+        results.push(...(await this.#decide((image) => decide(image, chunk))))
       } catch (error) {
         if (at === 0 || !(error instanceof KafkaError)) throw error
         const { code, message } = error
-        results.push(...items.slice(at).map((item) => refused(item, { code, message })))
+        results.push(...items.slice(at).map((item) => toFailure(item, { code, message })))
         break
       }
-      at += PIECE_ITEMS
+      at += CHUNK_ITEMS
     } while (at < items.length)
     return results
   }
 
   createPartitions(
-    wishes: readonly MorePartitions[],
+    requests: readonly MorePartitions[],
     validateOnly: boolean,
   ): Promise<readonly (Outcome & { readonly name: string })[]> {
-    return this.#decide((image) => createPartitions(image, this.#policy, wishes, validateOnly))
+    return this.#decide((image) => createPartitions(image, this.#policy, requests, validateOnly))
   }
 
   alterConfigs(
@@ -175,14 +176,14 @@ export class Controller {
     return this.#decide((image) => {
       if (image.clusterId === clusterId) return { entries: [], result: null }
       if (image.clusterId !== '') {
-        const text = `Cannot format as cluster ${clusterId}: this is ${image.clusterId}`
+        const text = `Cannot format as cluster ${clusterId}: the cluster id is ${image.clusterId}`
         throw new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text)
       }
       return { entries: [[{ kind: 'cluster', clusterId, format: 1 }]], result: null }
     })
   }
 
-  /** Registers a broker's process and tells it its epoch; it stays fenced until `setFenced`. */
+  /** Registers a broker process and returns its epoch. It stays fenced until `setFenced`. */
   registerBroker(registration: BrokerRegistration): Promise<{ readonly epoch: number }> {
     return this.#decide((image) => brokers.registerBroker(image, registration))
   }
@@ -191,7 +192,7 @@ export class Controller {
     return this.#decide((image) => brokers.setFenced(image, broker, fenced))
   }
 
-  /** Opens new epochs of what `broker` led before its restart: once, however often it is called. */
+  /** Opens new epochs for the partitions that `broker` led before its restart. Idempotent. */
   openEpochs(broker: BrokerIdentity, startOf?: StartOf): Promise<{ readonly opened: number }> {
     return this.#decide((image) => brokers.openEpochs(image, broker, startOf))
   }
@@ -210,21 +211,23 @@ export class Controller {
   async #decide<Result>(decide: (image: ClusterImage) => Decision<Result>): Promise<Result> {
     const term = this.#log.leadingTerm()
     if (term === null) throw notController('this node does not lead the metadata log')
-    if (this.#head !== null && this.#headTerm !== term) throw notController('the lead has changed')
-    if (this.#queue.length >= DECISIONS_QUEUED_MAX) throw notController('too much is waiting')
-    let head = this.#head ?? this.#log.image()
-    const { entries, result } = decide(head)
+    if (this.#speculativeImage !== null && this.#speculativeTerm !== term)
+      throw notController('leadership has changed')
+    if (this.#queue.length >= DECISIONS_QUEUED_MAX)
+      throw notController('too many changes are queued')
+    let image = this.#speculativeImage ?? this.#log.image()
+    const { entries, result } = decide(image)
     if (entries.length > 0) {
       for (const records of entries) {
-        head = applyEntry(head, records, { index: head.version + 1, term })
+        image = applyEntry(image, records, { index: image.version + 1, term })
       }
-      this.#head = head
-      this.#headTerm = term
-      this.#last = this.#enqueue(entries.map(encodeEntry))
-      await this.#last
-    } else if (this.#head !== null) {
-      // An answer that changes nothing may still tell of changes that are under way.
-      await this.#last
+      this.#speculativeImage = image
+      this.#speculativeTerm = term
+      this.#lastDecision = this.#enqueue(entries.map(encodeEntry))
+      await this.#lastDecision
+    } else if (this.#speculativeImage !== null) {
+      // The result may reflect uncommitted decisions, so wait for them.
+      await this.#lastDecision
     }
     return result
   }
@@ -242,11 +245,11 @@ export class Controller {
   #proposeNext(): void {
     assert(this.#inFlight.length === 0, 'One proposal is in flight at a time')
     if (this.#queue.length === 0) {
-      this.#head = null
+      this.#speculativeImage = null
       return
     }
-    if (this.#log.leadingTerm() !== this.#headTerm) {
-      this.#failAll(notController('the lead has changed'))
+    if (this.#log.leadingTerm() !== this.#speculativeTerm) {
+      this.#failAll(notController('leadership has changed'))
       return
     }
     let count = 1
@@ -255,13 +258,13 @@ export class Controller {
       bytes += this.#queue[count]?.entry.length ?? 0
       if (bytes > PROPOSAL_BYTES_MAX) break
     }
-    const taken = this.#queue.splice(0, count)
-    this.#inFlight = taken
-    // Entries one after the other are an entry: what was decided together is applied together.
-    this.#log.propose(concatenate(taken.map(({ entry }) => entry))).then(
+    const batch = this.#queue.splice(0, count)
+    this.#inFlight = batch
+    // Concatenated entries form one valid entry, which is applied atomically.
+    this.#log.propose(concatenate(batch.map(({ entry }) => entry))).then(
       () => {
         this.#inFlight = []
-        for (const { done } of taken) done()
+        for (const { done } of batch) done()
         this.#proposeNext()
       },
       (error: unknown) => this.#failAll(error),
@@ -269,10 +272,10 @@ export class Controller {
   }
 
   #failAll(error: unknown): void {
-    const lost = [...this.#inFlight, ...this.#queue]
+    const pending = [...this.#inFlight, ...this.#queue]
     this.#inFlight = []
     this.#queue = []
-    this.#head = null
-    for (const { fail } of lost) fail(error)
+    this.#speculativeImage = null
+    for (const { fail } of pending) fail(error)
   }
 }

@@ -1,7 +1,7 @@
-// Brokers coming, going and coming back. A broker registers with each start of its process and gets
-// an epoch larger than any before; whoever still acts under an older one is refused. What it led
-// gets a new leader epoch once per restart, so that nothing the old process promised is taken for
-// the new one's word (KIP-320, and the reason why leader epochs never repeat).
+// Controller decisions about brokers: registration, fencing, leader epochs and producer ids. A
+// broker registers on every process start and gets a higher broker epoch. Requests with an older
+// epoch are rejected. The broker's partitions get a new leader epoch once per restart, so the old
+// process's writes cannot be mistaken for the new one's (KIP-320).
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
 import type { Decision } from './decision.ts'
@@ -9,7 +9,7 @@ import { chunked } from './decision.ts'
 import type { BrokerImage, ClusterImage, PartitionImage } from './image.ts'
 import type { Endpoint, MetadataRecord } from './records.ts'
 
-/** A broker process that asks to join. */
+/** The registration request of a broker process. */
 export interface BrokerRegistration {
   readonly id: number
   readonly clusterId: string
@@ -20,7 +20,7 @@ export interface BrokerRegistration {
   readonly host: string
 }
 
-/** Ids one broker may give to producers without asking again: `[first, first + count)`. */
+/** The producer ids `[first, first + count)`, reserved for one broker. */
 export interface ProducerIdBlock {
   readonly first: number
   readonly count: number
@@ -29,24 +29,24 @@ export interface ProducerIdBlock {
 /** Ids in a block, as in Kafka. */
 export const PRODUCER_ID_BLOCK = 1000
 
-/** First offset of an epoch that a leader opened, by partition; null where it is not known yet. */
+/** Looks up the start offset of a partition's new epoch. Returns null if it is not known yet. */
 export type StartOf = (topicId: string, index: number) => number | null
 
-const registered = (image: ClusterImage, id: number, epoch: number): BrokerImage => {
+const requireBroker = (image: ClusterImage, id: number, epoch: number): BrokerImage => {
   const broker = image.broker(id)
   if (broker === undefined) {
     throw new KafkaError(ErrorCode.BROKER_ID_NOT_REGISTERED, `Broker ${id} is not registered`)
   }
   if (broker.epoch !== epoch) {
-    const text = `Broker ${id} acts under epoch ${epoch}, but its epoch is ${broker.epoch}`
+    const text = `Broker ${id} sent epoch ${epoch}, but its current epoch is ${broker.epoch}`
     throw new KafkaError(ErrorCode.STALE_BROKER_EPOCH, text)
   }
   return broker
 }
 
 /**
- * Registers a broker process, fenced until it says that it is ready. A repeat of the same
- * incarnation gets the epoch it has. Throws KafkaError 104 for a broker of another cluster.
+ * Registers a broker process as fenced. A retry from the same incarnation gets the same epoch.
+ * Throws INCONSISTENT_CLUSTER_ID for a broker of another cluster.
  */
 export const registerBroker = (
   image: ClusterImage,
@@ -65,7 +65,7 @@ export const registerBroker = (
   return { entries: [[{ kind: 'broker', epoch, ...rest }]], result: { epoch } }
 }
 
-const openedBy = (
+const openEpochRecord = (
   topicId: string,
   partition: PartitionImage,
   leader: BrokerImage | null,
@@ -80,22 +80,19 @@ const openedBy = (
   quorum: null,
 })
 
-/**
- * Opens the next epoch of every partition that the broker led before its restart. Doing it twice
- * changes nothing the second time.
- */
+/** Opens a new epoch for each partition that the broker led before its restart. Idempotent. */
 export const openEpochs = (
   image: ClusterImage,
   broker: { readonly id: number; readonly epoch: number },
   startOf: StartOf = () => null,
 ): Decision<{ readonly opened: number }> => {
-  const leader = registered(image, broker.id, broker.epoch)
+  const leader = requireBroker(image, broker.id, broker.epoch)
   const records: MetadataRecord[] = []
   let opened = 0
   for (const topic of image.allTopics()) {
     for (const partition of topic.partitions.values()) {
       if (partition.leader !== leader.id || partition.leaderBrokerEpoch === leader.epoch) continue
-      const open = openedBy(topic.id, partition, leader)
+      const open = openEpochRecord(topic.id, partition, leader)
       records.push(open)
       opened += 1
       const { topicId, index, leaderEpoch: epoch } = open
@@ -108,7 +105,7 @@ export const openEpochs = (
   return { entries: chunked(records), result: { opened } }
 }
 
-/** Records where epochs begin, once their leaders have sealed the ones before. */
+/** Records the start offsets that a leader reports after it seals the previous epochs. */
 export const reportEpochStarts = (
   image: ClusterImage,
   broker: { readonly id: number; readonly epoch: number },
@@ -119,7 +116,7 @@ export const reportEpochStarts = (
     readonly startOffset: number
   }[],
 ): Decision<null> => {
-  registered(image, broker.id, broker.epoch)
+  requireBroker(image, broker.id, broker.epoch)
   const records: MetadataRecord[] = []
   for (const start of starts) {
     const partition = image.partition(start.topicId, start.index)
@@ -129,8 +126,8 @@ export const reportEpochStarts = (
   return { entries: chunked(records), result: null }
 }
 
-/** A live member of the copyset to lead next, if enough of them live to seal the last epoch. */
-const elect = (
+/** Picks the first live replica as leader. Returns null without a live seal quorum. */
+const electLeader = (
   image: ClusterImage,
   partition: PartitionImage,
   isLive: (broker: BrokerImage) => boolean,
@@ -143,36 +140,37 @@ const elect = (
 }
 
 /**
- * Takes a broker out of service, or back in. Fencing moves what it led to live replicas where R of
- * the copyset remain, and leaves the rest without a leader; unfencing gives those leaders again.
+ * Fences or unfences a broker. Fencing moves each partition that it leads to a live replica, or
+ * leaves the partition leaderless if no seal quorum remains. Unfencing elects leaders for the
+ * broker's leaderless partitions.
  */
 export const setFenced = (
   image: ClusterImage,
   broker: { readonly id: number; readonly epoch: number },
   fenced: boolean,
 ): Decision<null> => {
-  const { id, epoch, fenced: was } = registered(image, broker.id, broker.epoch)
-  if (was === fenced) return { entries: [], result: null }
+  const { id, epoch, fenced: wasFenced } = requireBroker(image, broker.id, broker.epoch)
+  if (wasFenced === fenced) return { entries: [], result: null }
   const isLive = (other: BrokerImage): boolean => (other.id === id ? !fenced : !other.fenced)
   const records: MetadataRecord[] = []
   for (const topic of image.allTopics()) {
     for (const partition of topic.partitions.values()) {
       const isAffected = fenced ? partition.leader === id : partition.leader === -1
       if (!isAffected || !partition.replicas.includes(id)) continue
-      const leader = elect(image, partition, isLive)
-      if (leader !== null || fenced) records.push(openedBy(topic.id, partition, leader))
+      const leader = electLeader(image, partition, isLive)
+      if (leader !== null || fenced) records.push(openEpochRecord(topic.id, partition, leader))
     }
   }
   const fence: MetadataRecord = { kind: 'fence', id, epoch, fenced }
   return { entries: [[fence], ...chunked(records)], result: null }
 }
 
-/** Gives a broker the next block of producer ids; no id is ever in two blocks. */
+/** Allocates the next block of producer ids. Blocks never overlap. */
 export const allocateProducerIds = (
   image: ClusterImage,
   broker: { readonly id: number; readonly epoch: number },
 ): Decision<ProducerIdBlock> => {
-  const { id, epoch } = registered(image, broker.id, broker.epoch)
+  const { id, epoch } = requireBroker(image, broker.id, broker.epoch)
   const first = image.state.nextProducerId
   const next = first + PRODUCER_ID_BLOCK
   return {

@@ -1,6 +1,6 @@
-// Changing the settings of topics and brokers, whole or bit by bit (KIP-339). The outcome of a
-// resource is all or nothing: one bad setting and none of its settings change. A change of a
-// topic's quorums takes effect with a new epoch, because N, W and R are fixed within one.
+// Controller decisions for AlterConfigs and IncrementalAlterConfigs (KIP-339). Changes are atomic
+// per resource, so one invalid setting rejects all changes to that resource. Changing a topic's
+// quorums opens a new leader epoch, because quorum sizes are fixed within an epoch.
 import { ErrorCode } from '../base/error-codes.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from './decision.ts'
 import { OK, refuse, repeated } from './decision.ts'
@@ -9,7 +9,7 @@ import { NO_CONFIGS } from './image.ts'
 import type { ConfigOwner, MetadataRecord } from './records.ts'
 import { topicNameFault } from './topic-name.ts'
 
-/** Kafka's numbers for the kinds of resource that have settings. */
+/** Kafka's codes for config resource types. */
 export const ResourceType = {
   TOPIC: 2,
   BROKER: 4,
@@ -18,7 +18,7 @@ export const ResourceType = {
   GROUP: 32,
 } as const
 
-/** Kafka's numbers for what may be done to one setting. */
+/** Kafka's codes for incremental config operations. */
 export const ConfigOperation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
 
 /** One step of an incremental change. */
@@ -26,11 +26,11 @@ export interface ConfigStep extends ConfigEntry {
   readonly operation: number
 }
 
-/** All new settings of a resource, or steps from the ones it has. */
+/** A change to one resource's settings, either a full replacement or incremental steps. */
 export interface ConfigChange {
   readonly resourceType: number
   readonly resourceName: string
-  /** The full set: what it leaves out returns to its default. */
+  /** The complete new settings. Omitted settings revert to their defaults. */
   readonly replace?: readonly ConfigEntry[]
   readonly steps?: readonly ConfigStep[]
 }
@@ -47,11 +47,11 @@ interface Target {
   readonly configs: ConfigMap
 }
 
-const targetOf = (image: ClusterImage, change: ConfigChange): Target | Outcome => {
+const resolveTarget = (image: ClusterImage, change: ConfigChange): Target | Outcome => {
   const { resourceType, resourceName } = change
   if (resourceType === ResourceType.TOPIC) {
-    const fault = topicNameFault(resourceName)
-    if (fault !== null) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
+    const error = topicNameFault(resourceName)
+    if (error !== null) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
     const topic = image.topicByName(resourceName)
     return topic === undefined
       ? refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${resourceName}' does not exist.`)
@@ -70,7 +70,7 @@ const targetOf = (image: ClusterImage, change: ConfigChange): Target | Outcome =
   return { owner: 'broker', ownerId: resourceName, configs: image.brokerConfigs(resourceName) }
 }
 
-const replaced = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
+const toConfigMap = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
   const next = new Map<string, string>()
   for (const { name, value } of entries) {
     if (value === null) {
@@ -81,17 +81,17 @@ const replaced = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
   return next
 }
 
-/** A list as Kafka's controller takes it apart: blanks stay, empty items at its end do not. */
-const itemsOf = (value: string): string[] => {
+/** Splits a list as Kafka's controller does. Keeps whitespace and drops trailing empty items. */
+const splitList = (value: string): string[] => {
   const items = value.split(',')
   while (value !== '' && items.at(-1) === '') items.pop()
   return items
 }
 
-/** A list with items appended that it lacks, or without the first of each that is subtracted. */
-const changedList = (list: string, operation: number, value: string): string => {
-  const items = itemsOf(list).filter((item) => item !== '')
-  for (const item of itemsOf(value)) {
+/** APPEND adds each missing item. SUBTRACT removes the first occurrence of each item. */
+const applyListOperation = (list: string, operation: number, value: string): string => {
+  const items = splitList(list).filter((item) => item !== '')
+  for (const item of splitList(value)) {
     const at = items.indexOf(item)
     if (operation === ConfigOperation.SUBTRACT && at >= 0) items.splice(at, 1)
     else if (operation === ConfigOperation.APPEND && at < 0) items.push(item)
@@ -99,7 +99,7 @@ const changedList = (list: string, operation: number, value: string): string => 
   return items.join(',')
 }
 
-const stepped = (
+const applySteps = (
   target: Target,
   steps: readonly ConfigStep[],
   policy: ControllerPolicy,
@@ -128,27 +128,27 @@ const stepped = (
         `Can't ${verb} key ${name} because its type is not LIST.`,
       )
     }
-    next.set(name, changedList(next.get(name) ?? start, operation, value))
+    next.set(name, applyListOperation(next.get(name) ?? start, operation, value))
   }
   return next
 }
 
-const replicasOf = (image: ClusterImage, topicId: string): number =>
+const replicationFactor = (image: ClusterImage, topicId: string): number =>
   image.partition(topicId, 0)?.replicas.length ?? 1
 
-const faultOf = (
+const validateConfigs = (
   image: ClusterImage,
   policy: ControllerPolicy,
   target: Target,
   next: ConfigMap,
 ): Outcome => {
   if (target.owner === 'topic') {
-    const replicas = replicasOf(image, target.ownerId)
-    const fault = policy.topicConfigFault(next, replicas, target.configs)
-    return fault === null ? OK : refuse(ErrorCode.INVALID_CONFIG, fault)
+    const replicas = replicationFactor(image, target.ownerId)
+    const error = policy.topicConfigFault(next, replicas, target.configs)
+    return error === null ? OK : refuse(ErrorCode.INVALID_CONFIG, error)
   }
-  const fault = policy.brokerConfigFault(target.ownerId, next, target.configs)
-  return fault === null ? OK : refuse(ErrorCode.INVALID_REQUEST, fault)
+  const error = policy.brokerConfigFault(target.ownerId, next, target.configs)
+  return error === null ? OK : refuse(ErrorCode.INVALID_REQUEST, error)
 }
 
 const configRecords = (target: Target, next: ConfigMap): MetadataRecord[] => {
@@ -185,8 +185,8 @@ const quorumRecords = (
 const keyOf = ({ resourceType, resourceName }: ConfigChange): string =>
   `${resourceType}/${resourceName}`
 
-const shapeFault = (change: ConfigChange, twice: ReadonlySet<string>): Outcome => {
-  if (twice.has(keyOf(change))) {
+const checkDuplicates = (change: ConfigChange, duplicates: ReadonlySet<string>): Outcome => {
+  if (duplicates.has(keyOf(change))) {
     return refuse(ErrorCode.INVALID_REQUEST, 'Each resource must appear at most once.')
   }
   const names = (change.replace ?? change.steps ?? []).map(({ name }) => name)
@@ -195,7 +195,7 @@ const shapeFault = (change: ConfigChange, twice: ReadonlySet<string>): Outcome =
     : refuse(ErrorCode.INVALID_REQUEST, 'Error due to duplicate config keys.')
 }
 
-/** Decides changes of settings; one answer per resource, in the order given. */
+/** Decides config changes. Returns one result per resource, in request order. */
 export const alterConfigs = (
   image: ClusterImage,
   policy: ControllerPolicy,
@@ -203,19 +203,19 @@ export const alterConfigs = (
   validateOnly: boolean,
 ): Decision<readonly ChangedConfigs[]> => {
   const entries: MetadataRecord[][] = []
-  const twice = repeated(changes.map(keyOf))
+  const duplicates = repeated(changes.map(keyOf))
   const decide = (change: ConfigChange): Outcome => {
-    const shape = shapeFault(change, twice)
-    if (shape.code !== 0) return shape
-    const target = targetOf(image, change)
+    const uniqueness = checkDuplicates(change, duplicates)
+    if (uniqueness.code !== 0) return uniqueness
+    const target = resolveTarget(image, change)
     if ('code' in target) return target
     const next =
       change.replace !== undefined
-        ? replaced(change.replace)
-        : stepped(target, change.steps ?? [], policy)
+        ? toConfigMap(change.replace)
+        : applySteps(target, change.steps ?? [], policy)
     if ('code' in next) return next
-    const fault = faultOf(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
-    if (fault.code !== 0) return fault
+    const error = validateConfigs(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
+    if (error.code !== 0) return error
     const records = configRecords(target, next)
     if (target.owner === 'topic') {
       records.push(...quorumRecords(image, policy, target.ownerId, next))

@@ -1,6 +1,6 @@
-// Creating, growing and deleting topics, checked as Kafka's controller checks (its
-// ReplicationControlManager is what clients were written against): one bad topic fails no other,
-// and topics of one request are checked against each other too.
+// Controller decisions for CreateTopics, CreatePartitions and DeleteTopics. Validation follows
+// Kafka's ReplicationControlManager, because clients depend on its behaviour. An invalid topic does
+// not fail the others. The topics of one request are also checked against each other.
 import { ErrorCode } from '../base/error-codes.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from './decision.ts'
 import { OK, refuse, repeated } from './decision.ts'
@@ -10,16 +10,16 @@ import { placePartitions } from './placement.ts'
 import type { MetadataRecord } from './records.ts'
 import { lookalike, METADATA_TOPIC, topicNameFault } from './topic-name.ts'
 
-/** New partitions one request may ask for, as in Kafka. */
+/** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
 
-/** Brokers for one partition, by hand. */
+/** A manual replica assignment for one partition. */
 export interface ManualAssignment {
   readonly index: number
   readonly brokerIds: readonly number[]
 }
 
-/** A topic to create; -1 asks for the default. */
+/** A topic to create. A count of -1 selects the default. */
 export interface NewTopic {
   readonly name: string
   readonly partitions: number
@@ -28,7 +28,7 @@ export interface NewTopic {
   readonly configs: readonly ConfigEntry[]
 }
 
-/** A created (or, when validating, creatable) topic; ids and counts are of use only for code 0. */
+/** The result of creating or validating a topic. The id and counts are valid only for code 0. */
 export interface CreatedTopic extends Outcome {
   readonly name: string
   readonly topicId: string
@@ -37,7 +37,7 @@ export interface CreatedTopic extends Outcome {
   readonly configs: ConfigMap
 }
 
-/** The answer for a topic that is not created. */
+/** Builds the error result for a topic. */
 export const notCreated = (name: string, { code, message }: Outcome): CreatedTopic => ({
   ...{ name, code, message },
   ...{ topicId: '', partitions: -1, replicas: -1, configs: new Map() },
@@ -49,10 +49,10 @@ export interface TopicReference {
   readonly topicId: string | null
 }
 
-/** More partitions for a topic; `assignments` has an item for each new one, or is null. */
+/** A request to add partitions. `assignments` is null or has one item per new partition. */
 export interface MorePartitions {
   readonly name: string
-  /** How many the topic shall have. */
+  /** The new total number of partitions. */
   readonly count: number
   readonly assignments: readonly (readonly number[])[] | null
 }
@@ -74,7 +74,7 @@ const loadOf = (image: ClusterImage): ((id: number) => Load) => {
   return (id) => loads.get(id) ?? { replicas: 0, leaders: 0 }
 }
 
-const nameFault = (
+const validateName = (
   image: ClusterImage,
   name: string,
   pending: ReadonlyMap<string, string>,
@@ -82,23 +82,23 @@ const nameFault = (
   if (name === METADATA_TOPIC) {
     return refuse(ErrorCode.INVALID_REQUEST, `Creation of internal topic ${name} is prohibited.`)
   }
-  const fault = topicNameFault(name)
-  if (fault !== null) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, fault)
+  const error = topicNameFault(name)
+  if (error !== null) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
   if (image.topicByName(name) !== undefined) {
     return refuse(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
   }
-  const shape = lookalike(name)
-  if (shape === null) return OK
-  const taken = image.state.lookalikes.get(shape)?.[0] ?? pending.get(shape)
-  return taken === undefined
+  const key = lookalike(name)
+  if (key === null) return OK
+  const existing = image.state.lookalikes.get(key)?.[0] ?? pending.get(key)
+  return existing === undefined
     ? OK
     : refuse(
         ErrorCode.INVALID_TOPIC_EXCEPTION,
-        `Topic '${name}' collides with existing topic: ${taken}`,
+        `Topic '${name}' collides with existing topic: ${existing}`,
       )
 }
 
-/** The settings of a new topic; of one that is given twice the last value counts, as in Kafka. */
+/** Collects a new topic's settings. The last value of a repeated name wins, as in Kafka. */
 const configsOf = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
   const configs = new Map<string, string>()
   for (const { name, value } of entries) {
@@ -110,7 +110,7 @@ const configsOf = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
   return configs
 }
 
-/** What is wrong with the brokers that a partition shall have, as one sentence; or null. */
+/** Validates a partition's replica list. Returns an error message, or null. */
 export const assignmentFault = (image: ClusterImage, ids: readonly number[]): string | null => {
   if (ids.length === 0) return 'The manual partition assignment includes an empty replica list.'
   if (new Set(ids).size !== ids.length) {
@@ -123,20 +123,20 @@ export const assignmentFault = (image: ClusterImage, ids: readonly number[]): st
 }
 
 const placeManually = (image: ClusterImage, topic: NewTopic): Placement => {
-  const which = topic.replicas !== -1 ? 'replication factor' : 'number of partitions'
+  const field = topic.replicas !== -1 ? 'replication factor' : 'number of partitions'
   if (topic.replicas !== -1 || topic.partitions !== -1) {
-    const message = `A manual partition assignment was specified, but ${which} was not set to -1.`
+    const message = `A manual partition assignment was specified, but ${field} was not set to -1.`
     return refuse(ErrorCode.INVALID_REQUEST, message)
   }
   const sorted = [...topic.assignments].sort((a, b) => a.index - b.index)
   const size = sorted[0]?.brokerIds.length ?? 0
   for (const [at, { index, brokerIds }] of sorted.entries()) {
-    let fault = assignmentFault(image, brokerIds)
-    if (index !== at) fault = 'Partitions should be a consecutive 0-based integer sequence.'
+    let error = assignmentFault(image, brokerIds)
+    if (index !== at) error = 'Partitions should be a consecutive 0-based integer sequence.'
     else if (brokerIds.length !== size) {
-      fault = 'The manual partition assignment has replica lists of different lengths.'
+      error = 'The manual partition assignment has replica lists of different lengths.'
     }
-    if (fault !== null) return refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
+    if (error !== null) return refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, error)
   }
   return { replicas: sorted.map(({ brokerIds }) => brokerIds) }
 }
@@ -162,7 +162,7 @@ const place = (
   image: ClusterImage,
   topic: NewTopic,
   policy: ControllerPolicy,
-  room: number,
+  partitionsLeft: number,
   load: (id: number) => Load,
 ): Placement => {
   if (topic.assignments.length > 0) return placeManually(image, topic)
@@ -180,12 +180,12 @@ const place = (
     )
   }
   const count = topic.partitions === -1 ? defaults.partitions : topic.partitions
-  if (count > room) return tooMany()
+  if (count > partitionsLeft) return tooManyPartitions()
   const replicas = topic.replicas === -1 ? defaults.replicas : topic.replicas
   return placeByCount(image, count, replicas, load)
 }
 
-const tooMany = (): Outcome =>
+const tooManyPartitions = (): Outcome =>
   refuse(
     ErrorCode.POLICY_VIOLATION,
     `A request may ask for at most ${PARTITIONS_PER_REQUEST_MAX} new partitions.`,
@@ -232,15 +232,15 @@ const topicEntry = (
   return entry
 }
 
-/** What the topics of one request share, in however many pieces they are decided. */
+/** State shared by all chunks of one CreateTopics request. */
 export interface CreationRequest {
-  /** Names that the request has more than once. */
+  /** Names that occur more than once in the request. */
   readonly twice: ReadonlySet<string>
-  /** Names that were decided, by how they read where '.' is '_'. */
+  /** The names accepted so far, by collision key. */
   readonly pending: Map<string, string>
   /** Load of the brokers before the request. */
   load: ((id: number) => Load) | null
-  /** Partitions that it may still ask for. */
+  /** Number of partitions that the request may still create. */
   room: number
 }
 
@@ -253,9 +253,9 @@ export const creationRequest = (topics: readonly NewTopic[]): CreationRequest =>
 })
 
 /**
- * Decides which of `topics` can be created, one answer each in the order given; a name that comes
- * twice is answered once. Entries are empty when `validateOnly`. `request` is that of all topics
- * when these are a piece of them.
+ * Decides which of `topics` to create. Returns one result per distinct name, in request order.
+ * Produces no entries if `validateOnly`. If `topics` is a chunk, pass the whole request's state as
+ * `request`.
  */
 export const createTopics = (
   image: ClusterImage,
@@ -275,9 +275,9 @@ export const createTopics = (
       fail(refuse(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.'))
       continue
     }
-    const named = nameFault(image, name, request.pending)
-    if (named.code !== 0) {
-      fail(named)
+    const nameCheck = validateName(image, name, request.pending)
+    if (nameCheck.code !== 0) {
+      fail(nameCheck)
       continue
     }
     const configs = configsOf(topic.configs)
@@ -293,13 +293,13 @@ export const createTopics = (
     }
     const count = placed.replicas.length
     if (count > request.room) {
-      fail(tooMany())
+      fail(tooManyPartitions())
       continue
     }
     const replicas = placed.replicas[0]?.length ?? 0
-    const fault = policy.topicConfigFault(configs, replicas)
-    if (fault !== null) {
-      fail(refuse(ErrorCode.INVALID_CONFIG, fault))
+    const error = policy.topicConfigFault(configs, replicas)
+    if (error !== null) {
+      fail(refuse(ErrorCode.INVALID_CONFIG, error))
       continue
     }
     request.room -= count
@@ -313,7 +313,7 @@ export const createTopics = (
 }
 
 /** A topic by its id, else by its name. */
-const referenced = (
+const findTopic = (
   image: ClusterImage,
   { name, topicId }: TopicReference,
 ): TopicImage | undefined => {
@@ -323,47 +323,49 @@ const referenced = (
 
 const keyOf = ({ name, topicId }: TopicReference): string => topicId ?? `/${name ?? ''}`
 
-/** What the topics of one deletion share, in however many pieces they are decided. */
+/** State shared by all chunks of one DeleteTopics request. */
 export interface DeletionRequest {
-  /** Each reference once. */
+  /** The references without duplicates. */
   readonly distinct: readonly TopicReference[]
-  /** Keys of the references that the request has more than once. */
+  /** Keys of the references that occur more than once. */
   readonly twice: ReadonlySet<string>
   readonly ids: ReadonlySet<string | null>
-  /** Names that the request has once. */
+  /** Names that occur exactly once. */
   readonly names: ReadonlySet<string | null>
 }
 
-/** Compares the references of one request with each other. */
+/** Indexes the references of one request to detect duplicates. */
 export const deletionRequest = (references: readonly TopicReference[]): DeletionRequest => {
-  const twice = repeated(references.map(keyOf))
+  const duplicates = repeated(references.map(keyOf))
   return {
-    distinct: [...new Map(references.map((one) => [keyOf(one), one])).values()],
-    twice,
+    distinct: [...new Map(references.map((reference) => [keyOf(reference), reference])).values()],
+    twice: duplicates,
     ids: new Set(references.map(({ topicId }) => topicId)),
-    names: new Set(references.filter((one) => !twice.has(keyOf(one))).map(({ name }) => name)),
+    names: new Set(
+      references.filter((reference) => !duplicates.has(keyOf(reference))).map(({ name }) => name),
+    ),
   }
 }
 
 /**
- * Decides which topics go. One answer for each topic, with both its names where known. A topic that
- * is named twice stays: by the same name, the same id, or by its name and its id. `references` are
- * distinct; `request` is that of all of them when these are a piece.
+ * Decides which topics to delete. Returns one result per topic, with its name and id if known. A
+ * topic that is referenced twice, by name, by id or by both, is not deleted. `references` must be
+ * distinct. If they are a chunk, pass the whole request's state as the last argument.
  */
 export const deleteTopics = (
   image: ClusterImage,
   references: readonly TopicReference[],
-  { twice, ids, names }: DeletionRequest = deletionRequest(references),
+  { twice: duplicates, ids, names }: DeletionRequest = deletionRequest(references),
 ): Decision<readonly (Outcome & TopicReference)[]> => {
   const entries: MetadataRecord[][] = []
   const result = references.flatMap((reference): (Outcome & TopicReference)[] => {
     const { topicId } = reference
-    const refused = (message: string): Outcome => refuse(ErrorCode.INVALID_REQUEST, message)
-    if (twice.has(keyOf(reference))) {
-      const what = topicId === null ? 'name' : 'id'
-      return [{ ...reference, ...refused(`Duplicate topic ${what}.`) }]
+    const invalid = (message: string): Outcome => refuse(ErrorCode.INVALID_REQUEST, message)
+    if (duplicates.has(keyOf(reference))) {
+      const field = topicId === null ? 'name' : 'id'
+      return [{ ...reference, ...invalid(`Duplicate topic ${field}.`) }]
     }
-    const topic = referenced(image, reference)
+    const topic = findTopic(image, reference)
     if (topic === undefined) {
       const outcome =
         topicId === null
@@ -376,11 +378,11 @@ export const deleteTopics = (
       return [
         {
           ...known,
-          ...refused('The provided topic name maps to an ID that was already supplied.'),
+          ...invalid('The provided topic name maps to an ID that was already supplied.'),
         },
       ]
     }
-    // The answer to its name tells why the topic stays.
+    // The result for the topic's name already reports the error.
     if (topicId !== null && names.has(topic.name)) return []
     entries.push([{ kind: 'removeTopic', topicId: topic.id }])
     return [{ ...OK, ...known }]
@@ -388,72 +390,75 @@ export const deleteTopics = (
   return { entries, result }
 }
 
-const growthFault = (
+const validateNewPartitions = (
   image: ClusterImage,
   topic: TopicImage | undefined,
-  wish: MorePartitions,
+  request: MorePartitions,
 ): Outcome => {
   if (topic === undefined) {
-    return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${wish.name}' does not exist.`)
+    return refuse(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      `The topic '${request.name}' does not exist.`,
+    )
   }
-  const has = topic.partitions.size
-  if (wish.count <= has) {
+  const currentCount = topic.partitions.size
+  if (request.count <= currentCount) {
     const message =
-      wish.count === has
-        ? `Topic already has ${has} partition(s).`
-        : `The topic ${wish.name} currently has ${has} partition(s); ` +
-          `${wish.count} would not be an increase.`
+      request.count === currentCount
+        ? `Topic already has ${currentCount} partition(s).`
+        : `The topic ${request.name} currently has ${currentCount} partition(s); ` +
+          `${request.count} would not be an increase.`
     return refuse(ErrorCode.INVALID_PARTITIONS, message)
   }
-  const more = wish.count - has
-  if (wish.assignments === null) return OK
-  let fault: string | null = null
-  if (wish.assignments.length !== more) {
-    fault = `Adding ${more} partition(s) takes as many assignments, not ${wish.assignments.length}.`
+  const addedCount = request.count - currentCount
+  if (request.assignments === null) return OK
+  let error: string | null = null
+  if (request.assignments.length !== addedCount) {
+    error = `Adding ${addedCount} partition(s) takes as many assignments, not ${request.assignments.length}.`
   }
   const replicas = topic.partitions.get(0)?.replicas.length ?? 0
-  for (const ids of wish.assignments) {
-    fault ??= assignmentFault(image, ids)
-    if (ids.length !== replicas) fault ??= `Each new partition needs ${replicas} replica(s).`
+  for (const ids of request.assignments) {
+    error ??= assignmentFault(image, ids)
+    if (ids.length !== replicas) error ??= `Each new partition needs ${replicas} replica(s).`
   }
-  return fault === null ? OK : refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
+  return error === null ? OK : refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, error)
 }
 
-/** Decides which topics grow. One answer for each topic named, in the order of first mention. */
+/** Decides which topics get new partitions. Returns one result per name, in request order. */
 export const createPartitions = (
   image: ClusterImage,
   policy: ControllerPolicy,
-  wishes: readonly MorePartitions[],
+  requests: readonly MorePartitions[],
   validateOnly: boolean,
 ): Decision<readonly (Outcome & { readonly name: string })[]> => {
   const entries: MetadataRecord[][] = []
   const results = new Map<string, Outcome & { readonly name: string }>()
-  const twice = repeated(wishes.map(({ name }) => name))
-  let room = PARTITIONS_PER_REQUEST_MAX
+  const duplicates = repeated(requests.map(({ name }) => name))
+  let partitionsLeft = PARTITIONS_PER_REQUEST_MAX
   let load: ((id: number) => Load) | null = null
-  for (const wish of wishes) {
-    const { name } = wish
+  for (const request of requests) {
+    const { name } = request
     const topic = image.topicByName(name)
-    let outcome = twice.has(name)
+    let outcome = duplicates.has(name)
       ? refuse(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
-      : growthFault(image, topic, wish)
+      : validateNewPartitions(image, topic, request)
     if (outcome.code === 0 && topic !== undefined) {
-      const has = topic.partitions.size
-      const count = wish.count - has
+      const currentCount = topic.partitions.size
+      const count = request.count - currentCount
       const size = topic.partitions.get(0)?.replicas.length ?? 1
       const placed =
-        count > room
-          ? tooMany()
-          : wish.assignments === null
+        count > partitionsLeft
+          ? tooManyPartitions()
+          : request.assignments === null
             ? placeByCount(image, count, size, (load ??= loadOf(image)))
-            : { replicas: wish.assignments }
+            : { replicas: request.assignments }
       if ('code' in placed) outcome = placed
       else {
-        room -= count
+        partitionsLeft -= count
         const { id: topicId, configs } = topic
         entries.push(
           placed.replicas.map((replicas, i) =>
-            partitionRecord(image, policy, { topicId, index: has + i, configs }, replicas),
+            partitionRecord(image, policy, { topicId, index: currentCount + i, configs }, replicas),
           ),
         )
       }

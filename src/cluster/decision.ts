@@ -1,16 +1,16 @@
-// What the controller's decisions have in common. A decision is pure: a request and an image in,
-// log entries and an answer out. What settings mean is told to it by a policy, so that the metadata
-// knows no setting by name.
+// Types and helpers shared by the controller's decisions. A decision is a pure function from a
+// request and an image to log entries and a result. A ControllerPolicy interprets settings, so the
+// metadata code does not depend on any setting name.
 import type { ConfigMap } from './image.ts'
 import type { MetadataRecord, Quorum } from './records.ts'
 
-/** Outcome for one resource: 0 and no message, or Kafka's error code and why. */
+/** The result for one resource: code 0, or a Kafka error code with a message. */
 export interface Outcome {
   readonly code: number
   readonly message: string | null
 }
 
-/** Entries to propose, in order, each indivisible; and what to answer once they are applied. */
+/** Atomic entries to propose in order, and the result to return once they are applied. */
 export interface Decision<Result> {
   readonly entries: readonly (readonly MetadataRecord[])[]
   readonly result: Result
@@ -22,46 +22,46 @@ export interface ConfigEntry {
   readonly value: string | null
 }
 
-/** What the settings table tells the controller. All of it pure. */
+/** Defaults and validation rules that the controller takes from the settings. Does no I/O. */
 export interface ControllerPolicy {
   /** A random UUID, new each time. */
   newTopicId(): string
-  /** Partitions and replicas of a topic that asks for -1. */
+  /** The default partition count and replication factor. */
   topicDefaults(): { readonly partitions: number; readonly replicas: number }
   /**
-   * What is wrong with all the settings of a topic that has `replicas` replicas, or null. Faults of
-   * the settings that it had `before` do not count.
+   * Validates all settings of a topic with `replicas` replicas. Returns an error message, or null.
+   * Ignores errors that already exist in `before`.
    */
   topicConfigFault(configs: ConfigMap, replicas: number, before?: ConfigMap): string | null
-  /** The same of the dynamic settings of a broker ("" for the defaults of all). */
+  /** Validates a broker's dynamic settings likewise. The id "" means the cluster defaults. */
   brokerConfigFault(brokerId: string, configs: ConfigMap, before?: ConfigMap): string | null
-  /** What appending to or subtracting from a list setting begins with; null if it is no list. */
+  /** The default value of a list setting, or null if the setting is not a list. */
   listDefault(owner: 'topic' | 'broker', name: string): string | null
   /** Write and seal quorum of a topic with these settings. */
   quorum(configs: ConfigMap, replicas: number): Quorum
 }
 
-/** Nothing went wrong. */
+/** The successful outcome. */
 export const OK: Outcome = { code: 0, message: null }
 
-/** Something did. */
+/** Builds an error outcome. */
 export const refuse = (code: number, message: string): Outcome => ({ code, message })
 
-/** Records one entry has at most where a change may be told in parts. */
-export const ENTRY_RECORDS_MAX = 1000
+/** Maximum records per entry for changes that need not be atomic. */
+const ENTRY_RECORDS_MAX = 1000
 
-/** Names that come more than once; in time that grows with their number, as clients choose it. */
+/** Finds duplicate names. It must run in linear time, because clients control the input size. */
 export const repeated = (names: Iterable<string>): ReadonlySet<string> => {
   const seen = new Set<string>()
-  const twice = new Set<string>()
+  const duplicates = new Set<string>()
   for (const name of names) {
-    if (seen.has(name)) twice.add(name)
+    if (seen.has(name)) duplicates.add(name)
     seen.add(name)
   }
-  return twice
+  return duplicates
 }
 
-/** Cuts many independent records into entries of a bounded size. */
+/** Splits independent records into entries of bounded size. */
 export const chunked = (
   records: readonly MetadataRecord[],
 ): readonly (readonly MetadataRecord[])[] => {

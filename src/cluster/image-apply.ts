@@ -1,7 +1,8 @@
-// Folds records into an image. The cost is that of the change: maps share what stays the same and
-// one draft copies each path once, however many records an entry has. Pure and strict: a record
-// that cannot follow from what is there (a partition of no topic, an epoch that goes back) throws
-// FormatError, because going on from a log that contradicts itself would lose data quietly.
+// Applies metadata records to an image and returns a new image. The cost is proportional to the
+// change, because the maps share unchanged nodes and each path is copied once per entry.
+//
+// A record that contradicts the image throws FormatError. Examples are a partition of an unknown
+// topic and a decreasing epoch. Continuing with an inconsistent log could silently lose data.
 import { FormatError } from '../base/errors.ts'
 import type { BrokerImage, ConfigMap, LogPosition, PartitionImage, TopicImage } from './image.ts'
 import { ClusterImage, NO_CONFIGS } from './image.ts'
@@ -12,7 +13,7 @@ import { lookalike } from './topic-name.ts'
 
 type RecordOf<K extends MetadataRecord['kind']> = Extract<MetadataRecord, { kind: K }>
 
-/** Epochs a partition's lineage holds before neighbours with the same copyset are merged. */
+/** Lineage length above which adjacent epochs with the same copyset are merged. */
 export const LINEAGE_LENGTH_MAX = 64
 
 interface TopicDraft {
@@ -37,9 +38,9 @@ const sameIds = (a: readonly number[], b: readonly number[]): boolean =>
   a.length === b.length && a.every((id, i) => id === b[i])
 
 /**
- * A lineage with one more epoch. Epochs that turn out to be empty are dropped, and beyond the
- * limit the oldest neighbours with one copyset become one: metadata needs to know who stores a
- * range, while the exact epochs of every range are in the logs themselves.
+ * Appends an epoch to a lineage and drops epochs without records. Above the length limit it merges
+ * the oldest adjacent pair with the same copyset. The metadata only has to identify the brokers
+ * that store a range. The partition logs keep the exact epochs.
  */
 export const extendLineage = (
   lineage: readonly EpochStart[],
@@ -105,28 +106,28 @@ class ImageDraft {
   apply(record: MetadataRecord): void {
     switch (record.kind) {
       case 'cluster':
-        return this.#cluster(record)
+        return this.#applyCluster(record)
       case 'broker':
-        return this.#broker(record)
+        return this.#applyBroker(record)
       case 'fence':
-        return this.#fence(record)
+        return this.#applyFence(record)
       case 'removeBroker':
         if (!this.#brokers.delete(record.id)) reject('an unknown broker is removed')
         return
       case 'topic':
-        return this.#topic(record)
+        return this.#applyTopic(record)
       case 'removeTopic':
-        return this.#removeTopic(record.topicId)
+        return this.#applyRemoveTopic(record.topicId)
       case 'partition':
-        return this.#partition(record)
+        return this.#applyPartition(record)
       case 'openEpoch':
-        return this.#openEpoch(record)
+        return this.#applyOpenEpoch(record)
       case 'epochStart':
-        return this.#epochStart(record)
+        return this.#applyEpochStart(record)
       case 'config':
-        return this.#config(record)
+        return this.#applyConfig(record)
       case 'producerIds':
-        if (record.next < this.#nextProducerId) reject('producer ids go back')
+        if (record.next < this.#nextProducerId) reject('the next producer id decreases')
         this.#nextProducerId = record.next
         return
       case 'feature':
@@ -135,7 +136,7 @@ class ImageDraft {
     }
   }
 
-  #cluster(record: RecordOf<'cluster'>): void {
+  #applyCluster(record: RecordOf<'cluster'>): void {
     if (this.#clusterId !== '' && this.#clusterId !== record.clusterId) {
       reject('the cluster id changes')
     }
@@ -143,14 +144,15 @@ class ImageDraft {
     this.#format = record.format
   }
 
-  #broker(record: RecordOf<'broker'>): void {
+  #applyBroker(record: RecordOf<'broker'>): void {
     const before = this.#brokers.get(record.id)
-    if (before !== undefined && before.epoch >= record.epoch) reject('a broker epoch goes back')
+    if (before !== undefined && before.epoch >= record.epoch)
+      reject('a broker epoch does not increase')
     const { id, epoch, incarnation, endpoints, rack, host } = record
     this.#brokers.set(id, { id, epoch, incarnation, endpoints, rack, host, fenced: true })
   }
 
-  #fence(record: RecordOf<'fence'>): void {
+  #applyFence(record: RecordOf<'fence'>): void {
     const before = this.#brokers.get(record.id)
     if (before === undefined || before.epoch !== record.epoch) {
       return reject('a fence names an unknown broker or epoch')
@@ -158,26 +160,26 @@ class ImageDraft {
     this.#brokers.set(record.id, { ...before, fenced: record.fenced })
   }
 
-  #topic({ topicId, name }: RecordOf<'topic'>): void {
+  #applyTopic({ topicId, name }: RecordOf<'topic'>): void {
     if (this.#topics.has(topicId) || this.#drafts.has(topicId)) reject('a topic id is used again')
     if (this.#topicIds.has(name)) reject('a topic name is taken')
     const partitions = PersistentMap.empty<number, PartitionImage>().draft()
     this.#drafts.set(topicId, { id: topicId, name, partitions, configs: NO_CONFIGS })
     this.#topicIds.set(name, topicId)
-    const shape = lookalike(name)
-    if (shape !== null) this.#lookalikes.set(shape, [...(this.#lookalikes.get(shape) ?? []), name])
+    const key = lookalike(name)
+    if (key !== null) this.#lookalikes.set(key, [...(this.#lookalikes.get(key) ?? []), name])
   }
 
-  #removeTopic(topicId: string): void {
+  #applyRemoveTopic(topicId: string): void {
     const { name } = this.#draftOf(topicId)
     this.#drafts.delete(topicId)
     this.#topics.delete(topicId)
     this.#topicIds.delete(name)
-    const shape = lookalike(name)
-    if (shape === null) return
-    const others = (this.#lookalikes.get(shape) ?? []).filter((other) => other !== name)
-    if (others.length === 0) this.#lookalikes.delete(shape)
-    else this.#lookalikes.set(shape, others)
+    const key = lookalike(name)
+    if (key === null) return
+    const others = (this.#lookalikes.get(key) ?? []).filter((other) => other !== name)
+    if (others.length === 0) this.#lookalikes.delete(key)
+    else this.#lookalikes.set(key, others)
   }
 
   #draftOf(topicId: string): TopicDraft {
@@ -193,7 +195,7 @@ class ImageDraft {
     return draft.partitions.get(index) ?? reject('a record names an unknown partition')
   }
 
-  #partition(record: RecordOf<'partition'>): void {
+  #applyPartition(record: RecordOf<'partition'>): void {
     const draft = this.#draftOf(record.topicId)
     if (record.index !== draft.partitions.size) reject('partitions are not numbered in order')
     const { index, leader, leaderEpoch, leaderBrokerEpoch, replicas, quorum, lineage } = record
@@ -208,10 +210,10 @@ class ImageDraft {
     })
   }
 
-  #openEpoch(record: RecordOf<'openEpoch'>): void {
+  #applyOpenEpoch(record: RecordOf<'openEpoch'>): void {
     const draft = this.#draftOf(record.topicId)
     const before = this.#partitionOf(draft, record.index)
-    if (record.leaderEpoch <= before.leaderEpoch) reject('a leader epoch does not rise')
+    if (record.leaderEpoch <= before.leaderEpoch) reject('a leader epoch does not increase')
     const { leader, leaderEpoch, leaderBrokerEpoch } = record
     draft.partitions.set(record.index, {
       ...before,
@@ -223,10 +225,10 @@ class ImageDraft {
     })
   }
 
-  #epochStart(record: RecordOf<'epochStart'>): void {
+  #applyEpochStart(record: RecordOf<'epochStart'>): void {
     const draft = this.#draftOf(record.topicId)
     const before = this.#partitionOf(draft, record.index)
-    // A start that was proposed by a leader which has been replaced since says nothing any more.
+    // Ignore an epoch start from a leader that has since been replaced.
     if (record.epoch !== before.leaderEpoch) return
     const last = before.lineage.at(-1)
     if (last !== undefined && last.epoch >= record.epoch) return
@@ -238,7 +240,7 @@ class ImageDraft {
     })
   }
 
-  #config({ owner, ownerId, name, value }: RecordOf<'config'>): void {
+  #applyConfig({ owner, ownerId, name, value }: RecordOf<'config'>): void {
     if (owner === 'topic') {
       const draft = this.#draftOf(ownerId)
       draft.configs = withConfig(draft.configs, name, value)
@@ -251,8 +253,8 @@ class ImageDraft {
 }
 
 /**
- * The image after one entry. Throws FormatError when the records contradict the image; the image
- * given stays as it was. An entry without records only moves the position.
+ * Returns the image after one entry and leaves `image` unchanged. An empty entry only advances the
+ * position. Throws FormatError if the records contradict the image.
  */
 export const applyEntry = (
   image: ClusterImage,
@@ -265,7 +267,7 @@ export const applyEntry = (
   return draft.freeze(position)
 }
 
-/** The image that holds exactly `records`: how snapshots are read. Throws FormatError. */
+/** Builds an image from a snapshot's records. Throws FormatError if they are inconsistent. */
 export const imageOf = (
   records: readonly MetadataRecord[],
   position: LogPosition,

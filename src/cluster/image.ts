@@ -1,10 +1,10 @@
-// The metadata of the cluster at one position of the log: immutable, so a reader that took it sees
-// one consistent state for as long as it likes. Only image-apply.ts makes new ones. What it does
-// not know: how the log is agreed on, what settings mean, and where this broker's own bytes are.
+// The cluster metadata at one position of the metadata log. An image is immutable, so a reader has
+// a consistent view for as long as it holds one. image-apply.ts derives new images. An image stores
+// settings without interpreting them, and contains no Raft or local storage state.
 import { PersistentMap } from './persistent-map.ts'
 import type { Endpoint, EpochStart, Quorum } from './records.ts'
 
-/** How far the log was folded into an image. */
+/** The position of an image in the metadata log. */
 export interface LogPosition {
   /** Index of the last entry applied; 0 before the first. */
   readonly index: number
@@ -12,10 +12,10 @@ export interface LogPosition {
   readonly term: number
 }
 
-/** Settings by name; empty for most topics. Never changed, so its identity may key a cache. */
+/** Settings by name. The map is immutable, so caches may use it as a key. */
 export type ConfigMap = ReadonlyMap<string, string>
 
-/** What every owner without settings has. */
+/** The shared empty settings map. */
 export const NO_CONFIGS: ConfigMap = new Map()
 
 /** A broker that registered. */
@@ -54,7 +54,7 @@ export interface TopicImage {
   readonly configs: ConfigMap
 }
 
-/** Everything an image consists of. */
+/** The fields of an image. */
 export interface ImageState {
   readonly position: LogPosition
   /** Empty until the cluster is formatted. */
@@ -64,7 +64,7 @@ export interface ImageState {
   readonly topics: PersistentMap<string, TopicImage>
   /** Topic ids by name. */
   readonly topicIds: PersistentMap<string, string>
-  /** Names that read the same once '.' becomes '_', by that reading; for names with either. */
+  /** Topic names that contain '.' or '_', grouped by collision key. */
   readonly lookalikes: PersistentMap<string, readonly string[]>
   /** Settings by broker id in decimal; "" holds the defaults for all. */
   readonly brokerConfigs: PersistentMap<string, ConfigMap>
@@ -104,12 +104,12 @@ export class ClusterImage {
     return this.state.clusterId
   }
 
-  /** Index of the last entry applied: what Kafka calls the metadata offset. */
+  /** Index of the last applied entry (Kafka's metadata offset). */
   get version(): number {
     return this.state.position.index
   }
 
-  /** Term of the last entry applied: what Kafka calls the metadata epoch. */
+  /** Term of the last applied entry (Kafka's metadata epoch). */
   get epoch(): number {
     return this.state.position.term
   }
@@ -162,8 +162,8 @@ export class ClusterImage {
   }
 
   /**
-   * The broker named to clients as controller: any live one, for every broker forwards what only
-   * the Raft leader may decide (KIP-590). -1 when none is live.
+   * The controller id reported to clients, or -1 if no broker is live. As in KIP-590, it may be any
+   * live broker and need not be the Raft leader.
    */
   get controllerId(): number {
     return this.liveBrokers()[0]?.id ?? -1

@@ -1,6 +1,6 @@
-// This node's part in the metadata quorum: the Raft driver over its storage, and the image that the
-// committed entries fold into. One broker is a quorum of one and leads it before `open` returns;
-// the same code follows a leader elsewhere once there are peers to send to.
+// This broker's member of the metadata quorum. It runs the Raft driver on local storage and applies
+// committed entries to the cluster image. No peer transport is connected, so the broker forms a
+// quorum of one and leads it before `open` returns.
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../base/errors.ts'
 import { term } from '../base/units.ts'
@@ -23,22 +23,22 @@ const TICK_MS = 50
 const LOG_FILE_BYTES = 4 * 1024 * 1024
 const SNAPSHOT_AFTER_BYTES = 8 * 1024 * 1024
 const KEEP_ENTRIES = 1000
-/** With less free disk nothing is proposed: a write that fails would end this node's part. */
-const ROOM_MIN_BYTES = 8 * 1024 * 1024
+/** Minimum free disk space for a proposal. A failed write would stop the node. */
+const FREE_BYTES_MIN = 8 * 1024 * 1024
 
-/** What a node is made of. */
+/** Dependencies of a metadata node. */
 export interface MetadataNodeDeps {
   readonly disk: Disk
   readonly clock: Clock
   readonly crypto: Crypto
   readonly nodeId: number
-  /** Called with the records of each entry once the image has them, and the image before them. */
+  /** Called after each entry is applied, with its records and the new and previous images. */
   onApplied(records: readonly MetadataRecord[], image: ClusterImage, before: ClusterImage): void
-  /** This node's part has ended; nothing is committed any more. */
+  /** Called when the node has failed and can no longer commit. */
   onFailure(error: Error): void
 }
 
-/** The metadata of the cluster as this node has it. */
+/** The local replica of the cluster metadata. */
 export class MetadataNode implements ControllerLog {
   readonly #deps: MetadataNodeDeps
   #driver: RaftDriver | null = null
@@ -49,8 +49,8 @@ export class MetadataNode implements ControllerLog {
   }
 
   /**
-   * Recovers the node, or founds a quorum of one in a fresh directory. Throws `corrupt` or
-   * `refused` with a sentence when the directory cannot be used.
+   * Recovers the node, or bootstraps a quorum of one in an empty directory. Throws `corrupt` or
+   * `refused` if the directory is unusable.
    */
   static async open(deps: MetadataNodeDeps): Promise<MetadataNode> {
     const node = new MetadataNode(deps)
@@ -70,15 +70,15 @@ export class MetadataNode implements ControllerLog {
     const raftId = nodeId + 1
     let opened = await RaftStorage.open(options)
     if (opened === null) {
-      const diskId = seed(crypto)
+      const diskId = randomUint32(crypto)
       const members = membership([{ id: raftId, disk: diskId }])
       await RaftStorage.format(options, { nodeId: raftId, diskId, members })
       opened = await RaftStorage.open(options)
     }
-    if (opened === null) throw new OperatingError('broken', 'Cannot read back what was just made')
+    if (opened === null) throw new OperatingError('broken', 'Cannot open the new metadata log')
     this.#driver = new RaftDriver({
       raft: {
-        seed: seed(crypto),
+        seed: randomUint32(crypto),
         electionTicks: 4,
         heartbeatTicks: 1,
         snapshotTicks: 100,
@@ -119,28 +119,28 @@ export class MetadataNode implements ControllerLog {
   }
 
   leadingTerm(): number | null {
-    const now = this.#driver?.leadership
-    return now !== undefined && now.leading ? now.term : null
+    const leadership = this.#driver?.leadership
+    return leadership !== undefined && leadership.leading ? leadership.term : null
   }
 
   async propose(entry: Uint8Array): Promise<unknown> {
     const driver = this.#driver
-    if (driver === null) throw new OperatingError('retry', 'Not started yet')
-    if ((await this.#deps.disk.freeBytes()) < ROOM_MIN_BYTES) {
+    if (driver === null) throw new OperatingError('retry', 'The metadata log has not started yet')
+    if ((await this.#deps.disk.freeBytes()) < FREE_BYTES_MIN) {
       const text = 'Cannot change the metadata: the disk is full; free some space'
       throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text)
     }
     return driver.propose(entry)
   }
 
-  /** Writes what is to be written and closes the storage. */
+  /** Finishes the write in flight and closes the storage. */
   async close(): Promise<void> {
     await this.#driver?.close()
   }
 }
 
 /** 32 random bits, never 0. */
-function seed(crypto: Crypto): number {
+function randomUint32(crypto: Crypto): number {
   const bytes = crypto.randomBytes(4)
   return new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0) || term(1)
 }

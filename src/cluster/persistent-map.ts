@@ -1,12 +1,13 @@
-// An immutable map with structural sharing: a hash array mapped trie (Bagwell, 2001) of 32-way
-// branches. The metadata image is made of these, so that a change copies a path of a few dozen
-// words however many topics there are, and old images stay valid while readers hold them.
-// A draft edits nodes that it made itself in place: folding many records copies each path once.
-// Integer keys hash to themselves, which makes partitions a dense radix trie. Iteration order is
-// that of the hashes: stable for equal content, but no order a reader may rely on.
+// An immutable map with structural sharing, implemented as a 32-way hash array mapped trie
+// (Bagwell, 2001). The metadata image uses it so that a change copies only one short path and old
+// images stay valid.
+//
+// A draft modifies its own nodes in place, so a batch of changes copies each path once. Integer
+// keys hash to themselves, which stores partitions as a dense radix trie. Iteration follows hash
+// order. That order is stable for equal content, but callers must not rely on it.
 import { assert } from '../base/assert.ts'
 
-/** What may be a key. Numbers must be integers. */
+/** A map key. Numbers must be integers. */
 export type MapKey = string | number
 
 interface Leaf<K, V> {
@@ -16,22 +17,22 @@ interface Leaf<K, V> {
   readonly value: V
 }
 
-/** Leaves whose whole hash is the same. */
-interface Clash<K, V> {
-  readonly kind: 'clash'
+/** Leaves with identical 32-bit hashes. */
+interface Collision<K, V> {
+  readonly kind: 'collision'
   readonly hash: number
   readonly leaves: readonly Leaf<K, V>[]
 }
 
 interface Branch<K, V> {
   readonly kind: 'branch'
-  /** The draft that made this node and may edit it; anybody else copies. */
+  /** The draft that created this node and may modify it. Other drafts must copy it. */
   readonly owner: object
   bitmap: number
   readonly nodes: Node<K, V>[]
 }
 
-type Node<K, V> = Leaf<K, V> | Clash<K, V> | Branch<K, V>
+type Node<K, V> = Leaf<K, V> | Collision<K, V> | Branch<K, V>
 
 const BITS = 5
 
@@ -59,7 +60,7 @@ const find = <K extends MapKey, V>(root: Node<K, V> | null, key: K): Leaf<K, V> 
   let node = root
   for (let shift = 0; node !== null; shift += BITS) {
     if (node.kind === 'leaf') return node.key === key ? node : undefined
-    if (node.kind === 'clash') {
+    if (node.kind === 'collision') {
       return node.hash === hash ? node.leaves.find((leaf) => leaf.key === key) : undefined
     }
     const bit = bitOf(hash, shift)
@@ -72,7 +73,7 @@ const find = <K extends MapKey, V>(root: Node<K, V> | null, key: K): Leaf<K, V> 
 const split = <K, V>(
   owner: object,
   shift: number,
-  a: Leaf<K, V> | Clash<K, V>,
+  a: Leaf<K, V> | Collision<K, V>,
   b: Leaf<K, V>,
 ): Branch<K, V> => {
   assert(shift <= 30, 'Different hashes differ in one of their 32 bits')
@@ -85,7 +86,7 @@ const split = <K, V>(
   return { kind: 'branch', owner, bitmap: bitA | bitB, nodes }
 }
 
-const owned = <K, V>(branch: Branch<K, V>, owner: object): Branch<K, V> =>
+const editable = <K, V>(branch: Branch<K, V>, owner: object): Branch<K, V> =>
   branch.owner === owner
     ? branch
     : { kind: 'branch', owner, bitmap: branch.bitmap, nodes: [...branch.nodes] }
@@ -100,17 +101,17 @@ const put = <K, V>(
   if (node.kind === 'leaf') {
     if (node.key === leaf.key) return node.value === leaf.value ? node : leaf
     if (node.hash !== leaf.hash) return split(owner, shift, node, leaf)
-    return { kind: 'clash', hash: leaf.hash, leaves: [node, leaf] }
+    return { kind: 'collision', hash: leaf.hash, leaves: [node, leaf] }
   }
-  if (node.kind === 'clash') {
+  if (node.kind === 'collision') {
     if (node.hash !== leaf.hash) return split(owner, shift, node, leaf)
     const others = node.leaves.filter((other) => other.key !== leaf.key)
-    return { kind: 'clash', hash: leaf.hash, leaves: [...others, leaf] }
+    return { kind: 'collision', hash: leaf.hash, leaves: [...others, leaf] }
   }
   const bit = bitOf(leaf.hash, shift)
   const slot = slotOf(node.bitmap, bit)
   if ((node.bitmap & bit) === 0) {
-    const branch = owned(node, owner)
+    const branch = editable(node, owner)
     branch.bitmap |= bit
     branch.nodes.splice(slot, 0, leaf)
     return branch
@@ -118,12 +119,12 @@ const put = <K, V>(
   const before = node.nodes[slot] ?? null
   const after = put(before, shift + BITS, leaf, owner)
   if (after === before) return node
-  const branch = owned(node, owner)
+  const branch = editable(node, owner)
   branch.nodes[slot] = after
   return branch
 }
 
-const cut = <K, V>(
+const remove = <K, V>(
   node: Node<K, V>,
   shift: number,
   hash: number,
@@ -131,7 +132,7 @@ const cut = <K, V>(
   owner: object,
 ): Node<K, V> | null => {
   if (node.kind === 'leaf') return node.key === key ? null : node
-  if (node.kind === 'clash') {
+  if (node.kind === 'collision') {
     const leaves = node.leaves.filter((leaf) => leaf.key !== key)
     if (leaves.length === node.leaves.length) return node
     return leaves.length === 1 ? (leaves[0] ?? null) : { ...node, leaves }
@@ -141,9 +142,9 @@ const cut = <K, V>(
   const slot = slotOf(node.bitmap, bit)
   const before = node.nodes[slot]
   assert(before !== undefined, 'A branch has a node for each bit of its bitmap')
-  const after = cut(before, shift + BITS, hash, key, owner)
+  const after = remove(before, shift + BITS, hash, key, owner)
   if (after === before) return node
-  const branch = owned(node, owner)
+  const branch = editable(node, owner)
   if (after === null) {
     branch.bitmap &= ~bit
     branch.nodes.splice(slot, 1)
@@ -156,11 +157,11 @@ const cut = <K, V>(
 const walk = function* <K, V>(node: Node<K, V> | null): Generator<Leaf<K, V>> {
   if (node === null) return
   if (node.kind === 'leaf') yield node
-  else if (node.kind === 'clash') yield* node.leaves
+  else if (node.kind === 'collision') yield* node.leaves
   else for (const child of node.nodes) yield* walk(child)
 }
 
-/** An immutable map. Two versions share all that did not change between them. */
+/** An immutable map. Versions share their unchanged nodes. */
 export class PersistentMap<K extends MapKey, V> {
   readonly size: number
   readonly #root: Node<K, V> | null
@@ -191,7 +192,7 @@ export class PersistentMap<K extends MapKey, V> {
     for (const leaf of walk(this.#root)) yield leaf.value
   }
 
-  /** A version of this map to be changed; this one stays as it is. */
+  /** Returns a mutable draft. This map does not change. */
   draft(): MapDraft<K, V> {
     return new MapDraft(this, this.#root, (root, size) => new PersistentMap<K, V>(root, size))
   }
@@ -240,7 +241,7 @@ export class MapDraft<K extends MapKey, V> {
 
   delete(key: K): boolean {
     if (this.#root === null || !this.has(key)) return false
-    this.#changed(cut(this.#root, 0, hashOf(key), key, this.#owner))
+    this.#changed(remove(this.#root, 0, hashOf(key), key, this.#owner))
     this.#size -= 1
     return true
   }
@@ -250,7 +251,7 @@ export class MapDraft<K extends MapKey, V> {
     this.#frozen = null
   }
 
-  /** The map as it is now; the very map the draft began with when nothing was changed. */
+  /** Returns the current content as a map. Returns the original map if nothing changed. */
   freeze(): PersistentMap<K, V> {
     this.#frozen ??= this.#make(this.#root, this.#size)
     this.#owner = {}

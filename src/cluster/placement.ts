@@ -1,11 +1,12 @@
-// Where replicas go. Replica sets are drawn from few copysets rather than at random: with F brokers
-// lost at once, data is lost only if they include a whole copyset, so fewer copysets mean fewer
-// fatal combinations (Cidon et al., Copysets, 2013). A scatter width bounds how few: it is how many
-// peers share the work of rebuilding a broker. Sets spread over racks first, then over hosts.
-// Pure: the same brokers give the same copysets, in whatever order they are named.
+// Replica placement with copysets (Cidon et al., 2013). A simultaneous failure loses data only if
+// it includes a whole replica set. Using a few fixed sets instead of random ones makes that less
+// likely. The scatter width sets how many peers share the work of rebuilding a broker.
+//
+// Each set spreads over racks first, then over hosts. The result depends only on the set of
+// brokers, not on their order.
 import { assert } from '../base/assert.ts'
 
-/** A broker as placement sees it. */
+/** A broker and its failure domains. */
 export interface Candidate {
   readonly id: number
   readonly rack: string | null
@@ -13,13 +14,13 @@ export interface Candidate {
   readonly host: string
 }
 
-/** Replicas and leaders that a broker has already. */
+/** A broker's current number of replicas and leaderships. */
 export interface Load {
   readonly replicas: number
   readonly leaders: number
 }
 
-/** Peers with which a broker shares data, unless told otherwise. */
+/** Default number of peers that a broker shares data with. */
 export const SCATTER_WIDTH = 4
 
 const shuffle = <T>(items: readonly T[], seed: number): T[] => {
@@ -36,7 +37,7 @@ const shuffle = <T>(items: readonly T[], seed: number): T[] => {
   return out
 }
 
-/** Takes the next member for `group` out of `pool`: another rack, else another host, else any. */
+/** Removes the next member for `group` from `pool`. Prefers a new rack, then a new host. */
 const takeMember = (pool: Candidate[], group: readonly Candidate[]): Candidate | undefined => {
   const racks = new Set(group.map((member) => member.rack))
   const hosts = new Set(group.map((member) => member.host))
@@ -47,12 +48,12 @@ const takeMember = (pool: Candidate[], group: readonly Candidate[]): Candidate |
   return pool.splice(Math.max(at, 0), 1)[0]
 }
 
-const cutIntoGroups = (order: readonly Candidate[], size: number): number[][] => {
+const splitIntoGroups = (order: readonly Candidate[], size: number): number[][] => {
   const pool = [...order]
   const groups: number[][] = []
   while (pool.length > 0) {
     const group: Candidate[] = []
-    // The last group fills up from brokers that have a place already.
+    // Fill the last group with brokers that are already in another group.
     const spare = order.filter((candidate) => !pool.includes(candidate))
     while (group.length < size) {
       const next = takeMember(pool.length > 0 ? pool : spare, group)
@@ -76,7 +77,7 @@ export const copysets = (
   const permutations = size === 1 ? 1 : Math.max(1, Math.ceil(scatterWidth / (size - 1)))
   const sets = new Map<string, readonly number[]>()
   for (let seed = 0; seed < permutations; seed++) {
-    for (const group of cutIntoGroups(shuffle(sorted, seed), size)) {
+    for (const group of splitIntoGroups(shuffle(sorted, seed), size)) {
       group.sort((a, b) => a - b)
       sets.set(group.join(','), group)
     }
@@ -85,8 +86,9 @@ export const copysets = (
 }
 
 /**
- * Replicas of `count` new partitions, the preferred leader first. Fills the copyset with the least
- * load each time, and lets its member with the fewest leaders lead. Null for too few brokers.
+ * Returns replica lists for `count` new partitions, or null if there are too few brokers. Each
+ * partition goes to the least loaded copyset. The member with the fewest leaderships comes first,
+ * as the preferred leader.
  */
 export const placePartitions = (options: {
   readonly brokers: readonly Candidate[]

@@ -1,8 +1,8 @@
-// The records of the metadata log and their binary form. One Raft entry carries one indivisible
-// change: a run of records, each `uvarint length, tag, version, payload`. There is no checksum
-// here, for the Raft log has one. A tag or version that this build does not know is refused:
-// a broker that cannot follow the metadata must stop rather than act on half of it.
-// Text is `uvarint bytes, UTF-8`; nullable text counts one more, and 0 is null.
+// The records of the metadata log and their encoding. A Raft entry is a sequence of records that
+// apply atomically. Each record is `uvarint length, tag, version, payload`, and record-fields.ts
+// encodes its strings and lists. Records need no checksum, because the Raft log has one.
+//
+// An unknown tag or version is an error. A broker must stop instead of acting on partial metadata.
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
@@ -17,7 +17,7 @@ import {
   writeText,
 } from './record-fields.ts'
 
-/** Where clients of one listener reach a broker. */
+/** The address that clients use for one of a broker's listeners. */
 export interface Endpoint {
   /** Name of the listener, such as PLAINTEXT. */
   readonly listener: string
@@ -25,7 +25,7 @@ export interface Endpoint {
   readonly port: number
 }
 
-/** One epoch of a partition: who stores its records, from which offset on. */
+/** The start offset and replicas of a leader epoch. */
 export interface EpochStart {
   readonly epoch: number
   /** First offset of the epoch. */
@@ -34,7 +34,7 @@ export interface EpochStart {
   readonly replicas: readonly number[]
 }
 
-/** N, W and R of an epoch apart from N, which is the number of replicas. */
+/** The write quorum (W) and seal quorum (R) of an epoch. */
 export interface Quorum {
   /** Replicas that must hold a record before it is acknowledged. */
   readonly write: number
@@ -42,18 +42,20 @@ export interface Quorum {
   readonly seal: number
 }
 
-/** Settings belong to a topic, by id, or to a broker, by id in decimal; "" is all brokers. */
+/**
+ * A setting's owner type. The owner id is a topic id, a decimal broker id, or "" for all brokers.
+ */
 export type ConfigOwner = 'topic' | 'broker'
 
 /** One change to the metadata. */
 export type MetadataRecord =
   | { readonly kind: 'cluster'; readonly clusterId: string; readonly format: number }
   | {
-      /** A broker process came up; its epoch is larger than any before. It starts fenced. */
+      /** Registers a broker process with a higher epoch. The broker starts fenced. */
       readonly kind: 'broker'
       readonly id: number
       readonly epoch: number
-      /** Random for each start of the process: tells a retry from a restart. */
+      /** A random id per process start. It distinguishes a retry from a restart. */
       readonly incarnation: string
       readonly endpoints: readonly Endpoint[]
       readonly rack: string | null
@@ -70,7 +72,7 @@ export type MetadataRecord =
   | { readonly kind: 'topic'; readonly topicId: string; readonly name: string }
   | { readonly kind: 'removeTopic'; readonly topicId: string }
   | {
-      /** A partition's whole state: at creation, and in snapshots. */
+      /** A partition's full state. Written at creation and in snapshots. */
       readonly kind: 'partition'
       readonly topicId: string
       readonly index: number
@@ -84,7 +86,7 @@ export type MetadataRecord =
       readonly lineage: readonly EpochStart[]
     }
   | {
-      /** A new epoch; null keeps the copyset or the quorum. */
+      /** Opens a new leader epoch. A null `replicas` or `quorum` keeps the current value. */
       readonly kind: 'openEpoch'
       readonly topicId: string
       readonly index: number
@@ -95,7 +97,7 @@ export type MetadataRecord =
       readonly quorum: Quorum | null
     }
   | {
-      /** The leader of `epoch` has sealed the one before and knows where its own begins. */
+      /** Records the start offset of `epoch` after its leader has sealed the previous epoch. */
       readonly kind: 'epochStart'
       readonly topicId: string
       readonly index: number
@@ -103,7 +105,7 @@ export type MetadataRecord =
       readonly startOffset: number
     }
   | {
-      /** null removes the setting. */
+      /** Sets a setting, or removes it if `value` is null. */
       readonly kind: 'config'
       readonly owner: ConfigOwner
       readonly ownerId: string
@@ -111,7 +113,7 @@ export type MetadataRecord =
       readonly value: string | null
     }
   | {
-      /** Producer ids below `next` are given away. */
+      /** Marks the producer ids below `next` as allocated. */
       readonly kind: 'producerIds'
       readonly brokerId: number
       readonly brokerEpoch: number
@@ -378,14 +380,14 @@ export const readRecord = (reader: Reader): MetadataRecord => {
   return record
 }
 
-/** One log entry: records that take effect together. The bytes belong to the caller. */
+/** Encodes records as one atomic log entry. The caller owns the bytes. */
 export const encodeEntry = (records: readonly MetadataRecord[]): Uint8Array => {
   const writer = new Writer(64 + records.length * 64)
   for (const record of records) writeRecord(writer, record)
   return writer.copy()
 }
 
-/** The records of one log entry. Throws FormatError. */
+/** Decodes a log entry. Throws FormatError on malformed input. */
 export const decodeEntry = (entry: Uint8Array): MetadataRecord[] => {
   const reader = new Reader(entry)
   const records: MetadataRecord[] = []

@@ -1,7 +1,7 @@
-// An image as bytes: a head, the number of records, and the fewest records that rebuild it, so
-// that a cut file is seen. Image and records are the only two forms of the metadata; there is no
-// third to keep in step. Content is written in sorted order: equal images give equal bytes on every
-// broker. Who stores the bytes checks their integrity and replaces the old snapshot in one step.
+// Serializes a cluster image as a header, a record count and the minimal records that rebuild the
+// image. The count detects truncation. Reusing the log's records avoids a second format. Records
+// are sorted, so equal images encode identically on every broker. The Raft storage adds the
+// checksum and replaces snapshots atomically.
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
@@ -61,7 +61,7 @@ export const imageRecords = function* (image: ClusterImage): Generator<MetadataR
   }
 }
 
-/** The image as bytes, which belong to the caller. */
+/** Encodes an image. The caller owns the bytes. */
 export const encodeSnapshot = (image: ClusterImage): Uint8Array => {
   const writer = new Writer(4096)
   writer.uint32(MAGIC)
@@ -79,7 +79,7 @@ export const encodeSnapshot = (image: ClusterImage): Uint8Array => {
   return writer.copy()
 }
 
-/** The image that `bytes` describe. Throws FormatError when they are not exactly one snapshot. */
+/** Decodes an image. Throws FormatError unless `bytes` is exactly one snapshot. */
 export const decodeSnapshot = (bytes: Uint8Array): ClusterImage => {
   const reader = new Reader(bytes)
   if (reader.uint32() !== MAGIC) throw new FormatError('Bytes are not a metadata snapshot')
@@ -87,8 +87,8 @@ export const decodeSnapshot = (bytes: Uint8Array): ClusterImage => {
   if (version !== VERSION) throw new FormatError(`Metadata snapshot has version ${version}`)
   const position = { index: reader.int64(), term: reader.int64() }
   const count = reader.uint32()
-  // The shortest record is three bytes: a count that lies is refused before anything is made.
-  if (count > reader.left / 3) throw new FormatError('Metadata snapshot is cut short')
+  // A record takes at least three bytes. Reject an impossible count before allocating.
+  if (count > reader.left / 3) throw new FormatError('Metadata snapshot is truncated')
   const records: MetadataRecord[] = []
   for (let i = 0; i < count; i++) records.push(readRecord(reader))
   if (reader.left !== 0) throw new FormatError('Metadata snapshot has bytes left over')

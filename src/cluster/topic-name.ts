@@ -1,10 +1,10 @@
-// What a topic may be called. Metric systems turn '.' into '_', so two names that differ only in
-// that would be one there: Kafka refuses the second, and so does this.
+// Topic name rules, the same as Kafka's. Metric systems replace '.' with '_', so two names that
+// differ only in those characters would collide. The controller rejects the second such name.
 
-/** Characters a topic name has at most. */
+/** Maximum length of a topic name. */
 export const TOPIC_NAME_LENGTH_MAX = 249
 
-/** Topics that Kafka keeps for itself and shows as internal. */
+/** The topics that Kafka reports as internal. */
 export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   '__consumer_offsets',
   '__transaction_state',
@@ -16,7 +16,7 @@ export const METADATA_TOPIC = '__cluster_metadata'
 
 const LEGAL = /^[A-Za-z0-9._-]+$/
 
-/** What is wrong with a topic name, or null: 1 to 249 of `[A-Za-z0-9._-]`, not "." or "..". */
+/** Returns an error message, or null for 1 to 249 of `[A-Za-z0-9._-]` other than "." and "..". */
 export const topicNameFault = (name: string): string | null => {
   if (name === '') return "Topic name is illegal, it can't be empty"
   if (name === '.' || name === '..') return `Topic name cannot be "." or ".."`
@@ -29,6 +29,6 @@ export const topicNameFault = (name: string): string | null => {
   return null
 }
 
-/** How a name reads where '.' and '_' are the same; null for a name that has neither. */
+/** The name with each '.' replaced by '_'. Null if it has neither and so cannot collide. */
 export const lookalike = (name: string): string | null =>
   name.includes('.') || name.includes('_') ? name.replaceAll('.', '_') : null

@@ -1,10 +1,9 @@
-// Runs one node of the metadata quorum: feeds the pure core with ticks, messages and proposals,
-// and carries out its Readies, one at a time: persist, send, apply, advance. Everything proposed
-// while a sync runs goes into the next one together. It knows neither what entries mean nor how
-// messages travel; both are callbacks.
+// Drives the pure Raft core. It feeds in ticks, messages and proposals, and processes one Ready at
+// a time: persist, send, apply, advance. Proposals that arrive during a sync share the next sync.
+// Callbacks provide the state machine and the transport.
 //
-// A failure of storage, of a callback or of the core latches: nothing is acknowledged any more,
-// all who wait are told, and the owner is called once, to stop the process.
+// Any failure in the storage, a callback or the core is permanent. The driver stops acknowledging,
+// rejects all waiters and calls `onFailure` once, so that the owner can stop the process.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Term } from '../../base/units.ts'
@@ -19,16 +18,16 @@ import type { RaftOptions } from '../../raft/state.ts'
 import type { RaftStorage, Recovered } from './raft-storage.ts'
 import { RaftWaiters } from './raft-waiters.ts'
 
-/** Who leads, as far as this node knows. */
+/** This node's view of the current leadership. */
 export interface Leadership {
-  /** This node leads and its state machine holds everything that was committed before. */
+  /** Whether this node leads and has applied all entries of earlier terms. */
   readonly leading: boolean
   /** 0 when unknown. */
   readonly leader: NodeId
   readonly term: Term
 }
 
-/** What the driver needs, and what it calls. Callbacks are synchronous and never nested. */
+/** The driver's settings and callbacks. Callbacks are synchronous and never nested. */
 export interface RaftDriverOptions {
   /** `id` and `disk` are those of `recovered`. */
   readonly raft: Omit<RaftOptions, 'id' | 'disk'>
@@ -36,25 +35,25 @@ export interface RaftDriverOptions {
   readonly recovered: Recovered
   readonly clock: Pick<Clock, 'after' | 'turn'>
   readonly tickMs: number
-  /** Bytes of applied entries after which a snapshot is taken and the log shortened. */
+  /** Bytes of applied entries that trigger a snapshot and log compaction. */
   readonly snapshotAfterBytes: number
-  /** Entries kept behind a snapshot, so that a slow follower needs no snapshot. */
+  /** Entries to keep before a snapshot, so that a slow follower can catch up from the log. */
   readonly keepEntries: number
-  /** Sends to a peer, at best once, in any order; the owner may drop it. */
+  /** Sends a message to a peer. The transport may drop or reorder messages. */
   send(message: Message): void
-  /** Applies the next `data` entry. It was committed, and comes once, in order. */
+  /** Applies a committed `data` entry. Called once per entry, in log order. */
   apply(entry: Entry): void
-  /** Replaces the state machine by this image. */
+  /** Replaces the state machine with the snapshot's content. */
   restore(snapshot: Snapshot): void
-  /** The image of the state machine after everything applied so far; the driver owns the bytes. */
+  /** Serializes the current state machine. The driver takes ownership of the bytes. */
   takeSnapshot(): Uint8Array
-  /** Leadership or the known leader changed. */
-  onLeadership(now: Leadership): void
-  /** Called at most once, with the failure that ended this node's part. */
+  /** Called when the leader, the term or this node's leadership changes. */
+  onLeadership(leadership: Leadership): void
+  /** Called at most once, with the error that stopped the node. */
   onFailure(error: unknown): void
 }
 
-/** A running node. `start` it, feed it with `receive`, `close` it. */
+/** A running Raft node. Call `start`, then pass peer messages to `receive`. */
 export class RaftDriver {
   readonly #options: RaftDriverOptions
   readonly #raft: Raft
@@ -75,7 +74,7 @@ export class RaftDriver {
 
   constructor(options: RaftDriverOptions) {
     const { recovered } = options
-    assert(options.tickMs > 0, 'A tick takes no time')
+    assert(options.tickMs > 0, 'tickMs must be positive')
     const identity = { id: recovered.nodeId, disk: recovered.diskId }
     this.#options = options
     this.#raft = new Raft({ ...options.raft, ...identity }, recovered)
@@ -84,7 +83,7 @@ export class RaftDriver {
     this.#leadership = { leading: false, leader: this.#raft.leader, term: this.#raft.term }
   }
 
-  /** Who leads, as told by the last `onLeadership`. */
+  /** The value last passed to `onLeadership`. */
   get leadership(): Leadership {
     return this.#leadership
   }
@@ -94,7 +93,7 @@ export class RaftDriver {
     return this.#applied
   }
 
-  /** Who takes part, as this node's log has it. */
+  /** The latest membership in this node's log. */
   get members(): Membership {
     return this.#raft.members
   }
@@ -105,20 +104,20 @@ export class RaftDriver {
   }
 
   /**
-   * Restores the snapshot, ticks once and carries out what follows. A quorum of one leads, and has
-   * applied its whole log, when this resolves. Throws what stopped it, if anything did.
+   * Restores the snapshot, ticks once and processes the resulting work. When it resolves, a sole
+   * voter is the leader and has applied its whole log. Throws `broken` if the node failed.
    */
   async start(): Promise<void> {
     assert(this.#cancelTick === null, 'A node is started twice')
     const { snapshot } = this.#options.recovered
     if (snapshot.index > 0) this.#options.restore(snapshot)
     this.#tick()
-    this.#begin()
+    this.#startLoop()
     await this.#running
     if (this.#failed) throw failedError()
   }
 
-  /** Takes a message from a peer. */
+  /** Processes a message from a peer. */
   receive(message: Message): void {
     if (this.#stopped) return
     this.#guard(() => this.#raft.step(message))
@@ -126,17 +125,17 @@ export class RaftDriver {
   }
 
   /**
-   * Resolves once `data` is committed and applied here. Rejects with `retry` when it was not taken
-   * (this node does not lead, or too much is in flight), `fenced` when leadership was lost while
-   * it waited: it may have been committed or not. The node owns the bytes.
+   * Proposes `data` and takes ownership of it. Resolves once it is committed and applied locally.
+   * Rejects with `retry` if this node is not the leader or too much is in flight. Rejects with
+   * `fenced` if leadership is lost meanwhile. In that case the entry may still commit.
    */
   propose(data: Uint8Array): Promise<{ readonly index: number }> {
-    return this.#await(() => this.#raft.propose(data))
+    return this.#submit(() => this.#raft.propose(data))
   }
 
-  /** Changes who takes part, as `propose`; `refused` for more than one voter at a time. */
+  /** Proposes a membership like `propose`. Rejects with `refused` if several voters change. */
   changeMembership(next: Membership): Promise<{ readonly index: number }> {
-    return this.#await(() => this.#raft.proposeMembership(next))
+    return this.#submit(() => this.#raft.proposeMembership(next))
   }
 
   /** Resolves with an index once everything committed before this call is applied here. */
@@ -152,14 +151,14 @@ export class RaftDriver {
     return waiting
   }
 
-  /** Begins to hand leadership to a voter; false when this node cannot. */
+  /** Starts a leadership transfer to a voter. Returns false if that is not possible. */
   transferLeadership(to: NodeId): boolean {
-    const begun = !this.#stopped && this.#raft.transferLeadership(to)
+    const started = !this.#stopped && this.#raft.transferLeadership(to)
     this.#wake()
-    return begun
+    return started
   }
 
-  /** Stops ticking, waits for the write under way, tells all who wait, closes the storage. */
+  /** Stops ticking, finishes the write in flight, rejects all waiters and closes the storage. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -173,7 +172,7 @@ export class RaftDriver {
     this.#cancelTick?.()
     await this.#running
     this.#waiters.rejectAll(closedError())
-    // Of what the core holds only this much is known to be on disk as it stands.
+    // The core may be ahead of the disk. Save only the state that is known to be persisted.
     const { term, vote } = this.#persisted
     await this.#options.storage.close({ term, vote, commit: this.#applied })
   }
@@ -187,10 +186,11 @@ export class RaftDriver {
     this.#wake()
   }
 
-  #await(propose: () => ProposeOutcome | 'refused'): Promise<{ readonly index: number }> {
+  #submit(propose: () => ProposeOutcome | 'refused'): Promise<{ readonly index: number }> {
     if (this.#stopped) return Promise.reject(closedError())
     const outcome = propose()
-    if (typeof outcome === 'string') return Promise.reject(refusal(outcome, this.#raft.leader))
+    if (typeof outcome === 'string')
+      return Promise.reject(proposalError(outcome, this.#raft.leader))
     this.#wake()
     return this.#waiters.proposal(outcome)
   }
@@ -199,17 +199,17 @@ export class RaftDriver {
   #wake(): void {
     if (this.#scheduled || this.#busy || this.#stopped) return
     this.#scheduled = true
-    this.#options.clock.turn(() => this.#begin())
+    this.#options.clock.turn(() => this.#startLoop())
   }
 
-  #begin(): void {
+  #startLoop(): void {
     this.#scheduled = false
     if (this.#busy || this.#stopped) return
     this.#busy = true
     this.#running = this.#run()
   }
 
-  /** The only place that takes Readies. Never rejects: a failure latches. */
+  /** Processes Readies until none is left. Never rejects, because errors go to `#fail`. */
   async #run(): Promise<void> {
     try {
       while (!this.#stopped) {
@@ -226,23 +226,23 @@ export class RaftDriver {
 
   async #carryOut(ready: Ready): Promise<void> {
     const { storage, send } = this.#options
-    const early = this.#applyDurable(ready)
+    const appliedCount = this.#applyDurable(ready)
     if (ready.mustSync) await storage.persist(ready)
     if (ready.hardState !== null) this.#persisted = ready.hardState
     if (this.#failed) return
     for (const message of ready.messages) send(message)
     if (ready.snapshot !== null) this.#install(ready.snapshot)
-    for (const entry of ready.committed.slice(early)) this.#apply(entry)
+    for (const entry of ready.committed.slice(appliedCount)) this.#apply(entry)
     this.#raft.advance()
-    this.#noteLeadership()
+    this.#updateLeadership()
     for (const read of ready.reads) this.#waiters.confirmed(read)
     this.#waiters.serve(this.#applied)
     if (this.#bytesSinceSnapshot >= this.#options.snapshotAfterBytes) await this.#compact()
   }
 
   /**
-   * Applies what an earlier Ready made durable, before this one's sync: else every acknowledgement
-   * would wait for the sync of those who came after it. Returns how many that were.
+   * Applies the committed entries that are already durable and returns their count. Running before
+   * this Ready's sync keeps their responses from waiting for later proposals.
    */
   #applyDurable(ready: Ready): number {
     if (ready.snapshot !== null) return 0
@@ -261,23 +261,23 @@ export class RaftDriver {
     if (entry.kind === 'data') this.#options.apply(entry)
     this.#applied = entry.index
     this.#bytesSinceSnapshot += entryBytes(entry)
-    const own = this.#raft.role === 'leader' && entry.term === this.#raft.term
-    if (own) this.#leadingTerm = entry.term
+    const isOwnTerm = this.#raft.role === 'leader' && entry.term === this.#raft.term
+    if (isOwnTerm) this.#leadingTerm = entry.term
     this.#waiters.applied(entry)
   }
 
   #install(snapshot: Snapshot): void {
-    assert(snapshot.index > this.#applied, 'A snapshot takes the state machine back')
+    assert(snapshot.index > this.#applied, 'Snapshot must be ahead of the applied index')
     this.#options.restore(snapshot)
     this.#applied = snapshot.index
     this.#bytesSinceSnapshot = 0
   }
 
-  #noteLeadership(): void {
+  #updateLeadership(): void {
     const { role, leader, term } = this.#raft
     if (role !== 'leader') this.#waiters.leadershipLost()
     const before = this.#leadership
-    // A leader of a new term has yet to apply that term's first entry.
+    // A new leader counts as leading only after it applies the first entry of its term.
     const leading = role === 'leader' && this.#leadingTerm === term
     if (before.leading === leading && before.leader === leader && before.term === term) return
     this.#leadership = { leading, leader, term }
@@ -286,16 +286,16 @@ export class RaftDriver {
 
   async #compact(): Promise<void> {
     const { storage, takeSnapshot, keepEntries } = this.#options
-    // A leader's snapshot has just replaced the log, and comes with the next Ready.
+    // A snapshot from the leader has replaced the log. The next Ready installs it.
     if (this.#raft.termAt(this.#applied) === null) return
     const snapshot = this.#raft.snapshotAt(this.#applied, takeSnapshot())
-    assert(snapshot.index === this.#applied, 'A snapshot is not of what was applied')
+    assert(snapshot.index === this.#applied, 'Snapshot index must equal the applied index')
     this.#bytesSinceSnapshot = 0
     await storage.compact(snapshot, Math.max(0, snapshot.index - keepEntries))
     this.#raft.compact(snapshot, keepEntries)
   }
 
-  /** The core throws only for bugs; they latch like a broken disk. */
+  /** Runs a call into the core. An exception is a bug and fails the node like a disk error. */
   #guard(work: () => void): void {
     try {
       work()
@@ -319,12 +319,12 @@ const closedError = (): OperatingError =>
 const failedError = (cause?: unknown): OperatingError =>
   new OperatingError('broken', 'Cannot use the metadata quorum: this node has failed', cause)
 
-function refusal(why: 'not-leader' | 'busy' | 'refused', leader: NodeId): OperatingError {
+function proposalError(reason: 'not-leader' | 'busy' | 'refused', leader: NodeId): OperatingError {
   const reasons = {
     refused: 'only one voter may be added or removed at a time',
-    busy: 'too much is waiting already',
-    'not-leader': leader === 0 ? 'nobody leads' : `node ${leader} leads`,
+    busy: 'too many proposals are pending',
+    'not-leader': leader === 0 ? 'no leader is known' : `node ${leader} leads`,
   }
-  const kind = why === 'refused' ? 'refused' : 'retry'
-  return new OperatingError(kind, `Cannot propose metadata: ${reasons[why]}`)
+  const kind = reason === 'refused' ? 'refused' : 'retry'
+  return new OperatingError(kind, `Cannot propose metadata: ${reasons[reason]}`)
 }

@@ -1,18 +1,15 @@
-// What one node of the metadata quorum must not forget: term and vote, the log, the newest
-// snapshot, in a directory of its own with its own syncs, because it is read before any partition
-// is opened.
+// Durable storage for a Raft node's term, vote, log and newest snapshot. It has its own directory
+// and syncs, because the broker reads the metadata before it opens any partition.
 //
-// The log is append-only: an entry whose index is not the next one replaces the tail from there on
-// when the log is read again, so no file is ever cut but for a torn end. One append is one batch
-// and one sync, and the next begins only after it; therefore an unreadable batch with nothing
-// readable after it is a write that was never acknowledged, and is cut, while one that is
-// followed by another batch, or that a slot remembers as durable, is corruption and stops the
-// node. Term and vote are kept twice, written and synced one after the other: a crash can tear
-// one copy, never both.
+// The log is append-only. On replay, an entry with an earlier index overwrites the tail. Each
+// append is one batch and is synced before the next starts. An unreadable last batch is therefore
+// an unacknowledged write, and recovery truncates it. If another batch follows it, or the state
+// file records it as durable, it is corruption and the node stops. The term and vote are stored in
+// two copies that are synced one after the other, so a crash can tear only one.
 //
-// Any failure latches: the state of the device is then unknown, and nothing is promised any more.
-// Files are read whole, at most FILE_BYTES_MAX each. A last batch that rots between being
-// acknowledged and the next slot write cannot be told from a torn one; the quorum's copies decide.
+// After any failure the state of the device is unknown, and all later writes fail. Recovery reads
+// each file whole, up to a size limit. If the last batch is corrupted before the next write of the
+// state file, it looks like a torn write. Only the other voters can then restore it.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Term } from '../../base/units.ts'
@@ -28,31 +25,31 @@ import { encodeStateHeader } from './raft-format.ts'
 import type { LogFile, Recovery } from './raft-recovery.ts'
 import { logName, recover, refuseOrphans, snapshotName } from './raft-recovery.ts'
 
-/** Where and how the node's state is kept. */
+/** Options of the Raft storage. */
 export interface RaftStorageOptions {
   readonly disk: Disk
   readonly crypto: Pick<Crypto, 'crc32c' | 'randomBytes'>
-  /** Directory of its own, relative to the disk's root. */
+  /** A dedicated directory, relative to the disk's root. */
   readonly directory: string
-  /** A log file is closed and the next one begun once it is at least this long. */
+  /** Size at which the active log file is rolled. */
   readonly logFileBytes: number
 }
 
-/** What a node finds on its disk. */
+/** The state recovered from disk. */
 export interface Recovered extends RaftIdentity {
   readonly hardState: HardState
   readonly snapshot: Snapshot
   readonly entries: readonly Entry[]
 }
 
-/** What one Ready wants durable. */
+/** The parts of a Ready that must be persisted. */
 export interface RaftWrite {
   readonly hardState: HardState | null
   readonly snapshot: Snapshot | null
   readonly entries: readonly Entry[]
 }
 
-/** The open directory. Calls must not overlap: await one before the next. */
+/** An open Raft directory. Calls must not overlap. */
 export class RaftStorage {
   readonly #options: RaftStorageOptions
   readonly #state: DiskFile
@@ -70,24 +67,24 @@ export class RaftStorage {
   #closed = false
   #failure: unknown = null
 
-  private constructor(options: RaftStorageOptions, found: Recovery, files: OpenFiles) {
+  private constructor(options: RaftStorageOptions, recovery: Recovery, files: OpenFiles) {
     this.#options = options
     this.#state = files.state
     this.#active = files.active
     this.#activeBytes = files.activeBytes
-    this.#identity = { nodeId: found.nodeId, diskId: found.diskId }
-    this.#slot = found.slot
-    this.#files = [...found.files]
-    this.#lastIndex = found.lastIndex
-    this.#lastTerm = found.lastTerm
-    this.#batch = found.batch
-    this.#snapshotIndex = found.snapshot.index
+    this.#identity = { nodeId: recovery.nodeId, diskId: recovery.diskId }
+    this.#slot = recovery.slot
+    this.#files = [...recovery.files]
+    this.#lastIndex = recovery.lastIndex
+    this.#lastTerm = recovery.lastTerm
+    this.#batch = recovery.batch
+    this.#snapshotIndex = recovery.snapshot.index
   }
 
   /**
-   * Makes the directory of a node that never ran. `members` are those of a new cluster, or nobody
-   * for a node that will be told by a leader. The state file comes last and by rename: without it
-   * nothing was ever promised. Throws `refused` when the directory is in use already.
+   * Initializes the directory of a new node. `members` is a new cluster's membership, or empty for
+   * a joining node. The state file is renamed into place last, so an interrupted format can be
+   * repeated. Throws `refused` if the directory is already formatted.
    */
   static async format(
     options: RaftStorageOptions,
@@ -103,7 +100,7 @@ export class RaftStorage {
     for (const name of names) await disk.remove(`${directory}/${name}`)
     const snapshot = { index: 0, term: term(0), membership: first.members, data: new Uint8Array(0) }
     await writeWhole(options, snapshotName(snapshot), encodeSnapshot(crypto.crc32c, snapshot))
-    const nonce = drawNonce(options)
+    const nonce = randomNonce(options)
     const header = encodeLogHeader(crypto.crc32c, {
       sequence: 1,
       baseIndex: 0,
@@ -124,25 +121,24 @@ export class RaftStorage {
   }
 
   /**
-   * Reads what the last run left, cuts a torn end, and opens it for writing. Null when the
-   * directory was never formatted. Throws `corrupt` when bytes are not what was written,
-   * `refused` when a newer version wrote them.
+   * Recovers the directory and opens it for writing. Returns null if it was never formatted. Throws
+   * `corrupt` for damaged files, and `refused` for files from a newer version.
    */
   static async open(
     options: RaftStorageOptions,
   ): Promise<{ readonly storage: RaftStorage; readonly recovered: Recovered } | null> {
-    const found = await recover(options)
-    if (found === null) return null
+    const recovery = await recover(options)
+    if (recovery === null) return null
     const { disk, directory } = options
-    const last = must(found.files.at(-1), 'A recovery found no log file')
+    const last = must(recovery.files.at(-1), 'A recovery found no log file')
     const state = await disk.open(`${directory}/state`, { mode: 'write' })
     const active = await disk.open(`${directory}/${logName(last.sequence)}`, { mode: 'write' })
-    const files = { state, active, activeBytes: found.activeBytes }
-    const storage = new RaftStorage(options, found, files)
-    if (found.repairSlots) await storage.#guard(() => storage.#writeSlot(found.slot))
-    // The log is behind the snapshot: the crash came between installing it and starting over.
-    if (found.startOver) await storage.#guard(() => storage.#startOver(found.snapshot))
-    const { nodeId, diskId, hardState, snapshot, entries } = found
+    const files = { state, active, activeBytes: recovery.activeBytes }
+    const storage = new RaftStorage(options, recovery, files)
+    if (recovery.repairSlots) await storage.#guard(() => storage.#writeSlot(recovery.slot))
+    // The node crashed after it saved the leader's snapshot and before it reset the log.
+    if (recovery.startOver) await storage.#guard(() => storage.#resetLog(recovery.snapshot))
+    const { nodeId, diskId, hardState, snapshot, entries } = recovery
     return { storage, recovered: { nodeId, diskId, hardState, snapshot, entries } }
   }
 
@@ -156,20 +152,17 @@ export class RaftStorage {
   async persist(write: RaftWrite): Promise<void> {
     await this.#guard(async () => {
       const { hardState, snapshot, entries } = write
-      if (hardState !== null && this.#isPromise(hardState)) {
-        // The hint must name nothing that this very write may replace.
-        const certain = (entries[0]?.index ?? this.#lastIndex + 1) - 1
-        await this.#saveHardState(hardState, certain)
+      if (hardState !== null && this.#termOrVoteChanged(hardState)) {
+        // The commit hint must not cover entries that this write may overwrite.
+        const stableIndex = (entries[0]?.index ?? this.#lastIndex + 1) - 1
+        await this.#saveHardState(hardState, stableIndex)
       }
       if (snapshot !== null) await this.#install(snapshot)
       if (entries.length > 0) await this.#append(entries)
     })
   }
 
-  /**
-   * Keeps a snapshot that this node took itself, and removes log files that hold nothing after
-   * `keepFrom`, the index before the first entry still wanted.
-   */
+  /** Saves a local snapshot and deletes the log files with no entries after index `keepFrom`. */
   async compact(snapshot: Snapshot, keepFrom: number): Promise<void> {
     assert(keepFrom <= snapshot.index, 'Entries are dropped that no snapshot covers')
     assert(snapshot.index <= this.#lastIndex, 'A snapshot was taken beyond the log')
@@ -177,18 +170,18 @@ export class RaftStorage {
     await this.#guard(async () => {
       await this.#writeSnapshot(snapshot)
       while (this.#files.length > 1) {
-        const oldest = must(this.#files[0], 'A log file vanished')
+        const oldest = must(this.#files[0], 'Log file list is empty')
         if (oldest.lastIndex > keepFrom) break
         await this.#removeOldest()
       }
     })
   }
 
-  /** Writes how far the log is certain, and closes the files. A second call does nothing. */
+  /** Records the durable log position and closes the files. Idempotent. */
   async close(final: HardState | null = null): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    assert(!this.#busy, 'A storage is closed while it writes')
+    assert(!this.#busy, 'Storage closed during a write')
     try {
       if (this.#failure === null) await this.#saveHardState(final ?? this.#slot, this.#lastIndex)
     } finally {
@@ -197,20 +190,20 @@ export class RaftStorage {
     }
   }
 
-  /** A term or vote that is not on disk; a commit index alone is no promise. */
-  #isPromise(next: HardState): boolean {
+  /** Whether the term or vote differs from the stored one. The commit index needs no sync. */
+  #termOrVoteChanged(next: HardState): boolean {
     return next.term !== this.#slot.term || next.vote !== this.#slot.vote
   }
 
-  async #saveHardState(next: HardState, certain: number): Promise<void> {
-    assert(next.term >= this.#slot.term, 'A term goes back on disk')
-    const kept = next.term !== this.#slot.term || this.#slot.vote === 0
-    assert(kept || next.vote === this.#slot.vote, 'A vote is taken back on disk')
+  async #saveHardState(next: HardState, stableIndex: number): Promise<void> {
+    assert(next.term >= this.#slot.term, 'Stored term must not decrease')
+    const isVoteFree = next.term !== this.#slot.term || this.#slot.vote === 0
+    assert(isVoteFree || next.vote === this.#slot.vote, 'Stored vote must not change within a term')
     await this.#writeSlot({
       sequence: this.#slot.sequence + 1,
       term: next.term,
       vote: next.vote,
-      commit: Math.max(this.#slot.commit, Math.min(next.commit, certain, this.#lastIndex)),
+      commit: Math.max(this.#slot.commit, Math.min(next.commit, stableIndex, this.#lastIndex)),
       batch: this.#batch,
     })
   }
@@ -232,8 +225,8 @@ export class RaftStorage {
     assert(last.index - first.index === entries.length - 1, 'An append has a gap inside')
     if (this.#activeBytes >= this.#options.logFileBytes) await this.#roll(false)
     const active = must(this.#files.at(-1), 'No log file is active')
-    const place = { nonce: active.nonce, at: this.#activeBytes, batch: this.#batch + 1 }
-    const bytes = encodeBatch(this.#options.crypto.crc32c, entries, place)
+    const position = { nonce: active.nonce, at: this.#activeBytes, batch: this.#batch + 1 }
+    const bytes = encodeBatch(this.#options.crypto.crc32c, entries, position)
     this.#active.writeNow(this.#activeBytes, [bytes])
     await this.#active.sync()
     this.#batch += 1
@@ -244,7 +237,7 @@ export class RaftStorage {
     active.lastIndex = Math.max(active.lastIndex, last.index)
   }
 
-  /** Begins the next log file; its header is durable before anything is written after it. */
+  /** Starts the next log file. Syncs its header before any batch is written to it. */
   async #roll(reset: boolean): Promise<void> {
     const { disk, crypto, directory } = this.#options
     const previous = must(this.#files.at(-1), 'No log file is active')
@@ -254,7 +247,7 @@ export class RaftStorage {
       baseTerm: this.#lastTerm,
       reset,
       firstBatch: this.#batch + 1,
-      nonce: drawNonce(this.#options),
+      nonce: randomNonce(this.#options),
       diskId: this.#identity.diskId,
     }
     const name = `${directory}/${logName(header.sequence)}`
@@ -269,14 +262,14 @@ export class RaftStorage {
     this.#files.push({ sequence, nonce, lastIndex: this.#lastIndex, bytes: LOG_HEADER_BYTES })
   }
 
-  /** A leader's snapshot: first durable, then the log starts over after it. */
+  /** Saves a snapshot from the leader, then resets the log. The snapshot must be durable first. */
   async #install(snapshot: Snapshot): Promise<void> {
     assert(snapshot.index > this.#snapshotIndex, 'An older snapshot is installed')
     await this.#writeSnapshot(snapshot)
-    await this.#startOver(snapshot)
+    await this.#resetLog(snapshot)
   }
 
-  async #startOver(snapshot: Snapshot): Promise<void> {
+  async #resetLog(snapshot: Snapshot): Promise<void> {
     this.#lastIndex = snapshot.index
     this.#lastTerm = snapshot.term
     await this.#roll(true)
@@ -294,16 +287,16 @@ export class RaftStorage {
     await disk.syncDirectory(directory)
   }
 
-  /** Oldest first and each for certain, so that what is left never has a gap. */
+  /** Deletes the oldest file and syncs the directory, so that a crash cannot leave a gap. */
   async #removeOldest(): Promise<void> {
     const { disk, directory } = this.#options
-    const oldest = must(this.#files.shift(), 'A log file vanished')
+    const oldest = must(this.#files.shift(), 'Log file list is empty')
     assert(this.#files.length > 0, 'The active log file is removed')
     await disk.remove(`${directory}/${logName(oldest.sequence)}`)
     await disk.syncDirectory(directory)
   }
 
-  /** One operation at a time; the first failure is the last operation. */
+  /** Runs one exclusive operation. After a failure it rejects all later operations. */
   async #guard(work: () => Promise<void>): Promise<void> {
     assert(!this.#busy, 'Two writes overlap')
     if (this.#closed) throw new OperatingError('closed', 'Cannot write metadata: it is closed')
@@ -329,15 +322,13 @@ interface OpenFiles {
   readonly activeBytes: number
 }
 
-function drawNonce(options: RaftStorageOptions): number {
+function randomNonce(options: RaftStorageOptions): number {
   const bytes = options.crypto.randomBytes(4)
-  assert(bytes.length === 4, 'Randomness came short')
+  assert(bytes.length === 4, 'Expected 4 random bytes')
   return new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)
 }
 
-/**
- * Writes a file that is there whole or not at all: temporary name, sync, rename, directory sync.
- */
+/** Atomically and durably writes a file. Recovery deletes leftover `.tmp` files. */
 async function writeWhole(
   options: RaftStorageOptions,
   name: string,
@@ -357,5 +348,4 @@ async function writeWhole(
   await disk.syncDirectory(directory)
 }
 
-/** The directory that holds `path`; '' for the root's own entries. */
 const parentOf = (path: string): string => path.split('/').slice(0, -1).join('/')

@@ -1,6 +1,6 @@
-// Those who wait for the metadata quorum: proposals until their entry is applied here, reads until
-// their index is. Nobody waits for ever: a lost leadership, a failure, a close or (for reads,
-// whose messages may be lost) a number of ticks ends it with an error that says what is known.
+// Tracks the pending proposals and reads of a Raft driver. Each resolves when its index is applied
+// locally. Each is rejected if leadership is lost or the driver fails or closes. Reads also time
+// out after a number of ticks, because their messages can be lost.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Term } from '../../base/units.ts'
@@ -15,33 +15,33 @@ interface ProposalWaiter {
 }
 
 interface ReadWaiter {
-  /** Index that must be applied; null until the leader named it. */
+  /** The read index, or null until the leader confirms it. */
   index: number | null
   ticksLeft: number
   readonly resolve: (index: number) => void
   readonly reject: (error: unknown) => void
 }
 
-const lostError = (): OperatingError =>
+const leadershipLostError = (): OperatingError =>
   new OperatingError(
     'fenced',
     'Cannot tell whether metadata was committed: leadership was lost meanwhile',
   )
 
-const retryRead = (why: string): OperatingError =>
-  new OperatingError('retry', `Cannot read metadata: ${why}`)
+const retryRead = (reason: string): OperatingError =>
+  new OperatingError('retry', `Cannot read metadata: ${reason}`)
 
-/** The promises that one driver has handed out. */
+/** The pending promises of one driver. */
 export class RaftWaiters {
   readonly #proposals = new Map<number, ProposalWaiter>()
   readonly #reads = new Map<number, ReadWaiter>()
 
   /** Waits for the entry at that index and term. */
   proposal(proposed: Proposed): Promise<{ readonly index: number }> {
-    // Leadership was lost and won again meanwhile, and the entry that stood there is gone.
+    // If the node lost and regained leadership, an older proposal at this index was overwritten.
     const stale = this.#proposals.get(proposed.index)
     assert(stale === undefined || stale.term < proposed.term, 'Two proposals share an index')
-    stale?.reject(lostError())
+    stale?.reject(leadershipLostError())
     return new Promise((resolve, reject) => {
       this.#proposals.set(proposed.index, { term: proposed.term, resolve, reject })
     })
@@ -50,30 +50,28 @@ export class RaftWaiters {
   /** Waits for the read `id` to be confirmed and applied, at most `ticks` ticks. */
   read(id: number, ticks: number): Promise<number> {
     assert(!this.#reads.has(id), 'Two reads share an id')
-    assert(ticks > 0, 'A read has no time')
+    assert(ticks > 0, 'Read timeout must be positive')
     return new Promise((resolve, reject) => {
       this.#reads.set(id, { index: null, ticksLeft: ticks, resolve, reject })
     })
   }
 
-  /**
-   * `entry` was applied: whoever proposed it is told, and whoever proposed another in its place.
-   */
+  /** Resolves the proposal at the entry's index, or rejects it if the terms differ. */
   applied(entry: Entry): void {
     const waiter = this.#proposals.get(entry.index)
     if (waiter === undefined) return
     this.#proposals.delete(entry.index)
     if (waiter.term === entry.term) waiter.resolve({ index: entry.index })
-    else waiter.reject(lostError())
+    else waiter.reject(leadershipLostError())
   }
 
-  /** This node does not lead: what it proposed may be committed by another leader, or never. */
+  /** Rejects all proposals. Another leader may still commit them. */
   leadershipLost(): void {
-    for (const waiter of this.#proposals.values()) waiter.reject(lostError())
+    for (const waiter of this.#proposals.values()) waiter.reject(leadershipLostError())
     this.#proposals.clear()
   }
 
-  /** The leader named a read's index, or -1 when it lost leadership. */
+  /** Records a read's index. An index of -1 means leadership was lost and rejects the read. */
   confirmed(read: ReadState): void {
     const waiter = this.#reads.get(read.id)
     if (waiter === undefined) return
@@ -85,7 +83,7 @@ export class RaftWaiters {
     waiter.reject(retryRead('leadership was lost'))
   }
 
-  /** Everything up to `index` is applied: reads at or below it are served. */
+  /** Resolves the reads at or below the applied `index`. */
   serve(index: number): void {
     for (const [id, read] of this.#reads) {
       if (read.index === null || read.index > index) continue
@@ -94,7 +92,7 @@ export class RaftWaiters {
     }
   }
 
-  /** One tick: reads whose time is over are given up. */
+  /** Advances one tick and rejects the reads that have timed out. */
   tick(): void {
     for (const [id, read] of this.#reads) {
       read.ticksLeft -= 1
@@ -104,7 +102,7 @@ export class RaftWaiters {
     }
   }
 
-  /** Nothing will be resolved any more. */
+  /** Rejects all pending proposals and reads. */
   rejectAll(error: OperatingError): void {
     for (const waiter of this.#proposals.values()) waiter.reject(error)
     for (const read of this.#reads.values()) read.reject(error)
