@@ -6,6 +6,7 @@
 // syncs. If a proposal fails, all later decisions fail too and the controller restarts from the
 // committed image. ControllerLog hides consensus, and ControllerPolicy interprets settings.
 import { assert } from '../base/assert.ts'
+import { concatBytes } from '../base/bytes.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
 import type { BrokerRegistration, ProducerIdBlock, StartOf } from './decide-brokers.ts'
@@ -61,16 +62,6 @@ interface QueuedEntry {
 
 const notController = (reason: string): KafkaError =>
   new KafkaError(ErrorCode.NOT_CONTROLLER, `Cannot change metadata: ${reason}`)
-
-const concatenate = (parts: readonly Uint8Array[]): Uint8Array => {
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
-  }
-  return whole
-}
 
 /** A broker by id and the epoch of its process. */
 export interface BrokerIdentity {
@@ -261,7 +252,7 @@ export class Controller {
     const batch = this.#queue.splice(0, count)
     this.#inFlight = batch
     // Concatenated entries form one valid entry, which is applied atomically.
-    this.#log.propose(concatenate(batch.map(({ entry }) => entry))).then(
+    this.#log.propose(concatBytes(batch.map(({ entry }) => entry))).then(
       () => {
         this.#inFlight = []
         for (const { done } of batch) done()

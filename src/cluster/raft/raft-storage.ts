@@ -11,9 +11,11 @@
 // each file whole, up to a size limit. If the last batch is corrupted before the next write of the
 // state file, it looks like a torn write. Only the other voters can then restore it.
 import { assert, must } from '../../base/assert.ts'
+import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Term } from '../../base/units.ts'
 import { term } from '../../base/units.ts'
+import { parentDirectory, replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { Membership } from '../../raft/membership.ts'
@@ -117,7 +119,7 @@ export class RaftStorage {
     state.set(encodeSlot(crypto.crc32c, slot), STATE_BLOCK)
     state.set(encodeSlot(crypto.crc32c, slot), 2 * STATE_BLOCK)
     await writeWhole(options, 'state', [state])
-    await disk.syncDirectory(parentOf(directory))
+    await disk.syncDirectory(parentDirectory(directory))
   }
 
   /**
@@ -335,17 +337,6 @@ async function writeWhole(
   parts: readonly Uint8Array[],
 ): Promise<void> {
   const { disk, directory } = options
-  const temporary = `${directory}/${name}.tmp`
-  await disk.remove(temporary)
-  const file = await disk.open(temporary, { mode: 'create' })
-  try {
-    file.writeNow(0, parts)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await disk.rename(temporary, `${directory}/${name}`)
-  await disk.syncDirectory(directory)
+  const bytes = concatBytes(parts)
+  await replaceFile(disk, `${directory}/${name}`, bytes, { durable: true, suffix: '.tmp' })
 }
-
-const parentOf = (path: string): string => path.split('/').slice(0, -1).join('/')
