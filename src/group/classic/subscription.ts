@@ -1,7 +1,6 @@
-// Parses the subscriptions and assignments of the "consumer" protocol type. Version 0 is a prefix
+// Parses subscriptions, the member metadata of the "consumer" protocol type. Version 0 is a prefix
 // of all later versions, so only that part is read. The coordinator uses the subscribed topics only
 // to decide which offsets may expire or be deleted.
-import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 
 /** The protocol type whose metadata this module understands. */
@@ -36,27 +35,4 @@ export function unionOfTopics(subscriptions: Iterable<Uint8Array>): ReadonlySet<
     for (const topic of topics) union.add(topic)
   }
   return union
-}
-
-/** One topic with its partitions, as an assignment lists them. */
-export interface AssignedTopic {
-  readonly topic: string
-  readonly partitions: readonly number[]
-}
-
-/** Parses a consumer's assignment for display. Throws FormatError on malformed input. */
-export function assignedPartitions(assignment: Uint8Array): readonly AssignedTopic[] {
-  if (assignment.length === 0) return []
-  const reader = new Reader(assignment)
-  reader.int16()
-  const count = reader.int32()
-  if (count < 0 || count * 6 > reader.left) throw new FormatError('An assignment has a bad count')
-  const topics: AssignedTopic[] = []
-  for (let i = 0; i < count; i++) {
-    const topic = reader.text(reader.int16())
-    const size = reader.int32()
-    if (size < 0 || size * 4 > reader.left) throw new FormatError('An assignment has a bad count')
-    topics.push({ topic, partitions: Array.from({ length: size }, () => reader.int32()) })
-  }
-  return topics
 }

@@ -1,12 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { FormatError } from '../../../src/base/errors.ts'
 import { Writer } from '../../../src/base/writer.ts'
-import {
-  assignedPartitions,
-  subscribedTopics,
-  unionOfTopics,
-} from '../../../src/group/classic/subscription.ts'
+import { subscribedTopics, unionOfTopics } from '../../../src/group/classic/subscription.ts'
 
 const encode = (version: number, topics: readonly string[], rest: Uint8Array): Uint8Array => {
   const writer = new Writer()
@@ -48,32 +43,5 @@ describe('subscribedTopics()', () => {
     expect(unionOfTopics([a, b])).toEqual(new Set(['x', 'y', 'z']))
     expect(unionOfTopics([a, Uint8Array.of(1)])).toBeNull()
     expect(unionOfTopics([])).toEqual(new Set())
-  })
-})
-
-describe('assignedPartitions()', () => {
-  test('reads topics and partitions', () => {
-    const writer = new Writer()
-    writer.int16(1)
-    writer.int32(1)
-    writer.int16(1)
-    writer.text('t')
-    writer.int32(2)
-    writer.int32(4)
-    writer.int32(7)
-    expect(assignedPartitions(writer.copy())).toEqual([{ topic: 't', partitions: [4, 7] }])
-    expect(assignedPartitions(new Uint8Array(0))).toEqual([])
-  })
-
-  test('throws FormatError only', () => {
-    fc.assert(
-      fc.property(fc.uint8Array(), (bytes) => {
-        try {
-          assignedPartitions(bytes)
-        } catch (error) {
-          expect(error).toBeInstanceOf(FormatError)
-        }
-      }),
-    )
   })
 })
