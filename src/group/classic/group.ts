@@ -4,7 +4,7 @@
 // The caller reads `earliestMs` and calls `expire` at that time.
 import { assert, must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
-import { Rebalance } from './rebalance.ts'
+import { describeGroup, joinReplyOf, Rebalance, storedForm, syncReplyOf } from './rebalance.ts'
 import { restoredMember, sameProtocols } from './roster.ts'
 import type { Member } from './roster.ts'
 import { joinFailed, noBytes, syncFailed } from './types.ts'
@@ -19,7 +19,6 @@ import type {
   StoredGroup,
   SyncEvent,
 } from './types.ts'
-import { describeGroup, joinReplyOf, storedForm, syncReplyOf } from './views.ts'
 
 /** A static member's new id that is being persisted. */
 interface Replacement {

@@ -11,19 +11,20 @@
 // request before it calls this class.
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
-import { isWaiting, Roster } from './roster.ts'
+import { isWaiting, metadataFor, Roster } from './roster.ts'
 import type { Member } from './roster.ts'
 import { joinFailed, noBytes, syncFailed } from './types.ts'
 import type {
   ClassicLimits,
+  GroupDescription,
   GroupEffect,
   GroupState,
   Instant,
+  JoinedMember,
   JoinReply,
   StoredGroup,
   SyncReply,
 } from './types.ts'
-import { joinedMembers, joinReplyOf, storedForm, syncReplyOf } from './views.ts'
 import { CONSUMER_PROTOCOL_TYPE, unionOfTopics } from './subscription.ts'
 
 const VALID_PREVIOUS_STATES: Readonly<Record<GroupState, readonly GroupState[]>> = {
@@ -397,5 +398,77 @@ export class Rebalance {
   #subscriptions(): ReadonlySet<string> | null {
     if (this.#protocolType !== CONSUMER_PROTOCOL_TYPE) return null
     return unionOfTopics(joinedMembers(this).map((member) => member.metadata))
+  }
+}
+
+/** All members with their metadata for the selected protocol, as sent to the leader. */
+const joinedMembers = (group: Rebalance): readonly JoinedMember[] =>
+  Array.from(group.roster.values(), (member) => ({
+    memberId: member.id,
+    instanceId: member.instanceId,
+    metadata: metadataFor(member, group.protocol) ?? noBytes,
+  }))
+
+/** Builds a member's JoinGroup response for the current generation. */
+export const joinReplyOf = (group: Rebalance, member: Member): JoinReply => ({
+  code: ErrorCode.NONE,
+  memberId: member.id,
+  generation: group.generation,
+  protocolType: group.protocolType,
+  protocol: group.protocol,
+  leader: group.roster.leader ?? '',
+  skipAssignment: false,
+  members: group.roster.leader === member.id ? joinedMembers(group) : [],
+})
+
+/** Builds a member's SyncGroup response for the current generation. */
+export const syncReplyOf = (group: Rebalance, member: Member): SyncReply => ({
+  code: ErrorCode.NONE,
+  protocolType: group.protocolType,
+  protocol: group.protocol,
+  assignment: member.assignment,
+})
+
+/** Builds the group's stored form. `assignments`, if set, overrides the current assignments. */
+export const storedForm = (
+  group: Rebalance,
+  assignments: ReadonlyMap<string, Uint8Array> | null,
+): StoredGroup => ({
+  groupId: group.groupId,
+  protocolType: group.protocolType ?? '',
+  generation: group.generation,
+  protocol: group.protocol,
+  leader: group.roster.leader,
+  stateTimestampMs: group.stateTimestampMs,
+  members: Array.from(group.roster.values(), (member) => ({
+    memberId: member.id,
+    instanceId: member.instanceId,
+    clientId: member.clientId,
+    clientHost: member.clientHost,
+    rebalanceTimeoutMs: member.rebalanceTimeoutMs,
+    sessionTimeoutMs: member.sessionTimeoutMs,
+    subscription: metadataFor(member, group.protocol) ?? noBytes,
+    assignment: assignments === null ? member.assignment : (assignments.get(member.id) ?? noBytes),
+  })),
+})
+
+/** Describes the group for DescribeGroups and the CLI. Only a Stable group includes metadata. */
+export function describeGroup(group: Rebalance): GroupDescription {
+  const isStable = group.state === 'Stable'
+  return {
+    groupId: group.groupId,
+    state: group.state,
+    protocolType: group.protocolType ?? '',
+    protocol: isStable ? (group.protocol ?? '') : '',
+    generation: group.generation,
+    leader: group.roster.leader ?? '',
+    members: Array.from(group.roster.values(), (member) => ({
+      memberId: member.id,
+      instanceId: member.instanceId,
+      clientId: member.clientId,
+      clientHost: member.clientHost,
+      metadata: isStable ? (metadataFor(member, group.protocol) ?? noBytes) : noBytes,
+      assignment: member.assignment,
+    })),
   }
 }

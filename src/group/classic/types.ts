@@ -154,10 +154,8 @@ export interface GroupDescription {
   readonly members: readonly MemberDescription[]
 }
 
-const NO_BYTES = new Uint8Array(0)
-
 /** A shared empty byte array. */
-export const noBytes: Uint8Array = NO_BYTES
+export const noBytes: Uint8Array = new Uint8Array(0)
 
 /** Builds a JoinGroup error response. */
 export const joinFailed = (code: number, memberId: string): JoinReply => ({
@@ -176,5 +174,5 @@ export const syncFailed = (code: number): SyncReply => ({
   code,
   protocolType: null,
   protocol: null,
-  assignment: NO_BYTES,
+  assignment: noBytes,
 })
