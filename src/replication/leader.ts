@@ -13,19 +13,20 @@ import { asError, isClosed } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { offset } from '../base/units.ts'
 import type { Lineage } from '../log/state/lineage.ts'
-import { type ArchivedLimits, failedRead, findAcross, newerOf, readArchived } from './archived.ts'
-import { hasRecords } from './empty-batches.ts'
 import type { LogRead } from '../log/cache/log-read.ts'
 import type { AbortedSpan } from '../log/state/aborted.ts'
 import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
 import { findMaxTimestamp, findTimestamp } from '../log/partition/timestamp-search.ts'
 import type { LogStore } from '../log/store/log-store.ts'
+import type { Codec } from '../ports/compression.ts'
 import { recompress } from '../record/builder.ts'
 import * as header from '../record/header.ts'
 import type { RecordTools } from '../record/section.ts'
-import { BatchVerdict, validateBatch } from '../record/validate.ts'
-import { clearOutcome, newOutcome } from './outcome.ts'
+import { type BatchRules, BatchVerdict, validateBatch } from '../record/validate.ts'
+import type { PartitionTier } from '../tier/partition-tier.ts'
+import type { ColdLimits } from '../tier/read/cold-reader.ts'
+import { hasRecords } from './empty-batches.ts'
 import type {
   AbortedTransaction,
   AppendOutcome,
@@ -37,17 +38,22 @@ import type {
   TimestampHit,
 } from './partition.ts'
 import { DataQuorum } from './quorum.ts'
-import type { TopicRules } from './topic-rules.ts'
-import type { PartitionTier } from '../tier/partition-tier.ts'
 import { Waiters } from './waiters.ts'
 
 const NONE = offset(-1)
+const NO_INDEXES: readonly number[] = []
 /** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
 const ARCHIVED_BYTES = 2 ** 31
 /** Maximum time that an offset lookup waits for a pending sync. */
 const READABLE_WAIT_MS = 5000
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
+
+/** A topic's parsed settings. The leader sets `nowMs` and `produceVersion` for each append. */
+export interface TopicRules extends BatchRules {
+  /** The topic's `compression.type`. `producer` keeps the client's codec. */
+  readonly compression: Codec | 'producer'
+}
 
 /** Dependencies of a leader. */
 export interface LeaderDeps {
@@ -369,7 +375,7 @@ export class Leader implements Partition, LogListener {
 
   findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null> {
     const end = this.#visibleEnd(isolation)
-    return findAcross(
+    return searchArchiveThenLocal(
       this.log,
       () => this.#archive?.findTimestamp(this.#tools, timestampMs) ?? null,
       () => findTimestamp(this.log, this.#reader, this.#tools, timestampMs, end),
@@ -433,4 +439,83 @@ export class Leader implements Partition, LogListener {
     this.#watchers = new Set()
     for (const wake of waiting) wake()
   }
+}
+
+/** Each leader reuses one outcome object, so the append path does not allocate. */
+const newOutcome = (): Mutable<AppendOutcome> => ({
+  code: 0,
+  baseOffset: NONE,
+  endOffset: NONE,
+  isDuplicate: false,
+  logAppendTimeMs: -1,
+  message: null,
+  badRecordIndexes: NO_INDEXES,
+})
+
+/** Resets `outcome` for the next append and returns it. */
+function clearOutcome(outcome: Mutable<AppendOutcome>): Mutable<AppendOutcome> {
+  outcome.code = 0
+  outcome.baseOffset = NONE
+  outcome.endOffset = NONE
+  outcome.isDuplicate = false
+  outcome.logAppendTimeMs = -1
+  outcome.message = null
+  outcome.badRecordIndexes = NO_INDEXES
+  return outcome
+}
+
+/** Limits of a read from the archive. */
+interface ArchivedLimits extends ColdLimits {
+  readonly isolation: Isolation
+}
+
+/** Reads archived batches, starting with the one that contains `from`. Throws archive errors. */
+async function readArchived(
+  tier: PartitionTier,
+  from: Offset,
+  limits: ArchivedLimits,
+): Promise<ReadOutcome> {
+  const read = await tier.read(from, limits)
+  // The records are neither on disk nor archived. An empty result would look like the log end.
+  if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
+    return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
+  }
+  const aborted = limits.isolation === 1 ? await tier.aborted(from, read.nextOffset) : null
+  return { ...read, code: 0, aborted, release: () => read.release() }
+}
+
+/**
+ * Searches the archive, then the local disk, and returns the first hit. Restarts if a segment is
+ * evicted from disk meanwhile, because both searches could miss that segment.
+ */
+async function searchArchiveThenLocal(
+  log: Pick<PartitionLog, 'localStart'>,
+  archived: () => Promise<TimestampHit | null> | null,
+  local: () => Promise<TimestampHit | null>,
+): Promise<TimestampHit | null> {
+  for (;;) {
+    const { localStart } = log
+    const archivedHit = await archived()
+    if (archivedHit !== null) return archivedHit
+    if (log.localStart > localStart) continue
+    const localHit = await local()
+    if (log.localStart === localStart) return localHit
+  }
+}
+
+/** An empty read result with an error code and an optional reason. */
+const failedRead = (code: number, from: Offset, why?: string): ReadOutcome => ({
+  code,
+  ...(why !== undefined && { why }),
+  parts: [],
+  bytes: 0,
+  nextOffset: from,
+  aborted: null,
+  release: () => undefined,
+})
+
+/** The hit with the later timestamp. A tie goes to `first`, which has the lower offset. */
+function newerOf(first: TimestampHit | null, second: TimestampHit | null): TimestampHit | null {
+  if (first === null || second === null) return first ?? second
+  return second.timestampMs > first.timestampMs ? second : first
 }
