@@ -66,10 +66,8 @@ function countVote(
   s: State,
   ballot: { readonly from: NodeId; readonly disk: number; readonly granted: boolean },
 ): void {
-  const voter = voterOf(members(s), ballot.from)
-  const trusted = s.bugs.has('count-lost-disk') && voter !== null ? voter.disk : ballot.disk
-  s.tally.record(ballot.from, { disk: trusted, granted: ballot.granted })
-  const outcome = s.tally.outcome(members(s), s.bugs.has('small-majority'))
+  s.tally.record(ballot.from, { disk: ballot.disk, granted: ballot.granted })
+  const outcome = s.tally.outcome(members(s))
   if (outcome === 'pending') return
   if (outcome === 'lost') becomeFollower(s, s.term, NOBODY)
   else if (s.role === 'pre-candidate') campaign(s, 'real')
@@ -87,9 +85,7 @@ export function onVote(s: State, message: VoteRequest): void {
   assert(message.term >= s.term, 'Vote request has a stale term')
   const isVoteFree = s.vote === message.from || (s.vote === NOBODY && s.leader === NOBODY)
   const canVote = isVoteFree || (message.pre && message.term > s.term)
-  const isUpToDate =
-    s.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm }) ||
-    s.bugs.has('vote-for-stale-log')
+  const isUpToDate = s.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm })
   const granted = canVote && isUpToDate
   if (granted && !message.pre) {
     assert(message.term === s.term, 'Vote granted for a different term')

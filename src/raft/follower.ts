@@ -54,15 +54,8 @@ export function onAppend(s: State, message: AppendRequest): void {
   const from = s.log.firstNew(entries)
   if (from > 0) {
     const newEntries = entries.filter((entry) => entry.index >= from)
-    if (s.bugs.has('keep-conflicts')) {
-      appendEntries(
-        s,
-        newEntries.filter((entry) => entry.index > s.log.lastIndex),
-      )
-    } else {
-      truncateEntries(s, from)
-      appendEntries(s, newEntries)
-    }
+    truncateEntries(s, from)
+    appendEntries(s, newEntries)
   }
   const matched = prevIndex + entries.length
   // Entries after `matched` may come from another leader. This commit index does not cover them.
@@ -81,7 +74,6 @@ export function onHeartbeat(s: State, message: Heartbeat): void {
   followLeader(s, message.from)
   const { commit, commitTerm } = message
   if (s.log.termAt(commit) === commitTerm) s.log.commitTo(commit)
-  else if (s.bugs.has('commit-unmatched')) s.log.commitTo(Math.min(commit, s.log.lastIndex))
   send(s, { type: 'heartbeat-reply', to: message.from, round: message.round })
 }
 

@@ -30,7 +30,6 @@ export function appendOwn(s: State, kind: EntryKind, data: Uint8Array): number {
   appendEntries(s, [entry])
   s.uncommittedBytes += entryBytes(entry)
   if (kind === 'membership') syncProgress(s)
-  if (s.bugs.has('ack-before-durable')) maybeCommit(s)
   return entry.index
 }
 
@@ -39,7 +38,6 @@ export function appendOwn(s: State, kind: EntryKind, data: Uint8Array): number {
  * change may be pending, and `next` must add or remove at most one voter.
  */
 export function mayChange(s: State, next: Membership): boolean {
-  if (s.bugs.has('two-changes-at-once')) return next.voters.length > 0
   if (s.log.termAt(s.log.committed) !== s.term) return false
   if (s.history.latestIndex > s.log.committed) return false
   return isSingleStep(members(s), next)
@@ -108,22 +106,19 @@ function voterValue(
 ): number {
   if (voter.id === s.options.id) return voter.disk === s.options.disk ? own : 0
   const progress = s.progress.get(voter.id)
-  if (progress === undefined) return 0
-  if (progress.disk !== voter.disk && !s.bugs.has('count-lost-disk')) return 0
+  if (progress === undefined || progress.disk !== voter.disk) return 0
   return select(progress)
 }
 
 /** Commits the majority's match index if it is in this term. Returns whether it advanced. */
 function maybeCommit(s: State): boolean {
   assert(s.role === 'leader', 'Only a leader commits by quorum')
-  const own = s.bugs.has('ack-before-durable') ? s.log.lastIndex : s.log.stable
-  const index = majorityValue(
-    members(s),
-    (id, disk) => voterValue(s, { id, disk }, (progress) => progress.match, own),
-    s.bugs.has('small-majority'),
+  const own = s.log.stable
+  const index = majorityValue(members(s), (id, disk) =>
+    voterValue(s, { id, disk }, (progress) => progress.match, own),
   )
   if (index <= s.log.committed) return false
-  if (s.log.termAt(index) !== s.term && !s.bugs.has('commit-old-term')) return false
+  if (s.log.termAt(index) !== s.term) return false
   for (let i = s.log.committed + 1; i <= index; i++) {
     s.uncommittedBytes = Math.max(0, s.uncommittedBytes - entryBytes(s.log.at(i)))
   }
@@ -221,7 +216,7 @@ function checkQuorum(s: State): void {
   }
   for (const progress of s.progress.values()) progress.active = false
   const lostQuorum = active < majority(members(s).voters.length)
-  if (lostQuorum && !s.bugs.has('lead-while-cut-off')) becomeFollower(s, s.term, NOBODY)
+  if (lostQuorum) becomeFollower(s, s.term, NOBODY)
 }
 
 /** Starts a leadership transfer. Proposals are rejected until it completes or times out. */
@@ -271,11 +266,9 @@ export function beginReadRound(s: State): void {
 }
 
 function releaseReads(s: State): void {
-  const confirmed = s.bugs.has('read-without-round')
-    ? s.round
-    : majorityValue(members(s), (id, disk) =>
-        voterValue(s, { id, disk }, (progress) => progress.round, s.round),
-      )
+  const confirmed = majorityValue(members(s), (id, disk) =>
+    voterValue(s, { id, disk }, (progress) => progress.round, s.round),
+  )
   while (s.readRounds.length > 0) {
     const round = must(s.readRounds[0], 'Read round is missing')
     if (round.round > confirmed) return

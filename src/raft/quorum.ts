@@ -19,22 +19,15 @@ interface Ballot {
 /** The ballots of one election. */
 export class Tally {
   readonly #ballots = new Map<NodeId, Ballot>()
-  readonly #countDuplicates: boolean
-  #duplicates = 0
-
-  constructor(countDuplicates = false) {
-    this.#countDuplicates = countDuplicates
-  }
 
   /** Records a ballot. Only a voter's first ballot counts. */
   record(id: NodeId, ballot: Ballot): void {
     assert(id > 0, 'Ballot has no voter id')
     if (!this.#ballots.has(id)) this.#ballots.set(id, ballot)
-    else if (this.#countDuplicates && ballot.granted) this.#duplicates += 1
   }
 
   /** Evaluates the election among the voters of `members`. */
-  outcome(members: Membership, tooFew = false): Outcome {
+  outcome(members: Membership): Outcome {
     let granted = 0
     let rejected = 0
     for (const voter of members.voters) {
@@ -43,9 +36,9 @@ export class Tally {
       if (ballot.granted) granted += 1
       else rejected += 1
     }
-    const needed = majority(members.voters.length) - (tooFew ? 1 : 0)
+    const needed = majority(members.voters.length)
     assert(granted + rejected <= members.voters.length, 'More ballots than voters')
-    if (granted + this.#duplicates >= needed) return 'won'
+    if (granted >= needed) return 'won'
     return members.voters.length - rejected < needed ? 'lost' : 'pending'
   }
 }
@@ -57,14 +50,13 @@ export class Tally {
 export function majorityValue(
   members: Membership,
   reached: (id: NodeId, disk: number) => number,
-  tooFew = false,
 ): number {
   const voters = members.voters
   const first = voters[0]
   if (first === undefined) return 0
   if (voters.length === 1) return reached(first.id, first.disk)
   const values = voters.map((voter) => reached(voter.id, voter.disk)).sort((a, b) => b - a)
-  const value = values[majority(voters.length) - (tooFew ? 2 : 1)]
+  const value = values[majority(voters.length) - 1]
   assert(value !== undefined, 'A majority is larger than the voters')
   return value
 }

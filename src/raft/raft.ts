@@ -295,7 +295,6 @@ function initialState(options: RaftOptions, start: RaftStart): State {
   })
   const s: State = {
     options,
-    bugs: options.bugs ?? new Set(),
     log,
     history,
     snapshot,

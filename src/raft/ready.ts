@@ -30,7 +30,6 @@ export interface Ready {
 
 /** Removes the pending work from `s` and returns it. Returns null if there is none. */
 export function takeReady(s: State): Ready | null {
-  const forgets = s.bugs.has('forget-vote')
   const hardState: HardState = { term: s.term, vote: s.vote, commit: s.log.committed }
   const termOrVoteChanged = hardState.term !== s.handed.term || hardState.vote !== s.handed.vote
   const changed = termOrVoteChanged || hardState.commit !== s.handed.commit
@@ -40,12 +39,12 @@ export function takeReady(s: State): Ready | null {
   const idle = s.outbox.length === 0 && s.reads.length === 0 && committed.length === 0
   if (!changed && snapshot === null && entries.length === 0 && idle) return null
   const ready: Ready = {
-    hardState: changed ? (forgets ? { ...hardState, vote: 0 } : hardState) : null,
+    hardState: changed ? hardState : null,
     mustSync: termOrVoteChanged || snapshot !== null || entries.length > 0,
     snapshot,
     entries,
     messages: s.outbox,
-    committed: s.bugs.has('apply-twice') ? again(committed) : committed,
+    committed,
     reads: s.reads,
   }
   s.handed = hardState
@@ -55,8 +54,4 @@ export function takeReady(s: State): Ready | null {
   assert(!s.log.hasUnstable, 'Ready must include all unstable entries')
   assert(s.log.applied <= s.log.committed, 'An entry is applied before it is committed')
   return ready
-}
-
-function again(committed: readonly Entry[]): readonly Entry[] {
-  return committed.length < 4 ? committed : [...committed, ...committed.slice(0, 1)]
 }

@@ -22,21 +22,6 @@ import { Tally } from './quorum.ts'
 /** The role of a node. */
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-export type PlantedBug =
-  | 'count-duplicate-votes'
-  | 'count-lost-disk'
-  | 'commit-old-term'
-  | 'commit-unmatched'
-  | 'small-majority'
-  | 'vote-for-stale-log'
-  | 'forget-vote'
-  | 'ack-before-durable'
-  | 'keep-conflicts'
-  | 'lead-while-cut-off'
-  | 'apply-twice'
-  | 'two-changes-at-once'
-  | 'read-without-round'
-
 /** Settings of a node. The caller decides how long a tick is. */
 export interface RaftOptions {
   readonly id: NodeId
@@ -57,7 +42,6 @@ export interface RaftOptions {
   readonly uncommittedBytesMax: number
   /** Maximum reads awaiting confirmation. Further reads are rejected. */
   readonly readsMax: number
-  readonly bugs?: ReadonlySet<PlantedBug>
 }
 
 /** A read that awaits confirmation by a majority. */
@@ -82,7 +66,6 @@ export interface ReadRound {
 /** The complete state of a node. Only the functions in this folder modify it. */
 export interface State {
   readonly options: RaftOptions
-  readonly bugs: ReadonlySet<PlantedBug>
   readonly log: RaftLog
   history: MembershipHistory
   snapshot: Snapshot
@@ -105,13 +88,17 @@ export interface State {
   uncommittedBytes: number
   /** Reads queued for the next round. */
   readAsks: ReadAsk[]
+  /** Rounds that await a majority, oldest first. */
   readRounds: ReadRound[]
+  /** Number of the last round started. */
   round: number
 
   /** Messages for the next Ready. */
   outbox: Message[]
   reads: ReadState[]
+  /** A snapshot from the leader for the next Ready. */
   install: Snapshot | null
+  /** The hard state as of the last Ready. */
   handed: HardState
 }
 
@@ -173,7 +160,7 @@ function enterRole(s: State, role: Role): void {
   s.uncommittedBytes = 0
   s.electionElapsed = 0
   s.heartbeatElapsed = 0
-  s.tally = new Tally(s.bugs.has('count-duplicate-votes'))
+  s.tally = new Tally()
   s.role = role
   randomizeElectionTimeout(s)
 }

@@ -1,7 +1,8 @@
 // Hundreds of seeds under the judge, and every planted bug found. STRATALOG_SEED replays one seed,
 // STRATALOG_SEEDS sets how many, STRATALOG_VERBOSE prints the counters.
 import { describe, expect, test } from 'vitest'
-import type { PlantedBug } from '../../src/raft/state.ts'
+import { loadMutant, type Mutant } from '../mutants/load.ts'
+import { RAFT_MUTANTS } from '../mutants/raft.ts'
 import type { Counters, DriverBug } from './simulation.ts'
 import { simulate } from './simulation.ts'
 
@@ -9,35 +10,29 @@ const only = process.env['STRATALOG_SEED']
 const first = only === undefined ? 1 : Number(only)
 const seeds = only === undefined ? Number(process.env['STRATALOG_SEEDS'] ?? 300) : 1
 
-const BUGS: readonly (PlantedBug | DriverBug)[] = [
-  'count-duplicate-votes',
-  'count-lost-disk',
-  'commit-old-term',
-  'commit-unmatched',
-  'small-majority',
-  'vote-for-stale-log',
-  'forget-vote',
-  'ack-before-durable',
-  'keep-conflicts',
-  'lead-while-cut-off',
-  'apply-twice',
-  'two-changes-at-once',
-  'read-without-round',
+const DRIVER_BUGS: readonly DriverBug[] = [
   'send-before-persist',
   'reset-log-before-snapshot',
   'reuse-lost-disk',
 ]
 
-/** The first seed on which a bug is found, or 0; only seeds that are clean without it. */
-function huntDown(bug: PlantedBug | DriverBug, limit: number): number {
-  for (let seed = 1; seed <= limit; seed++) {
+/** Loads a copy of the simulation and the Raft core with `edits` applied. */
+const loadSimulation = (edits: Mutant): Promise<{ simulate: typeof simulate }> =>
+  loadMutant('test/raft/simulation.ts', edits)
+
+/** Expects `run` to break an invariant or an assertion on one of 300 otherwise clean seeds. */
+function expectCaught(name: string, run: (seed: number) => unknown): void {
+  for (let seed = 1; seed <= 300; seed++) {
     try {
-      simulate(seed, new Set([bug]))
-    } catch {
-      return seed
+      run(seed)
+    } catch (error) {
+      if (process.env['STRATALOG_VERBOSE']) console.log(name, String(error))
+      // A mutant that uses an outdated name crashes, which proves nothing about the simulation.
+      expect(String(error)).not.toMatch(/ReferenceError|TypeError/)
+      return
     }
   }
-  return 0
+  expect.fail(`No seed caught ${name}`)
 }
 
 describe('A simulated quorum', () => {
@@ -70,9 +65,17 @@ describe('A simulated quorum', () => {
     expect(simulate(1).trace).not.toBe(simulate(2).trace)
   })
 
-  test.each(BUGS)('finds the planted bug %s', (bug) => {
-    const seed = huntDown(bug, 300)
-    if (process.env['STRATALOG_VERBOSE']) console.log(bug, seed)
-    expect(seed).toBeGreaterThan(0)
+  test('runs the same way through the mutant loader without edits', async () => {
+    const copy = await loadSimulation([])
+    expect(copy.simulate(7).trace).toBe(simulate(7).trace)
+  })
+
+  test.each(Object.entries(RAFT_MUTANTS))('catches the mutant %s', async (name, edits) => {
+    const mutant = await loadSimulation(edits)
+    expectCaught(name, (seed) => mutant.simulate(seed))
+  })
+
+  test.each(DRIVER_BUGS)('catches the driver bug %s', (bug) => {
+    expectCaught(bug, (seed) => simulate(seed, new Set([bug])))
   })
 })

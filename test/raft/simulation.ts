@@ -8,7 +8,6 @@ import { NO_MEMBERS, decodeMembership, membership } from '../../src/raft/members
 import type { Entry, HardState, Message, Snapshot } from '../../src/raft/messages.ts'
 import { Raft } from '../../src/raft/raft.ts'
 import type { Ready } from '../../src/raft/ready.ts'
-import type { PlantedBug } from '../../src/raft/state.ts'
 import type { DiskModel } from './invariants.ts'
 import { Judge, Violation } from './invariants.ts'
 import { options } from './support.ts'
@@ -68,7 +67,7 @@ export class Simulation {
   /** Fingerprint of everything that happened: equal for equal seeds. */
   trace = 2166136261
   readonly #nodes: Node[] = []
-  readonly #bugs: ReadonlySet<PlantedBug | DriverBug>
+  readonly #bugs: ReadonlySet<DriverBug>
   readonly #first: Membership
   #network: Message[] = []
   readonly #cut = new Set<string>()
@@ -79,7 +78,7 @@ export class Simulation {
   readonly #appendBytes: number
   #faulty = true
 
-  constructor(seed: number, bugs: ReadonlySet<PlantedBug | DriverBug> = new Set()) {
+  constructor(seed: number, bugs: ReadonlySet<DriverBug> = new Set()) {
     this.#random = (seed * 2654435761) >>> 0
     this.#bugs = bugs
     const size = this.#pick([1, 2, 3, 3, 3, 4, 4, 5, 5]) ?? 3
@@ -158,7 +157,6 @@ export class Simulation {
         electionTicks: ELECTION_TICKS,
         heartbeatTicks: 3,
         appendBytesMax: this.#appendBytes,
-        bugs: this.#bugs as ReadonlySet<PlantedBug>,
       }),
       { hardState, snapshot: disk.snapshot, entries },
     )
@@ -495,7 +493,7 @@ function latestOn(disk: Disk): Membership {
 /** Runs one seed; throws with the seed and how to replay it. */
 export function simulate(
   seed: number,
-  bugs: ReadonlySet<PlantedBug | DriverBug> = new Set(),
+  bugs: ReadonlySet<DriverBug> = new Set(),
   steps = 4000,
 ): Simulation {
   const simulation = new Simulation(seed, bugs)

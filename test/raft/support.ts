@@ -3,7 +3,7 @@ import { term } from '../../src/base/units.ts'
 import type { Membership } from '../../src/raft/membership.ts'
 import { membership } from '../../src/raft/membership.ts'
 import type { RaftStart } from '../../src/raft/raft.ts'
-import type { PlantedBug, RaftOptions } from '../../src/raft/state.ts'
+import type { RaftOptions } from '../../src/raft/state.ts'
 
 export const options = (id: number, more: Partial<RaftOptions> = {}): RaftOptions => ({
   id,
@@ -27,5 +27,3 @@ export const firstStart = (members: Membership): RaftStart => ({
   snapshot: { index: 0, term: term(0), membership: members, data: new Uint8Array(0) },
   entries: [],
 })
-
-export const bugs = (...names: PlantedBug[]): ReadonlySet<PlantedBug> => new Set(names)

@@ -1,0 +1,59 @@
+// Loads a module with deliberate bugs, to check that a test detects them. The loader edits the
+// source text while it bundles the module in memory, so it writes no files. The bundle has its own
+// copy of every import. Classes in it therefore fail `instanceof` checks against the originals.
+import { createRequire } from 'node:module'
+import { resolve } from 'node:path'
+import { compileFunction } from 'node:vm'
+import { rolldown } from 'rolldown'
+
+const ROOT = resolve(import.meta.dirname, '../..')
+
+/** One replacement in a source file. */
+export interface Edit {
+  /** Path relative to the repository root. */
+  readonly file: string
+  /** Literal text that must occur exactly once in the file. */
+  readonly find: string
+  readonly replace: string
+}
+
+/** The edits that introduce one bug. They are applied in order. */
+export type Mutant = readonly Edit[]
+
+/**
+ * Returns the exports of `entry`, a path relative to the repository root, with `mutant` applied.
+ * Throws if a pattern does not match exactly once or if `entry` does not import an edited file.
+ */
+export async function loadMutant<Module>(entry: string, mutant: Mutant): Promise<Module> {
+  const unapplied = new Set(mutant)
+  const transform = (source: string, path: string): string => {
+    const edits = mutant.filter(({ file }) => resolve(ROOT, file) === path)
+    for (const edit of edits) unapplied.delete(edit)
+    return edits.reduce(applyEdit, source)
+  }
+  const build = await rolldown({
+    input: resolve(ROOT, entry),
+    platform: 'node',
+    plugins: [{ name: 'mutant', transform }],
+  })
+  const { output } = await build
+    .generate({ format: 'cjs', strict: true })
+    .finally(() => build.close())
+  const [missed] = unapplied
+  if (missed !== undefined) {
+    throw new Error(`Cannot mutate ${missed.file}: ${entry} does not import it`)
+  }
+  const exports = {}
+  const run = compileFunction(output[0].code, ['exports', 'require'], { filename: 'mutant.cjs' })
+  Reflect.apply(run, undefined, [exports, createRequire(import.meta.url)])
+  return exports as Module
+}
+
+function applyEdit(source: string, { file, find, replace }: Edit): string {
+  const parts = source.split(find)
+  const matches = parts.length - 1
+  if (matches !== 1) {
+    throw new Error(`Cannot mutate ${file}: "${find}" matches ${matches} times. Update the mutant.`)
+  }
+  return parts.join(replace)
+}
