@@ -69,7 +69,7 @@ export interface BrokerIdentity {
   readonly epoch: number
 }
 
-/** Decides all metadata changes. Methods reject with NOT_CONTROLLER if it cannot propose. */
+/** Decides all metadata changes. Methods reject with NOT_CONTROLLER on a non-leader. */
 export class Controller {
   readonly #log: ControllerLog
   readonly #policy: ControllerPolicy

@@ -198,7 +198,7 @@ export class Raft {
     return this.#s.role === 'leader' && transferTo(this.#s, to)
   }
 
-  /** Processes a message. Misaddressed or stale messages and non-members' replies are ignored. */
+  /** Processes a peer's message. Misaddressed and stale messages do not change the state. */
   step(message: Message): void {
     const s = this.#s
     if (message.to !== s.options.id || message.from === s.options.id) return

@@ -1,3 +1,4 @@
+// Tests broker lifecycle and proposal batching in the controller, on a fake log.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -73,7 +74,7 @@ describe('Controller and its brokers', () => {
     })
   })
 
-  it('refuses a broker that acts under an epoch it no longer has', async () => {
+  it('rejects a stale broker epoch', async () => {
     const { controller, log } = start()
     const old = log.image().broker(1)?.epoch ?? 0
     log.current = withBroker(log.current, 1, 2)
@@ -97,7 +98,7 @@ describe('Controller and its brokers', () => {
     expect(firsts).toEqual([0, 1, 2, 3, 4, 5].map((n) => n * PRODUCER_ID_BLOCK))
   })
 
-  it('moves what a fenced broker led where enough replicas live', async () => {
+  it('moves a fenced broker’s partitions if a seal quorum is live', async () => {
     const { controller, log } = start(3)
     await controller.createTopics([topic('a', { replicas: 3, partitions: 1 })], false)
     const partition = () => log.image().topicByName('a')?.partitions.get(0)
@@ -108,7 +109,7 @@ describe('Controller and its brokers', () => {
     const second = partition()?.leader ?? 0
     expect(second).not.toBe(first)
     expect(partition()?.leaderEpoch).toBe(1)
-    // One of three is fewer than the two that must promise: nobody may lead.
+    // One live replica is below the seal quorum of two, so the partition has no leader.
     await fence(second, true)
     expect(partition()).toMatchObject({ leader: -1, leaderEpoch: 2 })
     await fence(first, false)
@@ -118,7 +119,7 @@ describe('Controller and its brokers', () => {
 })
 
 describe('Controller and its log', () => {
-  it('decides on what is under way, and takes along what waits in one proposal', async () => {
+  it('decides against pending changes and batches the queue into one proposal', async () => {
     const { controller, log } = start(1, true)
     const first = controller.createTopics([topic('a')], false)
     const second = controller.createTopics([topic('a'), topic('b')], false)
@@ -134,7 +135,7 @@ describe('Controller and its log', () => {
     expect(log.entries).toHaveLength(2)
   })
 
-  it('answers a refusal that rests on something under way only once that is applied', async () => {
+  it('delays a rejection until the pending change that caused it is applied', async () => {
     const { controller, log } = start(1, true)
     const first = controller.createTopics([topic('a')], false)
     let isAnswered = false
@@ -150,7 +151,7 @@ describe('Controller and its log', () => {
     expect((await second)[0]?.code).toBe(ErrorCode.TOPIC_ALREADY_EXISTS)
   })
 
-  it('proposes nothing that rests on a proposal which failed, and begins again', async () => {
+  it('fails the decisions that depend on a failed proposal, then recovers', async () => {
     const { controller, log } = start(1, true)
     const replace = [{ name: 'retention.ms', value: '1' }]
     const first = controller.createTopics([topic('a')], false)
@@ -167,7 +168,7 @@ describe('Controller and its log', () => {
     expect(log.image().topicByName('a')?.configs.size).toBe(0)
   })
 
-  it('proposes nothing in a term in which it was not decided', async () => {
+  it('never proposes a decision from another term', async () => {
     const { controller, log } = start(1, true)
     const first = controller.createTopics([topic('a')], false)
     const second = controller.createTopics([topic('b')], false)
@@ -209,7 +210,7 @@ describe('Controller and its log', () => {
     )
   })
 
-  it('decides nothing where it does not lead', async () => {
+  it('rejects requests on a non-leader', async () => {
     const { controller, log } = start()
     log.term = null
     const refused = { code: ErrorCode.NOT_CONTROLLER }

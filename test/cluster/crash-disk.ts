@@ -1,6 +1,6 @@
-// A small disk in memory that can lose power: what was written and not synced survives sector by
-// sector at random, directory entries survive as a random prefix of what was not synced. Operations
-// can be made to fail. Enough for the raft directory; paths are flat names under directories.
+// An in-memory disk that simulates power loss and I/O errors. Each unsynced sector survives a crash
+// at random, as does a random prefix of the unsynced directory operations. It supports only the
+// flat directories that the Raft storage needs.
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Disk, DiskFile, OpenOptions } from '../../src/ports/disk.ts'
 
@@ -21,7 +21,7 @@ export class CrashDisk implements Disk {
   syncs = 0
   /** Throws this from the next sync or write, when set. */
   failNext: Error | null = null
-  /** Planted bugs: syncs of files, or of directories, that do nothing. */
+  /** Deliberate bugs that turn file or directory syncs into no-ops. */
   skipFileSync = false
   skipDirectorySync = false
   /** Awaited by every sync, when set. */
@@ -137,8 +137,8 @@ export class CrashDisk implements Disk {
   }
 
   /**
-   * What comes back if power is lost now: one of the legal states, drawn from `random` in [0, 1).
-   * This disk stays with whoever still writes to it.
+   * Returns a new disk in one of the states that a power loss could leave. `random` must return
+   * values in [0, 1). Later writes to this disk do not affect the new one.
    */
   crash(random: () => number): CrashDisk {
     const out = new CrashDisk()
@@ -160,7 +160,7 @@ export class CrashDisk implements Disk {
     return out
   }
 
-  /** The bytes of a file, to be looked at or spoiled in place. */
+  /** The file's bytes. Tests may corrupt them in place. */
   bytes(path: string): Uint8Array {
     const inode = this.#now.get(path)
     if (inode === undefined) throw new Error(`No file ${path}`)
@@ -174,7 +174,7 @@ export class CrashDisk implements Disk {
     this.#durable.set(path, inode)
   }
 
-  /** An independent copy of what is there now, all of it durable. */
+  /** Returns an independent copy in which all current content is durable. */
   copy(): CrashDisk {
     const out = new CrashDisk()
     for (const [path, inode] of this.#now) out.put(path, inode.now)

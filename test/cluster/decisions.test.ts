@@ -1,3 +1,4 @@
+// Tests the controller's topic and config decisions against Kafka's validation rules.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Controller } from '../../src/cluster/controller.ts'
@@ -49,7 +50,7 @@ describe('Controller.createTopics()', () => {
     }
   })
 
-  it('refuses manual assignments together with counts, and senseless ones [A1]', async () => {
+  it('rejects manual assignments that are invalid or combined with counts [A1]', async () => {
     const assign = (...lists: [number, number[]][]) =>
       lists.map(([index, brokerIds]) => ({ index, brokerIds }))
     const good = assign([0, [1]], [1, [2]])
@@ -70,7 +71,7 @@ describe('Controller.createTopics()', () => {
     }
   })
 
-  it('refuses a topic that exists, and answers a name that comes twice once [A1]', async () => {
+  it('rejects an existing topic and returns one result for a duplicate name [A1]', async () => {
     const { controller, log } = start()
     await controller.createTopics([topic('a')], false)
     const results = await controller.createTopics([topic('a'), topic('b'), topic('b')], false)
@@ -234,7 +235,7 @@ describe('Controller.alterConfigs()', () => {
     return { ...made, configs: () => made.log.image().topicByName('a')?.configs }
   }
 
-  it('replaces the full set: what is not named returns to its default [A6]', async () => {
+  it('replaces the full set and resets omitted settings to their defaults [A6]', async () => {
     const { controller, configs } = await withTopic()
     const replace = [{ name: 'cleanup.policy', value: 'compact' }]
     const change = { resourceType: 2, resourceName: 'a', replace }
@@ -269,7 +270,7 @@ describe('Controller.alterConfigs()', () => {
     expect(await alter('nonsense', SET, '7')).toBe(ErrorCode.INVALID_CONFIG)
   })
 
-  it('refuses keys and resources that come twice [A6]', async () => {
+  it('rejects duplicate keys and resources [A6]', async () => {
     const { controller } = await withTopic()
     const twice = { name: 'retention.ms', operation: ConfigOperation.SET, value: '1' }
     const one = { resourceType: 2, resourceName: 'a', steps: [twice, twice] }
@@ -292,7 +293,7 @@ describe('Controller.alterConfigs()', () => {
     expect(await codeOf(4, '')).toBe(0)
   })
 
-  it('alters what a broker lets be altered', async () => {
+  it('alters a broker’s dynamic settings', async () => {
     const { controller, log } = await withTopic()
     const change = (name: string) => ({
       resourceType: 4,
@@ -317,7 +318,7 @@ describe('Controller.alterConfigs()', () => {
 })
 
 describe('decisions on hostile requests', () => {
-  it('cost time in proportion to the names, not to their square', async () => {
+  it('take linear time in the number of names', async () => {
     const { controller } = start()
     const names = Array.from({ length: 100_000 }, (_, i) => `n.${i}`)
     const began = performance.now()
@@ -334,7 +335,7 @@ describe('decisions on hostile requests', () => {
     await controller.alterConfigs([{ resourceType: 2, resourceName: 'x', steps }], true)
     const changes = names.map((resourceName) => ({ resourceType: 2, resourceName, replace: [] }))
     await controller.alterConfigs(changes, true)
-    // Comparing each with each would be 10^10 comparisons, a minute at the least.
+    // A quadratic check would need 10^10 comparisons and take at least a minute.
     expect(performance.now() - began).toBeLessThan(5000)
   })
 })

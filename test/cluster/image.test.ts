@@ -1,3 +1,4 @@
+// Tests image lookups and the application of metadata records.
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { openEpochs } from '../../src/cluster/decide-brokers.ts'
@@ -50,7 +51,7 @@ describe('ClusterImage', () => {
 })
 
 describe('applyEntry()', () => {
-  it('shares what did not change, and leaves the image before as it was', () => {
+  it('shares unchanged state and leaves the previous image intact', () => {
     const before = withTopic(withTopic(cluster(1), 'a', 100), 'b')
     const change = { resourceType: 2, resourceName: 'b', replace: [{ name: 'w', value: '1' }] }
     const after = decided(before, alterConfigs(before, testPolicy(), [change], false)).image
@@ -79,7 +80,7 @@ describe('applyEntry()', () => {
     expect(image.partition(topicId, 9999)?.leaderEpoch).toBe(1)
   })
 
-  it('refuses what contradicts the image', () => {
+  it('rejects records that contradict the image', () => {
     const image = withTopic(cluster(1), 'orders')
     const topicId = image.topicByName('orders')?.id ?? ''
     const epoch = image.broker(1)?.epoch ?? 0
@@ -95,7 +96,7 @@ describe('applyEntry()', () => {
     expect(() => applyEntry(image, [], { index: image.version, term: 1 })).toThrow(FormatError)
   })
 
-  it('never lets a leader epoch stand still or go back [M8]', () => {
+  it('requires leader epochs to increase [M8]', () => {
     const image = withTopic(cluster(1), 'orders')
     const topicId = image.topicByName('orders')?.id ?? ''
     const open = (leaderEpoch: number): MetadataRecord => {
@@ -108,7 +109,7 @@ describe('applyEntry()', () => {
     refused(raised, open(4))
   })
 
-  it('forgets the settings of a removed topic, so that its namesake begins anew [M6]', () => {
+  it('does not give a deleted topic’s settings to a new topic of the same name [M6]', () => {
     let image = withTopic(cluster(1), 'orders')
     const topicId = image.topicByName('orders')?.id ?? ''
     const config = { owner: 'topic', ownerId: topicId, name: 'w', value: '1' } as const

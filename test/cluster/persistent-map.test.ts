@@ -1,3 +1,4 @@
+// Tests PersistentMap against Map, including hash collisions and structural sharing.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { PersistentMap } from '../../src/cluster/persistent-map.ts'
@@ -7,7 +8,7 @@ type Step =
   | { readonly op: 'delete'; readonly key: string }
   | { readonly op: 'freeze' }
 
-// Few keys, so that steps meet; 'siblings' and 'teheran' and the like only matter to weak hashes.
+// A small key space makes operations hit the same keys.
 const key = fc.oneof(fc.integer({ min: 0, max: 40 }).map(String), fc.string({ maxLength: 3 }))
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -17,7 +18,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 describe('PersistentMap', () => {
-  it('does what Map does, and versions that were frozen never change', () => {
+  it('behaves like Map and never changes a frozen version', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const model = new Map<string, number>()
@@ -31,7 +32,7 @@ describe('PersistentMap', () => {
           else {
             const map = draft.freeze()
             versions.push([map, new Map(model)])
-            // Going on with the draft and beginning a new one must come to the same.
+            // Reusing the draft and starting a new one must give the same result.
             if (versions.length % 2 === 0) draft = map.draft()
           }
         }
@@ -45,8 +46,8 @@ describe('PersistentMap', () => {
     )
   })
 
-  it('keeps keys apart whose whole hash is the same', () => {
-    // Integers hash to themselves modulo 2^32, so these three clash.
+  it('distinguishes keys with colliding hashes', () => {
+    // Integers hash to themselves modulo 2^32, so these three collide.
     const clash = [5, 5 + 2 ** 32, 5 + 2 ** 33]
     const draft = PersistentMap.empty<number, string>().draft()
     for (const k of [...clash, 6, 37]) draft.set(k, `v${k}`)

@@ -1,3 +1,4 @@
+// Tests copyset construction and balanced replica placement.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Candidate } from '../../src/cluster/placement.ts'
@@ -9,7 +10,7 @@ const brokers = (count: number, racks: number): Candidate[] =>
   Array.from({ length: count }, (_, i) => ({ id: i + 1, rack: `r${i % racks}`, host: `h${i}` }))
 
 describe('copysets()', () => {
-  it('gives each broker a place, in sets of the size asked, whatever the order of naming', () => {
+  it('cover every broker with sets of the requested size, in any input order', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 30 }), fc.integer({ min: 1, max: 5 }), (n, size) => {
         const all = brokers(n, 3)
@@ -35,7 +36,7 @@ describe('copysets()', () => {
     }
   })
 
-  it('spread over racks where there are as many of equal size', () => {
+  it('spread over racks if there are enough racks of equal size', () => {
     const all = brokers(9, 3)
     for (const set of copysets(all, 3)) {
       expect(new Set(set.map((id) => all[id - 1]?.rack)).size).toBe(3)

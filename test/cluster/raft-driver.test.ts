@@ -1,5 +1,4 @@
-// The driver over the real storage: a quorum of one on a disk that loses power
-// and quorums of three that talk through queues.
+// Tests a single-voter Raft driver with the real storage, on a disk that can lose power.
 import { describe, expect, test } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { CrashDisk, testCrypto } from './crash-disk.ts'
@@ -38,7 +37,7 @@ describe('RaftDriver', () => {
     await second.driver.close()
   })
 
-  test('RaftDriver.propose() shares one sync among what one turn proposed', async () => {
+  test('RaftDriver.propose() shares one sync among the proposals of a turn', async () => {
     const disk = new CrashDisk()
     const { driver, applied } = await startAlone(disk)
     const before = disk.syncs
@@ -49,7 +48,7 @@ describe('RaftDriver', () => {
     await driver.close()
   })
 
-  test('RaftDriver.propose() joins what arrives during a sync into the next one', async () => {
+  test('RaftDriver.propose() batches proposals made during a sync into the next', async () => {
     const disk = new CrashDisk()
     const { driver, applied } = await startAlone(disk)
     let open: () => void = () => undefined
@@ -66,7 +65,7 @@ describe('RaftDriver', () => {
     await driver.close()
   })
 
-  test('What RaftDriver.propose() acknowledged survives power cuts at any moment', async () => {
+  test('Acknowledged proposals survive a power cut at any moment', async () => {
     for (let seed = 1; seed <= 25; seed++) {
       const { random } = testCrypto(seed)
       let disk = new CrashDisk()
@@ -79,7 +78,7 @@ describe('RaftDriver', () => {
           await driver.propose(bytesOf(name))
           acknowledged.push(name)
         }
-        // The power goes while the last one is on its way.
+        // Power fails while the last proposal is in flight.
         const last = driver.propose(bytesOf('unknown')).catch(() => undefined)
         for (let turns = random() * 20; turns > 0; turns--) await Promise.resolve()
         const before = disk
@@ -90,7 +89,7 @@ describe('RaftDriver', () => {
     }
   })
 
-  test('RaftDriver latches a failed sync: no acknowledgement, its owner is told once', async () => {
+  test('RaftDriver stops acknowledging after a failed sync and reports it once', async () => {
     const disk = new CrashDisk()
     const { driver, applied, failures } = await startAlone(disk)
     const failure = new OperatingError('broken', 'EIO')
@@ -118,7 +117,7 @@ describe('RaftDriver', () => {
     await second.driver.close()
   })
 
-  test('RaftDriver.propose() answers retry beyond the bound of what may wait', async () => {
+  test('RaftDriver.propose() rejects with retry above the uncommitted limit', async () => {
     const disk = new CrashDisk()
     const { driver } = await startAlone(disk)
     const all = Array.from({ length: 200 }, () => reasonOf(driver.propose(new Uint8Array(100))))
@@ -138,7 +137,7 @@ describe('RaftDriver', () => {
     expect(await reasonOf(driver.read())).toBe('closed')
   })
 
-  test('RaftDriver.close() is idempotent and refuses what comes after it', async () => {
+  test('RaftDriver.close() is idempotent and rejects later calls', async () => {
     const { driver, clock } = await startAlone(new CrashDisk())
     await Promise.all([driver.close(), driver.close()])
     expect(await reasonOf(driver.propose(bytesOf('late')))).toBe('closed')

@@ -1,4 +1,4 @@
-// The bytes under raft/: golden, round trip, hostile.
+// Tests the Raft file formats with golden bytes, round trips and malformed input.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { term } from '../../src/base/units.ts'
@@ -79,7 +79,7 @@ describe('The files of the metadata quorum', () => {
     )
   })
 
-  test('decodeBatch() gives back what encodeBatch() took, at its place only', () => {
+  test('a batch round-trips only at its original position', () => {
     fc.assert(
       fc.property(entries, fc.nat(), fc.nat(1000), (list, nonce, at) => {
         const bytes = format.encodeBatch(crc32c, list, { nonce, at, batch: 3 })
@@ -97,7 +97,7 @@ describe('The files of the metadata quorum', () => {
     )
   })
 
-  test('decodeSnapshot() gives back what encodeSnapshot() took', () => {
+  test('a snapshot round-trips', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(), fc.uint8Array({ maxLength: 200 }), (index, at, data) => {
         const members = membership([{ id: 4, disk: 1 }], [9])

@@ -1,4 +1,4 @@
-// The storage of term, vote, log and snapshots under crashes, torn ends, rot and missing files.
+// Tests the Raft storage against crashes, torn writes, bit rot and missing files.
 import { describe, expect, test } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { term } from '../../src/base/units.ts'
@@ -87,7 +87,7 @@ describe('RaftStorage', () => {
       [6, 2],
       [7, 2],
     ])
-    // Removing the files before the replacement must not lose what it replaced with.
+    // Deleting the older files must not lose the entries that overwrote their tail.
     await storage.compact(snapshotAt(7, 2, 1), 7)
     await storage.persist(write([entry(8, 2, 88)]))
     const after = await open(disk.copy())
@@ -114,12 +114,12 @@ describe('RaftStorage', () => {
       const torn = disk.copy()
       torn.put(LOG, whole.subarray(0, size))
       expect((await open(torn)).entries).toEqual(before.slice(0, 2))
-      // And what was cut is gone for good: the next batch follows what is left.
+      // The truncation is permanent, so the next batch follows the remaining ones.
       expect(torn.bytes(LOG).length).toBe(lastBatchAt)
     }
   })
 
-  test('RaftStorage.open() tells corruption from a torn end by what follows it', async () => {
+  test('RaftStorage.open() reports corruption if a valid batch follows a bad one', async () => {
     const { disk } = await threeBatches()
     const whole = disk.bytes(LOG)
     for (let at = 52; at < whole.length - (24 + 2 * 22); at++) {
@@ -131,7 +131,7 @@ describe('RaftStorage', () => {
     }
   })
 
-  test('RaftStorage.close() makes even the last batch’s corruption certain', async () => {
+  test('RaftStorage.close() makes corruption of the last batch detectable', async () => {
     const { disk, storage } = await threeBatches()
     await storage.close(hard(1, 1, 4))
     const bytes = disk.bytes(LOG)
@@ -141,7 +141,7 @@ describe('RaftStorage', () => {
     expect(await outcomeOf(disk)).toBe('corrupt')
   })
 
-  test('RaftStorage.open() with a bit flipped: right, one write back, or corrupt', async () => {
+  test('RaftStorage.open() after a bit flip loses at most one write or throws', async () => {
     const { disk } = await threeBatches()
     const right = await open(disk.copy())
     for (const name of await disk.list('raft')) {
@@ -173,7 +173,7 @@ describe('RaftStorage', () => {
     }
   })
 
-  test('RaftStorage.open() refuses what a newer version wrote, in a sentence', async () => {
+  test('RaftStorage.open() rejects a newer format with a clear message', async () => {
     for (const name of ['state', 'log-0000000000000001.wal']) {
       const { disk } = await threeBatches()
       const bytes = disk.bytes(`raft/${name}`)
@@ -185,7 +185,7 @@ describe('RaftStorage', () => {
     }
   })
 
-  test('RaftStorage.open() is corrupt when files are missing that must be there', async () => {
+  test('RaftStorage.open() throws corrupt if a required file is missing', async () => {
     const { disk, storage } = await threeBatches()
     for (const name of await disk.list('raft')) {
       const without = disk.copy()
@@ -208,7 +208,7 @@ describe('RaftStorage', () => {
     await expect(storage.persist(write([]))).rejects.toThrow('it is closed')
   })
 
-  test('RaftStorage brings back what was persisted, or one step more, after crashes', async () => {
+  test('RaftStorage recovers all persisted writes and at most one more', async () => {
     for (let seed = 1; seed <= 150; seed++) await crashRun(seed)
   })
 
@@ -232,7 +232,7 @@ interface Model {
   entries: readonly Entry[]
 }
 
-/** Random writes over several lives; the power goes in the middle of the last write of each. */
+/** Runs random writes across several restarts. Power fails during each run's last write. */
 async function crashRun(
   seed: number,
   bug: 'skipFileSync' | 'skipDirectorySync' | null = null,
@@ -272,7 +272,7 @@ async function crashRun(
   }
 }
 
-/** States between two writes: term and vote first, then the snapshot, then the entries. */
+/** The valid states after a partial write, in order: term and vote, snapshot, entries. */
 function legal(before: Model, after: Model): Model[] {
   const promised = { ...before, hardState: after.hardState }
   const rest = before.entries.filter((e) => e.index > after.snapshot)

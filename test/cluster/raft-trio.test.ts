@@ -1,5 +1,5 @@
-// Three drivers over three real storages, with queues for a network: what a quorum of one cannot
-// show. Time passes only by `fire`, so nothing here waits.
+// Tests three Raft drivers with real storage and an in-memory network. Time advances only through
+// `fire`, so the tests never sleep.
 import { expect, test } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { RaftDriverOptions } from '../../src/cluster/raft/raft-driver.ts'
@@ -121,7 +121,7 @@ test('RaftDriver.propose() on a follower answers retry and names the leader', as
   await trio.close()
 })
 
-test('A RaftDriver cut off rejects what waits as fenced; the others elect and go on', async () => {
+test('A partitioned RaftDriver fences its proposals and the others elect a leader', async () => {
   const trio = await three()
   const old = trio.leader()
   trio.cut.add(old)
@@ -141,7 +141,7 @@ test('A RaftDriver cut off rejects what waits as fenced; the others elect and go
   await trio.close()
 })
 
-test('A RaftDriver far behind is sent the snapshot and what follows', async () => {
+test('A lagging RaftDriver receives a snapshot and the later entries', async () => {
   const trio = await three({ snapshotAfterBytes: 300 })
   const leader = trio.leader()
   const slow = IDS.find((id) => id !== leader) ?? 0
@@ -151,7 +151,7 @@ test('A RaftDriver far behind is sent the snapshot and what follows', async () =
   trio.cut.clear()
   await trio.until(() => trio.peer(slow).applied.length === names.length)
   expect(trio.peer(slow).applied).toEqual(names)
-  // And it comes back with it from its own disk.
+  // The follower recovers the snapshot from its own disk after a restart.
   const { driver, disk } = trio.peer(slow)
   await driver.close()
   await trio.start(slow, disk)

@@ -1,3 +1,4 @@
+// Tests metadata records with round trips, golden bytes and malformed input.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
@@ -71,7 +72,7 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 describe('metadata records', () => {
-  it('come back from their bytes as they were', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(fc.array(anyRecord, { maxLength: 5 }), (records) => {
         expect(decodeEntry(encodeEntry(records))).toEqual(records)
@@ -125,7 +126,7 @@ describe('metadata records', () => {
     expect(() => decodeEntry(Uint8Array.of(4, 4, 0, 2, 2))).toThrow('left over')
   })
 
-  it('never make the reader throw anything but FormatError, or allocate for a lying count', () => {
+  it('throw only FormatError on malformed input and never allocate for a false count', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 80 }),

@@ -1,3 +1,4 @@
+// Tests metadata snapshots with round trips, golden bytes and malformed input.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
@@ -15,7 +16,7 @@ type Entry = readonly MetadataRecord[]
 
 const NAMES = ['a', 'b', 'a.b', 'a_b', 'c']
 
-/** A history of a cluster that came about by real decisions, as log entries. */
+/** Generates metadata logs from real controller decisions. */
 const history = fc
   .array(fc.record({ act: fc.nat(8), topic: fc.constantFrom(...NAMES), n: fc.nat(5) }), {
     maxLength: 40,
@@ -69,7 +70,7 @@ const content = (image: ClusterImage): unknown => ({
 })
 
 describe('metadata snapshots', () => {
-  it('come back from their bytes as the image they were taken of', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(history, (log) => {
         const image = replay(ClusterImage.empty(), log)
@@ -80,7 +81,7 @@ describe('metadata snapshots', () => {
     )
   })
 
-  it('followed by the rest of the log give what the whole log gives', () => {
+  it('plus the rest of the log equal a full replay', () => {
     fc.assert(
       fc.property(history, fc.nat(), (log, where) => {
         const cut = where % (log.length + 1)

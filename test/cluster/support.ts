@@ -1,5 +1,5 @@
-// What the tests of the metadata share: a policy as simple as can be, a cluster of given brokers,
-// and a log that applies at once, or when it is told to.
+// Fixtures for the metadata tests: a minimal policy, image builders, and a fake log that commits
+// immediately or on demand.
 import type { ControllerLog } from '../../src/cluster/controller.ts'
 import type { ControllerPolicy, Decision } from '../../src/cluster/decision.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
@@ -8,7 +8,7 @@ import type { MetadataRecord } from '../../src/cluster/records.ts'
 import { decodeEntry } from '../../src/cluster/records.ts'
 import { setFenced, registerBroker } from '../../src/cluster/decide-brokers.ts'
 
-/** A UUID that spells a number. */
+/** A deterministic UUID derived from `n`. */
 export const uuid = (n: number): string =>
   `00000000-0000-4000-8000-${n.toString(16).padStart(12, '0')}`
 
@@ -49,7 +49,7 @@ export const fold = (
   return next
 }
 
-/** What a decision answers, and the image after it. */
+/** A decision's result and the image after its entries. */
 export const decided = <R>(
   image: ClusterImage,
   decision: Decision<R>,

@@ -1,3 +1,4 @@
+// Tests the group coordinator's loading, failover, commits, deletion and log rewrites.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -107,7 +108,7 @@ async function toggle(broker: Broker, groupId: string): Promise<void> {
 }
 
 describe('GroupCoordinator', () => {
-  test('sends requests away where it does not lead and while it loads [G19]', async () => {
+  test('rejects requests for partitions that it does not lead or is loading [G19]', async () => {
     const broker = new Broker()
     const { coordinator } = broker
     expect(coordinator.heartbeat('g', nobody, 1)).toBe(E.NOT_COORDINATOR)
@@ -123,7 +124,7 @@ describe('GroupCoordinator', () => {
     expect(await commit(broker, commitRequest(1))).toBe(E.COORDINATOR_LOAD_IN_PROGRESS)
     expect((await fetch(broker)).code).toBe(E.COORDINATOR_LOAD_IN_PROGRESS)
     expect(coordinator.list()).toBe(E.COORDINATOR_LOAD_IN_PROGRESS)
-    // Its heartbeats are believed: a member is not driven out by a move of its coordinator.
+    // Heartbeats succeed during the load, so a coordinator move does not evict members.
     expect(coordinator.heartbeat('g', nobody, 1)).toBe(E.NONE)
     broker.log.release()
     await broker.clock.settle()
@@ -157,7 +158,7 @@ describe('GroupCoordinator', () => {
     expect(coordinator.groupCount).toBe(0)
   })
 
-  test('takes no more groups than it may have', async () => {
+  test('enforces the group limit', async () => {
     const broker = await new Broker({ groupsMax: 1 }).lead()
     expect(await commit(broker, commitRequest(1, { groupId: 'a' }))).toBe(0)
     expect(await commit(broker, commitRequest(1, { groupId: 'b' }))).toBe(
@@ -194,12 +195,12 @@ describe('GroupCoordinator', () => {
     }
     expect(offsetsOf(await fetch(second))).toEqual([42])
     expect(await commit(second, commitRequest(43, { who, generation: 1 }))).toBe(0)
-    // Who does not go on there is noticed there.
+    // The new coordinator expires members that stop heartbeating.
     await second.clock.pass(20_000)
     expect(second.coordinator.describe('g')).toMatchObject({ state: 'Empty' })
   })
 
-  test('resigning answers everybody who waits [G19]', async () => {
+  test('resigning fails all pending requests [G19]', async () => {
     const broker = await new Broker().lead()
     const [leader] = await stable(broker, 'g', [joinRequest(), joinRequest()])
     const join = watch(
@@ -214,7 +215,7 @@ describe('GroupCoordinator', () => {
     expect(broker.clock.timers.size).toBe(0)
   })
 
-  test('after a failed append sends all away and returns to what the log has', async () => {
+  test('fails pending requests and reloads from the log after a failed append', async () => {
     const broker = await new Broker().lead()
     expect(await commit(broker, commitRequest(1))).toBe(0)
     broker.log.failure = 'retry'
@@ -225,7 +226,7 @@ describe('GroupCoordinator', () => {
     expect(offsetsOf(await fetch(broker))).toEqual([1])
   })
 
-  test('believes the log about an append that failed and was written all the same', async () => {
+  test('recovers an append that reported failure but was written', async () => {
     const broker = await new Broker().lead()
     broker.log.failure = 'retry'
     broker.log.failsAfterWriting = true
@@ -235,7 +236,7 @@ describe('GroupCoordinator', () => {
     expect(offsetsOf(await fetch(broker))).toEqual([2])
   })
 
-  test('is no coordinator once an append was fenced, until told to lead again', async () => {
+  test('stops coordinating after a fenced append until it leads again', async () => {
     const broker = await new Broker().lead()
     broker.log.failure = 'fenced'
     expect(await commit(broker, commitRequest(2))).toBe(E.NOT_COORDINATOR)
@@ -257,7 +258,7 @@ describe('GroupCoordinator', () => {
     expect(await commit(broker, commitRequest(1))).toBe(0)
   })
 
-  test('does not take its own sleep for the silence of its members', async () => {
+  test('expires no member after a coordinator stall', async () => {
     const broker = await new Broker().lead()
     const [leader] = await stable(broker, 'g', [joinRequest()])
     broker.clock.nowMs += 60_000
@@ -267,7 +268,7 @@ describe('GroupCoordinator', () => {
     expect(broker.coordinator.counters.lateTimers.value).toBe(1)
   })
 
-  test('begins again when a group is too large for a record', async () => {
+  test('rebalances if a group is too large for a record', async () => {
     const broker = await new Broker().lead()
     broker.log.bytesMax = 400
     const join = watch(broker.coordinator.join('g', joinRequest()))
@@ -360,7 +361,7 @@ describe('commitOffsets() and fetchOffsets()', () => {
     expect(second.result).toEqual([0])
   })
 
-  test('split what is too large for one batch, in order', async () => {
+  test('split records that exceed one batch, in order', async () => {
     const broker = await new Broker({ partitions: 1, batchBytesMax: 1000 }).lead()
     const seen = Array.from({ length: 100 }, (_, i) =>
       watch(commitOffsets(broker.coordinator, commitRequest(i))),
@@ -374,7 +375,7 @@ describe('commitOffsets() and fetchOffsets()', () => {
     expect(offsetsOf(await fetch(broker))).toEqual([99])
   })
 
-  test('refuse what would wait beyond the bound', async () => {
+  test('are rejected when the write queue is full', async () => {
     const broker = await new Broker({ queuedRecordsMax: 10, partitions: 1 }).lead()
     broker.log.holds = true
     const seen = Array.from({ length: 12 }, (_, i) =>
@@ -403,7 +404,7 @@ describe('commitOffsets() and fetchOffsets()', () => {
     expect(broker.coordinator.describe('g')).toMatchObject({ state: 'Empty', protocolType: '' })
   })
 
-  test('refuse a stranger’s commit to a group with members [O2]', async () => {
+  test('reject a non-member’s commit to a group with members [O2]', async () => {
     const broker = await new Broker().lead()
     await stable(broker, 'g', [joinRequest()])
     expect(await commit(broker, commitRequest(1))).toBe(E.UNKNOWN_MEMBER_ID)
@@ -431,7 +432,7 @@ describe('commitOffsets() and fetchOffsets()', () => {
     ])
   })
 
-  test('answer -1 without an error for what was never committed [O5] [O10]', async () => {
+  test('return -1 without an error for a partition with no commit [O5] [O10]', async () => {
     const broker = await new Broker().lead()
     await commit(broker, commitRequest(0))
     const topics = [{ topic: 'orders', topicId: null, partitions: [0, 1] }]
@@ -448,7 +449,7 @@ describe('commitOffsets() and fetchOffsets()', () => {
     expect(broker.coordinator.groupCount).toBe(1)
   })
 
-  test('show nothing of a topic that was deleted and made again [O10]', async () => {
+  test('hide the offsets of a topic that was deleted and recreated [O10]', async () => {
     const broker = await new Broker().lead()
     const [old, now] = ['0a'.repeat(16), '0b'.repeat(16)].map((hex) =>
       hex.replace(/(.{8})(.{4})(.{4})(.{4})(.*)/, '$1-$2-$3-$4-$5'),
@@ -577,7 +578,7 @@ describe('deleting', () => {
     expect(again.state()).toEqual(broker.state())
   })
 
-  test('what nobody uses comes with time [O8]', async () => {
+  test('unused offsets happens after their retention [O8]', async () => {
     const broker = await new Broker({ expiryIntervalMs: 86_400_000 }).lead()
     broker.coordinator.start()
     await commit(broker, commitRequest(1, { groupId: 'simple' }))
@@ -596,7 +597,7 @@ describe('deleting', () => {
 })
 
 describe('the log of a partition', () => {
-  test('is written again and trimmed when most of it is superseded', async () => {
+  test('is rewritten and trimmed when most of it is superseded', async () => {
     const broker = await new Broker({ partitions: 1, rewriteRecordsMin: 100 }).lead()
     for (let i = 0; i < 60; i++) await commit(broker, commitRequest(i, { groupId: `g${i}` }))
     await stable(broker, 'members', [joinRequest(), joinRequest()])
@@ -612,7 +613,7 @@ describe('the log of a partition', () => {
     expect(again.coordinator.describe('members')).toEqual(broker.coordinator.describe('members'))
   })
 
-  test('forgets a group that is deleted while it is written again', async () => {
+  test('does not restore a group that is deleted during a rewrite', async () => {
     const broker = await new Broker({ partitions: 1, rewriteRecordsMin: 100 }).lead()
     const items = Array.from({ length: 1200 }, (_, partition) => {
       return { topic: 't', partition, topicId: null, offset: 1, leaderEpoch: -1, metadata: null }

@@ -1,5 +1,5 @@
-// The ports of a group coordinator for tests: a clock that only moves when told, a log in memory
-// that can hold, refuse or lose acknowledgements, and telemetry that is kept.
+// Fake ports for group coordinator tests: a manual clock, recording telemetry, and an in-memory log
+// that can delay or fail appends and lose acknowledgements.
 import { crc32c } from '../../src/base/crc32c.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../src/base/errors.ts'
@@ -58,7 +58,7 @@ export class ManualClock implements Clock {
     this.#turns.push(run)
   }
 
-  /** Lets everything happen that needs no time to pass. */
+  /** Runs all pending work without advancing the clock. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 3;) {
       const turns = this.#turns.splice(0)
@@ -103,7 +103,7 @@ export class MemoryLog implements OffsetsLog {
   /** While true, readers wait for `release`. */
   holdsReads = false
   failure: OperatingErrorKind | null = null
-  /** Whether a failing append writes all the same. */
+  /** Whether a failing append still writes its batch. */
   failsAfterWriting = false
   #held: (() => void)[] = []
 
@@ -151,7 +151,7 @@ export class MemoryLog implements OffsetsLog {
     for (const run of this.#held.splice(0)) run()
   }
 
-  /** Acknowledges what waits now and holds what comes. */
+  /** Acknowledges the pending appends and keeps holding later ones. */
   releaseOnce(): void {
     for (const run of this.#held.splice(0)) run()
   }
@@ -232,7 +232,7 @@ export class Broker {
     return this
   }
 
-  /** All live state, in an order that does not depend on how it came about. */
+  /** All live state in a canonical order. */
   state(): string[] {
     const records = this.coordinator.partitions().flatMap(({ shard }) => [...shard.records()])
     return records.map((record) => JSON.stringify(record)).sort()

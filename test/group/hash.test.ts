@@ -1,3 +1,4 @@
+// Tests that groups map to the same partitions as in Kafka.
 import { describe, expect, test } from 'vitest'
 import { javaHash, partitionFor } from '../../src/group/hash.ts'
 

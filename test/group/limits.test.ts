@@ -1,4 +1,4 @@
-// What the group coordinator refuses, counted as Kafka counts it.
+// Tests that the group coordinator measures its size limits as Kafka does.
 import { describe, expect, test } from 'vitest'
 import { ErrorCode as E } from '../../src/base/error-codes.ts'
 import { commitOffsets } from '../../src/group/offset-service.ts'
@@ -29,7 +29,7 @@ describe('offset.metadata.max.bytes counts UTF-16 units', () => {
     [4096, '😀'.repeat(2049), E.OFFSET_METADATA_TOO_LARGE],
     [0, '', E.NONE],
     [0, 'a', E.OFFSET_METADATA_TOO_LARGE],
-    // More does not fit the text of a record, whatever the setting says.
+    // A record's string field caps the size, regardless of the setting.
     [1_000_000, 'a'.repeat(32_767), E.NONE],
     [1_000_000, 'a'.repeat(32_768), E.OFFSET_METADATA_TOO_LARGE],
     [1_000_000, '語'.repeat(10_923), E.OFFSET_METADATA_TOO_LARGE],

@@ -1,3 +1,4 @@
+// Tests the storage, expiry and deletion rules of committed offsets.
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import {
@@ -71,7 +72,7 @@ describe('GroupOffsets', () => {
     expect(offsets.expired(simple, 26 * HOUR, 24 * HOUR)).toHaveLength(1)
   })
 
-  test('expired() spares what a stable group reads, not what it reads no more [O8]', () => {
+  test('expired() keeps only the subscribed topics of a stable group [O8]', () => {
     const offsets = new GroupOffsets()
     offsets.set('read', 0, committed(5))
     offsets.set('unread', 0, committed(5))
@@ -108,7 +109,7 @@ describe('checkDelete(), checkOffsetDelete(), isSubscribed()', () => {
     expect(checkOffsetDelete(owner('Dead'))).toBe(ErrorCode.GROUP_ID_NOT_FOUND)
   })
 
-  test('take an unreadable subscription for all topics [G22]', () => {
+  test('treat an unreadable subscription as covering all topics [G22]', () => {
     expect(isSubscribed(owner('Stable', { topics: new Set(['a']) }), 'a')).toBe(true)
     expect(isSubscribed(owner('Stable', { topics: new Set(['a']) }), 'b')).toBe(false)
     expect(isSubscribed(owner('Stable', { topics: null }), 'b')).toBe(true)

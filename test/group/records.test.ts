@@ -1,3 +1,4 @@
+// Tests that `__consumer_offsets` records match Kafka's format.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'

@@ -1,5 +1,5 @@
-// Groups that lie in another partition than the one where they are looked for, because an earlier
-// version placed them there or the topic has more partitions now.
+// Tests the relocation of groups that are stored in the wrong partition, after an upgrade or a
+// change of the partition count.
 import { describe, expect, test } from 'vitest'
 import { crc32c } from '../../src/base/crc32c.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -125,7 +125,7 @@ describe('groups in the wrong partition', () => {
     expect(again.telemetry.events).not.toContain('group.relocated')
   })
 
-  test('are whole wherever the process ends on the way', async () => {
+  test('survive a crash at any point of the move', async () => {
     const log = new MemoryLog()
     const names = Array.from({ length: 12 }, (_, i) => `group ${String(i)}`)
     for (const [i, name] of names.entries()) {
@@ -165,7 +165,7 @@ describe('groups in the wrong partition', () => {
     await broker.clock.settle()
     expect(broker.telemetry.events).toContain('group.misplaced')
     expect(broker.coordinator.list()).toEqual([])
-    // The log is written anew, and what lay before is let go.
+    // The log is rewritten and its old records are trimmed.
     const [partition] = broker.coordinator.partitions()
     for (let i = 0; i < 30; i++) {
       const persisted = partition?.persist([offsetRecord('b', i)])
@@ -179,7 +179,7 @@ describe('groups in the wrong partition', () => {
     expect(served(await lead(log)).filter((text) => text.startsWith('a'))).toEqual(['a 3 7'])
   })
 
-  test('come later from a partition that could not be read, which holds up no other', async () => {
+  test('move later from an unreadable partition, which does not block the others', async () => {
     const log = new MemoryLog()
     await put(log, away('a'), offsetRecord('a', 7, { commitMs: NOW + 9 }))
     await put(log, home('a'), offsetRecord('a', 1), offsetRecord('a', 2, { partition: 1 }))

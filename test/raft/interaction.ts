@@ -1,6 +1,6 @@
-// Scripted conversations between pure nodes, in the manner of etcd's interaction tests. A script is
-// blocks of `command … / ---- / what happened`; the runner replays the commands and prints every
-// Ready and every message, so that a golden file reads as the protocol's own story.
+// Runs scripted Raft scenarios, like etcd's interaction tests. Each block of a script has commands,
+// a `----` line and the expected output. The runner prints every Ready and message, so a golden
+// file is a full protocol trace.
 import { term } from '../../src/base/units.ts'
 import type { Membership } from '../../src/raft/membership.ts'
 import { NO_MEMBERS, decodeMembership, membership } from '../../src/raft/membership.ts'
@@ -71,7 +71,7 @@ function describeMessage(m: Message): string {
   }
 }
 
-/** Nodes, disks and a network in order, driven by commands. */
+/** Nodes, disks and an ordered network, driven by commands. */
 export class Interaction {
   readonly #nodes = new Map<number, Raft>()
   readonly #disks = new Map<number, Stored>()
@@ -79,7 +79,7 @@ export class Interaction {
   #network: Message[] = []
   #out: string[] = []
 
-  /** Runs one command line and returns what happened. */
+  /** Runs one command and returns its output. */
   run(line: string): string {
     this.#out = []
     const [command = '', ...words] = line.split(' ')
@@ -172,7 +172,7 @@ export class Interaction {
     node.compact(snapshot, keep)
   }
 
-  /** Readies and deliveries until nobody has anything left. */
+  /** Processes Readies and delivers messages until all nodes are idle. */
   #settle(): void {
     for (let rounds = 0; rounds < 1000; rounds++) {
       let moved = false
@@ -235,7 +235,7 @@ export class Interaction {
   }
 }
 
-/** Replays a script and returns it with the outcomes that really came about. */
+/** Replays a script and returns it with the actual output. */
 export function replay(script: string): string {
   const nodes = new Interaction()
   const blocks = script.trimEnd().split(/\n\n+/)

@@ -1,6 +1,6 @@
-// The judge of the raft simulation: it sees every node from outside, remembers what was promised,
-// and throws when one of the invariants INV-01 to INV-13 is broken. It shares no code with the
-// core beyond types, so that a bug there is not repeated here.
+// The invariant checker of the Raft simulation. It observes each node from outside, records votes
+// and acknowledgements, and throws if one of INV-01 to INV-13 is violated. It shares only types
+// with the core, so it cannot inherit the core's bugs.
 import type { Membership, Voter } from '../../src/raft/membership.ts'
 import { decodeMembership } from '../../src/raft/membership.ts'
 import type { Entry, Message } from '../../src/raft/messages.ts'
@@ -14,14 +14,14 @@ const check = (holds: boolean, text: string): void => {
   if (!holds) throw new Violation(text)
 }
 
-/** What the judge may look at of a node. */
+/** The observable state of a node. */
 export interface Seen {
   readonly id: number
   readonly raft: Raft
   readonly disk: DiskModel
 }
 
-/** What survives a crash, as the storage would bring it back. */
+/** The state that survives a crash. */
 export interface DiskModel {
   readonly id: number
   term: number
@@ -38,7 +38,7 @@ interface Committed {
 
 const needed = (members: Membership): number => Math.floor(members.voters.length / 2) + 1
 
-/** Whether two majorities, one of each, could have no voter in common. Small sets, brute force. */
+/** Whether a majority of `a` and a majority of `b` can be disjoint. Uses brute force. */
 export function hasDisjointMajorities(a: Membership, b: Membership): boolean {
   const same = (x: Voter, y: Voter): boolean => x.id === y.id && x.disk === y.disk
   const shared = a.voters.filter((voter) => b.voters.some((other) => same(voter, other))).length
@@ -54,7 +54,7 @@ export class Judge {
   readonly #memberships = new Map<string, Membership>()
   readonly #committed = new Map<number, Committed>()
   readonly #applied: string[] = []
-  /** What each disk ever held durably: `index:term`, and the newest snapshot. */
+  /** Per disk: every entry it ever persisted, as `index:term`, and its newest snapshot. */
   readonly #held = new Map<number, { keys: Set<string>; snapshot: number }>()
   /** Granted votes by term: disk → candidate. */
   readonly #votes = new Map<number, Map<number, number>>()
@@ -80,7 +80,7 @@ export class Judge {
     return fresh
   }
 
-  /** A log was appended to: INV-03, by induction over (index, term) → (term before, content). */
+  /** INV-03 (log matching): index and term determine an entry's content and the previous term. */
   appended(entries: readonly Entry[], prevTerm: number | null): void {
     let before = prevTerm
     for (const entry of entries) {
@@ -94,14 +94,14 @@ export class Judge {
     }
   }
 
-  /** Entries or a snapshot are durable on that disk. */
+  /** Records that entries or a snapshot are durable on `disk`. */
   persisted(disk: number, entries: readonly Entry[], snapshot: number): void {
     const holder = this.#holder(disk)
     for (const entry of entries) holder.keys.add(`${entry.index}:${entry.term}`)
     holder.snapshot = Math.max(holder.snapshot, snapshot)
   }
 
-  /** A message leaves: INV-06, what it promises is durable on the sender's disk. */
+  /** INV-06: a vote or acknowledgement must be durable before it is sent. */
   sent(disk: DiskModel, message: Message): void {
     if (message.type === 'vote' && message.pre) return
     if (message.type === 'vote-reply' && message.pre) return
@@ -125,7 +125,7 @@ export class Judge {
     votes.set(disk, candidate)
   }
 
-  /** Looks at a node after anything happened to it. */
+  /** Checks a node's invariants after an event. */
   look(node: Seen): void {
     if (node.raft.role === 'leader') this.#lookAtLeader(node)
     const before = this.#seenCommit.get(node.raft) ?? node.raft.baseIndex
@@ -171,7 +171,7 @@ export class Judge {
     this.commits = Math.max(this.commits, top)
   }
 
-  /** INV-10: the membership just proposed against the last committed one. */
+  /** INV-10: checks a proposed membership against the last committed one. */
   changed(raft: Raft, next: Membership): void {
     let settled = this.#first
     for (let index = this.maxCommitted; index > 0; index--) {
@@ -186,7 +186,7 @@ export class Judge {
     check(stale || !hasDisjointMajorities(settled, next), 'INV-10 two disjoint majorities')
   }
 
-  /** INV-05: one sequence of applied entries, the same for all. Returns its text so far. */
+  /** INV-05: all nodes must apply the same sequence of entries. */
   applied(index: number, entry: Entry): void {
     const text = `${entry.term}|${entry.kind}|${entry.data.join(',')}`
     check(entry.index === index + 1, 'INV-05 entries are applied out of order or twice')
@@ -195,12 +195,12 @@ export class Judge {
     else check(known === text, 'INV-05 two nodes applied different entries')
   }
 
-  /** INV-11: a state machine was restored to what was applied up to `index`, nothing else. */
+  /** INV-11: a restored state machine must equal the entries applied up to `index`. */
   restored(index: number, hash: number): void {
     check(hash === this.hashUpTo(index), 'INV-11 a snapshot is not what was applied')
   }
 
-  /** A node begins from its disk: what is committed and was ever durable there is there still. */
+  /** A restarted node must still have every committed entry that it once persisted. */
   recovered(disk: number, raft: Raft): void {
     const holder = this.#holder(disk)
     for (let index = raft.baseIndex + 1; index <= this.maxCommitted; index++) {
@@ -223,12 +223,12 @@ export class Judge {
     return hash >>> 0
   }
 
-  /** A read was confirmed: it may not miss what was committed when it was asked for. */
+  /** A read must see all entries that were committed when it was requested. */
   readServed(index: number, committedWhenAsked: number): void {
     check(index >= committedWhenAsked, 'A read misses what was committed before it')
   }
 
-  /** INV-13: a leader that heard no majority for `silence` of its ticks must have stopped. */
+  /** INV-13: a leader must step down within `limit` ticks of losing its majority. */
   silent(silence: number, limit: number): void {
     check(silence <= limit, 'INV-13 a cut-off leader goes on')
   }

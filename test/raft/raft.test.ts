@@ -1,10 +1,10 @@
-// The core by itself: a quorum of one, and what may leave a node before it is durable.
+// Tests the Raft core as a sole voter. Its vote and entries must be durable before they count.
 import { describe, expect, test } from 'vitest'
 import type { Entry } from '../../src/raft/messages.ts'
 import { Raft } from '../../src/raft/raft.ts'
 import { firstStart, options, votersOf } from './support.ts'
 
-/** Runs every Ready of a node without peers to its end and returns what was committed. */
+/** Processes all Readies of a node without peers and returns the committed entries. */
 function settle(raft: Raft): Entry[] {
   const committed: Entry[] = []
   for (let ready = raft.ready(); ready !== null; ready = raft.ready()) {

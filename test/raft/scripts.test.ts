@@ -1,5 +1,5 @@
-// Golden conversations. STRATALOG_REWRITE=1 writes down what happens now; read the
-// difference before it is committed.
+// Compares the scripts in test/scripts/raft with their golden output. STRATALOG_REWRITE=1 updates
+// the files. Review the diff before you commit it.
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'

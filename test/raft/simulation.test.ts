@@ -1,5 +1,6 @@
-// Hundreds of seeds under the judge, and every planted bug found. STRATALOG_SEED replays one seed,
-// STRATALOG_SEEDS sets how many, STRATALOG_VERBOSE prints the counters.
+// Runs the Raft simulation on hundreds of seeds and checks that it catches every deliberate bug.
+// STRATALOG_SEED replays one seed, STRATALOG_SEEDS sets the number of seeds, and STRATALOG_VERBOSE
+// prints the counters.
 import { describe, expect, test } from 'vitest'
 import { loadMutant, type Mutant } from '../mutants/load.ts'
 import { RAFT_MUTANTS } from '../mutants/raft.ts'

@@ -1,7 +1,7 @@
-// A quorum of pure nodes under one seed: messages are lost, repeated and reordered, links are cut
-// one way or both, nodes crash between any two phases of a Ready and lose what was not persisted,
-// disks are lost and replaced, members come and go. After every step the judge looks at the node
-// that moved. Then everything heals, and the quorum must agree within a bounded time.
+// A seeded simulation of a Raft cluster. It drops, duplicates and reorders messages, and partitions
+// links in one or both directions. It crashes nodes between the phases of a Ready, replaces disks
+// and changes the membership. Invariants are checked after every step. At the end all faults stop,
+// and the cluster must converge within a bounded number of steps.
 import { term } from '../../src/base/units.ts'
 import type { Membership } from '../../src/raft/membership.ts'
 import { NO_MEMBERS, decodeMembership, membership } from '../../src/raft/membership.ts'
@@ -12,7 +12,7 @@ import type { DiskModel } from './invariants.ts'
 import { Judge, Violation } from './invariants.ts'
 import { options } from './support.ts'
 
-/** Bugs of whoever drives the core, planted like the core's own. */
+/** Deliberate bugs in the simulated driver. Bugs in the core are in test/mutants/raft.ts. */
 export type DriverBug = 'send-before-persist' | 'reset-log-before-snapshot' | 'reuse-lost-disk'
 
 interface Disk extends DiskModel {
@@ -38,7 +38,7 @@ interface Node {
 const ELECTION_TICKS = 10
 const NETWORK_MAX = 120
 
-/** What a run did, to see that faults really happened. */
+/** Event counts, used to verify that each kind of fault occurred. */
 export interface Counters {
   steps: number
   crashes: number
@@ -64,7 +64,7 @@ export class Simulation {
     reads: 0,
     proposals: 0,
   }
-  /** Fingerprint of everything that happened: equal for equal seeds. */
+  /** A hash of all events. Equal seeds must give equal hashes. */
   trace = 2166136261
   readonly #nodes: Node[] = []
   readonly #bugs: ReadonlySet<DriverBug>
@@ -91,32 +91,32 @@ export class Simulation {
     )
     this.judge = new Judge(this.#first)
     this.#chance = {
-      loss: this.#draw() * 0.3,
-      repeat: this.#draw() * 0.3,
-      crash: this.#draw() * 0.012,
-      cut: this.#draw() * 0.015,
-      lazy: this.#draw() * 0.5,
+      loss: this.#nextRandom() * 0.3,
+      repeat: this.#nextRandom() * 0.3,
+      crash: this.#nextRandom() * 0.012,
+      cut: this.#nextRandom() * 0.015,
+      lazy: this.#nextRandom() * 0.5,
     }
     this.#appendBytes = this.#pick([30, 120, 1000]) ?? 30
     for (const id of ids) this.#nodes.push(this.#blank(id, id, this.#first))
     for (const node of this.#nodes) this.#start(node)
   }
 
-  #draw(): number {
+  #nextRandom(): number {
     this.#random = (this.#random + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.#random ^ (this.#random >>> 15), this.#random | 1)
     mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296
   }
 
-  #below = (limit: number): number => Math.floor(this.#draw() * limit)
-  #flip = (chance: number): boolean => this.#draw() < chance
+  #below = (limit: number): number => Math.floor(this.#nextRandom() * limit)
+  #flip = (chance: number): boolean => this.#nextRandom() < chance
 
   #pick<T>(from: readonly T[]): T | undefined {
     return from[this.#below(from.length)]
   }
 
-  #note(...values: number[]): void {
+  #addToTrace(...values: number[]): void {
     for (const value of values) this.trace = Math.imul(this.trace ^ value, 16777619) >>> 0
   }
 
@@ -138,7 +138,7 @@ export class Simulation {
     }
   }
 
-  /** A restart: the core begins from what the disk holds, as the storage's recovery would say. */
+  /** Restarts a node from its disk, following the rules of the real recovery. */
   #start(node: Node): void {
     const { disk } = node
     const base = disk.entries.findIndex((entry) => entry.index === disk.snapshot.index)
@@ -171,7 +171,7 @@ export class Simulation {
     node.reads = new Map()
   }
 
-  /** One event. */
+  /** Runs one random event. */
   step(): void {
     this.counters.steps += 1
     const { crash, cut, lazy } = this.#chance
@@ -179,14 +179,14 @@ export class Simulation {
     if (node === undefined) return
     if (this.#faulty && this.#flip(crash)) return this.#crashOrStart(node)
     if (this.#faulty && this.#flip(cut)) return this.#cutOrHeal()
-    // Two leaders at once is when a read may go wrong: only the newer one may answer.
+    // Stale reads are most likely with two leaders. Only the newer one may serve a read.
     const leaders = this.#nodes.filter((other) => other.raft?.role === 'leader')
     if (leaders.length > 1 && this.#flip(0.2)) for (const leader of leaders) this.#read(leader)
-    const dice = this.#draw()
+    const dice = this.#nextRandom()
     let moved: Node | null = node
     if (dice < 0.6) moved = this.#deliver()
     else if (dice < 0.85) this.#tick(node)
-    else if (dice < 0.95 || !this.#faulty) this.#ask(node)
+    else if (dice < 0.95 || !this.#faulty) this.#clientRequest(node)
     else this.#operate(node)
     for (const other of this.#nodes) if (other !== moved && other.ready === null) this.#work(other)
     if (moved === null || moved.raft === null) return
@@ -199,9 +199,9 @@ export class Simulation {
     if (node.raft === null) return
     node.ticks += 1
     node.raft.tick()
-    this.#note(1, node.id)
+    this.#addToTrace(1, node.id)
     if (node.raft.role !== 'leader') return
-    // Other voters make another majority: it is given as long as one that was just heard.
+    // A membership change creates a new majority, so restart every voter's silence timer.
     if (node.known !== node.raft.members) {
       for (const { id } of node.raft.members.voters) node.heard.set(id, node.ticks)
     }
@@ -211,7 +211,7 @@ export class Simulation {
     )
     silence.sort((a, b) => a - b)
     const majority = Math.floor(silence.length / 2)
-    // Votes may be two timeouts old when the last one wins, and two checks pass before it stops.
+    // Votes can be two timeouts old at election, and stepping down takes two quorum checks.
     this.judge.silent(silence[majority] ?? 0, 4 * ELECTION_TICKS + 1)
   }
 
@@ -229,13 +229,13 @@ export class Simulation {
       this.counters.lost += 1
       return null
     }
-    this.#note(2, node.id, message.from, message.term, message.type.length)
+    this.#addToTrace(2, node.id, message.from, message.term, message.type.length)
     if (message.term >= node.raft.term) node.heard.set(message.from, node.ticks)
     node.raft.step(message)
     return node
   }
 
-  /** One phase of the node's Ready; false when there is nothing to do. */
+  /** Runs one phase of the node's Ready. Returns false if the node is idle. */
   #work(node: Node): boolean {
     const { raft } = node
     if (raft === null) return false
@@ -254,7 +254,7 @@ export class Simulation {
         return false
       }
       if (this.#faulty && node.ready.snapshot !== null && this.#flip(0.2)) {
-        // The rarest place to die: half way through replacing the log.
+        // Crash more often during a snapshot installation, which is otherwise rarely hit.
         this.#crashOrStart(node)
         return false
       }
@@ -327,7 +327,7 @@ export class Simulation {
     for (const entry of ready.committed) {
       this.judge.applied(node.applied, entry)
       node.applied = entry.index
-      this.#note(3, node.id, entry.index, entry.term)
+      this.#addToTrace(3, node.id, entry.index, entry.term)
     }
   }
 
@@ -349,7 +349,7 @@ export class Simulation {
     raft.compact(snapshot, this.#below(4))
   }
 
-  #ask(node: Node): void {
+  #clientRequest(node: Node): void {
     if (node.raft === null) return
     if (this.#flip(0.6)) {
       this.#payload += 1
@@ -363,11 +363,11 @@ export class Simulation {
     if (node.raft?.read(id) === true) node.reads.set(id, this.judge.maxCommitted)
   }
 
-  /** What operators do: hand over, campaign, change members. */
+  /** Performs a random operator action: campaign, leadership transfer or membership change. */
   #operate(node: Node): void {
     const { raft } = node
     if (raft === null) return
-    const dice = this.#draw()
+    const dice = this.#nextRandom()
     if (dice < 0.2) raft.campaign()
     else if (dice < 0.4) raft.transferLeadership(1 + this.#below(this.#nodes.length))
     else this.#change(raft)
@@ -399,18 +399,18 @@ export class Simulation {
   }
 
   #crashOrStart(node: Node): void {
-    this.#note(4, node.id)
+    this.#addToTrace(4, node.id)
     if (node.raft === null) return this.#start(node)
     this.counters.crashes += 1
     const torn = node.ready !== null && !node.persisted
     if (torn && node.ready !== null) this.#persist(node, node.ready, this.#below(5))
     node.raft = null
-    if (this.#flip(0.25) && this.#maySpare(node)) this.#loseDisk(node)
+    if (this.#flip(0.25) && this.#mayLoseDisk(node)) this.#loseDisk(node)
     if (this.#flip(0.5)) this.#start(node)
   }
 
-  /** One disk at a time, and only while every membership in use keeps a majority without it. */
-  #maySpare(node: Node): boolean {
+  /** Allows one lost disk at a time, and only if every membership in use keeps a majority. */
+  #mayLoseDisk(node: Node): boolean {
     return this.#nodes.every((other) => {
       const members = other.raft?.members ?? latestOn(other.disk)
       const whole = members.voters.filter(({ id, disk }) => {
@@ -431,7 +431,7 @@ export class Simulation {
   }
 
   #cutOrHeal(): void {
-    this.#note(5)
+    this.#addToTrace(5)
     if (this.#cut.size > 0 && this.#flip(0.6)) return this.#cut.clear()
     const node = this.#pick(this.#nodes)
     const oneWay = this.#flip(0.3)
@@ -442,19 +442,19 @@ export class Simulation {
     }
   }
 
-  /** No more faults: within a bounded number of steps all members must agree (INV-80). */
+  /** Stops all faults. The members must converge within a bounded number of steps (INV-80). */
   heal(): void {
     this.#faulty = false
     this.#cut.clear()
     for (const node of this.#nodes) if (node.raft === null) this.#start(node)
     for (let i = 0; i < 30_000; i++) {
       this.step()
-      if (i % 100 === 0 && this.#agrees()) return
+      if (i % 100 === 0 && this.#hasConverged()) return
     }
     throw new Violation(`INV-80 a healed quorum does not agree\n${this.describe()}`)
   }
 
-  /** Every node in one line each, for a failure's report. */
+  /** Describes each node on one line, for failure reports. */
   describe(): string {
     const lines = this.#nodes.map(({ id, disk, raft }) => {
       if (raft === null) return `${id} down, disk ${disk.id}`
@@ -462,13 +462,13 @@ export class Simulation {
       const voters = members.voters.map((voter) => `${voter.id}/${voter.disk}`).join(',')
       const position = `term ${raft.term} committed ${committed} last ${lastIndex}`
       const voting = `voters ${voters} learners ${members.learners.join(',')}`
-      const fed = raft.progress().map((p) => `${p.id}:${p.state}@${p.match}<${p.next}`)
-      return `${id} disk ${disk.id} ${role} of ${leader} ${position} ${voting} ${fed.join(' ')}`
+      const progress = raft.progress().map((p) => `${p.id}:${p.state}@${p.match}<${p.next}`)
+      return `${id} disk ${disk.id} ${role} of ${leader} ${position} ${voting} ${progress.join(' ')}`
     })
     return lines.join('\n')
   }
 
-  #agrees(): boolean {
+  #hasConverged(): boolean {
     const leader = this.#nodes.find((node) => node.raft?.isSettledLeader === true)?.raft
     if (leader === undefined || leader === null) return false
     const ids = [...leader.members.voters.map((voter) => voter.id), ...leader.members.learners]

@@ -1,4 +1,4 @@
-// Options and starts that the raft tests share.
+// Default options and initial states for the Raft tests.
 import { term } from '../../src/base/units.ts'
 import type { Membership } from '../../src/raft/membership.ts'
 import { membership } from '../../src/raft/membership.ts'

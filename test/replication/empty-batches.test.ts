@@ -1,4 +1,4 @@
-// Whether a read has a record, wherever its memory is cut.
+// Tests `hasRecords` with batches that are split into parts at arbitrary positions.
 import { expect, test } from 'vitest'
 import { hasRecords } from '../../src/replication/empty-batches.ts'
 import { joined } from '../log/batches.ts'

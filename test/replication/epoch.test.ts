@@ -1,4 +1,4 @@
-// Promises, seals and lineages: rules as sentences, and chains of failovers that lose nothing.
+// Tests promises, seals and lineages, and checks that random failovers lose no acknowledged record.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
@@ -54,7 +54,7 @@ describe('A replica', () => {
     expect(judgeAppend(promised.state, place(2, 1, 10, 10))).toBe('fenced')
     expect(judgeAppend(promised.state, place(3, 1, 10, 10))).toBe('take')
     expect(promise(promised.state, leaderEpoch(2))).toBe(null)
-    // The answer may have been lost: the same promise is answered again, the same way.
+    // The response may be lost, so a retry must get the same response.
     expect(promise(promised.state, leaderEpoch(3))?.answer).toEqual(promised.answer)
   })
 
@@ -62,7 +62,7 @@ describe('A replica', () => {
     expect(promise(replica([[3, 0]], 10), leaderEpoch(3))).toBe(null)
   })
 
-  test('tells a missing epoch start from another one at the same place', () => {
+  test('distinguishes a missing epoch start from a conflicting one', () => {
     const state = replica([[1, 0]], 10)
     expect(judgeAppend(state, place(3, 2, 10, 10))).toBe('gap')
     const other = replica(
@@ -76,7 +76,7 @@ describe('A replica', () => {
     expect(judgeAppend(other, place(3, 2, 8, 8))).toBe('diverged')
   })
 
-  test('cuts by lineage: the diverging tail, and an epoch start without width', () => {
+  test('truncates a divergent tail and an empty epoch by lineage', () => {
     const leader = replica(
       [
         [1, 0],
@@ -173,9 +173,9 @@ const chains = fc
   )
 
 /**
- * Replicas of one copyset pass through epochs. In each, the leader seals with R random answers,
- * and random replicas follow, each up to a random record; a record that W hold is acknowledged.
- * Returns how many acknowledged records a later epoch's history lacks.
+ * Runs a copyset through several epochs. Each leader seals with R random replicas, and random
+ * followers replicate up to a random offset. A record on W replicas is acknowledged. Returns the
+ * number of acknowledged records that a later epoch lost.
  */
 function lostIn({ n, w, r, choices }: Chain): number {
   const logs = Array.from({ length: n }, () => ({ state: EMPTY_REPLICA, records: [] as string[] }))
@@ -211,7 +211,7 @@ function lostIn({ n, w, r, choices }: Chain): number {
     for (const id of order.slice(0, choose(n + 1))) {
       const log = logs[id]
       if (log === undefined || start.epoch < log.state.promised) continue
-      // The replica follows: cuts what differs, copies what it lacks, then takes the epoch.
+      // The follower truncates its divergent tail, catches up and accepts the epoch start.
       const shared = agreement(log.state, { lineage: leader.lineage, end: outcome.start })
       log.state = { ...afterCut({ ...log.state, highWatermark: offset(0) }, shared) }
       log.records = leader.records.slice(0, outcome.start)
@@ -225,7 +225,7 @@ function lostIn({ n, w, r, choices }: Chain): number {
       log.state = afterAppend(log.state, records)
       log.records = leader.records.slice(0, outcome.start + held)
     }
-    // With W copies of the start and all before it, what W hold is acknowledged.
+    // Once W replicas hold the epoch start, every record on W replicas is acknowledged.
     for (let at = 0; at < leader.records.length; at++) {
       const record = leader.records[at]
       const holders = logs.filter(

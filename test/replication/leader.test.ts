@@ -1,4 +1,4 @@
-// The leader of a partition on a log whose disk runs full, and on one that is closed meanwhile.
+// Tests a partition leader when the disk fills up and when its log closes during a request.
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -7,7 +7,7 @@ import { Leader } from '../../src/replication/leader.ts'
 import { Harness } from '../log/store-harness.ts'
 import { RULES, build, plainRecords, tools } from '../record/support.ts'
 
-test('Leader.delayed() fails those who wait for what has no room, and knows a repeat', async () => {
+test('Leader.delayed() fails unwritten appends and recognizes their retries', async () => {
   const harness = await Harness.fresh()
   const log = harness.at(0)
   const { store } = harness
@@ -27,7 +27,7 @@ test('Leader.delayed() fails those who wait for what has no room, and knows a re
   expect(send('a', 0)).toBe(0)
   await harness.settle()
 
-  // The second batch is in the journal, and its sync still runs when the third finds no room.
+  // The second batch is journaled and still syncing when the third hits the full disk.
   expect(send('b', 1)).toBe(0)
   await harness.scheduler.advance(0)
   const makeRoom = harness.disk.faults.fill('journal/')
@@ -58,7 +58,7 @@ test('Leader.delayed() fails those who wait for what has no room, and knows a re
   expect(leader.offsets.highWatermark).toBe(4)
 })
 
-test('Leader.deleteRecords() promises nothing that was not durable when its log was closed', async () => {
+test('Leader.deleteRecords() fails if the log closes before the change is durable', async () => {
   const harness = await Harness.fresh()
   const log = harness.at(0)
   const { store } = harness

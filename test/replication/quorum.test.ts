@@ -1,4 +1,4 @@
-// The data quorum against sorting, and its rules as sentences.
+// Tests the quorum rules and compares DataQuorum with a model that sorts all end offsets.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
@@ -16,7 +16,7 @@ const epochOf = (more: Partial<QuorumEpoch> = {}): QuorumEpoch => ({
   ...more,
 })
 
-/** N, W and R that are safe together, and acknowledgements by members and a stranger. */
+/** Generates safe N, W and R, with acknowledgements from members and one non-member. */
 const runs = fc.integer({ min: 1, max: 7 }).chain((n) =>
   fc.record({
     n: fc.constant(n),
@@ -62,7 +62,7 @@ describe('DataQuorum', () => {
     expect(quorum.acknowledge(2, offset(120))).toBe(120)
   })
 
-  test('Late, repeated and strangers’ acknowledgements change nothing', () => {
+  test('Stale, duplicate and non-member acknowledgements are ignored', () => {
     const quorum = new DataQuorum(epochOf())
     quorum.acknowledge(1, offset(130))
     expect(quorum.acknowledge(1, offset(130))).toBe(90)
@@ -97,7 +97,7 @@ describe('DataQuorum', () => {
     }
   })
 
-  test('quorumProblem() names what cannot be', () => {
+  test('quorumProblem() explains invalid quorum sizes', () => {
     const problem = (more: Partial<QuorumEpoch>): string | null => quorumProblem(epochOf(more))
     expect(problem({ copyset: [] })).toContain('1 to 16 replicas, not 0')
     expect(problem({ copyset: [1, 1, 2] })).toContain('twice')

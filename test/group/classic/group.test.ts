@@ -1,3 +1,4 @@
+// Tests each request of the classic group protocol against one group, on a manual clock.
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { ClassicGroup } from '../../../src/group/classic/group.ts'
@@ -23,7 +24,7 @@ describe('ClassicGroup.join()', () => {
     expect(world.joined(ticket)).toMatchObject({ code: 0, memberId: 'm1', leader: 'm1' })
   })
 
-  test('forgets an id that does not come back within the session timeout [G1]', () => {
+  test('expires an issued id that does not join within the session timeout [G1]', () => {
     const world = new World()
     world.join({ memberIdRequired: true })
     expect(world.group.isVacant).toBe(false)
@@ -33,7 +34,7 @@ describe('ClassicGroup.join()', () => {
     expect(world.joined(late).code).toBe(E.UNKNOWN_MEMBER_ID)
   })
 
-  test('holds a rebalance for a member that was given an id and is on its way [G4]', () => {
+  test('delays a rebalance for a pending member [G4]', () => {
     const world = new World()
     const [a] = world.stable(1)
     world.join({ memberIdRequired: true })
@@ -60,7 +61,7 @@ describe('ClassicGroup.join()', () => {
     }
   })
 
-  test('ends the initial delay when nobody new came [G3]', () => {
+  test('ends the initial delay if no new member joined [G3]', () => {
     const world = new World({ initialDelayMs: 3000 })
     const ticket = world.join()
     world.pass(2999)
@@ -120,7 +121,7 @@ describe('ClassicGroup.join()', () => {
     expect(world.group.memberCount).toBe(1)
   })
 
-  test('shows all members to the leader and nobody to the others [G5]', () => {
+  test('sends the member list only to the leader [G5]', () => {
     const world = new World()
     const tickets = [world.join(), world.join(), world.join()]
     world.pass(0)
@@ -188,7 +189,7 @@ describe('ClassicGroup.join()', () => {
     expect(world.group.state).toBe('CompletingRebalance')
   })
 
-  test('refuses more members than the group may have, and none that is in [G14]', () => {
+  test('rejects new members of a full group but not existing ones [G14]', () => {
     const world = new World({ membersMax: 2 })
     const [leader, follower] = world.stable(2)
     const late = world.joined(world.join())
@@ -199,7 +200,7 @@ describe('ClassicGroup.join()', () => {
     expect(world.joined(rejoinB).code).toBe(0)
   })
 
-  test('refuses ids beyond the bound of those that are on their way', () => {
+  test('limits the number of pending member ids', () => {
     const world = new World({ pendingJoinsMax: 1 })
     world.join({ memberIdRequired: true })
     const second = world.joined(world.join({ memberIdRequired: true }))
@@ -263,7 +264,7 @@ describe('ClassicGroup.join() of static members', () => {
     expect(reply.members).toHaveLength(2)
   })
 
-  test('hides from an older restarted leader that it leads [G12]', () => {
+  test('does not report leadership to a restarted leader on an older version [G12]', () => {
     const { world, idA } = start(false)
     const reply = world.joined(world.join({ instanceId: 'a' }))
     expect(reply).toMatchObject({ code: 0, generation: 1, leader: idA, members: [] })
@@ -369,7 +370,7 @@ describe('ClassicGroup.sync()', () => {
     expect(world.assignment(second)).toBe('first')
   })
 
-  test('drops an assignment that a new rebalance overtook on its way to the log', () => {
+  test('drops an assignment if a rebalance starts before it is durable', () => {
     const world = new World()
     const ticket = world.join()
     world.pass(0)
@@ -382,7 +383,7 @@ describe('ClassicGroup.sync()', () => {
     expect(world.group.state).toBe('PreparingRebalance')
   })
 
-  test('refuses wrong generations, strangers, other protocols and an unfinished join [G9]', () => {
+  test('rejects a wrong generation, member or protocol, and an unfinished join [G9]', () => {
     const world = new World()
     const [a, b] = world.stable(2)
     const code = (ticket: number): number => world.synced(ticket).code
@@ -417,7 +418,7 @@ describe('ClassicGroup.sync()', () => {
     expect(world.heartbeat(a, 1)).toBe(E.REBALANCE_IN_PROGRESS)
   })
 
-  test('tells all who wait when the log refuses the assignment, and begins again', () => {
+  test('fails pending syncs and rebalances if the log rejects the assignment', () => {
     const world = new World()
     const ticket = world.join()
     world.pass(0)
@@ -447,7 +448,7 @@ describe('ClassicGroup.heartbeat()', () => {
     }
   })
 
-  test('is refused for strangers, old generations and an empty group [G10]', () => {
+  test('is rejected for unknown members, old generations and an empty group [G10]', () => {
     const world = new World()
     expect(world.heartbeat('m1', 0)).toBe(E.UNKNOWN_MEMBER_ID)
     const [a] = world.stable(1)
@@ -455,7 +456,7 @@ describe('ClassicGroup.heartbeat()', () => {
     expect(world.heartbeat(a as string, 1, 'nobody')).toBe(E.UNKNOWN_MEMBER_ID)
   })
 
-  test('is a sign of life already while the generation completes [G10]', () => {
+  test('renews the session during CompletingRebalance [G10]', () => {
     const world = new World()
     const ticket = world.join()
     world.pass(0)
@@ -472,7 +473,7 @@ describe('ClassicGroup.heartbeat()', () => {
     expect(world.heartbeat(b as string, 1)).toBe(E.UNKNOWN_MEMBER_ID)
   })
 
-  test('blames nobody for the coordinator’s own sleep', () => {
+  test('expires no member after a coordinator stall', () => {
     const world = new World()
     const [a] = world.stable(1)
     world.nowMs += 60_000
@@ -526,7 +527,7 @@ describe('ClassicGroup.leave()', () => {
     })
   })
 
-  test('ends a rebalance that waited only for who left', () => {
+  test('completes a rebalance when the last missing member leaves', () => {
     const world = new World()
     const [a, b] = world.stable(2)
     const rejoin = world.join({ memberId: a })
@@ -543,7 +544,7 @@ describe('ClassicGroup.leave()', () => {
     expect(world.heartbeat(b as string, 1)).toBe(E.REBALANCE_IN_PROGRESS)
   })
 
-  test('passes the lead on when the leader leaves', () => {
+  test('elects a new leader when the leader leaves', () => {
     const world = new World()
     const [a, b] = world.stable(2)
     world.leave(a as string)
@@ -564,7 +565,7 @@ describe('ClassicGroup.checkCommit()', () => {
     expect(commit(world, '', -1)).toBe(E.UNKNOWN_MEMBER_ID)
   })
 
-  test('refuses strangers and old generations [O2]', () => {
+  test('rejects unknown members and old generations [O2]', () => {
     const world = new World()
     const [a = ''] = world.stable(1)
     expect(commit(world, a, 1)).toBe(0)
@@ -613,7 +614,7 @@ describe('ClassicGroup.restore()', () => {
     expect(after.group.state).toBe('Empty')
   })
 
-  test('knows its static members again [G20]', () => {
+  test('restores static members [G20]', () => {
     const world = new World()
     const ticket = world.join({ instanceId: 'a' })
     world.pass(0)
@@ -627,7 +628,7 @@ describe('ClassicGroup.restore()', () => {
 })
 
 describe('ClassicGroup.end()', () => {
-  test('answers everybody who waits and takes no one in', () => {
+  test('fails all pending requests and rejects new members', () => {
     const world = new World()
     const [a = ''] = world.stable(2)
     const join = world.join({ memberId: a })

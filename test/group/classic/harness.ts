@@ -1,5 +1,5 @@
-// One classic group under a hand-driven clock. Stores become durable at once unless a test holds
-// them; replies are kept by ticket so that a test can look at them when it likes.
+// Runs one classic group on a manual clock. Stores complete immediately unless a test holds them.
+// Responses are recorded by ticket for later inspection.
 import { expect } from 'vitest'
 import { ClassicGroup } from '../../../src/group/classic/group.ts'
 import type {
@@ -51,7 +51,7 @@ export class World {
     return { monotonicMs: this.nowMs, wallMs: this.nowMs + 1_700_000_000_000 }
   }
 
-  /** Tickets given out that have no answer yet. */
+  /** Number of requests without a response. */
   get waiting(): number {
     return this.#tickets - this.joins.size - this.syncs.size
   }
@@ -76,7 +76,7 @@ export class World {
     for (const token of this.held.splice(0)) this.apply(this.group.stored(token, this.at))
   }
 
-  /** Sends a JoinGroup; the ticket names its reply. Version 3 style unless told otherwise. */
+  /** Sends a JoinGroup and returns its ticket. Behaves as version 3 by default. */
   join(options: JoinOptions = {}): number {
     const ticket = ++this.#tickets
     const effects = this.group.join({
@@ -158,7 +158,7 @@ export class World {
     return codes
   }
 
-  /** Lets time pass, doing everything that falls due on the way at its own moment. */
+  /** Advances the clock and processes each deadline at its due time. */
   pass(ms: number): void {
     const end = this.nowMs + ms
     for (;;) {

@@ -1,6 +1,6 @@
-// Clients that behave as real consumers do (rejoin when told, heartbeat, compute assignments when
-// they lead) against one group, with crashes, leaves, slow stores and the passing of time drawn at
-// random. What must hold is checked at every answer and once more after everything has settled.
+// A randomized model test of one classic group. Simulated consumers join, heartbeat and compute
+// assignments. The test injects crashes, leaves, slow stores and delays. It checks invariants on
+// every response and again after the group stabilizes.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
@@ -11,7 +11,7 @@ import { World } from './harness.ts'
 const E = ErrorCode
 const PARTITIONS = 6
 
-/** What all clients have seen, kept to check it against itself. */
+/** Records the responses of all clients and checks that they are consistent. */
 class Witness {
   readonly leaders = new Map<number, string>()
   readonly owners = new Map<string, string>()
@@ -72,7 +72,7 @@ class Client {
     this.receive()
   }
 
-  /** Takes what has been answered. */
+  /** Processes the responses that have arrived. */
   receive(): void {
     const join = this.joinTicket === null ? undefined : this.world.joins.get(this.joinTicket)
     if (join !== undefined) this.#onJoin(join)
@@ -89,7 +89,7 @@ class Client {
     this.join()
   }
 
-  /** Falls silent; whatever it waits for is answered to nobody. */
+  /** Stops the client and discards the responses to its pending requests. */
   crash(): void {
     this.joinTicket = null
     this.syncTicket = null
@@ -201,7 +201,7 @@ describe('ClassicGroup under random clients', () => {
     )
   })
 
-  test('is after replay of its last stored form what it was before [G20]', () => {
+  test('is restored exactly from its last stored form [G20]', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 80 }), (steps) => {
         const world = run(steps, 0)

@@ -1,3 +1,4 @@
+// Tests the parsing of consumer subscriptions, including malformed ones.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Writer } from '../../../src/base/writer.ts'
@@ -37,7 +38,7 @@ describe('subscribedTopics()', () => {
     fc.assert(fc.property(fc.uint8Array(), (bytes) => void subscribedTopics(bytes)))
   })
 
-  test('unionOfTopics() knows nothing if one subscription is unreadable', () => {
+  test('unionOfTopics() returns null if any subscription is unreadable', () => {
     const none = new Uint8Array(0)
     const [a, b] = [encode(0, ['x', 'y'], none), encode(3, ['y', 'z'], none)]
     expect(unionOfTopics([a, b])).toEqual(new Set(['x', 'y', 'z']))
