@@ -84,7 +84,7 @@ export class PartitionCoordinator {
     })
     this.#rewrite = new Rewrite({
       shard,
-      journal: this.#writer,
+      writer: this.#writer,
       recordsBefore: replayed,
       recordsMin: limits.rewriteRecordsMin,
       trim: (before) => this.#trim(before),

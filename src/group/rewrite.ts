@@ -19,7 +19,7 @@ const isWorthRewriting = (records: number, live: number, recordsMin: number): bo
 /** Options of a rewrite. */
 export interface RewriteOptions {
   readonly shard: Shard
-  readonly journal: Journal
+  readonly writer: Journal
   /** Records that were in the log when it was loaded. */
   readonly recordsBefore: number
   readonly recordsMin: number
@@ -53,16 +53,16 @@ export class Rewrite {
   }
 
   get #records(): number {
-    return this.#recordsBase + this.#options.journal.taken
+    return this.#recordsBase + this.#options.writer.taken
   }
 
   #start(): void {
-    const { shard, journal } = this.#options
+    const { shard, writer } = this.#options
     if (this.#isRunning) return
     this.#isRunning = true
-    this.#recordsBase = -journal.taken
+    this.#recordsBase = -writer.taken
     let firstOffset = -1
-    journal.markNext((offset) => {
+    writer.markNext((offset) => {
       firstOffset = offset
     })
     this.#writeSlice(shard.records(), () => {
@@ -73,7 +73,7 @@ export class Rewrite {
   }
 
   #writeSlice(records: Generator<GroupRecord>, done: () => void): void {
-    const { journal } = this.#options
+    const { writer } = this.#options
     const slice: GroupRecord[] = []
     while (slice.length < SLICE_RECORDS) {
       const next = records.next()
@@ -81,7 +81,7 @@ export class Rewrite {
       slice.push(next.value)
     }
     if (slice.length === 0) return done()
-    journal.append(slice.map(encodeRecord))
-    journal.whenDurable(() => this.#writeSlice(records, done))
+    writer.append(slice.map(encodeRecord))
+    writer.whenDurable(() => this.#writeSlice(records, done))
   }
 }
