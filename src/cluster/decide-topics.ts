@@ -414,7 +414,8 @@ const validateNewPartitions = (
   if (request.assignments === null) return OK
   let error: string | null = null
   if (request.assignments.length !== addedCount) {
-    error = `Adding ${addedCount} partition(s) takes as many assignments, not ${request.assignments.length}.`
+    const { length } = request.assignments
+    error = `Adding ${addedCount} partition(s) takes as many assignments, not ${length}.`
   }
   const replicas = topic.partitions.get(0)?.replicas.length ?? 0
   for (const ids of request.assignments) {

@@ -10,7 +10,7 @@ import type { RecordTools } from '../record/section.ts'
 import { packBatch } from './batches.ts'
 import type { KeyValue } from './records.ts'
 
-/** Options of a batch writer. */
+/** Options of an offsets writer. */
 export interface JournalOptions {
   readonly clock: Clock
   readonly tools: RecordTools

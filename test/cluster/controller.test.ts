@@ -8,23 +8,8 @@ import {
   PROPOSAL_BYTES_MAX,
 } from '../../src/cluster/controller.ts'
 import { PRODUCER_ID_BLOCK } from '../../src/cluster/decide-brokers.ts'
-import type { NewTopic } from '../../src/cluster/decide-topics.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
-import { cluster, TestLog, testPolicy, uuid, withBroker } from './support.ts'
-
-const topic = (name: string, changes: Partial<NewTopic> = {}): NewTopic => ({
-  name,
-  partitions: -1,
-  replicas: -1,
-  assignments: [],
-  configs: [],
-  ...changes,
-})
-
-const start = (brokers = 1, isManual = false) => {
-  const log = new TestLog(cluster(brokers), isManual)
-  return { log, controller: new Controller(log, testPolicy()) }
-}
+import { start, TestLog, testPolicy, topic, uuid, withBroker } from './support.ts'
 
 describe('Controller and its brokers', () => {
   it('forms a cluster of one from nothing', async () => {

@@ -1,25 +1,10 @@
 // Tests the controller's topic and config decisions against Kafka's validation rules.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { Controller } from '../../src/cluster/controller.ts'
 import { ConfigOperation } from '../../src/cluster/decide-configs.ts'
 import type { NewTopic } from '../../src/cluster/decide-topics.ts'
 import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide-topics.ts'
-import { cluster, TestLog, testPolicy, uuid } from './support.ts'
-
-const topic = (name: string, changes: Partial<NewTopic> = {}): NewTopic => ({
-  name,
-  partitions: -1,
-  replicas: -1,
-  assignments: [],
-  configs: [],
-  ...changes,
-})
-
-const start = (brokers = 1, isManual = false) => {
-  const log = new TestLog(cluster(brokers), isManual)
-  return { log, controller: new Controller(log, testPolicy()) }
-}
+import { start, topic, uuid } from './support.ts'
 
 const create = async (changes: Partial<NewTopic>, name = 't', brokers = 1) => {
   const { controller, log } = start(brokers)

@@ -1,6 +1,7 @@
 // Fixtures for the metadata tests: a minimal policy, image builders, and a fake log that commits
 // immediately or on demand.
-import type { ControllerLog } from '../../src/cluster/controller.ts'
+import { Controller, type ControllerLog } from '../../src/cluster/controller.ts'
+import type { NewTopic } from '../../src/cluster/decide-topics.ts'
 import type { ControllerPolicy, Decision } from '../../src/cluster/decision.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
@@ -120,4 +121,20 @@ export class TestLog implements ControllerLog {
     this.current = fold(this.current, [decodeEntry(next.entry)])
     next.done()
   }
+}
+
+/** A topic to create, with default counts unless `changes` sets them. */
+export const topic = (name: string, changes: Partial<NewTopic> = {}): NewTopic => ({
+  name,
+  partitions: -1,
+  replicas: -1,
+  assignments: [],
+  configs: [],
+  ...changes,
+})
+
+/** Starts a controller on a fake log with `brokers` live brokers. */
+export const start = (brokers = 1, isManual = false): { log: TestLog; controller: Controller } => {
+  const log = new TestLog(cluster(brokers), isManual)
+  return { log, controller: new Controller(log, testPolicy()) }
 }

@@ -105,10 +105,10 @@ export class Judge {
   sent(disk: DiskModel, message: Message): void {
     if (message.type === 'vote' && message.pre) return
     if (message.type === 'vote-reply' && message.pre) return
-    check(disk.term >= message.term, 'INV-06 a term was told before it was durable')
+    check(disk.term >= message.term, 'INV-06 a term was sent before it was durable')
     if (message.type === 'vote-reply' && message.granted) {
       const kept = disk.term > message.term || disk.vote === message.to
-      check(kept, 'INV-06 a vote was told before it was durable')
+      check(kept, 'INV-06 a vote was sent before it was durable')
       this.#vote(message.term, disk.id, message.to)
     }
     if (message.type === 'vote') this.#vote(message.term, disk.id, message.from)

@@ -462,8 +462,8 @@ export class Simulation {
       const voters = members.voters.map((voter) => `${voter.id}/${voter.disk}`).join(',')
       const position = `term ${raft.term} committed ${committed} last ${lastIndex}`
       const voting = `voters ${voters} learners ${members.learners.join(',')}`
-      const progress = raft.progress().map((p) => `${p.id}:${p.state}@${p.match}<${p.next}`)
-      return `${id} disk ${disk.id} ${role} of ${leader} ${position} ${voting} ${progress.join(' ')}`
+      const peers = raft.progress().map((p) => `${p.id}:${p.state}@${p.match}<${p.next}`)
+      return `${id} disk ${disk.id} ${role} of ${leader} ${position} ${voting} ${peers.join(' ')}`
     })
     return lines.join('\n')
   }
