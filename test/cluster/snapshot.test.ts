@@ -101,7 +101,7 @@ describe('metadata snapshots', () => {
     expect(() => decodeSnapshot(Uint8Array.of(1, ...bytes.subarray(1)))).toThrow(FormatError)
     const lying = Uint8Array.from(bytes)
     lying.set([255, 255, 255, 255], 21)
-    expect(() => decodeSnapshot(lying)).toThrow('cut short')
+    expect(() => decodeSnapshot(lying)).toThrow('truncated')
   })
 
   it('keep their bytes from release to release', () => {
