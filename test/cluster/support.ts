@@ -1,6 +1,7 @@
-// What the tests of the metadata share: a policy as simple as can be, a cluster of given brokers,
-// and a log that applies at once, or when it is told to.
-import type { ControllerLog } from '../../src/cluster/controller.ts'
+// Fixtures for the metadata tests: a minimal policy, image builders, and a fake log that commits
+// immediately or on demand.
+import { Controller, type ControllerLog } from '../../src/cluster/controller.ts'
+import type { NewTopic } from '../../src/cluster/decide-topics.ts'
 import type { ControllerPolicy, Decision } from '../../src/cluster/decision.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
@@ -8,7 +9,7 @@ import type { MetadataRecord } from '../../src/cluster/records.ts'
 import { decodeEntry } from '../../src/cluster/records.ts'
 import { setFenced, registerBroker } from '../../src/cluster/decide-brokers.ts'
 
-/** A UUID that spells a number. */
+/** A deterministic UUID derived from `n`. */
 export const uuid = (n: number): string =>
   `00000000-0000-4000-8000-${n.toString(16).padStart(12, '0')}`
 
@@ -49,7 +50,7 @@ export const fold = (
   return next
 }
 
-/** What a decision answers, and the image after it. */
+/** A decision's result and the image after its entries. */
 export const decided = <R>(
   image: ClusterImage,
   decision: Decision<R>,
@@ -120,4 +121,20 @@ export class TestLog implements ControllerLog {
     this.current = fold(this.current, [decodeEntry(next.entry)])
     next.done()
   }
+}
+
+/** A topic to create, with default counts unless `changes` sets them. */
+export const topic = (name: string, changes: Partial<NewTopic> = {}): NewTopic => ({
+  name,
+  partitions: -1,
+  replicas: -1,
+  assignments: [],
+  configs: [],
+  ...changes,
+})
+
+/** Starts a controller on a fake log with `brokers` live brokers. */
+export const start = (brokers = 1, isManual = false): { log: TestLog; controller: Controller } => {
+  const log = new TestLog(cluster(brokers), isManual)
+  return { log, controller: new Controller(log, testPolicy()) }
 }
