@@ -1,8 +1,12 @@
-// The header of a record batch, format version ("magic") 2: 61 bytes, big-endian, KIP-98. Readers
-// take (bytes, at) with `at` the batch's first byte, allocate nothing and check nothing beyond
-// their own field, so the caller first makes sure that HEADER_BYTES are there. Writers change only
-// what a broker may change: base offset and leader epoch lie outside the checksum, timestamp type
-// and max timestamp inside it. This file knows nothing of the records behind the header.
+// Reads and patches the header of a v2 record batch (KIP-98): 61 bytes, big-endian.
+//
+// Readers take `(bytes, at)`, where `at` is the batch's first byte. They do not allocate or check
+// bounds, so the caller must ensure that HEADER_BYTES are available. Readers of int64 fields throw
+// FormatError outside ±2^53. Their `unchecked` variants round instead, for stored batches whose
+// damage the caller detects by checksum and offset continuity.
+//
+// Writers change only the fields that a broker may change. The base offset and the leader epoch are
+// outside the checksum. The timestamp type and the max timestamp are inside it.
 import { assert } from '../base/assert.ts'
 import { crc32cCombine, crc32cRange } from '../base/crc32c.ts'
 import { FormatError } from '../base/errors.ts'
@@ -10,14 +14,14 @@ import type { LeaderEpoch, Offset } from '../base/units.ts'
 import { CODECS } from '../ports/compression.ts'
 import type { Codec } from '../ports/compression.ts'
 
-/** Bytes before the part that the length field counts: base offset and the length itself. */
+/** Size of the base offset and length fields, which the length excludes (Kafka's LOG_OVERHEAD). */
 export const PREFIX_BYTES = 12
-/** Bytes of the whole header: where the records section, possibly compressed, begins. */
+/** Size of the header. The records section, possibly compressed, follows it. */
 export const HEADER_BYTES = 61
 /** The only magic that is written, and the only one accepted from producers. */
 export const MAGIC = 2
 
-/** Where each field begins, counted from the batch's first byte. */
+/** Position of each field, relative to the batch's first byte. */
 export const Field = {
   baseOffset: 0,
   length: 8,
@@ -44,7 +48,7 @@ export const Attribute = {
   deleteHorizon: 0x40,
 } as const
 
-/** "No producer", "no sequence" and "no timestamp", as they stand on the wire. */
+/** The wire value for a missing producer, sequence or timestamp. */
 export const NONE = -1
 
 /** The signed 32-bit integer at `at`. */
@@ -62,14 +66,14 @@ export function int16At(bytes: Uint8Array, at: number): number {
   return (((bytes[at] as number) << 24) >> 16) | (bytes[at + 1] as number)
 }
 
-/** Whether the int64 at `at` lies within ±2^53, exclusive, and so can be read as a number. */
+/** Whether the int64 at `at` is strictly within ±2^53, so that a number holds it exactly. */
 export function isSafeInt64At(bytes: Uint8Array, at: number): boolean {
   const high = int32At(bytes, at)
   if (high === -0x200000) return int32At(bytes, at + 4) !== 0
   return high > -0x200000 && high < 0x200000
 }
 
-/** The int64 at `at`; throws FormatError when it lies outside ±2^53. */
+/** The int64 at `at`. Throws FormatError if it is outside ±2^53. */
 export function int64At(bytes: Uint8Array, at: number): number {
   if (!isSafeInt64At(bytes, at)) throw new FormatError('An int64 lies outside ±2^53')
   return int32At(bytes, at) * 4294967296 + (int32At(bytes, at + 4) >>> 0)
@@ -87,7 +91,7 @@ function putInt64(bytes: Uint8Array, at: number, value: number): void {
   putInt32(bytes, at + 4, value >>> 0)
 }
 
-/** Total bytes of the batch, its 12-byte prefix included. May be negative or absurd: check it. */
+/** Total size of the batch, including the log overhead. The caller must validate the value. */
 export function batchLength(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + Field.length) + PREFIX_BYTES
 }
@@ -102,17 +106,17 @@ export function lastOffset(bytes: Uint8Array, at: number): Offset {
   return (baseOffset(bytes, at) + lastOffsetDelta(bytes, at)) as Offset
 }
 
-/** The exclusive end of the batch: the base offset of the one behind it. */
+/** The exclusive end offset of the batch. */
 export function nextOffset(bytes: Uint8Array, at: number): Offset {
   return (baseOffset(bytes, at) + lastOffsetDelta(bytes, at) + 1) as Offset
 }
 
-/** Epoch of the leader that appended the batch; anything in a batch from a producer. */
+/** Epoch of the leader that appended the batch. Arbitrary in a batch from a producer. */
 export function leaderEpoch(bytes: Uint8Array, at: number): LeaderEpoch {
   return int32At(bytes, at + Field.leaderEpoch) as LeaderEpoch
 }
 
-/** Format version, signed. It stands at the same place in magic 0 and 1. */
+/** Format version, signed. Its position is the same in formats 0 and 1. */
 export function magic(bytes: Uint8Array, at: number): number {
   return ((bytes[at + Field.magic] as number) << 24) >> 24
 }
@@ -127,19 +131,19 @@ export function attributes(bytes: Uint8Array, at: number): number {
   return int16At(bytes, at + Field.attributes)
 }
 
-/** Codec number of the records section, 0 to 7; 5 to 7 name no codec. */
+/** Codec number of the records section, from 0 to 7. Numbers 5 to 7 are unassigned. */
 export function codecNumber(bytes: Uint8Array, at: number): number {
   return attributes(bytes, at) & Attribute.codecMask
 }
 
-/** Codec of the records section; throws FormatError when the number names none. */
+/** Codec of the records section. Throws FormatError if the codec is unknown. */
 export function codec(bytes: Uint8Array, at: number): Codec {
   const name = CODECS[codecNumber(bytes, at)]
   if (name === undefined) throw new FormatError('A batch names a codec that does not exist')
   return name
 }
 
-/** What the timestamps of a batch say: when the producer made the record, or the broker took it. */
+/** Whether the producer (CreateTime) or the broker (LogAppendTime) set the timestamps. */
 export type TimestampType = 'create' | 'append'
 
 /** The batch's timestamp type. With `append` every record has the max timestamp. */
@@ -162,7 +166,7 @@ export function lastOffsetDelta(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + Field.lastOffsetDelta)
 }
 
-/** What the records' timestamp deltas count from: ms since 1970, -1 for none. */
+/** The base of the records' timestamp deltas in ms since 1970, or -1 for none. */
 export function baseTimestamp(bytes: Uint8Array, at: number): number {
   return int64At(bytes, at + Field.baseTimestamp)
 }
@@ -187,7 +191,7 @@ export function baseSequence(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + Field.baseSequence)
 }
 
-/** How many records the batch holds; 0 for one that compaction emptied but kept. */
+/** Number of records. It is 0 in a batch that compaction emptied but kept. */
 export function recordCount(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + Field.recordCount)
 }
@@ -207,25 +211,30 @@ export function stamp(bytes: Uint8Array, at: number, given: Stamp): void {
 }
 
 /**
- * Marks the batch as timed by the broker: attribute bit 3, and `nowMs` as its max timestamp. The
- * checksum is mended, not recomputed: see `setMaxTimestamp`.
+ * Sets the timestamp type to LogAppendTime and the max timestamp to `nowMs`. Updates the checksum
+ * incrementally, like `setMaxTimestamp`.
  */
 export function setLogAppendTime(bytes: Uint8Array, at: number, nowMs: number): void {
-  retime(bytes, at, attributes(bytes, at) | Attribute.logAppendTime, nowMs)
+  patchTimestamp(bytes, at, attributes(bytes, at) | Attribute.logAppendTime, nowMs)
 }
 
 /**
- * Corrects the max timestamp of a CreateTime batch. The checksum is mended from the header's 40
- * bytes without reading the records: bytes that rotted since they were verified stay detectable.
+ * Corrects the max timestamp of a CreateTime batch. Updates the checksum incrementally from the 40
+ * header bytes that it covers, so any corruption of the records remains detectable.
  */
 export function setMaxTimestamp(bytes: Uint8Array, at: number, maxTimestampMs: number): void {
-  retime(bytes, at, attributes(bytes, at) & ~Attribute.logAppendTime, maxTimestampMs)
+  patchTimestamp(bytes, at, attributes(bytes, at) & ~Attribute.logAppendTime, maxTimestampMs)
 }
 
-function retime(bytes: Uint8Array, at: number, attributeBits: number, timeMs: number): void {
-  assert(Number.isSafeInteger(timeMs), 'A batch is timed with something that is no integer')
+function patchTimestamp(
+  bytes: Uint8Array,
+  at: number,
+  attributeBits: number,
+  timeMs: number,
+): void {
+  assert(Number.isSafeInteger(timeMs), 'A batch timestamp is a safe integer')
   const length = batchLength(bytes, at)
-  assert(length >= HEADER_BYTES, 'A batch is timed that has no whole header')
+  assert(length >= HEADER_BYTES, 'A batch has a complete header')
   const from = at + Field.attributes
   const end = at + HEADER_BYTES
   const before = crc32cRange(bytes, from, end)
@@ -233,6 +242,6 @@ function retime(bytes: Uint8Array, at: number, attributeBits: number, timeMs: nu
   bytes[from + 1] = attributeBits
   putInt64(bytes, at + Field.maxTimestamp, timeMs)
   const change = before ^ crc32cRange(bytes, from, end)
-  const mended = crc32cCombine(change, crc(bytes, at), length - HEADER_BYTES)
-  putInt32(bytes, at + Field.crc, mended)
+  const updated = crc32cCombine(change, crc(bytes, at), length - HEADER_BYTES)
+  putInt32(bytes, at + Field.crc, updated)
 }

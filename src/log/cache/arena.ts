@@ -1,28 +1,32 @@
-// The write cache's memory: one page-aligned block, cut by fours into chunks of 4 KiB to 1 MiB, so
-// that a busy partition fills megabytes that go to disk in one direct write while thousands of
-// quiet ones hold a page each. When nothing is free, the oldest chunk that is flushed and
-// no longer being filled is taken back from its owner. One that readers still pin is taken too, so
-// that a stuck reader never keeps what comes after it; its memory follows with the last pin, and
-// what may be pinned at once is bounded. When nothing can be taken back either, chunks get memory
-// of their own beyond the block: a request that was admitted is always taken whole, and admission
-// (Pressure) bounds what goes beyond to one request. It knows nothing of batches: a chunk is a
-// window of a segment file's bytes, and a batch may straddle two of them.
+// The allocator of the write cache. It splits one page-aligned block by fours into chunks of 4 KiB
+// to 1 MiB. A busy partition fills large chunks, each flushed in one direct write, while thousands
+// of idle partitions hold one page each.
+//
+// When no memory is free, the arena evicts the oldest chunk that is retired and flushed. It also
+// evicts pinned chunks, so that a stuck reader cannot block the eviction of later ones. Their
+// memory is reclaimed with the last unpin, and total pinned memory is bounded.
+//
+// If nothing can be evicted, overflow chunks are allocated outside the block, because an admitted
+// request must be appended in full. Backpressure limits the overflow to one request.
+//
+// A chunk is a byte range of a segment file. The arena is unaware of batches, which may span
+// chunks.
 import { assert, must } from '../../base/assert.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { pageAlignedMemory, pageAlignedPiece } from '../../ports/disk.ts'
 
-/** Chunk sizes in bytes, ascending; each is four of the one before. */
+/** Chunk sizes in bytes. Each is four times the previous one. */
 export const CHUNK_SIZES: readonly number[] = [4 * KiB, 16 * KiB, 64 * KiB, 256 * KiB, MiB]
 
 const LARGEST = CHUNK_SIZES.length - 1
 const NO_BYTES = new Uint8Array(0)
 
-/** Share of the memory that readers may pin; what they read beyond it they copy. */
+/** Fraction of the memory that readers may pin. Further reads are copied. */
 const PINNED_SHARE_MAX = 1 / 4
 
-/** Whoever fills chunks: gives the oldest ones back when memory is short. */
+/** The writer of a chunk, which is notified of evictions. */
 export interface ChunkOwner {
-  /** The chunk, the oldest of its owner, has been taken back. */
+  /** Called after the owner's oldest chunk was evicted. */
   evict(chunk: Chunk): void
 }
 
@@ -30,7 +34,7 @@ export interface ChunkOwner {
 export class Chunk {
   /** All of the chunk's memory; bytes [0, fill) hold data. Starts on a page boundary. */
   bytes: Uint8Array
-  /** Where the memory lies in the arena, in bytes; -1 for memory beyond the arena's. */
+  /** Byte position in the arena, or -1 for an overflow chunk. */
   readonly at: number
   /** Index into CHUNK_SIZES. */
   readonly sizeClass: number
@@ -38,15 +42,15 @@ export class Chunk {
   /** Position in the segment file of byte 0: a multiple of 4096. */
   position = 0
   fill = 0
-  /** Bytes [0, flushed) were handed to the segment file and the write has completed. */
+  /** Writes of bytes [0, flushed) to the segment file have completed. */
   flushed = 0
-  /** Bytes [0, issued) were handed to the segment file; issued ≥ flushed. */
+  /** Writes of bytes [0, issued) have been issued. Never less than `flushed`. */
   issued = 0
-  /** Readers that still send from it. */
+  /** Number of readers that are using the chunk. */
   pins = 0
   /** No more bytes will be added. */
   retired = false
-  /** Handed to the arena: may be evicted. */
+  /** Whether the arena may evict the chunk. */
   evictable = false
 
   constructor(bytes: Uint8Array, at: number, sizeClass: number) {
@@ -55,28 +59,28 @@ export class Chunk {
     this.sizeClass = sizeClass
   }
 
-  /** Bytes still free behind `fill`. */
+  /** Free bytes after `fill`. */
   get room(): number {
     return this.bytes.length - this.fill
   }
 }
 
-/** Hands out chunks from a fixed budget. */
+/** Allocates chunks from a fixed memory budget. */
 export class Arena {
   readonly capacityBytes: number
   readonly #memory: Uint8Array
   readonly #free: readonly Set<number>[]
-  /** Evictable chunks, oldest first; entries may already have been given back. */
+  /** Evictable chunks, oldest first. May contain chunks that were already released. */
   #evictable: Chunk[] = []
   #head = 0
   #unflushedBytes = 0
   #freeBytes: number
   #heldBytes = 0
-  #beyondBytes = 0
+  #overflowBytes = 0
   #pinnedBytes = 0
   #openChunks = 0
-  /** Evictable chunks that were given back and still stand in the list. */
-  #gone = 0
+  /** Number of released chunks still listed in `#evictable`. */
+  #staleEntries = 0
   readonly #blocks: Uint8Array[] = []
 
   /** `capacityBytes` is rounded down to whole MiB; untouched pages cost no resident memory. */
@@ -90,7 +94,7 @@ export class Arena {
     this.#freeBytes = this.capacityBytes
   }
 
-  /** Bytes that were appended and are not yet in a segment file: what cannot be evicted. */
+  /** Appended bytes not yet written to a segment file. They cannot be evicted. */
   get unflushedBytes(): number {
     return this.#unflushedBytes
   }
@@ -100,14 +104,14 @@ export class Arena {
     return this.#heldBytes
   }
 
-  /** Memory in chunks that readers still send from. */
+  /** Memory in chunks pinned by readers. */
   get pinnedBytes(): number {
     return this.#pinnedBytes
   }
 
-  /** Memory in chunks of any state; above the capacity while some have memory beyond it. */
+  /** Memory in all chunks. May exceed the capacity while overflow chunks exist. */
   get usedBytes(): number {
-    return this.capacityBytes - this.#freeBytes + this.#beyondBytes
+    return this.capacityBytes - this.#freeBytes + this.#overflowBytes
   }
 
   /** Chunks that are still being filled. */
@@ -115,15 +119,15 @@ export class Arena {
     return this.#openChunks
   }
 
-  /** Tells the arena that `count` bytes were added to a chunk (or, negative, flushed). */
+  /** Adjusts `unflushedBytes`. `count` is positive for appends and negative for flushes. */
   account(count: number): void {
     this.#unflushedBytes += count
     assert(this.#unflushedBytes >= 0, 'More bytes were flushed than appended')
   }
 
   /**
-   * A chunk of the preferred size or, when memory is short, of a smaller one; null when every
-   * chunk is unflushed or pinned. It comes empty; its memory holds old bytes.
+   * Allocates an empty chunk of the preferred size, or a smaller one if memory is short. Returns
+   * null if every chunk is open, unflushed or pinned. The memory is not zeroed.
    */
   take(preferredClass: number, owner: ChunkOwner): Chunk | null {
     for (;;) {
@@ -132,21 +136,21 @@ export class Arena {
         if (at >= 0) {
           const size = must(CHUNK_SIZES[sizeClass], 'class')
           this.#freeBytes -= size
-          return this.#make(this.#memory.subarray(at, at + size), at, sizeClass, owner)
+          return this.#newChunk(this.#memory.subarray(at, at + size), at, sizeClass, owner)
         }
       }
       if (!this.#evictOldest()) return null
     }
   }
 
-  /** A chunk of new memory, for bytes that were admitted when `take` has none. */
+  /** Allocates a chunk outside the budget, for admitted data when `take` returns null. */
   takeBeyond(sizeClass: number, owner: ChunkOwner): Chunk {
     const size = must(CHUNK_SIZES[sizeClass], 'class')
-    this.#beyondBytes += size
-    return this.#make(pageAlignedPiece(size), -1, sizeClass, owner)
+    this.#overflowBytes += size
+    return this.#newChunk(pageAlignedPiece(size), -1, sizeClass, owner)
   }
 
-  /** One page-aligned block of 4 KiB with old bytes in it, for a write that needs a copy. */
+  /** Allocates a page-aligned 4 KiB scratch block for a write. The memory is not zeroed. */
   takeBlock(): Uint8Array {
     if (this.#blocks.length === 0) {
       const memory = pageAlignedPiece(64 * KiB)
@@ -157,71 +161,71 @@ export class Arena {
     return must(this.#blocks.pop(), 'A block was just made')
   }
 
-  /** Takes a block back. */
+  /** Returns a scratch block to the pool. */
   giveBlock(block: Uint8Array): void {
     this.#blocks.push(block)
   }
 
-  /** Notes that no more bytes will be added to a chunk. */
+  /** Closes a chunk for appends. */
   retire(chunk: Chunk): void {
     assert(!chunk.retired, 'A chunk is retired once')
     chunk.retired = true
     this.#openChunks--
   }
 
-  /** Notes that a chunk is retired and flushed. An owner hands its chunks over oldest first. */
+  /** Makes a retired, flushed chunk evictable. Owners must mark their chunks oldest first. */
   handOver(chunk: Chunk): void {
     assert(chunk.retired, 'An open chunk is not evictable')
-    assert(!chunk.evictable, 'A chunk is handed over once')
+    assert(!chunk.evictable, 'A chunk is marked evictable once')
     chunk.evictable = true
     this.#heldBytes -= chunk.bytes.length
     this.#evictable.push(chunk)
   }
 
-  /** Whether readers may pin `bytes` more; else they copy. */
+  /** Whether readers may pin `bytes` more. If not, they must copy. */
   mayPin(bytes: number): boolean {
     return this.#pinnedBytes + bytes <= this.capacityBytes * PINNED_SHARE_MAX
   }
 
-  /** Keeps a chunk's memory as it is until `unpin`. */
+  /** Protects a chunk's memory from reuse until `unpin`. */
   pin(chunk: Chunk): void {
     assert(chunk.owner !== null, 'Only a chunk in use is pinned')
     if (chunk.pins === 0) this.#pinnedBytes += chunk.bytes.length
     chunk.pins++
   }
 
-  /** Lets go of a pin; the last one on a chunk that was given back frees its memory. */
+  /** Releases a pin. The last unpin of a released chunk frees its memory. */
   unpin(chunk: Chunk): void {
-    assert(chunk.pins > 0, 'Only a pinned chunk is let go')
+    assert(chunk.pins > 0, 'Only a pinned chunk is unpinned')
     chunk.pins--
     if (chunk.pins > 0) return
     this.#pinnedBytes -= chunk.bytes.length
     if (chunk.owner === null) this.#reclaim(chunk)
   }
 
-  /** Gives a chunk back, forgetting what is unflushed. Pins keep its memory, not the chunk. */
+  /** Releases a chunk and discards its unflushed bytes. Pinned memory stays valid until `unpin`. */
   release(chunk: Chunk): void {
-    assert(chunk.owner !== null, 'A chunk is given back once')
+    assert(chunk.owner !== null, 'A chunk is released once')
     this.account(chunk.flushed - chunk.fill)
     chunk.owner = null
     if (!chunk.retired) this.#openChunks--
-    if (chunk.evictable) this.#gone++
+    if (chunk.evictable) this.#staleEntries++
     else this.#heldBytes -= chunk.bytes.length
     if (chunk.pins === 0) this.#reclaim(chunk)
   }
 
   #reclaim(chunk: Chunk): void {
     if (chunk.at < 0) {
-      this.#beyondBytes -= chunk.bytes.length
-      // The list of evictable chunks may still have this one.
+      this.#overflowBytes -= chunk.bytes.length
+      // Drop the buffer, because the evictable list may still reference the chunk.
       chunk.bytes = NO_BYTES
       return
     }
     this.#freeBytes += chunk.bytes.length
-    this.#giveBack(chunk.at, chunk.sizeClass)
+    this.#addFree(chunk.at, chunk.sizeClass)
   }
 
-  #make(bytes: Uint8Array, at: number, sizeClass: number, owner: ChunkOwner): Chunk {
+  #newChunk(bytes: Uint8Array, at: number, sizeClass: number, owner: ChunkOwner): Chunk {
     const chunk = new Chunk(bytes, at, sizeClass)
     chunk.owner = owner
     this.#heldBytes += bytes.length
@@ -243,7 +247,7 @@ export class Arena {
     return parent
   }
 
-  #giveBack(at: number, sizeClass: number): void {
+  #addFree(at: number, sizeClass: number): void {
     const free = must(this.#free[sizeClass], 'class')
     if (sizeClass < LARGEST) {
       const size = must(CHUNK_SIZES[sizeClass], 'class')
@@ -251,19 +255,19 @@ export class Arena {
       const siblings = [0, 1, 2, 3].map((i) => parent + i * size).filter((s) => s !== at)
       if (siblings.every((s) => free.has(s))) {
         for (const s of siblings) free.delete(s)
-        this.#giveBack(parent, sizeClass + 1)
+        this.#addFree(parent, sizeClass + 1)
         return
       }
     }
     free.add(at)
   }
 
-  /** Evicts the oldest chunks until one of them leaves its memory; false when none does. */
+  /** Evicts the oldest chunks until one frees memory. Returns false if none does. */
   #evictOldest(): boolean {
-    if (this.#gone > 1024 && this.#gone * 2 > this.#evictable.length) {
+    if (this.#staleEntries > 1024 && this.#staleEntries * 2 > this.#evictable.length) {
       this.#evictable = this.#evictable.filter((chunk) => chunk.owner !== null)
       this.#head = 0
-      this.#gone = 0
+      this.#staleEntries = 0
     }
     while (this.#head < this.#evictable.length) {
       const chunk = must(this.#evictable[this.#head++], 'evictable chunk')

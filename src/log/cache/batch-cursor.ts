@@ -1,6 +1,6 @@
-// Steps from batch to batch through the cached bytes of a segment, reading only headers. A header
-// may straddle two chunks; then it is copied to a scratch buffer first. It trusts what it reads:
-// cached bytes were validated when they arrived. One cursor is reused by all reads of a broker.
+// Iterates over the batch headers in a segment's cached bytes. A header that spans two chunks is
+// first copied to a scratch buffer. The cursor validates nothing, because cached batches were
+// validated on arrival. All reads of a broker share one cursor.
 import { assert } from '../../base/assert.ts'
 import type { Chunk } from './arena.ts'
 import {
@@ -11,20 +11,20 @@ import {
 } from '../segment/batch-view.ts'
 import type { SegmentBytes } from './segment-bytes.ts'
 
-/** Position, size and offsets of one batch after another. */
+/** Exposes the position, size and offsets of the current batch. */
 export class BatchCursor {
   #bytes: SegmentBytes | null = null
   #chunk: Chunk | null = null
   readonly #scratch = new Uint8Array(BATCH_HEADER_BYTES)
-  /** Position of the batch in its segment; the segment's length when there is none. */
+  /** Position of the batch in its segment, or the segment's length after the last batch. */
   position = 0
-  /** Bytes of the batch; 0 when there is none. */
+  /** Size of the batch in bytes, or 0 after the last batch. */
   length = 0
   baseOffset = 0
   /** Exclusive end of the batch's offsets. */
   endOffset = 0
 
-  /** Goes to the batch that begins at `position`; false when that is the end of the segment. */
+  /** Moves to the batch at `position`. Returns false at the end of the segment. */
   seek(bytes: SegmentBytes, position: number): boolean {
     this.#bytes = bytes
     this.#chunk = null
@@ -32,13 +32,13 @@ export class BatchCursor {
     return this.#load()
   }
 
-  /** Goes to the next batch; false at the end of the segment. */
+  /** Moves to the next batch. Returns false at the end of the segment. */
   next(): boolean {
     this.position += this.length
     return this.#load()
   }
 
-  /** Forgets the segment, so that a closed one is not kept alive. */
+  /** Drops the reference to the segment, so that it can be garbage collected. */
   clear(): void {
     this.#bytes = null
     this.#chunk = null

@@ -1,8 +1,9 @@
-// Reads batches from segment files by direct I/O, verified by CRC before anybody sees them, in
-// windows of page-aligned memory from a budget of its own, so that a backfill never pushes the hot
-// tail out of the write cache. A reader that goes on finds its next window already being read. How
-// many read at once is bounded, and so is how many windows may wait to be sent: beyond it answers
-// are copies, so that readers who never take theirs hold no windows.
+// Reads batches from segment files with direct I/O and verifies their CRCs before returning them.
+// Reads use page-aligned windows from a separate memory budget, so a backfill never evicts the hot
+// tail from the write cache. The next window is prefetched for sequential readers.
+//
+// Both concurrent reads and windows pinned by unsent responses are bounded. Above the second bound
+// responses are copied, so that stalled consumers cannot hold all windows.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
@@ -21,12 +22,12 @@ import {
 import type { LogRead, ReadLimits } from './log-read.ts'
 import type { Segment } from '../segment/segment.ts'
 
-/** Bytes read at once. */
+/** Size of one read. */
 const WINDOW_BYTES = MiB
-/** Reads that may wait for their turn: more than a broker has connections. */
+/** Maximum number of queued reads. It exceeds the number of connections of a broker. */
 const WAITING_MAX = 100_000
 
-/** A read that also tells where in the file it ended. */
+/** A read result with the file position at which the read ended. */
 export interface DiskRead extends LogRead {
   readonly endPosition: number
 }
@@ -39,38 +40,38 @@ interface Window {
   filled: number
   ready: Promise<void>
   pins: number
-  /** Not from the budget: dropped after use. */
-  readonly loose: boolean
+  /** Whether the window is allocated outside the budget and dropped after use. */
+  readonly oversized: boolean
   usedAt: number
 }
 
-/** The disk lane of one broker. */
+/** Serves the reads that miss the write cache. */
 export class DiskReader {
   readonly #crypto: Crypto
   readonly #budget: number
   readonly #windows = new Map<string, Window>()
   readonly #idle: Uint8Array[] = []
-  readonly #lane: Semaphore
+  readonly #readSlots: Semaphore
   #allocated = 0
-  /** Answers that hold a window. */
-  #lent = 0
+  /** Number of responses that pin a window. */
+  #pinnedResponses = 0
   #uses = 0
   /** Bytes read from files, for metrics. */
   bytesRead = 0
 
-  /** `budgetBytes` of memory for windows; at least four. */
+  /** `budgetBytes` is the memory for windows. The minimum is four windows. */
   constructor(crypto: Crypto, budgetBytes: number) {
     this.#crypto = crypto
     this.#budget = Math.max(4, Math.floor(budgetBytes / WINDOW_BYTES))
-    this.#lane = new Semaphore({ unitsMax: this.#budget >> 1, waitersMax: WAITING_MAX })
+    this.#readSlots = new Semaphore({ unitsMax: this.#budget >> 1, waitersMax: WAITING_MAX })
   }
 
   /**
-   * Whole batches of `segment` from the one that contains `from`; `position` is a batch boundary
-   * at or before it. Throws `corrupt` when a batch fails its CRC.
+   * Reads whole batches of `segment`, starting with the batch that contains `from`. `position` is a
+   * batch boundary at or before that batch. Throws `corrupt` if a batch fails its CRC.
    */
   read(segment: Segment, position: number, from: Offset, limits: ReadLimits): Promise<DiskRead> {
-    return this.#lane.with(1, () => this.#read(segment, position, from, limits))
+    return this.#readSlots.with(1, () => this.#read(segment, position, from, limits))
   }
 
   async #read(
@@ -87,7 +88,7 @@ export class DiskReader {
       let at = next - window.from
       let span: number
       try {
-        // Step over batches below the one asked for.
+        // Skip batches below the requested offset.
         span = this.#check(segment, window, at)
         while (span > 0 && endOf(window.memory, at) <= from) {
           at += span
@@ -102,12 +103,12 @@ export class DiskReader {
       next = window.from + at
       this.#unpin(window)
       if (next - span > limit || next >= limit) {
-        // What is asked for, or its end, is only in memory: have it written, then read it.
+        // At least part of the batch is only in memory. Flush it, then read it.
         if (next >= segment.dataLength) return emptyAt(from, next)
         await segment.bytes.flush()
         limit = segment.readableFromFile
       }
-      // A batch that straddles the window's end is read from its own start, a large one whole.
+      // Reread a batch that crosses the window's end from its start, in a window that fits it.
       size = Math.max(WINDOW_BYTES, alignUp(DIRECT_ALIGNMENT - span, DIRECT_ALIGNMENT))
       this.forget(segment.readKey, alignDown(next, DIRECT_ALIGNMENT))
       if (before.next === next && before.size >= size && before.limit === limit) {
@@ -128,10 +129,10 @@ export class DiskReader {
     let nextOffset = from
     for (;;) {
       const span = this.#spanOf(segment, window, end)
-      // What is damaged is refused when it is asked for; what stands before it is served.
+      // Serve the batches before a corrupt one. The read that starts at it gets the error.
       if (!(span > 0) || baseOffsetOf(window.memory, end) >= limits.end) break
-      const tooMuch = end + span - start > limits.maxBytes
-      if (tooMuch && !(end === start && limits.atLeastOne)) break
+      const exceedsLimit = end + span - start > limits.maxBytes
+      if (exceedsLimit && !(end === start && limits.atLeastOne)) break
       nextOffset = offset(endOf(window.memory, end))
       end += span
     }
@@ -143,14 +144,14 @@ export class DiskReader {
     if (endPosition < limit) this.#prefetch(segment, endPosition, limit)
     const bytes = end - start
     const view = window.memory.subarray(start, end)
-    if (this.#lent >= this.#budget >> 2 && !window.loose) {
+    if (this.#pinnedResponses >= this.#budget >> 2 && !window.oversized) {
       const copy = Uint8Array.from(view)
       this.#unpin(window)
       return { parts: [copy], bytes, nextOffset, endPosition, release: () => undefined }
     }
-    this.#lent++
+    this.#pinnedResponses++
     const release = (): void => {
-      this.#lent--
+      this.#pinnedResponses--
       this.#unpin(window)
     }
     return { parts: [view], bytes, nextOffset, endPosition, release }
@@ -164,8 +165,8 @@ export class DiskReader {
   }
 
   /**
-   * Length of the valid batch at `at`; 0 at the window's end; minus its length when cut short; NaN
-   * when it is damaged.
+   * Returns the length of the valid batch at `at`. Returns 0 at the window's end, the negated
+   * length if the batch is incomplete, and NaN if it is corrupt.
    */
   #spanOf(segment: Segment, window: Window, at: number): number {
     if (at + BATCH_HEADER_BYTES > window.filled)
@@ -204,7 +205,7 @@ export class DiskReader {
     const from = alignDown(position, DIRECT_ALIGNMENT)
     const window = this.#windows.get(`${segment.readKey}:${from}`)
     if (window === undefined || window.memory.length < size) return null
-    // The file has grown since: what the window lacks is now there.
+    // The window is stale because the file has grown since it was read.
     if (window.filled > 0 && window.filled < window.memory.length && from + window.filled < limit) {
       this.#drop(window)
       return null
@@ -222,8 +223,8 @@ export class DiskReader {
 
   #start(segment: Segment, position: number, size: number, limit: number): Window {
     const from = alignDown(position, DIRECT_ALIGNMENT)
-    const loose = size > WINDOW_BYTES
-    const memory = loose ? pageAlignedMemory(alignUp(size, 65536)) : this.#memory()
+    const oversized = size > WINDOW_BYTES
+    const memory = oversized ? pageAlignedMemory(alignUp(size, 65536)) : this.#memory()
     const key = `${segment.readKey}:${from}`
     const window: Window = {
       key,
@@ -232,14 +233,14 @@ export class DiskReader {
       filled: 0,
       ready: Promise.resolve(),
       pins: 0,
-      loose,
+      oversized,
       usedAt: ++this.#uses,
     }
-    if (!loose) this.#windows.set(key, window)
+    if (!oversized) this.#windows.set(key, window)
     window.ready = (async (): Promise<void> => {
-      const got = await segment.bytes.read(from, memory)
-      window.filled = Math.min(got, limit - from)
-      this.bytesRead += got
+      const bytesRead = await segment.bytes.read(from, memory)
+      window.filled = Math.min(bytesRead, limit - from)
+      this.bytesRead += bytesRead
       assert(window.filled >= 0, 'A window begins inside the readable bytes')
     })()
     return window
@@ -251,7 +252,7 @@ export class DiskReader {
     if (this.#allocated >= this.#budget && this.#evictOne()) {
       return must(this.#idle.pop(), 'An evicted window leaves its memory')
     }
-    // Above the budget by the reads of the lane at most: few windows are held by answers.
+    // Responses pin few windows, so only the concurrent reads can exceed the budget.
     this.#allocated++
     return pageAlignedMemory(WINDOW_BYTES)
   }
@@ -269,14 +270,14 @@ export class DiskReader {
   }
 
   #unpin(window: Window): void {
-    assert(window.pins > 0, 'Only a pinned window is let go')
+    assert(window.pins > 0, 'Only a pinned window is unpinned')
     window.pins--
-    if (this.#windows.get(window.key) !== window && window.pins === 0 && !window.loose) {
-      this.#giveBack(window.memory)
+    if (this.#windows.get(window.key) !== window && window.pins === 0 && !window.oversized) {
+      this.#recycle(window.memory)
     }
   }
 
-  /** Forgets the window of a file that begins at `from`, or all of them when it is going away. */
+  /** Drops the file's window that starts at `from`, or all its windows if `from` is omitted. */
   forget(readKey: string, from?: number): void {
     if (from !== undefined) {
       const window = this.#windows.get(`${readKey}:${from}`)
@@ -292,10 +293,10 @@ export class DiskReader {
     if (this.#windows.get(window.key) !== window) return
     this.#windows.delete(window.key)
     if (window.pins === 0)
-      void window.ready.catch(() => undefined).then(() => this.#giveBack(window.memory))
+      void window.ready.catch(() => undefined).then(() => this.#recycle(window.memory))
   }
 
-  #giveBack(memory: Uint8Array): void {
+  #recycle(memory: Uint8Array): void {
     if (this.#allocated > this.#budget) this.#allocated--
     else this.#idle.push(memory)
   }

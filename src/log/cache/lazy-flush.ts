@@ -1,21 +1,22 @@
-// When the appends of `memory` topics reach their segment files: `flush.ms` after the first that
-// has not, or with `flush.bytes` of them, whichever is first.
+// Schedules segment writes for `memory` topics, which bypass the journal. A log is flushed
+// `flush.ms` after its first unflushed append or at `flush.bytes` of unflushed data, whichever
+// comes first.
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { DirtyLog } from '../store/log-host.ts'
 
-/** The flushes that are due. */
+/** Keeps one flush timer per log. */
 export class LazyFlush {
   readonly #clock: Clock
   readonly #background: (name: string, work: Promise<void>) => void
   readonly #timers = new Map<DirtyLog, Cancel>()
 
-  /** `background` watches over a flush. */
+  /** `background` supervises each flush. */
   constructor(clock: Clock, background: (name: string, work: Promise<void>) => void) {
     this.#clock = clock
     this.#background = background
   }
 
-  /** `log` has bytes that only memory holds. */
+  /** Flushes `log` or starts its timer. Call after an append. */
   appended(log: DirtyLog): void {
     if (log.unflushedBytes >= log.settings.flushBytes) {
       this.forget(log)
@@ -30,13 +31,13 @@ export class LazyFlush {
     this.#timers.set(log, cancel)
   }
 
-  /** `log` is flushed by someone else, or is going away. */
+  /** Cancels the timer of a log that is being flushed or removed. */
   forget(log: DirtyLog): void {
     this.#timers.get(log)?.()
     this.#timers.delete(log)
   }
 
-  /** Flushes nothing more by itself. */
+  /** Cancels all timers. */
   stop(): void {
     for (const cancel of this.#timers.values()) cancel()
     this.#timers.clear()

@@ -1,55 +1,54 @@
-// How many segment files a log holds open at the same time. Whoever needs a file takes a place;
-// when there is none, the file that was used longest ago gives up its own, and opens again when it
-// is next used. A file in use never does: then the next one waits. So partitions may be many times
-// as many as file descriptors.
+// Limits the number of open segment files, so that partitions can far outnumber file descriptors.
+// Each open file occupies a slot. When no slot is free, the least recently used idle file is
+// closed, and it reopens on its next use. If all files are in use, the caller waits.
 //
-// Nobody takes a second place while holding one, or all could wait for each other.
+// A caller must not acquire a second slot while holding one, because that could deadlock.
 import { assert } from '../../base/assert.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 
 /**
- * Files opened at the same time: one of so many places each, because making a directory durable
- * takes another descriptor. Fewer would make partitions that are new at the same moment wait for a
- * directory's sync in turns; the file system does many of them in one.
+ * One concurrent open is allowed per this many slots, because syncing a directory needs an extra
+ * descriptor. Less concurrency would serialize the directory syncs of new partitions, which the
+ * file system can otherwise batch.
  */
-const PLACES_PER_OPENING = 8
+const SLOTS_PER_OPENING = 8
 const OPENINGS_MIN = 16
 const OPENINGS_MAX = 1024
 
-/** A file that may be closed while nobody uses it. */
+/** A file whose handle may be closed while it is idle. */
 export interface RestingFile {
-  /** Closes it, durably if that matters; it opens again when it is used. Never throws. */
+  /** Closes the handle, syncing first if needed. The file reopens on use. Never throws. */
   rest(): Promise<void>
 }
 
 /** The open segment files of one broker. */
 export class OpenFiles {
   readonly #filesMax: number
-  /** Open and not in use, the one used longest ago first. */
-  readonly #resting = new Set<RestingFile>()
+  /** Open idle files, least recently used first. */
+  readonly #idle = new Set<RestingFile>()
   readonly #openings: Semaphore
   readonly #waiting: (() => void)[] = []
-  #taken = 0
-  /** Files that are giving up their place. */
+  #slotsUsed = 0
+  /** Number of evictions in flight. */
   #closing = 0
 
   constructor(filesMax: number) {
-    assert(filesMax >= 1, 'A log has a file open')
+    assert(filesMax >= 1, 'The open file limit is at least 1')
     this.#filesMax = filesMax
-    const wanted = Math.floor(filesMax / PLACES_PER_OPENING)
+    const wanted = Math.floor(filesMax / SLOTS_PER_OPENING)
     const unitsMax = Math.min(Math.max(wanted, OPENINGS_MIN), OPENINGS_MAX)
     this.#openings = new Semaphore({ unitsMax, waitersMax: Infinity })
   }
 
   /** Files that are open, or being opened. */
   get count(): number {
-    return this.#taken
+    return this.#slotsUsed
   }
 
-  /** Opens a file that stays open; its owner tells `used`, `unused` and in the end `closed`. */
+  /** Opens a long-lived file. Its owner must call `used`, `unused` and finally `closed`. */
   async open(open: () => Promise<DiskFile>): Promise<DiskFile> {
-    await this.#take()
+    await this.#acquireSlot()
     try {
       return await this.#openings.with(1, open)
     } catch (error) {
@@ -68,45 +67,45 @@ export class OpenFiles {
     }
   }
 
-  /** An open file is in use: it keeps its place. */
+  /** Marks a file as in use, which protects it from eviction. */
   used(file: RestingFile): void {
-    this.#resting.delete(file)
+    this.#idle.delete(file)
   }
 
-  /** Nobody uses an open file at the moment. */
+  /** Marks a file as idle, which makes it evictable. */
   unused(file: RestingFile): void {
-    this.#resting.add(file)
+    this.#idle.add(file)
     if (this.#waiting.length > this.#closing) this.#closeOldest()
   }
 
-  /** The process is short of file descriptors: closes half of what rests. */
+  /** Closes half of the idle files. Call when the process runs short of file descriptors. */
   relieve(): void {
-    for (let count = Math.ceil(this.#resting.size / 2); count > 0; count--) this.#closeOldest()
+    for (let count = Math.ceil(this.#idle.size / 2); count > 0; count--) this.#closeOldest()
   }
 
-  /** A file was closed: its place is free. */
+  /** Releases the slot of a closed file. */
   closed(): void {
-    assert(this.#taken > 0, 'Only a file that was open is closed')
+    assert(this.#slotsUsed > 0, 'Only a file that was open is closed')
     const next = this.#waiting.shift()
-    if (next === undefined) this.#taken--
+    if (next === undefined) this.#slotsUsed--
     else next()
   }
 
-  async #take(): Promise<void> {
-    if (this.#taken < this.#filesMax) {
-      this.#taken++
+  async #acquireSlot(): Promise<void> {
+    if (this.#slotsUsed < this.#filesMax) {
+      this.#slotsUsed++
       return
     }
-    // Whoever closes hands its place on.
-    const place = new Promise<void>((resolve) => this.#waiting.push(resolve))
+    // `closed` passes its slot directly to the first waiter.
+    const slot = new Promise<void>((resolve) => this.#waiting.push(resolve))
     this.#closeOldest()
-    await place
+    await slot
   }
 
   #closeOldest(): void {
-    const [oldest] = this.#resting
+    const [oldest] = this.#idle
     if (oldest === undefined) return
-    this.#resting.delete(oldest)
+    this.#idle.delete(oldest)
     this.#closing++
     void oldest.rest().then(() => {
       this.#closing--

@@ -1,10 +1,12 @@
-// The bytes of one segment: a file, and before it the chunks of the write cache that hold its
-// newest part. Appends copy into chunks; full chunks go to the file behind the acknowledgement in
-// single large direct writes; chunks stay as the hot tail until the arena wants them back. A
-// partial last block is written from a copy, padded with zeros, and rewritten later. Nothing is
-// written beyond `flushableTo`: the log behind the journal allows what the journal already has, so
-// that a hole in the file is either in the journal or true damage. It knows nothing of batches or
-// recovery.
+// The bytes of one segment: a file, plus the write cache chunks that hold its newest part. This
+// layer is unaware of batches and recovery.
+//
+// Appends are copied into chunks. After the acknowledgement, each full chunk is flushed in one
+// direct write. Chunks then serve tail reads until the arena evicts them. A partial last block is
+// written from a zero-padded copy and rewritten later.
+//
+// Writes never pass `#flushableTo`, which a journaled log advances only over journaled data. A hole
+// in the file is therefore either recoverable from the journal or real corruption.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { KiB, alignDown } from '../../base/units.ts'
@@ -14,21 +16,21 @@ import { SegmentFile } from '../segment/segment-file.ts'
 import type { SmallWrites } from './small-writes.ts'
 import type { SegmentFileHost, SegmentPlace } from '../segment/segment-file.ts'
 
-/** Writes of one segment that run at the same time. */
+/** Maximum number of concurrent writes per segment. */
 const WRITES_IN_FLIGHT_MAX = 4
 
-/** Writes up to this size wait for their turn among those of all segments. */
+/** Writes up to this size go through the SmallWrites queue that all segments share. */
 const SMALL_BYTES = 16 * KiB
 
-/** What the bytes of a segment need from the log they belong to. */
+/** The services that SegmentBytes needs from the log store. */
 export interface SegmentHost extends SegmentFileHost {
   readonly arena: Arena
   readonly smallWrites: SmallWrites
-  /** Size class that the segment's next chunk should have, for an append with `bytes` left. */
+  /** Chooses the size class of the next chunk, for an append with `bytes` left to copy. */
   chunkClass(segment: SegmentBytes, bytes: number): number
-  /** A write of segment bytes failed; `full` failures are retried by `retryWrites`. */
+  /** Called when a write fails. The host retries transient failures with `retryWrites`. */
   onWriteFailure(segment: SegmentBytes, error: unknown): void
-  /** Unflushed bytes have become fewer. */
+  /** Called after a write has completed. */
   onFlushed(): void
 }
 
@@ -43,23 +45,23 @@ export class SegmentBytes implements ChunkOwner {
   synced: number
   /** Chunks in ascending, gapless order; the last one ends at `length` when there are any. */
   readonly chunks: Chunk[] = []
-  /** Bytes appended since the segment was opened in this process; steers chunk sizes. */
+  /** Bytes appended since this process opened the segment. Determines the chunk size. */
   appended = 0
   readonly #file: SegmentFile
   #inFlight = 0
   #flushableTo = Infinity
   /** How many of the oldest chunks the arena may evict. */
-  #handed = 0
+  #evictableCount = 0
   #forcedTo = 0
   #failure: unknown = undefined
   #closed = false
   #waiters: { readonly to: number; readonly done: (error?: unknown) => void }[] = []
   /** The bytes of the last partial block when no chunk holds them. */
-  #stub: Uint8Array | null
+  #partialBlock: Uint8Array | null
 
   constructor(
     host: SegmentHost,
-    place: SegmentPlace,
+    location: SegmentPlace,
     state: {
       readonly length: number
       readonly synced: number
@@ -69,12 +71,12 @@ export class SegmentBytes implements ChunkOwner {
   ) {
     assert(state.synced <= state.length, 'No more is durable than was appended')
     this.host = host
-    this.directory = place.directory
-    this.path = place.path
+    this.directory = location.directory
+    this.path = location.path
     this.length = state.length
     this.synced = state.synced
-    this.#file = new SegmentFile(host, place, state.exists, (error) => this.#fail(error))
-    this.#stub = state.stub
+    this.#file = new SegmentFile(host, location, state.exists, (error) => this.#fail(error))
+    this.#partialBlock = state.stub
   }
 
   /** Position of the first byte that is in memory; `length` when none is. */
@@ -82,7 +84,7 @@ export class SegmentBytes implements ChunkOwner {
     return this.chunks[0]?.position ?? this.length
   }
 
-  /** Exclusive end of the bytes that the file has been given, whether durable or not. */
+  /** Exclusive end of the bytes written to the file. They are not necessarily synced. */
   get flushed(): number {
     for (const chunk of this.chunks) {
       if (chunk.flushed < chunk.fill) return chunk.position + chunk.flushed
@@ -90,12 +92,12 @@ export class SegmentBytes implements ChunkOwner {
     return this.length
   }
 
-  /** Why writing failed, or undefined. */
+  /** The current write error, or undefined. */
   get failure(): unknown {
     return this.#failure
   }
 
-  /** Copies `bytes` to the end. */
+  /** Appends a copy of `bytes`. */
   append(bytes: Uint8Array): void {
     let from = 0
     const added: Chunk[] = []
@@ -114,7 +116,7 @@ export class SegmentBytes implements ChunkOwner {
         chunk.position = this.length - chunk.fill
         assert(chunk.position % DIRECT_ALIGNMENT === 0, 'Chunks begin on a block')
         this.chunks.push(chunk)
-        this.#stub = null
+        this.#partialBlock = null
       }
       const count = Math.min(chunk.room, bytes.length - from)
       const part = count === bytes.length ? bytes : bytes.subarray(from, from + count)
@@ -126,14 +128,14 @@ export class SegmentBytes implements ChunkOwner {
     }
     this.appended += bytes.length
     this.host.arena.account(bytes.length)
-    if (chunk !== undefined && (chunk.retired || nextAdded > 0)) this.#pump()
+    if (chunk !== undefined && (chunk.retired || nextAdded > 0)) this.#issueWrites()
   }
 
   #newChunk(first: boolean, bytes: number): Chunk {
     const { arena } = this.host
     const sizeClass = this.host.chunkClass(this, bytes)
     const chunk = arena.take(sizeClass, this) ?? arena.takeBeyond(sizeClass, this)
-    const stub = first ? this.#stub : null
+    const stub = first ? this.#partialBlock : null
     if (stub !== null) {
       chunk.bytes.set(stub)
       chunk.fill = chunk.flushed = chunk.issued = stub.length
@@ -141,17 +143,17 @@ export class SegmentBytes implements ChunkOwner {
     return chunk
   }
 
-  /** No more bytes follow: the last chunk becomes evictable once it is flushed. */
+  /** Ends appending. The last chunk becomes evictable once it is flushed. */
   finish(): void {
     const last = this.chunks.at(-1)
     if (last !== undefined && !last.retired) {
       this.host.arena.retire(last)
-      this.#handOver()
+      this.#markEvictable()
     }
-    this.#pump()
+    this.#issueWrites()
   }
 
-  /** Resolves when all bytes appended so far were given to the file. */
+  /** Resolves when all bytes appended so far are written to the file. */
   flush(): Promise<void> {
     const to = this.length
     this.#forcedTo = Math.max(this.#forcedTo, to)
@@ -164,11 +166,11 @@ export class SegmentBytes implements ChunkOwner {
           )
       }
       if (this.#failure !== undefined) done(this.#failure)
-      else if (this.#closed) done(closed(this.path))
+      else if (this.#closed) done(closedError(this.path))
       else if (this.flushed >= to) resolve()
       else {
         this.#waiters.push({ to, done })
-        this.#pump()
+        this.#issueWrites()
       }
     })
   }
@@ -182,19 +184,19 @@ export class SegmentBytes implements ChunkOwner {
     this.synced = Math.max(this.synced, to)
   }
 
-  /** Nothing at or behind `to` is written to the file until `allow` says so. */
+  /** Blocks writes at or after position `to` until `allow` raises the limit. */
   restrict(to: number): void {
     this.#flushableTo = to
   }
 
-  /** Bytes below `to` may be written to the file. */
+  /** Allows writes below position `to`. */
   allow(to: number): void {
     if (to <= this.#flushableTo) return
     this.#flushableTo = to
-    this.#pump()
+    this.#issueWrites()
   }
 
-  /** Reads from the file as many bytes as it has; throws `closed` when the segment is gone. */
+  /** Reads from the file and returns the byte count. Throws `closed` if the segment is closed. */
   read(at: number, into: Uint8Array): Promise<number> {
     return this.#file.read(at, into)
   }
@@ -204,7 +206,7 @@ export class SegmentBytes implements ChunkOwner {
     return this.#file.hold()
   }
 
-  /** The file as something to read, for whoever knows its size: a sealed segment's sections. */
+  /** Returns a read-only view of the file, of known `size`, for reading trailer sections. */
   source(size: number): {
     readonly path: string
     readonly direct: boolean
@@ -219,21 +221,21 @@ export class SegmentBytes implements ChunkOwner {
     }
   }
 
-  /** Closes the handle of a file that nobody has used since the last call. */
+  /** Closes the file handle if it was not used since the previous call. */
   closeIdleFile(): Promise<void> {
     return this.#file.closeIdle()
   }
 
-  /** Tries again what failed for want of room. */
+  /** Retries writes after a transient failure. */
   retryWrites(): void {
     if (this.#failure === undefined) return
     this.#failure = undefined
-    this.#pump()
+    this.#issueWrites()
   }
 
   /**
-   * Adds views of bytes [from, to), which must be in memory, to `parts`. With `pinned` each chunk
-   * is kept until `unpin`; without, the views are valid until the caller's turn ends.
+   * Adds views of the cached bytes [from, to) to `parts`. If `pinned` is given, the chunks are
+   * pinned until `unpin`. Otherwise the views are valid until the end of the turn.
    */
   views(from: number, to: number, parts: Uint8Array[], pinned: Chunk[] | null): void {
     assert(from >= this.cachedFrom, 'Only cached bytes are viewed')
@@ -270,7 +272,7 @@ export class SegmentBytes implements ChunkOwner {
     }
   }
 
-  /** The bytes from `at` to the end: from memory, and from the file what was evicted. */
+  /** Copies the bytes from `at` to the end. Evicted bytes are read from the file. */
   async copyFrom(at: number): Promise<Uint8Array> {
     const into = new Uint8Array(this.length - at)
     const cached = Math.max(at, this.cachedFrom)
@@ -279,13 +281,13 @@ export class SegmentBytes implements ChunkOwner {
     const from = alignDown(at, DIRECT_ALIGNMENT)
     const size = alignDown(cached - from + DIRECT_ALIGNMENT - 1, DIRECT_ALIGNMENT)
     const memory = pageAlignedPiece(size)
-    const got = await this.read(from, memory)
-    assert(got >= cached - from, 'What was evicted is in the file')
+    const bytesRead = await this.read(from, memory)
+    assert(bytesRead >= cached - from, 'Evicted bytes are in the file')
     into.set(memory.subarray(at - from, cached - from))
     return into
   }
 
-  /** Lets go of chunks that `views` pinned, also after `close`. */
+  /** Unpins chunks that `views` pinned. May be called after `close`. */
   unpin(pinned: readonly Chunk[]): void {
     for (const chunk of pinned) this.host.arena.unpin(chunk)
   }
@@ -302,26 +304,26 @@ export class SegmentBytes implements ChunkOwner {
     return low
   }
 
-  /** The arena has taken the oldest chunk back. */
+  /** Called by the arena after it has evicted the oldest chunk. */
   evict(chunk: Chunk): void {
     assert(this.chunks[0] === chunk, 'Chunks of a segment are evicted oldest first')
     this.chunks.shift()
-    this.#handed--
+    this.#evictableCount--
   }
 
-  /** Tells the arena which chunks it may take, oldest first. */
-  #handOver(): void {
+  /** Marks retired, flushed chunks as evictable, oldest first. */
+  #markEvictable(): void {
     for (;;) {
-      const chunk = this.chunks[this.#handed]
+      const chunk = this.chunks[this.#evictableCount]
       if (chunk === undefined || !chunk.retired || chunk.flushed < chunk.fill) return
-      this.#handed++
+      this.#evictableCount++
       this.host.arena.handOver(chunk)
     }
   }
 
   /**
-   * Lets go of all chunks when everything is flushed and unpinned, keeping only the last partial
-   * block: for partitions that went quiet. Returns whether it did.
+   * Releases all chunks of an idle partition and keeps a copy of the last partial block. Returns
+   * false and does nothing if there is no open chunk or some data is unflushed.
    */
   shrink(): boolean {
     const last = this.chunks.at(-1)
@@ -330,25 +332,26 @@ export class SegmentBytes implements ChunkOwner {
       if (chunk.flushed < chunk.fill || chunk.issued > chunk.flushed) return false
     }
     const from = alignDown(last.fill, DIRECT_ALIGNMENT)
-    this.#stub = from === last.fill ? null : Uint8Array.from(last.bytes.subarray(from, last.fill))
+    this.#partialBlock =
+      from === last.fill ? null : Uint8Array.from(last.bytes.subarray(from, last.fill))
     for (const chunk of this.chunks) this.host.arena.release(chunk)
     this.chunks.length = 0
-    this.#handed = 0
+    this.#evictableCount = 0
     return true
   }
 
-  /** Gives back all memory and closes the file; unflushed bytes are forgotten, waiters told. */
+  /** Closes the file and releases all memory. Discards unflushed bytes and rejects waiters. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
-    this.#tellWaiters(closed(this.path))
+    this.#rejectWaiters(closedError(this.path))
     await this.#file.close()
     for (const chunk of this.chunks) this.host.arena.release(chunk)
     this.chunks.length = 0
-    this.#handed = 0
+    this.#evictableCount = 0
   }
 
-  #pump(): void {
+  #issueWrites(): void {
     if (this.#failure !== undefined || this.#closed) return
     for (const chunk of this.chunks) {
       if (this.#inFlight >= WRITES_IN_FLIGHT_MAX) return
@@ -364,42 +367,42 @@ export class SegmentBytes implements ChunkOwner {
     const from = alignDown(chunk.issued, DIRECT_ALIGNMENT)
     chunk.issued = target
     this.#inFlight++
-    // Opening a file takes longer than a write, and many are opened at the same time.
+    // Bypass the queue if the file is closed. Opens are slow and should run concurrently.
     if (target - from > SMALL_BYTES || !this.#file.isOpen) void this.#writeNow(chunk, from, target)
     else this.host.smallWrites.add(() => this.#writeNow(chunk, from, target))
   }
 
   async #writeNow(chunk: Chunk, from: number, target: number): Promise<void> {
-    // Closed while it waited: its chunks may have another owner.
+    // If the segment was closed while this write was queued, the memory may have been reused.
     if (this.#closed) return
     const { arena } = this.host
-    const whole = alignDown(target, DIRECT_ALIGNMENT)
+    const alignedEnd = alignDown(target, DIRECT_ALIGNMENT)
     const work: Promise<void>[] = []
-    if (whole > from) {
-      work.push(this.#file.write(chunk.position + from, chunk.bytes.subarray(from, whole)))
+    if (alignedEnd > from) {
+      work.push(this.#file.write(chunk.position + from, chunk.bytes.subarray(from, alignedEnd)))
     }
-    if (target > whole) {
-      // Appends go on in this block while it is written, so it goes from a copy.
+    if (target > alignedEnd) {
+      // Write from a copy, because appends may modify this block during the write.
       const block = arena.takeBlock()
-      block.fill(0).set(chunk.bytes.subarray(whole, target))
-      const give = (): void => arena.giveBlock(block)
-      work.push(this.#file.write(chunk.position + whole, block).finally(give))
+      block.fill(0).set(chunk.bytes.subarray(alignedEnd, target))
+      const release = (): void => arena.giveBlock(block)
+      work.push(this.#file.write(chunk.position + alignedEnd, block).finally(release))
     }
     const outcomes = await Promise.allSettled(work)
     this.#inFlight--
     const failed = outcomes.find((outcome) => outcome.status === 'rejected')
-    if (failed === undefined) this.#wrote(chunk, target)
+    if (failed === undefined) this.#onWritten(chunk, target)
     else {
       chunk.issued = chunk.flushed
       this.#fail(failed.reason)
     }
   }
 
-  #wrote(chunk: Chunk, target: number): void {
+  #onWritten(chunk: Chunk, target: number): void {
     if (this.#closed || chunk.owner !== this) return
     this.host.arena.account(chunk.flushed - target)
     chunk.flushed = target
-    this.#handOver()
+    this.#markEvictable()
     const flushed = this.flushed
     const waiting = this.#waiters
     this.#waiters = []
@@ -407,28 +410,28 @@ export class SegmentBytes implements ChunkOwner {
       if (waiter.to <= flushed) waiter.done()
       else this.#waiters.push(waiter)
     }
-    this.#pump()
+    this.#issueWrites()
     this.host.onFlushed()
   }
 
   #fail(error: unknown): void {
     if (this.#closed) return
     this.#failure = error
-    this.#tellWaiters(error)
+    this.#rejectWaiters(error)
     this.host.onWriteFailure(this, error)
   }
 
-  #tellWaiters(error: unknown): void {
+  #rejectWaiters(error: unknown): void {
     const waiting = this.#waiters
     this.#waiters = []
     for (const waiter of waiting) waiter.done(error)
   }
 }
 
-const closed = (path: string): OperatingError =>
+const closedError = (path: string): OperatingError =>
   new OperatingError('closed', `Cannot use ${path}: it is closed`)
 
-/** The chunk class that suits a partition which appended `bytes` lately. */
+/** Returns the chunk size class for a partition that recently appended `bytes`. */
 export function chunkClassFor(bytes: number): number {
   if (bytes >= 2048 * KiB) return 4
   if (bytes >= 256 * KiB) return 3

@@ -1,28 +1,28 @@
-// Small writes of segments, a few at a time. Partitions that are written evenly fill their chunks
-// at the same moment; ten thousand writes handed to the disk at once would keep the journal's sync,
-// and with it every producer, waiting behind them.
+// Limits the concurrency of small segment writes. Evenly loaded partitions fill their chunks at the
+// same moment. Ten thousand writes issued at once would delay the journal's sync, and with it every
+// producer.
 
 /**
- * The journal's sync waits behind at most so many small writes. With fewer, a thousand busy
- * partitions fill the cache faster than their chunks are written.
+ * The journal's sync queues behind at most this many small writes. With a lower limit, a thousand
+ * busy partitions fill the cache faster than it is flushed.
  */
-const AT_ONCE = 16
+const CONCURRENCY = 16
 
-/** A queue of writes that nobody waits for. */
+/** A queue of background writes. */
 export class SmallWrites {
-  readonly #atOnce: number
+  readonly #concurrency: number
   #running = 0
-  /** First come, first served; bounded by the chunks of the write cache. */
+  /** FIFO queue, bounded by the number of chunks in the write cache. */
   #waiting: (() => Promise<void>)[] = []
   #next = 0
 
-  constructor(atOnce: number = AT_ONCE) {
-    this.#atOnce = atOnce
+  constructor(concurrency: number = CONCURRENCY) {
+    this.#concurrency = concurrency
   }
 
-  /** Begins `write`, which never rejects, when its turn comes. */
+  /** Runs `write` when a slot is free. `write` must not reject. */
   add(write: () => Promise<void>): void {
-    if (this.#running < this.#atOnce) this.#begin(write)
+    if (this.#running < this.#concurrency) this.#begin(write)
     else this.#waiting.push(write)
   }
 

@@ -1,6 +1,6 @@
-// The new file of a group of segments while it is written: `<base>.cleaned` beside them, batches
-// from byte 0 on, then a trailer like that of any sealed segment. It is durable before it gets the
-// name of the first of them. What is left of one that was not finished is worth nothing.
+// Writes the compacted replacement for a group of segments to `<base>.cleaned`. The file has the
+// format of a sealed segment. It is synced before it is renamed over the group's first segment. An
+// unfinished file is always safe to delete.
 import { assert, must } from '../../base/assert.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
@@ -16,19 +16,19 @@ import { AbortedList } from '../state/aborted.ts'
 import { Lineage } from '../state/lineage.ts'
 import { PRODUCERS_MAX } from '../state/partition-state.ts'
 
-/** Bytes gathered before they are written. */
-const PIECE_BYTES: number = MiB / 2
+/** Size of the write buffer. */
+const BUFFER_BYTES: number = MiB / 2
 
-/** Ending of the names of files that are being written. */
+/** File name suffix until the rename. */
 const SUFFIX = '.cleaned'
 
-/** Whether a name in a partition's directory is that of a file that was never finished. */
+/** Whether `name` is the temporary file of an unfinished compaction. */
 export const isUnfinished = (name: string): boolean => /^\d{20}\.cleaned$/.test(name)
 
-/** A compacted segment in the making. One writer. */
+/** A compacted segment that is being written. Not safe for concurrent use. */
 export class CleanedFile {
   readonly path: string
-  /** The name that the file gets in the end. */
+  /** The final path of the file. */
   readonly target: string
   /** Bytes written so far. */
   bytesWritten = 0
@@ -37,10 +37,10 @@ export class CleanedFile {
   readonly #sources: readonly Segment[]
   readonly #builder: SegmentBuilder
   #file: DiskFile | null = null
-  #piece: Uint8Array = new Uint8Array(0)
+  #buffer: Uint8Array = new Uint8Array(0)
   #filled = 0
 
-  /** `sources` are the segments that it will replace: neighbours, oldest first, all sealed. */
+  /** `sources` are the adjacent sealed segments to replace, oldest first. */
   constructor(host: LogHost, identity: PartitionIdentity, sources: readonly Segment[]) {
     const { base } = must(sources[0], 'A group has a segment')
     this.#host = host
@@ -51,47 +51,45 @@ export class CleanedFile {
     this.path = this.target.replace(/\.seg$/, SUFFIX)
   }
 
-  /** Exclusive end of the offsets that the file stands for. */
+  /** Exclusive end of the offsets that the file covers. */
   get end(): Offset {
     return must(this.#sources.at(-1), 'A group has a segment').end
   }
 
-  /** Begins an empty file. */
+  /** Creates the empty file. */
   async begin(): Promise<void> {
     await this.#host.disk.remove(this.path)
     this.#file = await this.#host.disk.open(this.path, { mode: 'create' })
-    this.#piece = new Uint8Array(PIECE_BYTES)
+    this.#buffer = new Uint8Array(BUFFER_BYTES)
   }
 
   /** Adds one whole batch, which is copied. */
   async append(batch: Uint8Array): Promise<void> {
     this.#builder.append(batch, 0, batch.length)
-    if (this.#filled + batch.length > PIECE_BYTES) await this.#flush()
-    if (batch.length > PIECE_BYTES) return this.#write(Uint8Array.from(batch))
-    this.#piece.set(batch, this.#filled)
+    if (this.#filled + batch.length > BUFFER_BYTES) await this.#flush()
+    if (batch.length > BUFFER_BYTES) return this.#write(Uint8Array.from(batch))
+    this.#buffer.set(batch, this.#filled)
     this.#filled += batch.length
   }
 
   async #flush(): Promise<void> {
     if (this.#filled === 0) return
-    const piece = this.#piece.subarray(0, this.#filled)
+    const buffered = this.#buffer.subarray(0, this.#filled)
     this.#filled = 0
-    await this.#write(piece)
+    await this.#write(buffered)
   }
 
   async #write(bytes: Uint8Array): Promise<void> {
     const at = this.bytesWritten
     this.bytesWritten += bytes.length
-    await must(this.#file, 'A file that was begun').writeBehind(at, bytes)
+    await must(this.#file, 'The cleaned file is open').writeBehind(at, bytes)
   }
 
-  /**
-   * Seals the file and makes it durable. Returns the segment that it will be once it has its name.
-   */
+  /** Seals and syncs the file. The returned segment is readable after the rename to `target`. */
   async finish(cleanedTo: Offset): Promise<Segment> {
     await this.#flush()
     const dataLength = this.bytesWritten
-    const { aborted, lineage, maxEpoch } = await this.#inherited()
+    const { aborted, lineage, maxEpoch } = await this.#mergeTrailers()
     const last = must(must(this.#sources.at(-1), 'A last source').sealed, 'A sealed source')
     const limits = { producersMax: PRODUCERS_MAX, expirationMs: Number.MAX_SAFE_INTEGER }
     const { crypto } = this.#host
@@ -103,10 +101,10 @@ export class CleanedFile {
       compacted: { endOffset: this.end, cleanedTo, maxEpoch },
     })
     await this.#write(Uint8Array.from(trailer))
-    const file = must(this.#file, 'A file that was begun')
+    const file = must(this.#file, 'The cleaned file is open')
     await file.sync()
     await this.#close()
-    assert(this.#builder.dataLength === dataLength, 'The index follows the bytes')
+    assert(this.#builder.dataLength === dataLength, 'The index covers all written bytes')
     return this.#segment(trailer, aborted)
   }
 
@@ -130,8 +128,8 @@ export class CleanedFile {
     })
   }
 
-  /** What the trailers of the sources say together. */
-  async #inherited(): Promise<{
+  /** Merges the aborted transactions and leader epochs of the source segments. */
+  async #mergeTrailers(): Promise<{
     readonly aborted: AbortedList
     readonly lineage: Lineage
     readonly maxEpoch: LeaderEpoch
@@ -153,11 +151,11 @@ export class CleanedFile {
   async #close(): Promise<void> {
     const file = this.#file
     this.#file = null
-    this.#piece = new Uint8Array(0)
+    this.#buffer = new Uint8Array(0)
     await file?.close()
   }
 
-  /** Closes the file and removes it; nothing when it has its name already. */
+  /** Closes and deletes the temporary file. Has no effect after the rename. */
   async discard(): Promise<void> {
     await this.#close()
     await this.#host.disk.remove(this.path)

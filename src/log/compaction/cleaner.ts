@@ -1,7 +1,8 @@
-// One round over one partition, in steps that whoever runs it may pause between or end at: first
-// the newest offset of each dirty key is noted, as far as the map has room; then all segments below
-// that are written anew, neighbours together, and replaced one group after the other, oldest first.
-// A round that ends early leaves what it has replaced, which is as good as before and smaller.
+// Compacts one partition in two passes. The first maps each dirty key to its latest offset, until
+// the map is full. The second rewrites all segments below that point in groups of adjacent
+// segments, and replaces the groups oldest first.
+//
+// The caller may pause or abort between steps. After an abort, groups already replaced stay valid.
 import { OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
@@ -21,36 +22,36 @@ import type { CompactionPlan, CompactionSegment } from './plan.ts'
 import { holdsAll, replaceSegments } from './replace.ts'
 import { SegmentWalk, WINDOW_BYTES, WalkMemory } from './segment-walk.ts'
 
-/** What a round works with. */
+/** Dependencies of a Cleaner. */
 export interface CleanerTools extends RecordTools {
   readonly crypto: Crypto
 }
 
-/** How a round goes. */
+/** Parameters of one compaction round. */
 export interface CleanOptions {
-  /** Memory of the map of keys, in bytes. */
+  /** Maximum size of the offset map in bytes. */
   readonly mapBytesMax: number
-  /** Share of the map that may be filled. */
+  /** Maximum load factor of the offset map. */
   readonly mapLoadFactor: number
-  /** Time by which tombstones go, ms since 1970: never ahead of the wall clock. */
+  /** Trusted time for expiring tombstones, in ms since 1970. Never ahead of the wall clock. */
   readonly nowMs: number
-  /** Milliseconds since 1970, from which the horizon of new tombstones is counted. */
+  /** Wall-clock time in ms since 1970, from which new delete horizons are computed. */
   readonly wallMs: number
 }
 
-/** What a round has done so far. */
+/** The progress of a compaction round. */
 export interface CleanStats {
   bytesRead: number
   bytesWritten: number
   recordsRemoved: number
-  /** Bytes of batches of the segments that were replaced, and of those that replaced them. */
+  /** Data size of the replaced segments and of their replacements. */
   bytesBefore: number
   bytesAfter: number
-  /** Everything below is clean. */
+  /** Offsets below this are compacted. */
   cleanedTo: number
 }
 
-/** Before a round. */
+/** Returns zeroed statistics. */
 export const noStats = (): CleanStats => ({
   bytesRead: 0,
   bytesWritten: 0,
@@ -60,7 +61,7 @@ export const noStats = (): CleanStats => ({
   cleanedTo: 0,
 })
 
-/** How a segment looks to the plan. */
+/** Returns the segment metadata that the planner needs. */
 export const viewOf = (segment: Segment): CompactionSegment & { readonly segment: Segment } => ({
   segment,
   base: segment.base,
@@ -87,14 +88,14 @@ export class Cleaner {
   }
 
   /**
-   * The steps of the round; each reads and writes about WINDOW_BYTES, and whoever takes no more of
-   * them must `return` it, so that nothing is left behind. Throws `corrupt` or FormatError for
-   * damage and what else the disk says; the segments that were not replaced are as they were.
+   * Runs the round, yielding after about every WINDOW_BYTES read. To stop early, call `return` on
+   * the generator, which deletes the temporary file. Throws `corrupt` or FormatError on damage and
+   * propagates disk errors. Segments that were not yet replaced are unchanged.
    */
   async *steps(): AsyncGenerator<void, void, void> {
     const { end } = this.#plan
     const map = this.#newMap()
-    const mapEnd = yield* this.#fill(map)
+    const mapEnd = yield* this.#buildMap(map)
     const segments = this.#log.segments.filter(
       (segment) => segment.sealed !== null && segment.end <= end && segment.base < mapEnd,
     )
@@ -120,23 +121,23 @@ export class Cleaner {
     return new OffsetMap(this.#tools.crypto, { bytesMax, loadFactor, keysMax })
   }
 
-  /** Notes the keys of the dirty records; returns the exclusive end of those that had room. */
-  async *#fill(map: OffsetMap): AsyncGenerator<void, Offset, void> {
+  /** Adds the dirty keys to `map`. Returns the exclusive end of the offsets that fit. */
+  async *#buildMap(map: OffsetMap): AsyncGenerator<void, Offset, void> {
     const { firstDirty, end } = this.#plan
     let mapEnd = firstDirty
     for (const segment of [...this.#log.segments]) {
       if (segment.end <= firstDirty || segment.end > end || segment.sealed === null) continue
       const walk = this.#walk(segment)
-      let told = 0
+      let countedBytes = 0
       while (await walk.next()) {
-        const full = this.#note(walk.bytes, walk.at, map)
-        if (full !== null) return full
-        if (walk.bytesRead - told < WINDOW_BYTES) continue
-        this.stats.bytesRead += walk.bytesRead - told
-        told = walk.bytesRead
+        const overflowOffset = this.#mapBatch(walk.bytes, walk.at, map)
+        if (overflowOffset !== null) return overflowOffset
+        if (walk.bytesRead - countedBytes < WINDOW_BYTES) continue
+        this.stats.bytesRead += walk.bytesRead - countedBytes
+        countedBytes = walk.bytesRead
         yield
       }
-      this.stats.bytesRead += walk.bytesRead - told
+      this.stats.bytesRead += walk.bytesRead - countedBytes
       mapEnd = segment.end
       yield
     }
@@ -144,14 +145,14 @@ export class Cleaner {
   }
 
   #walk(segment: Segment): SegmentWalk {
-    // Retention may take what this round is reading.
+    // Retention may delete segments during the round.
     if (segment.removed)
       throw new OperatingError('closed', `Cannot read ${segment.path}: it is gone`)
     return new SegmentWalk(segment, this.#tools.crypto, this.#memory)
   }
 
-  /** Notes the keys of one batch; the offset of the first that had no room, or null. */
-  #note(bytes: Uint8Array, at: number, map: OffsetMap): Offset | null {
+  /** Adds the keys of one batch. Returns the first offset that did not fit, or null. */
+  #mapBatch(bytes: Uint8Array, at: number, map: OffsetMap): Offset | null {
     if (header.isControl(bytes, at) || header.isTransactional(bytes, at)) return null
     if (header.nextOffset(bytes, at) <= this.#plan.firstDirty) return null
     const { compression } = this.#tools
@@ -170,25 +171,25 @@ export class Cleaner {
   #rules(map: OffsetMap, mapEnd: Offset, roundEnd: Offset): KeepRules {
     const { nowMs, wallMs } = this.#options
     const retentionMs = this.#log.settings.compaction?.deleteRetentionMs ?? 0
-    const lastOfProducers = new Set<number>()
+    const producerEndOffsets = new Set<number>()
     for (const entry of this.#log.state.producers.parts.entries) {
-      if (entry.count > 0) lastOfProducers.add(entry.endOffsetAt(entry.count - 1))
+      if (entry.count > 0) producerEndOffsets.add(entry.endOffsetAt(entry.count - 1))
     }
     return {
       newest: map,
       mapEnd,
       nowMs,
       horizonMs: Math.min(wallMs + retentionMs, Number.MAX_SAFE_INTEGER),
-      // The last batch of the round stays, so that readers come to the end of the offsets.
+      // Keep the round's last batch, so that consumers can advance to its end offset.
       mustStay: (bytes, at) => {
         const end = header.nextOffset(bytes, at)
         if (end === roundEnd) return true
-        return header.producerId(bytes, at) >= 0 && lastOfProducers.has(end)
+        return header.producerId(bytes, at) >= 0 && producerEndOffsets.has(end)
       },
     }
   }
 
-  /** Writes one file for a group and replaces it; false when the log has let go of some of it. */
+  /** Rewrites and replaces one group. Returns false if a source is no longer in the log. */
   async *#rewrite(
     sources: readonly Segment[],
     rules: KeepRules,
@@ -203,32 +204,32 @@ export class Cleaner {
       await file.begin()
       for (const segment of sources) {
         const walk = this.#walk(segment)
-        let told = 0
+        let countedBytes = 0
         while (await walk.next()) {
           const { bytes, at, length } = walk
-          const left = filterBatch(bytes, at, length, rules, this.#tools)
-          removed += left.removed
-          if (left.bytes !== null) await file.append(left.bytes)
-          if (walk.bytesRead - told < WINDOW_BYTES) continue
-          stats.bytesRead += walk.bytesRead - told
-          told = walk.bytesRead
+          const filtered = filterBatch(bytes, at, length, rules, this.#tools)
+          removed += filtered.removed
+          if (filtered.bytes !== null) await file.append(filtered.bytes)
+          if (walk.bytesRead - countedBytes < WINDOW_BYTES) continue
+          stats.bytesRead += walk.bytesRead - countedBytes
+          countedBytes = walk.bytesRead
           yield
         }
-        stats.bytesRead += walk.bytesRead - told
+        stats.bytesRead += walk.bytesRead - countedBytes
         yield
       }
       const cleanedTo = offset(Math.min(rules.mapEnd, file.end))
-      const made = await file.finish(cleanedTo)
+      const replacement = await file.finish(cleanedTo)
       stats.bytesWritten += file.bytesWritten
       yield
-      isReplaced = await replaceSegments(this.#log, sources, file, made)
+      isReplaced = await replaceSegments(this.#log, sources, file, replacement)
       if (isReplaced) {
         stats.recordsRemoved += removed
-        stats.bytesAfter += made.dataLength
+        stats.bytesAfter += replacement.dataLength
         for (const { dataLength } of sources) stats.bytesBefore += dataLength
       }
     } finally {
-      // What could not be removed now is removed by the next opening.
+      // If this fails, the next open of the partition deletes the file.
       if (!isReplaced) await file.discard().catch(() => undefined)
     }
     return isReplaced

@@ -1,9 +1,11 @@
-// Compacts the partitions of a broker again and again, the dirtiest first, in short slices between
-// what clients ask for. What is due is decided in plan.ts, what stays in filter.ts; how one round
-// over a partition goes is the cleaner's. A partition that cannot be compacted is left as it is and
-// told of: tried again later when the disk was full, not before a restart when it is damaged.
+// Schedules compaction for all partitions of a broker, dirtiest first, in short slices between
+// client requests. plan.ts decides which partitions are due, cleaner.ts compacts one partition, and
+// filter.ts selects the records to keep.
 //
-//   resting ──▶ look at all partitions ──▶ (clean one)* ──▶ resting
+// A partition that cannot be compacted is logged and skipped. It is retried after a transient error
+// such as a full disk. A corrupt partition is skipped until the next restart.
+//
+//   idle ──▶ plan all partitions ──▶ (compact one)* ──▶ idle
 import { must } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { KiB } from '../../base/units.ts'
@@ -25,45 +27,45 @@ import { mustRoll, planCompaction } from './plan.ts'
 /** A partition that may be compacted. */
 export interface CompactedPartition {
   readonly log: PartitionLog
-  /** Exclusive end of what may be compacted at this moment: its high watermark. */
+  /** Returns the high watermark. Only offsets below it may be compacted. */
   limit(): Offset
-  /** Whether this broker stamps its records by its own clock; producers do, if absent. */
+  /** Whether the broker sets the record timestamps (LogAppendTime). The default is false. */
   readonly isStampedHere?: boolean
 }
 
-/** What a compactor acts through. */
+/** Dependencies of a Compactor. */
 export interface CompactorDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly tools: CleanerTools
-  /** The partitions of this broker; asked once a round. */
+  /** Returns the broker's partitions. Called once per round. */
   partitions(): Iterable<CompactedPartition>
-  /** The disk has no room for a new file. */
+  /** Whether the disk is too full for a new file. */
   isFull(): boolean
-  /** Watches over a slice: LogStore.background. */
+  /** Supervises a slice. See `LogStore.background`. */
   background(name: string, work: Promise<void>): void
 }
 
-/** How much a compactor may use; asked anew when it is needed. */
+/** Resource limits of a Compactor. They are reread on each use. */
 export interface CompactorOptions {
-  /** Rest between two rounds, in ms. */
+  /** Interval between two rounds, in ms. */
   readonly backoffMs: number
-  /** Memory of the map of keys, in bytes. */
+  /** Maximum size of the offset map in bytes. */
   readonly mapBytesMax: number
-  /** Share of the map that may be filled. */
+  /** Maximum load factor of the offset map. */
   readonly mapLoadFactor: number
-  /** Bytes read and written in a second, at most. */
+  /** Limit on the combined read and write throughput. */
   readonly bytesPerSecondMax: number
 }
 
-/** Most partitions that one slice looks at, and bytes that it reads and writes, about. */
+/** Limits per slice on partitions planned and, approximately, on bytes of I/O. */
 const PARTITIONS_PER_SLICE = 256
 const BYTES_PER_SLICE = 256 * KiB
 
-/** Rest between two slices. */
+/** Minimum pause between two slices. */
 const PAUSE_MS = 5
 
-/** A partition for which there was no room is tried again after this long. */
+/** Backoff for a partition after a transient error. */
 const RETRY_MS = 60_000
 
 interface Candidate {
@@ -71,7 +73,7 @@ interface Candidate {
   readonly plan: CompactionPlan
 }
 
-/** Compacts what is due, until it is closed. */
+/** Periodically compacts the partitions that are due. */
 export class Compactor {
   readonly #deps: CompactorDeps
   readonly #options: CompactorOptions
@@ -83,7 +85,7 @@ export class Compactor {
   #candidates: Candidate[] = []
   #job: CompactionJob | null = null
   #dirtyRatioMax = 0
-  /** Until when a partition is left alone, in monotonic ms. */
+  /** Maps each failed partition to the monotonic time of its next attempt, in ms. */
   readonly #uncleanable = new Map<PartitionLog, number>()
 
   constructor(deps: CompactorDeps, options: CompactorOptions) {
@@ -106,57 +108,57 @@ export class Compactor {
     )
   }
 
-  /** Looks at the clock now, and at the partitions after the first rest. */
+  /** Samples the clock and schedules the first round to start in `backoffMs`. */
   start(): void {
-    this.#look([...this.#deps.partitions()])
+    this.#sampleTime([...this.#deps.partitions()])
     this.#rounds.start()
   }
 
-  /** Compacts no more; resolves when nothing of an unfinished round is left. */
+  /** Stops compacting. Aborts the running job and waits for its cleanup. */
   async close(): Promise<void> {
     await this.#rounds.close()
     await this.#job?.abort()
     this.#job = null
   }
 
-  #look(partitions: readonly CompactedPartition[]): void {
+  #sampleTime(partitions: readonly CompactedPartition[]): void {
     this.#time.look(evidenceOf(partitions, this.#deps.clock))
   }
 
-  /** A bounded piece of work; false when the round is through, else the rest before the next. */
+  /** Runs one slice. Returns the pause before the next in ms, or false at the end of the round. */
   async #slice(): Promise<false | number> {
     if (this.#job !== null) return this.#clean(this.#job)
-    if (this.#round === null) this.#begin()
-    if (this.#survey()) return PAUSE_MS
+    if (this.#round === null) this.#beginRound()
+    if (this.#planSlice()) return PAUSE_MS
     const next = this.#deps.isFull() ? undefined : this.#candidates.shift()
     if (next === undefined) {
-      this.#end()
+      this.#endRound()
       return false
     }
     this.#job = this.#jobFor(next.partition)
     return this.#job === null ? 0 : this.#clean(this.#job)
   }
 
-  #begin(): void {
+  #beginRound(): void {
     this.#round = [...this.#deps.partitions()]
     this.#next = 0
     this.#dirtyRatioMax = 0
     this.#candidates = []
-    this.#look(this.#round)
+    this.#sampleTime(this.#round)
     const nowMs = this.#deps.clock.monotonicMs()
     for (const [log, untilMs] of this.#uncleanable) {
       if (log.closed || untilMs <= nowMs) this.#uncleanable.delete(log)
     }
   }
 
-  #end(): void {
+  #endRound(): void {
     this.#metrics.roundEnded(this.#dirtyRatioMax)
     this.#round = null
     this.#candidates = []
   }
 
-  /** Plans for a slice of the partitions; true when there are more. */
-  #survey(): boolean {
+  /** Plans the next slice of partitions. Returns true if more remain. */
+  #planSlice(): boolean {
     const round = this.#round ?? []
     if (this.#next >= round.length) return false
     const until = Math.min(this.#next + PARTITIONS_PER_SLICE, round.length)
@@ -172,23 +174,23 @@ export class Compactor {
     return false
   }
 
-  /** Null for a partition that is not compacted, or not now. */
+  /** Returns null if the partition is not compacted, is closed or is in backoff. */
   #planFor({ log, limit }: CompactedPartition): CompactionPlan | null {
     const settings = log.settings.compaction
     if (settings === null || log.closed || this.#uncleanable.has(log)) return null
     const { active } = log
     const nowMs = this.#nowFor(settings)
     if (!this.#deps.isFull() && mustRoll(active.firstAppendMs, settings, nowMs)) log.roll()
-    const moment = { nowMs, limit: limit() }
-    return planCompaction(log.segments.map(viewOf), settings, moment)
+    const context = { nowMs, limit: limit() }
+    return planCompaction(log.segments.map(viewOf), settings, context)
   }
 
-  /** The time by which nothing is compacted, and no tombstone removed, too early. */
+  /** Returns a trusted time that is safe for both the minimum lag and tombstone retention. */
   #nowFor({ deleteRetentionMs, lagMinMs }: CompactionSettings): number {
     return this.#time.nowFor(Math.max(deleteRetentionMs, lagMinMs))
   }
 
-  /** The job of a partition as it is now, which may need none any more. */
+  /** Replans the partition and creates its job. Returns null if it is no longer due. */
   #jobFor(partition: CompactedPartition): CompactionJob | null {
     const { log } = partition
     const plan = this.#planFor(partition)
@@ -200,7 +202,7 @@ export class Compactor {
     return new CompactionJob(log, new Cleaner(log, plan, this.#deps.tools, options))
   }
 
-  /** Steps through a job for a slice; returns the rest before the next. */
+  /** Runs one slice of `job`. Returns the pause before the next in ms. */
   async #clean(job: CompactionJob): Promise<number> {
     const from = job.bytesMoved
     try {
@@ -226,14 +228,14 @@ export class Compactor {
     if (!job.aborted) this.#metrics.compacted(job)
   }
 
-  /** What the world did to a job ends it and no more; a bug goes on to whoever watches. */
+  /** Ends the job after an operating or format error. Rethrows other errors, which are bugs. */
   #failed(job: CompactionJob, error: unknown): void {
     this.#job = null
     const { log } = job
-    const isWorld = error instanceof OperatingError || error instanceof FormatError
-    if (!isWorld) throw error
+    const isExpected = error instanceof OperatingError || error instanceof FormatError
+    if (!isExpected) throw error
     const kind = error instanceof OperatingError ? error.kind : 'corrupt'
-    // The topic was deleted, or retention has taken what was being read.
+    // The topic was deleted, or retention deleted a source segment.
     if (log.closed || kind === 'closed') return
     const nowMs = this.#deps.clock.monotonicMs()
     this.#uncleanable.set(log, kind === 'full' || kind === 'retry' ? nowMs + RETRY_MS : Infinity)
@@ -241,6 +243,6 @@ export class Compactor {
   }
 }
 
-/** Overdue before others, then the dirtiest. */
+/** Orders overdue partitions first, then by descending dirty ratio. */
 const byUrgency = (a: Candidate, b: Candidate): number =>
   Number(b.plan.overdue) - Number(a.plan.overdue) || b.plan.dirtyRatio - a.plan.dirtyRatio

@@ -1,10 +1,9 @@
-// What is left of one batch when only the newest record of each key stays, by the rules of Apache
-// Kafka 4.x (Cleaner, MemoryRecords.filterTo, KIP-534). Offsets, timestamps, order, producer and
-// sequence never change; what loses nothing stays the same bytes. Pure: it knows neither files nor
-// where batches go.
+// Filters one batch so that only the latest record of each key remains. Follows Apache Kafka 4.x
+// (Cleaner, MemoryRecords.filterTo, KIP-534). Offsets, timestamps, order, producer and sequence are
+// preserved. A batch that needs no change keeps its exact bytes. Performs no I/O.
 //
-// A tombstone stays until the delete horizon of its batch. The horizon is set when the batch is
-// first cleaned: attribute bit 6, and the base timestamp then holds it instead of a record's time.
+// A tombstone is kept until its batch's delete horizon. The first compaction of the batch sets
+// attribute bit 6 and stores the horizon in the base timestamp field.
 import { assert } from '../../base/assert.ts'
 import { Writer } from '../../base/writer.ts'
 import { RecordCursor } from '../../record/cursor.ts'
@@ -12,32 +11,32 @@ import * as header from '../../record/header.ts'
 import { recordsSection } from '../../record/section.ts'
 import type { RecordTools, Section } from '../../record/section.ts'
 
-/** Bytes that one batch's records may take once decompressed. */
+/** Maximum decompressed size of one batch, in bytes. */
 export const DECOMPRESSED_MAX: number = 256 * 1024 * 1024
 
-/** What a record is judged by. */
+/** The criteria for keeping a record. */
 export interface KeepRules {
   /** Newest offset of each key below `mapEnd`; -1 for a key that has none. */
   readonly newest: { get(key: Uint8Array): number }
-  /** Exclusive end of what the map knows: nothing at or above it is touched. */
+  /** Exclusive end of the mapped offsets. Records at or above it are always kept. */
   readonly mapEnd: number
-  /** Tombstones whose horizon is at or below this time go; ms since 1970. */
+  /** Tombstones with a horizon at or before this time are removed. In ms since 1970. */
   readonly nowMs: number
   /** The horizon of tombstones that are cleaned for the first time; ms since 1970. */
   readonly horizonMs: number
-  /** Whether the batch must stay, if need be without records. */
+  /** Whether the batch must be kept even if all its records are removed. */
   mustStay(bytes: Uint8Array, at: number): boolean
 }
 
-/** What became of one batch. */
+/** The result of filtering one batch. */
 export interface FilteredBatch {
-  /** The bytes to keep, those of the batch itself when nothing changed; null when it goes. */
+  /** The filtered batch, or null if it is dropped. An unchanged batch is a view of the input. */
   readonly bytes: Uint8Array | null
-  /** Records that are gone. */
+  /** Number of removed records. */
   readonly removed: number
 }
 
-/** Judges the whole batch `bytes[at, at + length)`, whose CRC was checked. Views are borrowed. */
+/** Filters the batch `bytes[at, at + length)`. The caller must have verified its CRC. */
 export function filterBatch(
   bytes: Uint8Array,
   at: number,
@@ -45,17 +44,17 @@ export function filterBatch(
   rules: KeepRules,
   tools: RecordTools,
 ): FilteredBatch {
-  const whole = { bytes: bytes.subarray(at, at + length), removed: 0 }
-  // Nothing takes part in transactions yet, and whoever decides them needs all of it.
-  if (header.isControl(bytes, at) || header.isTransactional(bytes, at)) return whole
+  const unchanged = { bytes: bytes.subarray(at, at + length), removed: 0 }
+  // Compaction does not track transaction outcomes, so it keeps these batches unchanged.
+  if (header.isControl(bytes, at) || header.isTransactional(bytes, at)) return unchanged
   const base = header.baseOffset(bytes, at)
-  if (base >= rules.mapEnd) return whole
+  if (base >= rules.mapEnd) return unchanged
   const count = header.recordCount(bytes, at)
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
   const section = recordsSection(bytes, at, source)
   const cursor = new RecordCursor(section)
   const horizonMs = horizonOf(bytes, at)
-  const tombstonesGo = horizonMs !== null && horizonMs <= rules.nowMs
+  const tombstonesExpired = horizonMs !== null && horizonMs <= rules.nowMs
   const keep = new Uint8Array(count)
   let kept = 0
   let hasTombstones = false
@@ -65,7 +64,7 @@ export function filterBatch(
     if (offset < rules.mapEnd) {
       const key = cursor.key()
       if (key === null) continue
-      if (offset < rules.newest.get(key) || (isTombstone && tombstonesGo)) continue
+      if (offset < rules.newest.get(key) || (isTombstone && tombstonesExpired)) continue
     }
     hasTombstones ||= isTombstone
     keep[cursor.index] = 1
@@ -75,11 +74,14 @@ export function filterBatch(
   const setsHorizon = hasTombstones && horizonMs === null
   if (kept === 0) {
     if (!rules.mustStay(bytes, at)) return { bytes: null, removed }
-    return count === 0 ? whole : { bytes: emptied(bytes, at, tools), removed }
+    return count === 0 ? unchanged : { bytes: emptyBatch(bytes, at, tools), removed }
   }
-  if (removed === 0 && !setsHorizon) return whole
+  if (removed === 0 && !setsHorizon) return unchanged
   const newHorizonMs = setsHorizon ? rules.horizonMs : horizonMs
-  return { bytes: rebuilt(bytes, at, { section, keep, horizonMs: newHorizonMs }, tools), removed }
+  return {
+    bytes: rebuildBatch(bytes, at, { section, keep, horizonMs: newHorizonMs }, tools),
+    removed,
+  }
 }
 
 /** The delete horizon of a batch in ms since 1970; null when none is set. */
@@ -88,27 +90,27 @@ export function horizonOf(bytes: Uint8Array, at: number): number | null {
   return isSet ? header.baseTimestamp(bytes, at) : null
 }
 
-/** The batch without records and codec: what keeps its producer's sequence and its offsets. */
-function emptied(bytes: Uint8Array, at: number, tools: RecordTools): Uint8Array {
-  const made = Uint8Array.from(bytes.subarray(at, at + header.HEADER_BYTES))
+/** Returns an empty, uncompressed batch that preserves the offsets and the producer sequence. */
+function emptyBatch(bytes: Uint8Array, at: number, tools: RecordTools): Uint8Array {
+  const batch = Uint8Array.from(bytes.subarray(at, at + header.HEADER_BYTES))
   const drop = header.Attribute.codecMask | header.Attribute.deleteHorizon
-  const view = new DataView(made.buffer)
+  const view = new DataView(batch.buffer)
   view.setInt16(header.Field.attributes, header.attributes(bytes, at) & ~drop)
   putInt64(view, header.Field.baseTimestamp, header.NONE)
   view.setInt32(header.Field.recordCount, 0)
-  return sealed(made, tools)
+  return finishBatch(batch, tools)
 }
 
-/** What of a batch stays: the records that `keep` marks by their index, and a horizon or none. */
+/** The records to keep, flagged by index in `keep`, and the delete horizon, if any. */
 interface Kept {
-  /** Its records, plain. */
+  /** The decompressed records of the batch. */
   readonly section: Section
   readonly keep: Uint8Array
   readonly horizonMs: number | null
 }
 
-/** The batch with the records that stay. */
-function rebuilt(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTools): Uint8Array {
+/** Re-encodes the batch with only the kept records. */
+function rebuildBatch(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTools): Uint8Array {
   const { section, keep, horizonMs } = kept
   const cursor = new RecordCursor(section)
   const oldBase = header.baseTimestamp(bytes, at)
@@ -127,25 +129,25 @@ function rebuilt(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTools):
     putRecord(out, cursor, timestamp - base)
     count++
   }
-  assert(count > 0, 'A batch is rebuilt for the records that stay')
+  assert(count > 0, 'A rebuilt batch has records')
   const plain = out.bytes()
   const codec = header.codec(bytes, at)
   const records = plain.subarray(header.HEADER_BYTES)
-  const packed = codec === 'none' ? records : tools.compression.compress(codec, records)
-  const made = new Uint8Array(header.HEADER_BYTES + packed.length)
-  made.set(bytes.subarray(at, at + header.HEADER_BYTES))
-  made.set(packed, header.HEADER_BYTES)
-  const view = new DataView(made.buffer)
+  const compressed = codec === 'none' ? records : tools.compression.compress(codec, records)
+  const batch = new Uint8Array(header.HEADER_BYTES + compressed.length)
+  batch.set(bytes.subarray(at, at + header.HEADER_BYTES))
+  batch.set(compressed, header.HEADER_BYTES)
+  const view = new DataView(batch.buffer)
   const bits = horizonMs === null ? 0 : header.Attribute.deleteHorizon
-  view.setInt32(header.Field.length, made.length - header.PREFIX_BYTES)
+  view.setInt32(header.Field.length, batch.length - header.PREFIX_BYTES)
   view.setInt16(header.Field.attributes, header.attributes(bytes, at) | bits)
   putInt64(view, header.Field.baseTimestamp, base ?? header.NONE)
   putInt64(view, header.Field.maxTimestamp, appendMs ?? maxTimestamp)
   view.setInt32(header.Field.recordCount, count)
-  return sealed(made, tools)
+  return finishBatch(batch, tools)
 }
 
-/** The record at the cursor with another timestamp delta; all that follows it stays as it is. */
+/** Copies the record at the cursor, replacing its timestamp delta. */
 function putRecord(out: Writer, cursor: RecordCursor, timestampDelta: number): void {
   const { bytes, recordEnd } = cursor
   const attributesAt = skipVarint(bytes, cursor.recordAt)
@@ -157,14 +159,14 @@ function putRecord(out: Writer, cursor: RecordCursor, timestampDelta: number): v
   out.raw(bytes.subarray(restAt, recordEnd))
 }
 
-/** Where the varint at `at` ends, which is whole: the cursor has been over it. */
+/** Returns the position after the varint at `at`, which the cursor has already validated. */
 function skipVarint(bytes: Uint8Array, at: number): number {
   let end = at
   while ((bytes[end] as number) >= 0x80) end++
   return end + 1
 }
 
-/** Bytes of the zigzag varint of a safe integer. */
+/** Returns the size of a safe integer's zigzag varint encoding. */
 function varlongBytes(value: number): number {
   let rest = value < 0 ? -value * 2 - 1 : value * 2
   let size = 1
@@ -178,9 +180,9 @@ function putInt64(view: DataView, at: number, value: number): void {
 }
 
 /** Writes length and checksum of a complete batch. */
-function sealed(made: Uint8Array, tools: RecordTools): Uint8Array {
-  const view = new DataView(made.buffer, made.byteOffset)
-  view.setInt32(header.Field.length, made.length - header.PREFIX_BYTES)
-  view.setUint32(header.Field.crc, tools.crypto.crc32c(made.subarray(header.Field.attributes)))
-  return made
+function finishBatch(batch: Uint8Array, tools: RecordTools): Uint8Array {
+  const view = new DataView(batch.buffer, batch.byteOffset)
+  view.setInt32(header.Field.length, batch.length - header.PREFIX_BYTES)
+  view.setUint32(header.Field.crc, tools.crypto.crc32c(batch.subarray(header.Field.attributes)))
+  return batch
 }

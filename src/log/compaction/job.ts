@@ -1,23 +1,23 @@
-// A round over one partition while it is going on: stepped by the compactor, and ended by whoever
-// closes the log, which waits for it, so that no file is made in a directory that is going away.
+// A running compaction of one partition. The compactor advances it step by step. Closing the log
+// aborts the job and waits for it, so that it creates no file in a directory being deleted.
 import { assert } from '../../base/assert.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Cleaner } from './cleaner.ts'
 import type { CleanStats } from './cleaner.ts'
 import { noStats } from './cleaner.ts'
 
-/** One cleaner and its steps. */
+/** Drives a Cleaner and makes it abortable. */
 export class CompactionJob {
   readonly log: PartitionLog
   readonly #cleaner: Cleaner
   readonly #steps: AsyncGenerator<void, void, void>
   #running: Promise<unknown> = Promise.resolve()
   #aborted = false
-  #taken: CleanStats = noStats()
+  #reported: CleanStats = noStats()
 
-  /** The log knows its job from now on. */
+  /** Registers the job with `log`. */
   constructor(log: PartitionLog, cleaner: Cleaner) {
-    assert(log.compacting === null, 'A log is compacted by one at a time')
+    assert(log.compacting === null, 'A log has at most one compaction job')
     this.log = log
     this.#cleaner = cleaner
     this.#steps = cleaner.steps()
@@ -28,7 +28,7 @@ export class CompactionJob {
     return this.#cleaner.stats
   }
 
-  /** Whether it was ended before its end. */
+  /** Whether `abort` was called. */
   get aborted(): boolean {
     return this.#aborted
   }
@@ -38,11 +38,11 @@ export class CompactionJob {
     return this.stats.bytesRead + this.stats.bytesWritten
   }
 
-  /** What was done since this was last asked. */
+  /** Returns the increase of each counter since the previous call. */
   takeCounts(): Pick<CleanStats, 'bytesRead' | 'bytesWritten' | 'recordsRemoved'> {
     const { stats } = this
-    const before = this.#taken
-    this.#taken = { ...stats }
+    const before = this.#reported
+    this.#reported = { ...stats }
     return {
       bytesRead: stats.bytesRead - before.bytesRead,
       bytesWritten: stats.bytesWritten - before.bytesWritten,
@@ -50,25 +50,25 @@ export class CompactionJob {
     }
   }
 
-  /** Goes one step; false when there are no more. Throws what the step does. */
+  /** Runs one step. Returns false if the job is finished or aborted. Propagates errors. */
   async step(): Promise<boolean> {
     if (this.#aborted) return false
     const running = this.#steps.next()
     this.#running = running
     const { done } = await running
-    if (done === true) this.#leave()
+    if (done === true) this.#unregister()
     return done !== true
   }
 
-  /** Ends it behind the step that runs, and leaves nothing unfinished. */
+  /** Waits for the running step, then stops the job and deletes its temporary file. */
   async abort(): Promise<void> {
     this.#aborted = true
     await this.#running.catch(() => undefined)
     await this.#steps.return()
-    this.#leave()
+    this.#unregister()
   }
 
-  #leave(): void {
+  #unregister(): void {
     if (this.log.compacting === this) this.log.compacting = null
   }
 }

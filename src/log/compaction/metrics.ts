@@ -1,5 +1,5 @@
-// What compaction tells of itself: counters, gauges, and one line in the log for each partition
-// that was compacted or could not be.
+// Telemetry for compaction: counters, gauges, and log lines for partitions that were compacted or
+// failed to compact.
 import { Complaints } from '../../flow/complaints.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
@@ -9,7 +9,7 @@ import type { CompactionJob } from './job.ts'
 export class CompactionMetrics {
   readonly #telemetry: Telemetry
   readonly #clock: Clock
-  readonly #complaints: Complaints
+  readonly #failures: Complaints
   readonly #rounds: Counter
   readonly #partitions: Counter
   readonly #read: Counter
@@ -21,7 +21,7 @@ export class CompactionMetrics {
   constructor(telemetry: Telemetry, clock: Clock, gauges: { uncleanable(): number }) {
     this.#telemetry = telemetry
     this.#clock = clock
-    this.#complaints = new Complaints(telemetry, clock, {
+    this.#failures = new Complaints(telemetry, clock, {
       failing: 'partition cannot be compacted',
       over: 'partitions can be compacted again',
     })
@@ -29,11 +29,11 @@ export class CompactionMetrics {
     const counter = (name: string, help: string): Counter => telemetry.counter(name, help)
     this.#rounds = counter(
       'stratalog_compaction_rounds_total',
-      'Times that compaction has looked at every partition.',
+      'Completed compaction rounds over all partitions.',
     )
     this.#partitions = counter(
       'stratalog_compaction_partitions_total',
-      'Times that a partition was compacted.',
+      'Completed partition compactions.',
     )
     this.#read = counter(
       'stratalog_compaction_read_bytes_total',
@@ -51,7 +51,7 @@ export class CompactionMetrics {
       telemetry.gauge(name, help, read)
     gauge(
       'stratalog_compaction_dirty_ratio_max',
-      'Largest share of a partition that is not compacted, in the last round.',
+      'Highest dirty ratio of any partition in the last round.',
       () => this.#dirtyRatioMax,
     )
     gauge(
@@ -61,19 +61,19 @@ export class CompactionMetrics {
     )
     gauge(
       'stratalog_compaction_last_round_seconds',
-      'Seconds since compaction has last been through all partitions.',
+      'Seconds since the last compaction round ended.',
       () => (this.#clock.monotonicMs() - this.#endedMs) / 1000,
     )
   }
 
-  /** A round is through; `dirtyRatioMax` is what it found. */
+  /** Records a completed round and the highest dirty ratio that it found. */
   roundEnded(dirtyRatioMax: number): void {
     this.#rounds.value++
     this.#dirtyRatioMax = dirtyRatioMax
     this.#endedMs = this.#clock.monotonicMs()
   }
 
-  /** Counts what a job has done since it was last counted. */
+  /** Adds the job's progress since the previous call to the counters. */
   moved(job: CompactionJob): void {
     const { bytesRead, bytesWritten, recordsRemoved } = job.takeCounts()
     this.#read.value += bytesRead
@@ -81,13 +81,13 @@ export class CompactionMetrics {
     this.#removed.value += recordsRemoved
   }
 
-  /** A partition was compacted. */
+  /** Counts and logs a successful compaction. */
   compacted(job: CompactionJob): void {
     this.#partitions.value++
-    this.#complaints.over(job.log)
+    this.#failures.over(job.log)
     const { cleanedTo, recordsRemoved, bytesBefore, bytesAfter } = job.stats
     this.#telemetry.log('info', 'partition compacted', {
-      ...this.#place(job),
+      ...this.#logFields(job),
       cleanedTo,
       recordsRemoved,
       bytesBefore,
@@ -95,12 +95,12 @@ export class CompactionMetrics {
     })
   }
 
-  /** A partition could not be compacted. */
+  /** Logs a failed compaction. */
   failed(job: CompactionJob, error: unknown): void {
-    this.#complaints.of(job.log, error, this.#place(job))
+    this.#failures.of(job.log, error, this.#logFields(job))
   }
 
-  #place({ log }: CompactionJob): { readonly topicId: string; readonly partition: number } {
+  #logFields({ log }: CompactionJob): { readonly topicId: string; readonly partition: number } {
     return { topicId: log.identity.topicId, partition: log.identity.index }
   }
 }

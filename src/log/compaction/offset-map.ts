@@ -1,24 +1,25 @@
-// The newest offset of each key, in memory of a fixed size: open addressing over two typed arrays,
-// 24 bytes a key. Keys are known by 128 bits of their SHA-256: two keys that share them would cost
-// the older one its last value, so the hash must be one that nobody can aim. When the map is full
-// it says so, and whoever fills it goes no further. Pure but for the hash.
+// A fixed-size map from each record key to its latest offset. It uses open addressing over two
+// typed arrays, with 24 bytes per slot. A full map rejects new keys, and the caller stops there.
+//
+// Keys are identified by 128 bits of their SHA-256. A collision would delete the latest value of
+// the older key, so the hash must resist deliberate collisions.
 import { assert } from '../../base/assert.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 
 /** Bytes of memory per slot: four words of hash and an offset. */
 export const SLOT_BYTES = 24
-/** Fewer slots than this are not worth saving. */
+/** Minimum number of slots. */
 const SLOTS_MIN = 16
-/** Stands for an empty slot. */
+/** Marks an empty slot. */
 const EMPTY = -1
 
-/** How large a map may be. */
+/** Size limits of an OffsetMap. */
 export interface OffsetMapSize {
-  /** Memory of the map in bytes, at most: `log.cleaner.dedupe.buffer.size`. */
+  /** Maximum memory in bytes: `log.cleaner.dedupe.buffer.size`. */
   readonly bytesMax: number
-  /** Share of the slots that may be taken, above 0 and at most 1. */
+  /** Maximum fraction of occupied slots, in (0, 1]. */
   readonly loadFactor: number
-  /** Keys that there are at most; the map is no larger than they need. */
+  /** Upper bound on the number of keys. The map allocates no more than they need. */
   readonly keysMax: number
 }
 
@@ -36,13 +37,13 @@ export class OffsetMap {
   #h3 = 0
 
   constructor(crypto: Pick<Crypto, 'sha256'>, size: OffsetMapSize) {
-    assert(size.loadFactor > 0, 'A map may be filled')
-    assert(size.loadFactor <= 1, 'A map is not filled beyond its slots')
+    assert(size.loadFactor > 0, 'The load factor is positive')
+    assert(size.loadFactor <= 1, 'The load factor is at most 1')
     const wanted = Math.ceil(size.keysMax / size.loadFactor) + 1
     const slots = Math.min(Math.floor(size.bytesMax / SLOT_BYTES), wanted)
     this.#crypto = crypto
     this.#slots = Math.max(SLOTS_MIN, slots)
-    // One slot at least stays empty, which is where every search ends.
+    // Keep at least one slot empty, so that every probe terminates.
     this.#keysMax = Math.min(Math.floor(this.#slots * size.loadFactor), this.#slots - 1)
     this.#hashes = new Uint32Array(this.#slots * 4)
     this.#offsets = new Float64Array(this.#slots).fill(EMPTY)
@@ -54,17 +55,17 @@ export class OffsetMap {
     return this.#size
   }
 
-  /** Bytes of memory that the map takes. */
+  /** Allocated memory in bytes. */
   get memoryBytes(): number {
     return this.#slots * SLOT_BYTES
   }
 
   /**
-   * Notes that `key` has a record at `offset`, which is above all those noted before. False when
-   * the key is new and there is no room for it; nothing has changed then.
+   * Sets the latest offset of `key`. Offsets must increase between calls. Returns false and changes
+   * nothing if the key is new and the map is full.
    */
   put(key: Uint8Array, offset: number): boolean {
-    assert(offset >= 0, 'A map takes offsets of records')
+    assert(offset >= 0, 'An offset is not negative')
     const slot = this.#find(key)
     const known = this.#offsets[slot] as number
     if (known === EMPTY) {
@@ -76,17 +77,17 @@ export class OffsetMap {
       this.#hashes[at + 2] = this.#h2
       this.#hashes[at + 3] = this.#h3
     }
-    assert(offset > known, 'Offsets rise as the log does')
+    assert(offset > known, 'The offsets of a key increase')
     this.#offsets[slot] = offset
     return true
   }
 
-  /** The newest offset that was noted for `key`; -1 when none was. */
+  /** Returns the latest offset of `key`, or -1 if the key is absent. */
   get(key: Uint8Array): number {
     return this.#offsets[this.#find(key)] as number
   }
 
-  /** The slot of `key`, or the empty one where it belongs; leaves its hash in the four fields. */
+  /** Returns the slot of `key`, or the empty slot for it. Stores its hash in `#h0` to `#h3`. */
   #find(key: Uint8Array): number {
     const hash = this.#crypto.sha256(key)
     this.#h0 = wordAt(hash, 0)
@@ -110,7 +111,7 @@ export class OffsetMap {
   }
 }
 
-/** Four bytes as an unsigned number. */
+/** Reads a big-endian uint32. */
 const wordAt = (bytes: Uint8Array, at: number): number =>
   (((bytes[at] as number) << 24) |
     ((bytes[at + 1] as number) << 16) |

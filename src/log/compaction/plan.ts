@@ -1,19 +1,18 @@
-// What to compact, by the rules of Apache Kafka's LogCleanerManager: how far a partition is clean,
-// how far it may be cleaned now, whether that is worth a round, and which segments go together
-// into one new file. Pure: from what is known of segments to a plan. The active segment, what the
-// quorum does not hold and what is too young stay as they are.
+// Plans compaction by the rules of Apache Kafka's LogCleanerManager. Pure functions of the segment
+// metadata find the dirty range, decide whether compaction is due, and group segments into output
+// files. The active segment, uncommitted records and records within the minimum lag are excluded.
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import type { CompactionSettings } from '../store/log-host.ts'
 import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
 
-/** What compaction looks at in a segment; ascending and gapless, the last one is active. */
+/** Segment metadata for compaction. Lists are ascending and gapless, with the active one last. */
 export interface CompactionSegment {
   readonly base: Offset
-  /** Exclusive. */
+  /** Exclusive end offset. */
   readonly end: Offset
-  /** Bytes of batches. */
+  /** Total size of the batches in bytes. */
   readonly dataLength: number
   readonly maxTimestamp: number
   /** Null while it is not sealed. */
@@ -24,29 +23,29 @@ export interface CompactionSegment {
   } | null
 }
 
-/** Where a partition stands. */
+/** The current time and bounds for a compaction decision. */
 export interface CompactionMoment {
-  /** Milliseconds since 1970 by a clock that is trusted. */
+  /** Trusted time in milliseconds since 1970. */
   readonly nowMs: number
-  /** Exclusive end of what may be cleaned: the high watermark. */
+  /** The high watermark. Only offsets below it may be compacted. */
   readonly limit: Offset
 }
 
-/** What a partition has to clean. */
+/** The dirty range of a partition and its urgency. */
 export interface CompactionPlan {
-  /** Everything below is clean; inside a segment where a round reached no further. */
+  /** The first uncompacted offset. It is inside a segment if the last round stopped there. */
   readonly firstDirty: Offset
-  /** Exclusive end of what may be cleaned now, on a segment bound. */
+  /** Exclusive end of the cleanable range. Always a segment boundary. */
   readonly end: Offset
-  /** Share of dirty bytes in all that lie below `end`. */
+  /** Fraction of the bytes below `end` that are dirty. */
   readonly dirtyRatio: number
-  /** Something dirty is older than `max.compaction.lag.ms`. */
+  /** Whether a dirty record is older than `max.compaction.lag.ms`. */
   readonly overdue: boolean
-  /** Whether a round is worth its work now. */
+  /** Whether the partition should be compacted now. */
   readonly due: boolean
 }
 
-/** The first offset that no finished round has looked at. */
+/** Returns the first offset that has not been compacted. */
 export function firstDirtyOf(segments: readonly CompactionSegment[]): Offset {
   for (const { base, end, footer } of segments) {
     if (footer === null || !footer.compacted) return base
@@ -55,11 +54,11 @@ export function firstDirtyOf(segments: readonly CompactionSegment[]): Offset {
   return must(segments.at(-1), 'A partition has an active segment').end
 }
 
-/** Decides for one partition. */
+/** Plans the compaction of one partition. */
 export function planCompaction(
   segments: readonly CompactionSegment[],
   settings: CompactionSettings,
-  moment: CompactionMoment,
+  context: CompactionMoment,
 ): CompactionPlan {
   assert(segments.length > 0, 'A partition has an active segment')
   const firstDirty = firstDirtyOf(segments)
@@ -70,9 +69,9 @@ export function planCompaction(
   let oldestMs = Infinity
   for (const segment of segments.slice(0, -1)) {
     const { footer } = segment
-    if (footer === null || segment.end > moment.limit) break
+    if (footer === null || segment.end > context.limit) break
     const isDirty = segment.end > firstDirty
-    if (isDirty && lagMinMs > 0 && segment.maxTimestamp > moment.nowMs - lagMinMs) break
+    if (isDirty && lagMinMs > 0 && segment.maxTimestamp > context.nowMs - lagMinMs) break
     if (isDirty) {
       dirtyBytes += segment.dataLength
       if (footer.minTimestamp > 0) oldestMs = Math.min(oldestMs, footer.minTimestamp)
@@ -81,27 +80,27 @@ export function planCompaction(
   }
   const bytes = cleanBytes + dirtyBytes
   const dirtyRatio = bytes === 0 ? 0 : dirtyBytes / bytes
-  const overdue = dirtyBytes > 0 && oldestMs < moment.nowMs - lagMaxMs
+  const overdue = dirtyBytes > 0 && oldestMs < context.nowMs - lagMaxMs
   const due = end > firstDirty && dirtyBytes > 0 && (overdue || dirtyRatio > dirtyRatioMin)
   return { firstDirty, end, dirtyRatio, overdue, due }
 }
 
 /**
- * Whether the active segment, whose first record came at `firstMs` (-1: it has none), must end so
- * that its records can be compacted in time.
+ * Whether the active segment must roll to meet `max.compaction.lag.ms`. `firstMs` is the time of
+ * its first append, or -1 if it is empty.
  */
 export const mustRoll = (firstMs: number, settings: CompactionSettings, nowMs: number): boolean =>
   firstMs >= 0 && nowMs - firstMs >= settings.lagMaxMs
 
-/** How much may go into one file. */
+/** Size limit of one output file. */
 export interface GroupLimits {
-  /** Bytes of batches: `segment.bytes`. */
+  /** Maximum total size of the batches: `segment.bytes`. */
   readonly bytesMax: number
 }
 
 /**
- * Neighbours among `segments` that become one file each, oldest first. A segment that is too large
- * by itself stands alone.
+ * Splits `segments` into groups of adjacent segments, oldest first. Each group becomes one file. An
+ * oversized segment forms its own group.
  */
 export function groupSegments<T extends CompactionSegment>(
   segments: readonly T[],

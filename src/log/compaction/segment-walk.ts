@@ -1,7 +1,6 @@
-// Walks the batches of a sealed segment in the order of the file, each verified as recovery would:
-// header, continuity and CRC. It reads in large pieces into memory of its own, so that compaction
-// pushes nothing out of what readers share. A batch that is not what was sealed ends the walk with
-// `corrupt`; nothing is skipped, because what compaction does not see it would remove.
+// Iterates over the batches of a sealed segment and verifies header, continuity and CRC as recovery
+// does. It reads into a private buffer, so compaction evicts nothing from the shared caches. A
+// damaged batch throws `corrupt`. Skipping it would make compaction delete its records.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { KiB, alignDown, alignUp, leaderEpoch, offset } from '../../base/units.ts'
@@ -18,14 +17,14 @@ import {
   leaderEpochOf,
 } from '../segment/batch-view.ts'
 
-/** Bytes read at once, and looked at before anybody else has a turn. */
+/** Size of one read, and the amount that compaction processes before it yields. */
 export const WINDOW_BYTES: number = 64 * KiB
 
-/** Memory for reading, shared by walks that come one after the other. */
+/** A read buffer that consecutive walks reuse. */
 export class WalkMemory {
   #bytes: Uint8Array | null = null
 
-  /** At least `size` bytes, page-aligned; what it gave before is not used any more. */
+  /** Returns at least `size` page-aligned bytes. Growing discards the previous buffer. */
   take(size: number): Uint8Array {
     if (this.#bytes === null || this.#bytes.length < size) {
       this.#bytes = pageAlignedMemory(alignUp(Math.max(size, WINDOW_BYTES), 64 * KiB))
@@ -34,9 +33,9 @@ export class WalkMemory {
   }
 }
 
-/** A place in a segment; the fields describe the batch that `next` stepped to. */
+/** A cursor over a segment. The public fields describe the current batch. */
 export class SegmentWalk {
-  /** Borrowed until the next `next`. */
+  /** Borrowed until the next call to `next`. */
   bytes: Uint8Array = new Uint8Array(0)
   at = 0
   length = 0
@@ -46,7 +45,7 @@ export class SegmentWalk {
   readonly #crypto: Crypto
   readonly #memory: WalkMemory
   readonly #expect: Continuity
-  /** Position in the file of the batch behind this one, and of the window's first byte. */
+  /** File positions of the next batch and of the window's first byte. */
   #next = 0
   #from = 0
   #filled = 0
@@ -66,7 +65,9 @@ export class SegmentWalk {
     }
   }
 
-  /** Steps to the next batch; false behind the last. Throws `corrupt` when it is damaged. */
+  /**
+   * Moves to the next batch. Returns false at the end. Throws `corrupt` if the batch is damaged.
+   */
   async next(): Promise<boolean> {
     const { dataLength } = this.#segment
     if (this.#next >= dataLength) {
@@ -88,7 +89,7 @@ export class SegmentWalk {
     return true
   }
 
-  /** Exclusive end of the offsets that were walked over. */
+  /** Exclusive end offset of the batches visited so far. */
   get nextOffset(): number {
     return this.#expect.nextOffset
   }
@@ -100,31 +101,34 @@ export class SegmentWalk {
     return checkBatch(this.#crypto, bytes, at, this.#filled, this.#expect, BATCH_BYTES_MAX)
   }
 
-  /** Reads from the next batch on, a large one whole; returns what `checkBatch` says of it. */
+  /** Refills the window at the next batch, growing it to fit. Returns the `checkBatch` result. */
   async #read(): Promise<number> {
     for (;;) {
       const size = this.#size
       const from = alignDown(this.#next, DIRECT_ALIGNMENT)
       const bytes = this.#memory.take(size)
-      const left = alignUp(this.#segment.dataLength - from, DIRECT_ALIGNMENT)
-      const got = await this.#segment.bytes.read(from, bytes.subarray(0, Math.min(size, left)))
-      this.bytesRead += got
+      const remaining = alignUp(this.#segment.dataLength - from, DIRECT_ALIGNMENT)
+      const bytesRead = await this.#segment.bytes.read(
+        from,
+        bytes.subarray(0, Math.min(size, remaining)),
+      )
+      this.bytesRead += bytesRead
       this.#from = from
-      this.#filled = Math.min(got, this.#segment.dataLength - from)
+      this.#filled = Math.min(bytesRead, this.#segment.dataLength - from)
       const outcome = this.#check()
       if (outcome !== BatchFault.short) return outcome
       const at = this.#next - from
       if (this.#filled - at < BATCH_HEADER_BYTES) return outcome
       const needed = alignUp(at + batchBytesOf(bytes, at), DIRECT_ALIGNMENT)
-      if (needed <= size || needed > left) return outcome
-      // The batches of one segment are much alike: the next one is read whole at once.
+      if (needed <= size || needed > remaining) return outcome
+      // Keep the larger size, because the batches of a segment tend to be similar.
       this.#size = needed
     }
   }
 
   #corrupt(fault: number): OperatingError {
     const { path } = this.#segment
-    const what = `the batch at ${this.#next} is damaged (${batchFaultName(fault)})`
-    return new OperatingError('corrupt', `Cannot compact ${path}: ${what}`)
+    const reason = `the batch at ${this.#next} is damaged (${batchFaultName(fault)})`
+    return new OperatingError('corrupt', `Cannot compact ${path}: ${reason}`)
   }
 }

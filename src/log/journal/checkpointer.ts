@@ -1,16 +1,17 @@
-// Empties completed journal files: makes every partition that has appends in the oldest one durable
-// in its segments, then lets the journal recycle it. With few partitions it runs early, so that
-// the journal stays small and hot; with many it waits for more journal per sync, because a pass
-// over a thousand partitions costs a thousand syncs whatever it covers.
+// Checkpoints completed journal files. A checkpoint syncs the segments of every partition with
+// appends in the oldest file, so that the journal can recycle that file.
+//
+// A checkpoint costs one sync per partition, however little data it covers. With few partitions it
+// runs early, which keeps the journal small and hot. With many it waits for more data per sync.
 import { eachAtOnce } from '../../flow/each.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Journal, JournalOptions } from './journal.ts'
 import type { JournalFile, JournalOwner } from './journal-file.ts'
 import { MiB } from '../../base/units.ts'
 
-/** Segments synced at the same time. */
-const SYNCS_AT_ONCE = 4
-/** Journal bytes that should stand against one partition's sync. */
+/** Maximum number of concurrent segment syncs. */
+const SYNC_CONCURRENCY = 4
+/** Journal bytes to accumulate per partition sync before a checkpoint is due. */
 const JOURNAL_BYTES_PER_SYNC = MiB / 2
 const RETRY_MS = 500
 
@@ -27,12 +28,12 @@ export class Checkpointer {
     this.#onFailure = deps.onFailure
   }
 
-  /** Starts a pass if one is worth it and none runs. */
+  /** Starts a checkpoint if one is due and none is running. */
   run(journal: Journal, options: JournalOptions): void {
     if (this.#running !== null || this.#stopped) return
     const oldest = journal.full[0]
-    if (oldest === undefined || !worthIt(journal, oldest, options)) return
-    this.#running = this.#pass(journal, options).then(
+    if (oldest === undefined || !isDue(journal, oldest, options)) return
+    this.#running = this.#checkpoint(journal, options).then(
       () => {
         this.#running = null
         this.run(journal, options)
@@ -47,24 +48,24 @@ export class Checkpointer {
     )
   }
 
-  /** Forgets an owner whose data is gone. */
+  /** Removes a deleted partition from the owners of all journal files. */
   forget(journal: Journal, owner: JournalOwner): void {
     for (const file of [...journal.full, journal.current]) file.owners.delete(owner)
   }
 
-  /** Waits for a running pass and starts no more. */
+  /** Waits for the running checkpoint and prevents new ones. */
   async stop(): Promise<void> {
     this.#stopped = true
     this.#cancelRetry()
     await this.#running
   }
 
-  async #pass(journal: Journal, options: JournalOptions): Promise<void> {
+  async #checkpoint(journal: Journal, options: JournalOptions): Promise<void> {
     for (;;) {
       const file = journal.full[0]
-      if (file === undefined || this.#stopped || !worthIt(journal, file, options)) return
+      if (file === undefined || this.#stopped || !isDue(journal, file, options)) return
       const owners = [...file.owners].filter(([owner, end]) => owner.persistedEnd < end)
-      await eachAtOnce(owners, SYNCS_AT_ONCE, async ([owner, end]) => {
+      await eachAtOnce(owners, SYNC_CONCURRENCY, async ([owner, end]) => {
         if (this.#stopped) return
         if (file.owners.has(owner) && owner.persistedEnd < end) await owner.persist()
       })
@@ -74,8 +75,8 @@ export class Checkpointer {
   }
 }
 
-/** Whether the oldest file is worth emptying now. */
-function worthIt(journal: Journal, oldest: JournalFile, options: JournalOptions): boolean {
+/** Whether the oldest file should be checkpointed now. */
+function isDue(journal: Journal, oldest: JournalFile, options: JournalOptions): boolean {
   const waiting = journal.full.length
   if (journal.cramped) return true
   if (

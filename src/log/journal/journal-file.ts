@@ -1,19 +1,16 @@
-// One file of the journal: where it lies, how far it is written, and whose appends in it must be
-// durable elsewhere before it may be used again. It decides nothing; the journal does.
+// The state of one journal file: its slot, its write position, and the partitions that must be
+// checkpointed before it can be reused. The journal, its recovery and the checkpointer share it.
 import type { DiskFile } from '../../ports/disk.ts'
 import { FILE_HEADER_BYTES, encodeFileHeader } from './journal-format.ts'
 
-/** Where the journal's files lie, relative to the data directory. */
+/** Directory of the journal files, relative to the data directory. */
 export const JOURNAL_DIRECTORY = 'journal'
 
 /** Path of a journal file by its slot number. */
 export const journalPath = (slot: number): string =>
   `${JOURNAL_DIRECTORY}/${String(slot).padStart(8, '0')}.wal`
 
-/**
- * Whoever has appends in a journal file that it must make durable elsewhere before the file is
- * recycled.
- */
+/** A log with appends in a journal file. It must persist them before the file is recycled. */
 export interface JournalOwner {
   /** Every append that ends at or below this offset is durable outside the journal. */
   readonly persistedEnd: number
@@ -25,20 +22,20 @@ export interface JournalOwner {
 export class JournalFile {
   readonly slot: number
   readonly file: DiskFile
-  /** Whether its blocks are allocated, so that writing does not grow it. */
+  /** Whether the file is preallocated, so that writes do not extend it. */
   filled: boolean
   sequence = 0
-  /** Random number of the run that took it into use. */
+  /** Checksum salt of the broker run that activated the file. */
   salt = 0
-  /** Whether its header says that recovery needs it. */
+  /** Whether the header marks the file as needed for recovery. */
   live = false
-  /** Whether that header is durable: only then may the next file be written. */
+  /** Whether the header is durable. The journal must not rotate to the next file before that. */
   anchored = false
   /** Journal position of the file's byte 0. */
   basePosition = 0
-  /** Where the next frame goes, in the file. */
+  /** File position of the next frame. */
   at = FILE_HEADER_BYTES
-  /** Owners with appends in it, and up to which offset each must have persisted. */
+  /** Maps each log with appends in the file to the offset up to which it must persist. */
   readonly owners = new Map<JournalOwner, number>()
 
   constructor(slot: number, file: DiskFile, filled: boolean) {
@@ -49,8 +46,8 @@ export class JournalFile {
 }
 
 /**
- * Says in the file's header that recovery does not need it, and makes that durable. Without room it
- * may leave a torn header, which says the same; it can be tried again.
+ * Durably marks the file as not needed for recovery. On a full disk this may leave a torn header,
+ * which recovery also treats as free. The call can be retried.
  */
 export async function markFree(file: JournalFile): Promise<void> {
   const { salt, sequence: fileSequence, basePosition } = file

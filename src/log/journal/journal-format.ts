@@ -1,26 +1,28 @@
-// One frame of the journal, and the header of a journal file. A frame's checksum is seeded with a
-// random number of the run, the file's sequence number and the frame's position, so a frame left
-// from an earlier lap of the recycled file, or written to the wrong place, does not verify. The
-// sequence alone would not do: a power cut may keep frames and lose the header that they came with,
-// and the next run would give the same number again. The payload of an append is not
-// summed twice: each batch carries its own CRC over all but its first 21 bytes, and the frame sums
-// those 21 bytes (which include that CRC) of all its batches into `digest`. Pure; no I/O.
+// Encodes and decodes journal frames and journal file headers. Performs no I/O.
+//
+// A frame's checksum is seeded with a per-run random salt, the file's sequence number and the
+// frame's position. Stale frames in a recycled file and misdirected writes therefore fail
+// verification. The sequence number alone is not enough: a power cut can keep frames but lose their
+// file header, and the next run would then reuse the number.
+//
+// Payloads are not checksummed twice. Each batch's own CRC covers all but its first 21 bytes. The
+// frame's `digest` covers those 21 bytes of every batch, which include the batch's CRC.
 import { assert } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
 import { FormatError } from '../../base/errors.ts'
 
 /** Size of a frame's header in bytes; the payload follows. */
 export const FRAME_HEADER_BYTES = 80
-/** Size of a journal file's header; frames begin behind it. */
+/** Size of a journal file's header in bytes. The first frame follows it. */
 export const FILE_HEADER_BYTES = 4096
 /** Format of journal files written by this version. */
-export const JOURNAL_VERSION = 1
+const JOURNAL_VERSION = 1
 
 const FRAME_MAGIC = 0x5346 // "SF"
 const FILE_MAGIC = 0x534c4a31 // "SLJ1"
 const TWO32 = 4294967296
 
-/** What a frame says. */
+/** The types of journal frames. */
 export const FrameKind = {
   /** Payload: whole batches of one partition, contiguous in its segment. */
   append: 1,
@@ -31,7 +33,7 @@ export const FrameKind = {
 /** The fields of a frame's header. */
 export interface Frame {
   kind: number
-  /** Length of the payload behind the header, in bytes. */
+  /** Length of the payload in bytes. */
   length: number
   /** Topic id as UUID text. */
   topicId: string
@@ -56,15 +58,15 @@ function setInt64(view: DataView, at: number, value: number): void {
 
 function getInt64(view: DataView, at: number): number {
   const value = view.getInt32(at) * TWO32 + view.getUint32(at + 4)
-  if (!Number.isSafeInteger(value)) throw new FormatError('A journal frame holds an absurd number')
+  if (!Number.isSafeInteger(value)) throw new FormatError('A journal field is outside ±2^53')
   return value
 }
 
 let lastUuid = { text: '', bytes: new Uint8Array(0) }
 
 /**
- * The 16 bytes of a UUID, for frames of one partition: computed once, copied into each. Nobody
- * changes them: callers that ask for the same UUID in turn share them.
+ * Returns the 16 bytes of a UUID. Consecutive calls for the same UUID return the same array, so
+ * callers must not modify it.
  */
 export function uuidBytes(text: string): Uint8Array {
   if (text !== lastUuid.text) lastUuid = { text, bytes: parseUuid(text) }
@@ -80,17 +82,17 @@ function parseUuid(text: string): Uint8Array<ArrayBuffer> {
 function uuidText(bytes: Uint8Array, at: number): string {
   let hex = ''
   for (let i = at; i < at + 16; i++) hex += (bytes[i] as number).toString(16).padStart(2, '0')
-  const cut = [8, 12, 16, 20]
+  const dashes = [8, 12, 16, 20]
   let text = ''
-  for (let i = 0; i < 32; i++) text += (cut.includes(i) ? '-' : '') + (hex[i] as string)
+  for (let i = 0; i < 32; i++) text += (dashes.includes(i) ? '-' : '') + (hex[i] as string)
   return text
 }
 
-/** Where a frame stands: what its checksum is seeded with. */
+/** The location of a frame, which seeds its checksum. */
 export interface FramePlace {
-  /** The random number of the run that took the file into use: 32 bits, unsigned. */
+  /** Salt of the broker run that activated the file, as a uint32. */
   readonly salt: number
-  /** Number of the file's lap. */
+  /** Sequence number of the file. It changes each time the file is reused. */
   readonly fileSequence: number
   /** Position of the frame's header in the file, in bytes. */
   readonly filePosition: number
@@ -99,13 +101,13 @@ export interface FramePlace {
 const seedOf = ({ salt, fileSequence, filePosition }: FramePlace): number =>
   (salt ^ Math.imul(fileSequence, 0x9e3779b1) ^ Math.imul(filePosition, 0x85ebca6b)) >>> 0
 
-/** Writes a frame header that will stand at `place` at `bytes[at]`. */
+/** Writes a frame header at `bytes[at]`. The header is valid only at `location`. */
 export function writeFrameHeader(
   bytes: Uint8Array,
   view: DataView,
   at: number,
   frame: Omit<Frame, 'topicId'> & { readonly topicIdBytes: Uint8Array },
-  place: FramePlace,
+  location: FramePlace,
 ): void {
   assert(frame.length >= 0, 'A frame has no negative payload')
   assert(frame.topicIdBytes.length === 16, 'A frame names its topic by 16 bytes')
@@ -122,23 +124,23 @@ export function writeFrameHeader(
   setInt64(view, at + 56, frame.position)
   setInt64(view, at + 64, frame.durable)
   setInt64(view, at + 72, 0)
-  const seed = seedOf(place)
+  const seed = seedOf(location)
   view.setUint32(at, crc32cRange(bytes, at + 4, at + FRAME_HEADER_BYTES, seed))
 }
 
 /**
- * Reads the frame header at `bytes[at]`, or null when no valid frame of that file stands there.
- * The payload is not looked at.
+ * Reads the frame header at `bytes[at]`. Returns null if it is not valid for `location`. Does not
+ * verify the payload.
  */
 export function readFrameHeader(
   bytes: Uint8Array,
   view: DataView,
   at: number,
-  place: FramePlace,
+  location: FramePlace,
 ): Frame | null {
   if (at + FRAME_HEADER_BYTES > bytes.length) return null
   if (view.getUint16(at + 4) !== FRAME_MAGIC) return null
-  const seed = seedOf(place)
+  const seed = seedOf(location)
   if (crc32cRange(bytes, at + 4, at + FRAME_HEADER_BYTES, seed) !== view.getUint32(at)) return null
   if (view.getUint8(at + 6) !== JOURNAL_VERSION) return null
   return {
@@ -155,21 +157,21 @@ export function readFrameHeader(
   }
 }
 
-/** What the header of a journal file says. */
+/** The fields of a journal file's header. */
 export interface FileHeader {
-  /** Random number of the run that wrote it: 32 bits, unsigned. */
+  /** Salt of the broker run that wrote the header, as a uint32. */
   readonly salt: number
-  /** Rises with every file taken into use, across restarts. */
+  /** Increases with every activated file, also across restarts. */
   readonly fileSequence: number
   /** Journal position of the file's byte 0. */
   readonly basePosition: number
-  /** Sequence of the oldest file that was still needed when this one was taken into use. */
+  /** Sequence number of the oldest file still needed when this file was activated. */
   readonly oldestLive: number
-  /** Everything in the file is durable elsewhere: it waits to be used again. */
+  /** Whether the file has been checkpointed and can be reused. */
   readonly free: boolean
 }
 
-/** The header block of a journal file: FILE_HEADER_BYTES bytes. */
+/** Encodes a file header into a block of FILE_HEADER_BYTES bytes. */
 export function encodeFileHeader(header: FileHeader): Uint8Array {
   const bytes = new Uint8Array(FILE_HEADER_BYTES)
   const view = new DataView(bytes.buffer)
@@ -185,8 +187,8 @@ export function encodeFileHeader(header: FileHeader): Uint8Array {
 }
 
 /**
- * What a journal file's header says, or null when the file was never taken into use. Throws
- * FormatError for a file of a newer format.
+ * Decodes a file header. Returns null if there is no valid header, as in a file that was never
+ * used. Throws FormatError if the format version is newer than this code.
  */
 export function decodeFileHeader(bytes: Uint8Array): FileHeader | null {
   if (bytes.length < 64) return null

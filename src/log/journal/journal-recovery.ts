@@ -1,8 +1,9 @@
-// What a broker does with its journal when it starts: reads the files in the order they were
-// written, verifies every frame, and hands the frames of each partition to its opening. The first
-// invalid frame ends the journal if nothing valid follows, or if what follows was never known to be
-// durable: then it is a torn tail, whose appends were not acknowledged. Otherwise acknowledged
-// bytes are damaged, and the start is refused with a sentence; nothing is touched.
+// Replays the journal at startup. Reads the files in write order, verifies every frame and passes
+// the valid frames to the caller.
+//
+// An invalid frame is a torn tail unless some frame records its position as durable. Replay stops
+// at a torn tail, whose appends were never acknowledged as durable. Any other invalid frame means
+// that acknowledged data is corrupt. Startup then fails and leaves the journal unchanged.
 import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -24,44 +25,44 @@ import {
   readFrameHeader,
 } from './journal-format.ts'
 
-/** One journal file as recovery found it. */
+/** A journal file found on disk. */
 export interface FoundFile {
   readonly slot: number
   readonly size: number
-  /** Null for a file that was made ready and never used. */
+  /** Null for a file that was preallocated but never used. */
   readonly header: FileHeader | null
 }
 
-/** What a replay did. */
+/** The outcome of a replay. */
 export interface ReplayResult {
   readonly frames: number
   readonly bytes: number
-  /** Bytes of a torn tail that were dropped. */
+  /** Whether a torn tail was dropped. */
   readonly torn: boolean
   readonly start: JournalStart
 }
 
-/** A frame that was found valid. */
+/** A verified frame and its payload. */
 export interface ValidFrame {
   readonly frame: Frame
   readonly payload: Uint8Array
 }
 
-/** Takes the frames of one file of the journal, in order; they are borrowed until it resolves. */
+/** Receives the frames of one journal file in order. They are borrowed until it resolves. */
 export type FramesTaker = (frames: readonly ValidFrame[]) => Promise<void>
 
 /**
- * Reads the journal of `disk` and hands `take` every valid frame, file by file, unless `skip` (a
- * clean shutdown left nothing in it). The files are handed back for reuse.
+ * Passes every valid frame to `onFrames`, one file at a time. Set `skip` after a clean shutdown,
+ * which leaves nothing to replay. The result holds the open files for reuse.
  */
 export async function replayJournal(
   disk: Disk,
   crypto: Crypto,
   options: { readonly fileBytes: number; readonly skip: boolean },
-  take: FramesTaker,
+  onFrames: FramesTaker,
 ): Promise<ReplayResult> {
   const found = await findFiles(disk)
-  const replay = new Replay(crypto, take)
+  const replay = new Replay(crypto, onFrames)
   if (!options.skip) {
     for (const file of liveFiles(found)) await replay.file(disk, file)
     replay.finish()
@@ -86,7 +87,7 @@ export async function replayJournal(
       spare,
       nextSlot: Math.max(-1, ...found.map((file) => file.slot)) + 1,
       nextSequence: Math.max(0, ...found.map(sequenceOf)) + 1,
-      // Beyond anything written, so that positions of this run and the last never mix.
+      // Start past all written data, so that positions never overlap with the previous run's.
       nextPosition: Math.max(
         0,
         ...found.map(({ header, size }) => (header === null ? 0 : header.basePosition + size)),
@@ -96,25 +97,25 @@ export async function replayJournal(
 }
 
 /**
- * Hands the frames of a journal that was replayed, and not touched since, to another `take`.
- * Returns how many there were.
+ * Reads the journal a second time and returns the number of frames. The journal must not have
+ * changed since `replayJournal`.
  */
 export async function rereadJournal(
   disk: Disk,
   crypto: Crypto,
-  take: FramesTaker,
+  onFrames: FramesTaker,
 ): Promise<number> {
-  const replay = new Replay(crypto, take)
+  const replay = new Replay(crypto, onFrames)
   for (const file of liveFiles(await findFiles(disk))) await replay.file(disk, file)
   replay.finish()
   return replay.frames
 }
 
-/** A random number for the seeds of a run's frames: 32 bits, unsigned. */
+/** Generates the uint32 salt for the frame checksums of one broker run. */
 export const randomSalt = (crypto: Crypto): number =>
   new DataView(Uint8Array.from(crypto.randomBytes(4)).buffer).getUint32(0)
 
-/** The files that are needed, in the order in which they were written. */
+/** Returns the files that recovery needs, in write order. */
 function liveFiles(found: readonly FoundFile[]): readonly FoundFile[] {
   const live = found.filter((file) => file.header?.free === false)
   live.sort((a, b) => sequenceOf(a) - sequenceOf(b))
@@ -122,10 +123,10 @@ function liveFiles(found: readonly FoundFile[]): readonly FoundFile[] {
   return live.filter((file) => sequenceOf(file) >= oldest)
 }
 
-/** Number of the file's lap; 0 for one that was never used. */
+/** Returns the file's sequence number, or 0 if the file was never used. */
 export const sequenceOf = (file: FoundFile): number => file.header?.fileSequence ?? 0
 
-/** The files of a journal, in the order of their names. */
+/** Lists the journal files in name order and reads their headers. */
 export async function findFiles(disk: Disk): Promise<FoundFile[]> {
   const names = await disk.list(JOURNAL_DIRECTORY)
   const found: FoundFile[] = []
@@ -135,8 +136,12 @@ export async function findFiles(disk: Disk): Promise<FoundFile[]> {
     const file = await disk.open(journalPath(slot), { mode: 'read' })
     try {
       const head = new Uint8Array(FILE_HEADER_BYTES)
-      const got = await file.read(0, head)
-      found.push({ slot, size: await file.size(), header: decodeFileHeader(head.subarray(0, got)) })
+      const bytesRead = await file.read(0, head)
+      found.push({
+        slot,
+        size: await file.size(),
+        header: decodeFileHeader(head.subarray(0, bytesRead)),
+      })
     } finally {
       await file.close()
     }
@@ -147,7 +152,7 @@ export async function findFiles(disk: Disk): Promise<FoundFile[]> {
 /** The state of one pass over all files. */
 class Replay {
   readonly #crypto: Crypto
-  readonly #take: FramesTaker
+  readonly #onFrames: FramesTaker
   frames = 0
   bytes = 0
   torn = false
@@ -157,14 +162,14 @@ class Replay {
   #brokenIn = ''
   /** The file and byte where the last file's frames ended. */
   #endedIn = ''
-  /** Where the next file must go on; -1 before the first. */
+  /** Journal position at which the next file must start, or -1 before the first file. */
   #next = -1
-  /** The furthest position that any frame knew to be durable. */
+  /** The highest durable position recorded in any frame. */
   #durable = 0
 
-  constructor(crypto: Crypto, take: FramesTaker) {
+  constructor(crypto: Crypto, onFrames: FramesTaker) {
     this.#crypto = crypto
-    this.#take = take
+    this.#onFrames = onFrames
   }
 
   async file(disk: Disk, found: FoundFile): Promise<void> {
@@ -174,8 +179,8 @@ class Replay {
     let bytes: Uint8Array
     try {
       bytes = new Uint8Array(found.size)
-      const got = await file.read(0, bytes)
-      bytes = bytes.subarray(0, got)
+      const bytesRead = await file.read(0, bytes)
+      bytes = bytes.subarray(0, bytesRead)
     } finally {
       await file.close()
     }
@@ -189,37 +194,37 @@ class Replay {
     let at = FILE_HEADER_BYTES
     for (;;) {
       const { salt, fileSequence } = header
-      const place = { salt, fileSequence, filePosition: at }
-      const frame = readFrameHeader(bytes, view, at, place)
+      const location = { salt, fileSequence, filePosition: at }
+      const frame = readFrameHeader(bytes, view, at, location)
       if (frame === null) break
       const payload = bytes.subarray(
         at + FRAME_HEADER_BYTES,
         at + FRAME_HEADER_BYTES + frame.length,
       )
       if (!payloadIsValid(this.#crypto, frame, payload)) break
-      // Frames behind a torn one are not applied: their appends come after unacknowledged ones.
+      // Skip frames that follow a torn frame, because they come after unacknowledged appends.
       if (frame.durable > this.#durable) this.#durable = frame.durable
       if (this.#brokenAt < 0) valid.push({ frame, payload })
       at += FRAME_HEADER_BYTES + frame.length
     }
-    await this.#take(valid)
+    await this.#onFrames(valid)
     this.frames += valid.length
     for (const { payload } of valid) this.bytes += payload.length
     this.#next = header.basePosition + at
     this.#endedIn = `${journalPath(found.slot)}, byte ${at}`
-    this.#look(bytes, view, header, at)
+    this.#scanRemainder(bytes, view, header, at)
   }
 
-  /** Notes whether the file ends here, and looks for frames behind an invalid one. */
-  #look(bytes: Uint8Array, view: DataView, header: FileHeader, end: number): void {
+  /** Searches for valid frame headers from `end` on. Any match means a broken frame at `end`. */
+  #scanRemainder(bytes: Uint8Array, view: DataView, header: FileHeader, end: number): void {
     for (let at = end; at + FRAME_HEADER_BYTES <= bytes.length; at++) {
       const magic = bytes.indexOf(0x53, at + 4)
       if (magic < 0) break
       at = magic - 4
       if (bytes[at + 5] !== 0x46) continue
       const { salt, fileSequence } = header
-      const place = { salt, fileSequence, filePosition: at }
-      const frame = readFrameHeader(bytes, view, at, place)
+      const location = { salt, fileSequence, filePosition: at }
+      const frame = readFrameHeader(bytes, view, at, location)
       if (frame === null) continue
       if (this.#brokenAt < 0) {
         this.#brokenAt = header.basePosition + end
@@ -231,7 +236,7 @@ class Replay {
     }
   }
 
-  /** Refuses when something that was known to be durable is invalid. */
+  /** Throws `corrupt` if an invalid frame precedes a position known to be durable. */
   finish(): void {
     if (this.#brokenAt < 0 || this.#durable <= this.#brokenAt) return
     throw new OperatingError(
@@ -244,7 +249,7 @@ class Replay {
   }
 }
 
-/** Whether the payload is what was written: batches whose CRCs hold and whose prefixes add up. */
+/** Verifies the payload's length, the CRC of each batch and the frame's digest. */
 export function payloadIsValid(crypto: Crypto, frame: Frame, payload: Uint8Array): boolean {
   if (payload.length !== frame.length) return false
   if (frame.kind !== FrameKind.append) return frame.length === 0

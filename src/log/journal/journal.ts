@@ -1,19 +1,20 @@
-// The one append-only log that all partitions of a broker share, so that one sync makes the
-// appends of thousands of partitions durable. Frames are staged during a turn and written at its
-// end in one call; a sync runs beside the turns and covers whatever was written when it began.
+// The write-ahead log shared by all partitions of a broker. One sync makes the appends of thousands
+// of partitions durable. Frames are staged during a turn and written in one call at its end. A sync
+// runs concurrently with later turns and covers all data written before it started.
 //
-// Files have a fixed size, are filled with zeros ahead of use and are recycled once every append
-// in them is durable in its segment: rewriting allocated pages is several times faster than growing
-// a file. When no recycled file is ready the current one grows past its size: slower, never wrong.
-// A file is marked free, durably, before it is used again: new frames under an old header would
-// look like damage. Headers are made durable by themselves, without the frames behind them: those
-// of topics that do not ask for a sync need never reach the device, because their segments do.
+// Files have a fixed size and are preallocated with zeros. A file is recycled once all its appends
+// are durable in their segments, because overwriting allocated pages is several times faster than
+// extending a file. If no spare file is ready, the current file grows, which is slower but safe.
 //
-// A failed write or sync latches the journal: its state on the device is then unknown, so nothing
-// is acknowledged any more, and the failed sync is never tried again. A write without room stalls
-// it: what was staged waits, unacknowledged, and is written when there is some.
+// A file is durably marked free before reuse, because new frames under an old header would look
+// like corruption. Headers are synced separately from frames. Frames of topics that do not require
+// a sync may never reach the device, since their segments do.
 //
-//   running ◀──unstall── stalled ◀──no room── running ──▶ latched        Recovery is elsewhere.
+// A failed write or sync leaves the state of the device unknown. The journal then fails
+// permanently, acknowledges nothing more and never retries the sync. A full disk only stalls the
+// journal: staged frames wait unacknowledged for space. See journal-recovery.ts for replay.
+//
+//   running ◀──unstall── stalled ◀──disk full── running ──I/O error──▶ failed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
@@ -30,37 +31,37 @@ export interface JournalOptions {
   readonly fileBytes: number
   /** Files kept ready or in use while checkpoints keep up. */
   readonly filesTarget: number
-  /** Above this many files in use, producers are held back. */
+  /** Backpressure starts when this many files wait for a checkpoint. */
   readonly filesMax: number
-  /** Free disk space that no file is made ready from; none, if absent. */
+  /** Disk space that preallocation must leave free. The default is 0. */
   readonly reserveBytes?: number
 }
 
-/** What the journal tells its owner. */
+/** Callbacks from the journal to the log store. */
 export interface JournalEvents {
   /** Everything below journal position `position` is durable. */
   onDurable(position: number): void
-  /** The journal has failed and is latched. */
+  /** The journal has failed permanently. */
   onFailure(error: unknown): void
-  /** There was no room, for another file or for what was staged: `unstall` when there may be. */
+  /** Preallocation failed or the disk is full. Call `unstall` when space may be available. */
   onTrouble(error: unknown): void
   /** The current file was completed, or a file became free. */
   onRotate(): void
 }
 
-/** What recovery found, for the journal to go on from. */
+/** The initial state of the journal, as determined by recovery. */
 export interface JournalStart {
   /** Files whose appends are not all durable elsewhere, oldest first. */
   readonly inUse: readonly JournalFile[]
   /**
-   * Files to be reused, oldest first. Those that are live are freed in that order: a newer one
-   * freed before an older one would be a gap, if a power cut left them so.
+   * Files to reuse, oldest first. Live files are freed in this order. Otherwise a power cut could
+   * leave a gap between two live files.
    */
   readonly spare: readonly JournalFile[]
   readonly nextSlot: number
   readonly nextSequence: number
   readonly nextPosition: number
-  /** A random number that no earlier run has used: 32 bits, unsigned. */
+  /** A random uint32 that distinguishes this run's frames from those of earlier runs. */
   readonly salt: number
 }
 
@@ -81,23 +82,23 @@ export class Journal {
   readonly #salt: number
   #preparing: Promise<void> | null = null
   #closed = false
-  #trouble = false
+  #preallocationFailed = false
   #failure: unknown = undefined
 
   readonly #staged = new StagedFrames()
   #stalled = false
-  #fresh = true
+  #needsHeader = true
   /** The current file's header. */
   #header: Uint8Array = new Uint8Array(0)
 
   #durable: number
   #syncWanted = false
   #syncing: Promise<void> | null = null
-  #anchoring: Promise<void> | null = null
+  #headerSync: Promise<void> | null = null
   #unsynced = new Set<JournalFile>()
-  /** Bytes written to journal files, ever; for metrics. */
+  /** Total bytes written to journal files, for metrics. */
   bytesWritten = 0
-  /** Syncs completed, ever; for metrics. */
+  /** Total completed syncs, for metrics. */
   syncs = 0
 
   private constructor(
@@ -119,7 +120,7 @@ export class Journal {
     this.#durable = start.nextPosition
   }
 
-  /** Opens the journal behind whatever recovery left. */
+  /** Opens the journal for writing after recovery. */
   static async open(
     disk: Disk,
     options: JournalOptions,
@@ -136,15 +137,15 @@ export class Journal {
       current = new JournalFile(nextSlot, file, false)
       nextSlot++
     }
-    // Also for those that were there: whoever made them may have been killed before this.
+    // Sync for existing files too: the process that created them may have died before syncing.
     await disk.syncDirectory(JOURNAL_DIRECTORY)
     const journal = new Journal(disk, options, events, { ...start, nextSlot }, current)
-    journal.#take(current, start.nextPosition)
+    journal.#activate(current, start.nextPosition)
     journal.#prepareSpare()
     return journal
   }
 
-  /** Journal position behind everything written. */
+  /** The journal position after the last written frame. */
   get position(): number {
     return this.#current.basePosition + this.#current.at
   }
@@ -159,24 +160,24 @@ export class Journal {
     return this.#full
   }
 
-  /** Too many files wait for a checkpoint: hold producers back. */
+  /** Whether so many files wait for a checkpoint that producers must pause. */
   get pressed(): boolean {
     return this.#full.length >= this.#options.filesMax
   }
 
-  /** No file is ready, and there was no room to make one: those that wait should become free. */
+  /** Whether there is no spare file and preallocation failed. A checkpoint should free one. */
   get cramped(): boolean {
-    return this.#trouble && this.#spare.length === 0
+    return this.#preallocationFailed && this.#spare.length === 0
   }
 
-  /** Why the journal is latched, or undefined. */
+  /** The error that failed the journal, or undefined. */
   get failure(): unknown {
     return this.#failure
   }
 
   /**
-   * Adds a frame to what the next `commit` writes. The parts must not change until then.
-   * `ownerEnd` is the offset up to which `owner` must persist before this file is recycled.
+   * Stages a frame for the next `commit`. `parts` must not change until then. `owner` must persist
+   * up to offset `ownerEnd` before the current file is recycled.
    */
   stage(
     frame: FrameFields,
@@ -192,26 +193,26 @@ export class Journal {
     }
     if (this.#staged.crowded) this.commit()
     const { salt, sequence: fileSequence, at, owners } = this.#current
-    const place = { salt, fileSequence, filePosition: at + this.#staged.bytes }
-    this.#staged.add({ ...frame, length, durable: this.#durable }, place, parts)
+    const location = { salt, fileSequence, filePosition: at + this.#staged.bytes }
+    this.#staged.add({ ...frame, length, durable: this.#durable }, location, parts)
     if (this.#stalled) this.#staged.own()
     owners.set(owner, ownerEnd)
   }
 
   /**
-   * Writes what was staged to the OS; returns the journal position behind what was written. Throws
-   * when latched. Without room for it the journal is stalled: look at that before acknowledging.
+   * Writes the staged frames to the OS and returns the new journal position. Throws if the journal
+   * has failed. A full disk stalls the journal instead, so check `stalled` before acknowledging.
    */
   commit(): number {
     if (this.#failure !== undefined) {
-      throw new OperatingError('broken', 'The journal has failed before', this.#failure)
+      throw new OperatingError('broken', 'Cannot commit: the journal has failed', this.#failure)
     }
     const staged = this.#staged
     if (staged.bytes === 0 || this.#stalled) return this.position
     const current = this.#current
     let at = current.at
     let parts = staged.parts()
-    if (this.#fresh) {
+    if (this.#needsHeader) {
       this.#header = encodeFileHeader({
         salt: current.salt,
         fileSequence: current.sequence,
@@ -230,23 +231,23 @@ export class Journal {
         this.#stall(error)
         return this.position
       }
-      this.#latch(error)
+      this.#fail(error)
       throw error
     }
-    this.#fresh = false
+    this.#needsHeader = false
     current.at += staged.bytes
     this.bytesWritten += staged.bytes
     this.#unsynced.add(current)
     staged.clear()
     if (!current.filled) this.#rotateIfReady()
-    if (!current.anchored) this.#anchor(current)
+    if (!current.anchored) this.#syncHeader(current)
     return this.position
   }
 
   /**
-   * A write without room is no latch, because what is on the device is known: the file as it was,
-   * and behind it a part of these frames. None of them is acknowledged, a start would cut the torn
-   * one, and the next try writes the same bytes to the same place.
+   * Stalls after a write hit a full disk. This is not fatal because the file's state is known: its
+   * old content plus part of the staged frames. None of those frames is acknowledged. Recovery
+   * would drop a torn frame, and the retry writes the same bytes at the same position.
    */
   #stall(error: unknown): void {
     this.#stalled = true
@@ -254,18 +255,18 @@ export class Journal {
     this.#events.onTrouble(error)
   }
 
-  /** There was no room for what is staged; it waits for `unstall` and a commit. */
+  /** Whether staged frames are waiting for disk space. `unstall` and `commit` retry them. */
   get stalled(): boolean {
     return this.#stalled
   }
 
-  /** There may be room again: the next commit writes, and another file may be made. */
+  /** Allows writes and preallocation again, because disk space may be available. */
   unstall(): void {
     this.#stalled = false
-    this.#trouble = false
+    this.#preallocationFailed = false
   }
 
-  /** Asks that all that is committed becomes durable; `onDurable` tells. Never blocks. */
+  /** Schedules a sync of all committed frames without blocking. `onDurable` reports completion. */
   requestSync(): void {
     if (this.#syncing !== null) {
       this.#syncWanted = true
@@ -284,95 +285,95 @@ export class Journal {
   async release(file: JournalFile): Promise<void> {
     assert(this.#full[0] === file, 'Journal files are released oldest first')
     for (const [owner, end] of file.owners) assert(owner.persistedEnd >= end, 'Released too early')
-    // What says that it is in use must not come after what says that it is free.
-    await this.#anchoring
+    // An in-flight write of the live header must not overwrite the free header.
+    await this.#headerSync
     try {
       await markFree(file)
     } catch (error) {
-      // A file system that never overwrites needs room for this too; it is tried again.
+      // Copy-on-write file systems need space even to overwrite. The checkpointer retries.
       if (isFull(error)) throw error
-      this.#latch(error)
+      this.#fail(error)
       throw error
     }
     this.#unsynced.delete(file)
     await this.#syncing
     this.#full.shift()
     file.owners.clear()
-    this.#trouble = false
+    this.#preallocationFailed = false
     const surplus = !file.filled || this.#spare.length >= this.#options.filesTarget
     if (surplus) {
       await file.file.close()
       await this.#disk.remove(journalPath(file.slot))
     } else {
-      // A file that grew past its size is cut back.
+      // Truncate a file that grew past the configured size.
       if (file.at > this.#options.fileBytes) await file.file.truncate(this.#options.fileBytes)
       this.#spare.push(file)
     }
     this.#events.onRotate()
   }
 
-  /** Forces the current file into the list of those a checkpoint empties. */
+  /** Commits, then rotates if a spare file is ready, so that the file can be checkpointed. */
   seal(): void {
     this.commit()
     if (this.#current.at > FILE_HEADER_BYTES) this.#rotateIfReady()
   }
 
-  /** The file being written, for a checkpoint that ends at a clean shutdown. */
+  /** The file being written. */
   get current(): JournalFile {
     return this.#current
   }
 
-  /** Waits for what runs and closes the files; nothing may be staged afterwards. */
+  /** Waits for in-flight I/O and closes the files. Do not stage frames afterwards. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
     await this.#preparing
     while (this.#syncing !== null) await this.#syncing
-    await this.#anchoring
+    await this.#headerSync
     for (const file of [this.#current, ...this.#full, ...this.#spare]) await file.file.close()
   }
 
-  #take(file: JournalFile, position: number): void {
+  #activate(file: JournalFile, position: number): void {
     file.sequence = this.#nextSequence++
     file.salt = this.#salt
     file.basePosition = position
     file.at = FILE_HEADER_BYTES
     file.owners.clear()
     file.anchored = false
-    this.#fresh = true
+    this.#needsHeader = true
   }
 
   /**
-   * Makes a file's header durable. Without it the file's frames are nothing, and those of the next
-   * would follow on a gap. Where there is no room for it, the next commit tries again.
+   * Makes a file's header durable. Without the header, recovery ignores the file's frames and sees
+   * a gap before the next file. If the disk is full, the next commit retries.
    */
-  #anchor(file: JournalFile): void {
-    this.#anchoring ??= file.file.writeThrough(0, this.#header).then(
+  #syncHeader(file: JournalFile): void {
+    this.#headerSync ??= file.file.writeThrough(0, this.#header).then(
       () => {
         file.anchored = true
-        this.#anchoring = null
+        this.#headerSync = null
       },
       (error: unknown) => {
-        this.#anchoring = null
+        this.#headerSync = null
         if (isFull(error)) this.#events.onTrouble(error)
-        else this.#latch(error)
+        else this.#fail(error)
       },
     )
   }
 
   #rotate(): void {
-    assert(this.#staged.bytes === 0, 'A journal file ends with what was staged for it')
-    const done = this.#current
+    assert(this.#staged.bytes === 0, 'Staged frames are written before rotation')
+    const completed = this.#current
     const next = must(this.#spare.shift(), 'A spare journal file')
     const position = this.position
-    this.#full.push(done)
+    this.#full.push(completed)
     this.#current = next
-    this.#take(next, position)
+    this.#activate(next, position)
     this.#prepareSpare()
     this.#events.onRotate()
   }
 
-  /** Goes on in the next file if one is ready; else the current one grows while another is made. */
+  /** Rotates if a spare file is ready. Otherwise the current file grows while one is prepared. */
   #rotateIfPossible(): void {
     this.commit()
     if (this.#current.at === FILE_HEADER_BYTES) return
@@ -386,28 +387,28 @@ export class Journal {
   }
 
   #prepareSpare(): void {
-    if (this.#preparing !== null || this.#closed || this.#trouble) return
+    if (this.#preparing !== null || this.#closed || this.#preallocationFailed) return
     if (this.#spare.length > 0 || this.#full.length + 1 >= this.#options.filesMax) return
-    this.#preparing = this.#fillOne().then(
+    this.#preparing = this.#preallocate().then(
       () => {
         this.#preparing = null
         this.#events.onRotate()
       },
       (error: unknown) => {
-        // No room for another file: the current one goes on growing, and the disk-full rules apply.
+        // The current file keeps growing, and the store's disk-full handling takes over.
         this.#preparing = null
-        this.#trouble = true
+        this.#preallocationFailed = true
         this.#events.onTrouble(error)
         this.#events.onRotate()
       },
     )
   }
 
-  async #fillOne(): Promise<void> {
+  async #preallocate(): Promise<void> {
     const { reserveBytes = 0, fileBytes } = this.#options
     if (reserveBytes > 0 && (await this.#disk.freeBytes()) < reserveBytes + fileBytes) {
-      // The current file grows by no more than what is appended, and the metadata needs room too.
-      throw new OperatingError('retry', 'Cannot make a journal file ready: the disk is nearly full')
+      // Leave the space for metadata. The current file grows only by the appended bytes.
+      throw new OperatingError('retry', 'Cannot allocate a journal file: the disk is nearly full')
     }
     const slot = this.#nextSlot++
     const file = await this.#disk.open(journalPath(slot), { mode: 'create' })
@@ -437,7 +438,7 @@ export class Journal {
         file.anchored = true
       }
     } catch (error) {
-      this.#latch(error)
+      this.#fail(error)
       return
     }
     this.syncs++
@@ -445,7 +446,7 @@ export class Journal {
     this.#events.onDurable(upTo)
   }
 
-  #latch(error: unknown): void {
+  #fail(error: unknown): void {
     if (this.#failure !== undefined) return
     this.#failure = error
     this.#events.onFailure(error)

@@ -1,10 +1,10 @@
-// What the journal held of a partition that is too damaged to take it. Before the journal is
-// written over, all its frames of that partition are copied beside the partition's segments, in the
-// format of a journal file, so that nothing acknowledged is lost when the damage is repaired
-// later. The copy is complete or absent: it is synced under another name and then renamed. It is
-// removed once the partition has opened and has made everything durable in its segments, before the
-// partition takes appends again; so while it exists, the journal never has frames that it lacks.
-// The stop file, which has frames of many partitions, is written and read in the same way.
+// Reads and writes standalone files in the journal format: quarantine files and the stop file. A
+// file is synced under a temporary name and then renamed, so it is either complete or absent.
+//
+// Recovery quarantines a partition that is too damaged for replay. Before the journal is reused,
+// the partition's frames are copied into its directory, so a later repair loses no acknowledged
+// records. The quarantine file is deleted after the partition has opened and synced its segments,
+// and before it accepts appends. While the file exists, the journal has no frames that it lacks.
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -22,10 +22,10 @@ import {
 } from './journal-format.ts'
 import { payloadIsValid, randomSalt } from './journal-recovery.ts'
 
-/** Name of the file in the partition's directory. */
+/** Name of the quarantine file in a partition's directory. */
 export const SET_ASIDE_NAME = 'unapplied.wal'
 
-/** Bytes read at once. */
+/** Size of the read buffer. */
 const WINDOW_BYTES = MiB
 
 interface Ports {
@@ -34,7 +34,7 @@ interface Ports {
   readonly directories: Directories
 }
 
-/** Copies frames into a file of their own. */
+/** Writes frames to a standalone file. */
 export class SetAsideWriter {
   readonly #disk: Disk
   readonly #directory: string
@@ -45,18 +45,18 @@ export class SetAsideWriter {
 
   private constructor(
     disk: Disk,
-    place: { readonly directory: string; readonly name: string },
+    location: { readonly directory: string; readonly name: string },
     file: DiskFile,
     salt: number,
   ) {
     this.#disk = disk
-    this.#directory = place.directory
-    this.#name = place.name
+    this.#directory = location.directory
+    this.#name = location.name
     this.#file = file
     this.#salt = salt
   }
 
-  /** Begins the copy `name` in `directory`, which is made if it does not exist. */
+  /** Starts writing the file `name` in `directory`. Creates the directory if needed. */
   static async begin(
     ports: Ports,
     directory: string,
@@ -73,18 +73,18 @@ export class SetAsideWriter {
     return new SetAsideWriter(disk, { directory, name }, file, salt)
   }
 
-  /** Adds a frame; nothing is borrowed after it returns. */
+  /** Appends a frame. The caller may reuse `payload` afterwards. */
   add(frame: Frame, payload: Uint8Array): void {
     const head = new Uint8Array(FRAME_HEADER_BYTES)
-    const place = { salt: this.#salt, fileSequence: 0, filePosition: this.#at }
+    const location = { salt: this.#salt, fileSequence: 0, filePosition: this.#at }
     const topicIdBytes = uuidBytes(frame.topicId)
     const copy = { ...frame, topicIdBytes }
-    writeFrameHeader(head, new DataView(head.buffer), 0, copy, place)
+    writeFrameHeader(head, new DataView(head.buffer), 0, copy, location)
     this.#file.writeNow(this.#at, [head, payload])
     this.#at += head.length + payload.length
   }
 
-  /** Makes the copy durable under its name. */
+  /** Syncs the file and renames it to its final name. */
   async finish(): Promise<void> {
     await this.#file.sync()
     await this.#file.close()
@@ -95,31 +95,31 @@ export class SetAsideWriter {
 }
 
 /**
- * Hands `take` every frame of the copy `name` in `directory`, in its order, with the position of
- * its payload in the file. Throws `corrupt` when one of them is damaged: all of them were durable.
+ * Calls `onFrame` for each frame of the file `name` in order, with the file position of the
+ * payload. The file was synced as a whole, so any invalid frame throws `corrupt`.
  */
 export async function readSetAside(
   ports: Pick<Ports, 'disk' | 'crypto'>,
   directory: string,
   name: string,
-  take: (frame: Frame, payload: Uint8Array, at: number) => Promise<void> | null,
+  onFrame: (frame: Frame, payload: Uint8Array, at: number) => Promise<void> | null,
 ): Promise<void> {
   const path = `${directory}/${name}`
   const file = await ports.disk.open(path, { mode: 'read' })
   try {
-    const window = new Window(file, await file.size())
-    const header = decodeFileHeader(await window.view(0, FILE_HEADER_BYTES))
-    if (header === null) throw damaged(path, 0)
+    const reader = new BufferedReader(file, await file.size())
+    const header = decodeFileHeader(await reader.view(0, FILE_HEADER_BYTES))
+    if (header === null) throw corruptionError(path, 0)
     const { salt, fileSequence } = header
-    for (let at = FILE_HEADER_BYTES; at < window.size;) {
-      const place = { salt, fileSequence, filePosition: at }
-      const head = await window.view(at, FRAME_HEADER_BYTES)
+    for (let at = FILE_HEADER_BYTES; at < reader.size;) {
+      const location = { salt, fileSequence, filePosition: at }
+      const head = await reader.view(at, FRAME_HEADER_BYTES)
       const view = new DataView(head.buffer, head.byteOffset, head.length)
-      const frame = readFrameHeader(head, view, 0, place)
-      if (frame === null) throw damaged(path, at)
-      const payload = await window.view(at + FRAME_HEADER_BYTES, frame.length)
-      if (!payloadIsValid(ports.crypto, frame, payload)) throw damaged(path, at)
-      await take(frame, payload, at + FRAME_HEADER_BYTES)
+      const frame = readFrameHeader(head, view, 0, location)
+      if (frame === null) throw corruptionError(path, at)
+      const payload = await reader.view(at + FRAME_HEADER_BYTES, frame.length)
+      if (!payloadIsValid(ports.crypto, frame, payload)) throw corruptionError(path, at)
+      await onFrame(frame, payload, at + FRAME_HEADER_BYTES)
       at += FRAME_HEADER_BYTES + frame.length
     }
   } finally {
@@ -127,21 +127,21 @@ export async function readSetAside(
   }
 }
 
-/** Removes what was set aside in `directory`; it does not come back after a power cut. */
+/** Durably deletes the quarantine file in `directory`. */
 export async function removeSetAside(disk: Disk, directory: string): Promise<void> {
   await disk.remove(`${directory}/${SET_ASIDE_NAME}`)
   await disk.syncDirectory(directory)
 }
 
-const damaged = (path: string, at: number): OperatingError =>
+const corruptionError = (path: string, at: number): OperatingError =>
   new OperatingError(
     'corrupt',
     `Cannot read ${path}, which has acknowledged records: it is damaged at byte ${at}; ` +
       'restore it from a backup. Nothing was changed',
   )
 
-/** Large reads of a file that is looked at in small pieces, one after the other. */
-class Window {
+/** Buffers small sequential reads of a file. */
+class BufferedReader {
   readonly size: number
   readonly #file: DiskFile
   #bytes = new Uint8Array(0)
@@ -152,7 +152,7 @@ class Window {
     this.size = size
   }
 
-  /** Bytes [at, at + length), fewer at the end of the file; not changed by later calls. */
+  /** Returns bytes [at, at + length), or fewer at the end of the file. The view stays valid. */
   async view(at: number, length: number): Promise<Uint8Array> {
     const wanted = Math.min(length, this.size - at)
     if (at < this.#from || at + wanted > this.#from + this.#bytes.length) {

@@ -1,14 +1,11 @@
-// Frames that wait for the end of their turn, as the parts of one write: headers and small payloads
-// in memory of its own, larger payloads where they lie. Its memory is used again in every turn;
-// what must wait longer than that is copied first.
+// Collects the frames of one turn for a single vectored write. Headers and small payloads are
+// copied into a buffer that every turn reuses. Larger payloads are borrowed. Frames that must
+// outlive the turn are copied by `detach`.
 import type { Frame, FramePlace } from './journal-format.ts'
 import { FRAME_HEADER_BYTES, writeFrameHeader } from './journal-format.ts'
 import { KiB } from '../../base/units.ts'
 
-/**
- * Payloads below this size are copied beside their header; larger ones are written from where they
- * lie.
- */
+/** Payloads below this size are copied next to their header. Larger ones are borrowed. */
 const COPY_BELOW_BYTES = 4 * KiB
 const MEMORY_BYTES = 256 * KiB
 
@@ -19,39 +16,39 @@ export class StagedFrames {
   #at = 0
   #runFrom = 0
   #parts: Uint8Array[] = []
-  /** How many of the parts are copies that nobody else has. */
+  /** Number of leading parts that are private copies. */
   #owned = 0
   #bytes = 0
 
-  /** Bytes of all frames. */
+  /** Total size of the staged frames. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** There is no room for another frame before `clear` or `own`. */
+  /** Whether the buffer cannot hold another frame header until `clear` or `detach`. */
   get crowded(): boolean {
     return this.#at + FRAME_HEADER_BYTES > MEMORY_BYTES
   }
 
-  /** Adds a frame that will stand at `place`. Its parts must not change until `clear` or `own`. */
+  /** Adds a frame for `location`. `parts` must not change until `clear` or `detach`. */
   add(
     frame: Omit<Frame, 'topicId'> & { readonly topicIdBytes: Uint8Array },
-    place: FramePlace,
+    location: FramePlace,
     parts: readonly Uint8Array[],
   ): void {
-    writeFrameHeader(this.#memory, this.#view, this.#at, frame, place)
+    writeFrameHeader(this.#memory, this.#view, this.#at, frame, location)
     this.#at += FRAME_HEADER_BYTES
     this.#bytes += FRAME_HEADER_BYTES
     for (const part of parts) this.#add(part)
   }
 
-  /** What is to be written, in order; valid until the next change. */
+  /** Returns the buffers to write, in order. They are valid until the next change. */
   parts(): readonly Uint8Array[] {
     this.#closeRun()
     return this.#parts
   }
 
-  /** Forgets all frames: they were written. */
+  /** Discards all frames after they were written. */
   clear(): void {
     this.#parts = []
     this.#owned = 0
@@ -60,7 +57,7 @@ export class StagedFrames {
     this.#runFrom = 0
   }
 
-  /** Copies what lies elsewhere: whoever lent it may let go of it. */
+  /** Copies all borrowed parts, so that their owners can reuse the memory. */
   own(): void {
     this.#closeRun()
     const parts = this.#parts
@@ -83,7 +80,7 @@ export class StagedFrames {
     this.#parts.push(part)
   }
 
-  /** What was copied since the last run becomes one part. */
+  /** Turns the bytes copied since the previous part into one part. */
   #closeRun(): void {
     if (this.#at === this.#runFrom) return
     this.#parts.push(this.#memory.subarray(this.#runFrom, this.#at))

@@ -1,14 +1,15 @@
-// What the segments of many partitions lacked when the broker stopped, in one file. Making ten
-// thousand segments durable takes ten thousand syncs; this file takes one. It has the format of a
-// journal file and is written when the log closes, complete or not at all. The next run uses it
-// like an older part of the journal: each partition gets its frames when it is opened, before those
-// of the journal. The file stays until the next clean stop replaces it, so nothing in it has to be
-// made durable again before that; frames that a segment has already are skipped.
+// The stop file holds the unsynced ends of many partitions across a clean shutdown. Syncing ten
+// thousand segments takes ten thousand syncs, whereas this file takes one. It uses the journal
+// format and is written atomically when the log store closes.
 //
-// Frames of partitions that were not opened are copied from one stop file to the next. Such a frame
-// is current if no run has written to the partition since: then it tells exactly how much of the
-// segment is durable. After a crash that is unknown. The frames are still a part of the log, but
-// the partition is opened as after any crash, also if a clean stop followed.
+// When a partition is opened, its stop file frames are replayed before its journal frames. Frames
+// already in a segment are skipped. The file stays until the next clean shutdown replaces it, so
+// its data need not be synced again before then.
+//
+// Frames of unopened partitions are carried over to the next stop file. A frame is "current" if no
+// run has written to its partition since. A current frame gives the exact durable length of the
+// segment. After a crash that length is unknown. The frames remain part of the log, but the
+// partition goes through crash recovery, even if a clean shutdown followed.
 import { must } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -23,11 +24,11 @@ import { SetAsideWriter, readSetAside } from './set-aside.ts'
 
 /** Name of the file in the journal's directory. */
 const STOP_FILE_NAME = 'stop.wal'
-/** Where the file lies in the data directory. */
+/** Path of the stop file, relative to the data directory. */
 export const STOP_FILE_PATH: string = `${JOURNAL_DIRECTORY}/${STOP_FILE_NAME}`
-/** `durable` of a frame that is current; 0 of others. */
+/** Value of the `durable` field in current frames. Other frames have 0. */
 const CURRENT = 1
-/** Payloads kept in memory until their partitions are opened; the others are read again. */
+/** Limit on payloads cached until their partitions open. The rest are reread from the file. */
 const MEMORY_BYTES_MAX = 16 * MiB
 
 interface Ports {
@@ -42,96 +43,97 @@ export interface LeftFrame {
   readonly payload: Uint8Array
 }
 
-/** A frame and where its payload lies in the file, or the payload while there is memory for it. */
-interface PlacedFrame {
+/** A frame, the file position of its payload, and the payload itself if it is cached. */
+interface StoredFrame {
   readonly frame: Frame
   readonly at: number
   readonly payload: Uint8Array | null
 }
 
 /** The frames of one partition. */
-interface Left {
+interface PartitionFrames {
   readonly identity: PartitionIdentity
-  /** No run has written to the partition since the stop that made the frames. */
+  /** Whether the partition is unchanged since the shutdown that wrote the frames. */
   readonly isCurrent: boolean
-  readonly frames: PlacedFrame[]
+  readonly frames: StoredFrame[]
 }
 
-/** What the last stop left, and the place for what the next one leaves. */
+/** Serves the frames of the previous shutdown and writes those of the next. */
 export class StopFile implements LeftFrames {
   readonly #ports: Ports
   /** Null when there is no file. */
   #file: DiskFile | null
-  /** By the partition's directory; only of partitions that were not opened yet. */
-  readonly #left: Map<string, Left>
+  /** Frames of partitions that have not been opened yet, keyed by partition directory. */
+  readonly #pending: Map<string, PartitionFrames>
   #exists: boolean
 
-  private constructor(ports: Ports, file: DiskFile | null, left: Map<string, Left>) {
+  private constructor(ports: Ports, file: DiskFile | null, pending: Map<string, PartitionFrames>) {
     this.#exists = file !== null
     this.#ports = ports
     this.#file = file
-    this.#left = left
+    this.#pending = pending
   }
 
   /**
-   * Reads and verifies what the last stop left. `clean` tells that no run came after that stop.
-   * Throws `corrupt` when it is damaged.
+   * Reads and verifies the stop file, if any. `clean` means that the broker has not run since the
+   * file was written. Throws `corrupt` if the file is damaged.
    */
   static async open(ports: Ports, clean: boolean): Promise<StopFile> {
-    const left = new Map<string, Left>()
+    const pending = new Map<string, PartitionFrames>()
     const names = await ports.disk.list(JOURNAL_DIRECTORY)
-    if (!names.includes(STOP_FILE_NAME)) return new StopFile(ports, null, left)
+    if (!names.includes(STOP_FILE_NAME)) return new StopFile(ports, null, pending)
     let memoryBytes = 0
     await readSetAside(ports, JOURNAL_DIRECTORY, STOP_FILE_NAME, (frame, payload, at) => {
       const identity = { topicId: frame.topicId, index: frame.partition }
       const key = partitionDirectory(identity)
-      let one = left.get(key)
-      if (one === undefined) {
+      let entry = pending.get(key)
+      if (entry === undefined) {
         const isCurrent = clean && frame.durable === CURRENT
-        left.set(key, (one = { identity, isCurrent, frames: [] }))
+        pending.set(key, (entry = { identity, isCurrent, frames: [] }))
       }
       memoryBytes += payload.length
-      const isKept = memoryBytes <= MEMORY_BYTES_MAX
-      one.frames.push({ frame, at, payload: isKept ? Uint8Array.from(payload) : null })
+      const isCached = memoryBytes <= MEMORY_BYTES_MAX
+      entry.frames.push({ frame, at, payload: isCached ? Uint8Array.from(payload) : null })
       return null
     })
     const file = await ports.disk.open(STOP_FILE_PATH, { mode: 'read' })
-    return new StopFile(ports, file, left)
+    return new StopFile(ports, file, pending)
   }
 
-  /** Whether there is a file, with frames of this stop or of the last one. */
+  /** Whether a stop file exists on disk. */
   get exists(): boolean {
     return this.#exists
   }
 
   async replay(
     identity: PartitionIdentity,
-    take: (frame: Frame, payload: Uint8Array) => Promise<void>,
+    onFrame: (frame: Frame, payload: Uint8Array) => Promise<void>,
   ): Promise<void> {
-    const left = this.#left.get(partitionDirectory(identity))
-    for (const placed of left?.frames ?? []) await take(placed.frame, await this.#payload(placed))
+    const pending = this.#pending.get(partitionDirectory(identity))
+    for (const stored of pending?.frames ?? [])
+      await onFrame(stored.frame, await this.#payload(stored))
   }
 
   syncedTo(identity: PartitionIdentity, segmentBase: number): number | null {
-    const left = this.#left.get(partitionDirectory(identity))
-    if (left?.isCurrent !== true) return null
-    const found = left.frames.find(
+    const pending = this.#pending.get(partitionDirectory(identity))
+    if (pending?.isCurrent !== true) return null
+    const found = pending.frames.find(
       ({ frame }) => frame.kind === FrameKind.append && frame.segmentBase === segmentBase,
     )
     return found?.frame.position ?? null
   }
 
   keeps(identity: PartitionIdentity): boolean {
-    return this.#left.get(partitionDirectory(identity))?.isCurrent === true
+    return this.#pending.get(partitionDirectory(identity))?.isCurrent === true
   }
 
   taken(identity: PartitionIdentity): void {
-    this.#left.delete(partitionDirectory(identity))
+    this.#pending.delete(partitionDirectory(identity))
   }
 
   /**
-   * Replaces the file by one with the frames of `logs`, and with those of partitions that were not
-   * opened since the last stop and that `isKnown` still knows. Durable once it resolves.
+   * Durably replaces the file. The new file holds the frames from `logs`, plus the old frames of
+   * unopened partitions for which `isKnown` returns true.
    */
   async replace(
     logs: AsyncIterable<readonly LeftFrame[]>,
@@ -144,9 +146,9 @@ export class StopFile implements LeftFrames {
       writers[0] = writer
       writer.add({ ...frame, durable: isCurrent ? CURRENT : 0 }, payload)
     }
-    for (const { identity, isCurrent, frames } of this.#left.values()) {
+    for (const { identity, isCurrent, frames } of this.#pending.values()) {
       if (!isKnown(identity)) continue
-      for (const placed of frames) await add(placed.frame, await this.#payload(placed), isCurrent)
+      for (const stored of frames) await add(stored.frame, await this.#payload(stored), isCurrent)
     }
     for await (const frames of logs) {
       for (const { frame, payload } of frames) await add(frame, payload, true)
@@ -156,10 +158,10 @@ export class StopFile implements LeftFrames {
     this.#exists = writers[0] !== undefined
   }
 
-  async #payload({ frame, at, payload }: PlacedFrame): Promise<Uint8Array> {
+  async #payload({ frame, at, payload }: StoredFrame): Promise<Uint8Array> {
     if (payload !== null) return payload
     const bytes = new Uint8Array(frame.length)
-    await must(this.#file, 'Frames lie in a file').read(at, bytes)
+    await must(this.#file, 'The stop file is open').read(at, bytes)
     return bytes
   }
 

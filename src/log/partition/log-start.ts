@@ -1,7 +1,7 @@
-// Where the log of a partition starts, where no segment boundary shows it: after DeleteRecords, or
-// when older segments lie only in the archive. One tiny file beside the segments, replaced
-// atomically; it is the only thing that would bring deleted records back if it were lost, so it is
-// synced before anybody hears of the deletion.
+// Persists a partition's start offsets, which segment boundaries do not reveal after DeleteRecords
+// or when older segments exist only in the archive. The offsets are kept in a small, atomically
+// replaced file next to the segments. Losing an update would resurrect deleted records, so the file
+// is synced before the deletion becomes visible.
 import { assert } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -11,21 +11,21 @@ import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import type { Disk } from '../../ports/disk.ts'
 
-const MAGIC = 0x534c5331 // "SLS1": both are the same
+const MAGIC = 0x534c5331 // "SLS1": log start equals local start
 const MAGIC_ARCHIVED = 0x534c5332 // "SLS2"
 const SIZE = 16
 const SIZE_ARCHIVED = 24
 const NAME = 'log-start'
 
-/** Where a log starts. */
+/** The start offsets of a log. */
 export interface LogStarts {
-  /** First offset that is kept anywhere. */
+  /** The log start offset: the first offset retained locally or in the archive. */
   readonly log: Offset
-  /** First offset that is kept on this disk; what lies below, down to `log`, is archived. */
+  /** The first offset on local disk. Offsets in [log, local) exist only in the archive. */
   readonly local: Offset
 }
 
-/** Makes `starts` durable for the partition in `directory`, which exists. */
+/** Durably writes `starts` to the partition's `directory`, which must exist. */
 export async function saveLogStart(
   disk: Disk,
   directory: string,
@@ -46,7 +46,7 @@ export async function saveLogStart(
   await disk.syncDirectory(directory)
 }
 
-/** The saved starts, or 0 when none were saved. Throws `corrupt` when the file is damaged. */
+/** Reads the start offsets, which are 0 without a file. Throws `corrupt` if it is damaged. */
 export async function loadLogStart(
   disk: Disk,
   directory: string,
@@ -64,7 +64,7 @@ export async function loadLogStart(
   return starts
 }
 
-/** The starts that the file's bytes say; null when they are damaged. */
+/** Decodes a log start file. Returns null if it is damaged. */
 export function decodeLogStart(bytes: Uint8Array): LogStarts | null {
   if (bytes.length !== SIZE && bytes.length !== SIZE_ARCHIVED) return null
   const magic = bytes.length === SIZE ? MAGIC : MAGIC_ARCHIVED
@@ -76,43 +76,43 @@ export function decodeLogStart(bytes: Uint8Array): LogStarts | null {
   return { log, local: bytes.length === SIZE ? log : offset(from.int64()) }
 }
 
-/** Where an open log starts, in memory and on disk. Neither start ever moves down. */
+/** Tracks the start offsets of an open log in memory and on disk. They never decrease. */
 export class LogBounds {
   readonly #write: (starts: LogStarts) => Promise<void>
   #starts: LogStarts
-  /** What was written last: above what is in memory until whoever saved it has raised that. */
+  /** The last persisted offsets. They are ahead of `#starts` between `save` and `raise`. */
   #written: LogStarts
   #saving: Promise<void> = Promise.resolve()
   #closed = false
 
-  /** `write` makes starts durable; it is called for one at a time. */
+  /** `write` persists the offsets. Its calls never overlap. */
   constructor(starts: LogStarts, write: (starts: LogStarts) => Promise<void>) {
-    assert(starts.log <= starts.local, 'What is archived lies before what is here')
+    assert(starts.log <= starts.local, 'The log start is at or below the local start')
     this.#starts = starts
     this.#written = starts
     this.#write = write
   }
 
-  /** First offset that is kept, here or in the archive. */
+  /** The first offset retained locally or in the archive. */
   get log(): Offset {
     return this.#starts.log
   }
 
-  /** First offset that is kept here. */
+  /** The first offset on local disk. */
   get local(): Offset {
     return this.#starts.local
   }
 
   /**
-   * Makes starts durable; one after the other, and never lower ones after higher. Throws `closed`
-   * when that had not begun when the log was closed.
+   * Persists the offsets. Saves run sequentially and never lower an offset. Throws `closed` if the
+   * log is closed before the write starts.
    */
   save(to: LogStarts): Promise<void> {
     this.#saving = this.#saving
       .catch(() => undefined)
       .then(async () => {
         const before = this.#written
-        const next = above(before, above(this.#starts, to))
+        const next = maxStarts(before, maxStarts(this.#starts, to))
         if (next.log === before.log && next.local === before.local) return
         if (this.#closed) throw new OperatingError('closed', 'Cannot move a log start: closed')
         await this.#write(next)
@@ -121,20 +121,20 @@ export class LogBounds {
     return this.#saving
   }
 
-  /** Moves up what is lower; durable only if it was saved before. */
+  /** Raises the offsets in memory only. Call `save` first to make them durable. */
   raise(to: LogStarts): void {
-    this.#starts = above(this.#starts, to)
+    this.#starts = maxStarts(this.#starts, to)
   }
 
-  /** Begins no save any more; resolves when none is under way, whatever came of it. */
+  /** Rejects further saves and waits for the one in flight, ignoring its outcome. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#saving.catch(() => undefined)
   }
 }
 
-/** The higher of both of each; what is here never begins below the log. */
-function above(a: LogStarts, b: LogStarts): LogStarts {
+/** Returns the maximum of each field, with `local` at least `log`. */
+function maxStarts(a: LogStarts, b: LogStarts): LogStarts {
   const log = a.log > b.log ? a.log : b.log
   const local = a.local > b.local ? a.local : b.local
   return { log, local: local > log ? local : log }

@@ -1,9 +1,9 @@
-// One partition's log on one broker: a chain of segments of which the last is active. It assigns
-// offsets, copies batches into the write cache, tells the journal what was appended in a turn, and
-// rolls and seals segments. What is acknowledged when, and who may read up to where, is decided
-// above it; how bytes reach the file is decided below it, in SegmentBytes.
+// The local log of one partition: a sequence of segments, the last of which is active. It assigns
+// offsets, copies batches into the write cache, stages each turn's appends in the journal, and
+// rolls and seals segments. The partition leader decides on acknowledgements and read limits.
+// SegmentBytes writes the files.
 //
-//   opening ──▶ open ──▶ closed        (deleted partitions are closed, then their files removed)
+//   opening ──▶ open ──▶ closed        (a deleted partition is closed before its files are removed)
 import { assert, must } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
 import { KiB, leaderEpoch, offset } from '../../base/units.ts'
@@ -25,16 +25,16 @@ import { Segment } from '../segment/segment.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 
-/** Bytes behind the last checkpoint that the next opening may have to look through. */
-const LEFT_BYTES_MAX = 512 * KiB
+/** A log may use the stop file if at most this many bytes follow its last sidecar checkpoint. */
+const STOP_FILE_BYTES_MAX = 512 * KiB
 
-/** What the leader of a partition hears from its local log. */
+/** Callbacks from the local log to the partition leader. */
 export interface LogListener {
-  /** The local replica holds everything below `end` at the level its topic asks for. */
+  /** Offsets below `end` have reached the topic's `ackAfter` level on this replica. */
   held(end: Offset): void
-  /** The local journal was given everything below `end`. */
+  /** Offsets below `end` are written to the local journal, but not necessarily synced. */
   written(end: Offset): void
-  /** The disk is full: whatever is not `written` yet waits for room, maybe for long. */
+  /** The disk is full. Appends not yet `written` wait for space, possibly for a long time. */
   delayed(): void
 }
 
@@ -54,23 +54,24 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #persisting: Promise<void> | null = null
   #closed = false
 
-  // What was appended since the journal was last told.
+  // Position in the active segment up to which appends have been staged.
   #stagedTo: number
   /** Parts of segment files that may be written once the journal holds the log up to `end`. */
-  #awaited: { readonly bytes: SegmentBytes; readonly to: number; readonly end: Offset }[] = []
-  #wanted: LogSettings | null = null
-  /** Ends when segments are replaced or dropped no more. */
+  #awaitingJournal: { readonly bytes: SegmentBytes; readonly to: number; readonly end: Offset }[] =
+    []
+  #pendingSettings: LogSettings | null = null
+  /** Resolves when all queued segment replacements and deletions have finished. */
   #changing: Promise<void> = Promise.resolve()
-  /** Whoever compacts this log: is ended before its files are closed. */
+  /** The running compaction job, if any. It is aborted before the files are closed. */
   compacting: { abort(): Promise<void> } | null = null
   #runBase = 0
   #runDigest = 0
-  /** In the log's list of partitions with something to stage; kept by the log. */
+  /** Whether this log is in the store's dirty list. The store maintains this flag. */
   dirty = false
-  /** Appends up to here were staged in the journal, or need no journal. */
+  /** Exclusive end offset of the appends that are staged or bypass the journal. */
   stagedEnd: Offset
 
-  /** Whoever decides what is acknowledged; set once by the leader of the partition. */
+  /** Set once by the partition leader, which decides on acknowledgements. */
   listener: LogListener | null = null
 
   constructor(
@@ -87,7 +88,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     },
   ) {
     assert(opened.segments.length > 0, 'A partition log has an active segment')
-    assert(opened.localStart <= opened.nextOffset, 'A log does not start behind its end')
+    assert(opened.localStart <= opened.nextOffset, 'A log starts at or before its end')
     this.host = host
     this.identity = identity
     this.#topicIdBytes = uuidBytes(identity.topicId)
@@ -105,17 +106,17 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (settings.ackAfter !== 'memory') this.active.bytes.restrict(this.#stagedTo)
   }
 
-  /** First offset that is kept, here or in the archive. */
+  /** The first offset retained locally or in the archive. */
   get logStart(): Offset {
     return this.#bounds.log
   }
 
-  /** First offset that is kept here. What lies below, down to the log start, is archived. */
+  /** The first offset on local disk. Offsets in [logStart, localStart) are only in the archive. */
   get localStart(): Offset {
     return this.#bounds.local
   }
 
-  /** Exclusive end of what was appended. */
+  /** The log end offset, which the next appended record receives. */
   get nextOffset(): Offset {
     return this.#nextOffset
   }
@@ -125,7 +126,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.#epoch
   }
 
-  /** Everything below is durable in segment files. */
+  /** Offsets below this are durable in segment files. */
   get persistedEnd(): Offset {
     return this.#persistedEnd
   }
@@ -143,41 +144,49 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return must(this.segments.at(-1), 'A partition log has an active segment')
   }
 
-  /** Bytes of batches in all segments. */
+  /** Total size of the batches in all local segments. */
   get sizeBytes(): number {
-    let sum = 0
-    for (const segment of this.segments) sum += segment.dataLength
-    return sum
+    let total = 0
+    for (const segment of this.segments) total += segment.dataLength
+    return total
   }
 
   /**
-   * Takes new settings; they hold from the next append on. A log that was acknowledged from memory
-   * goes on so for a moment, until the journal can take over without a gap.
+   * Applies new settings from the next append on. A log that leaves `memory` mode stays in it
+   * briefly, until the journal can take over without a gap.
    */
   configure(settings: LogSettings): void {
     const joins = this.#settings.ackAfter === 'memory' && settings.ackAfter !== 'memory'
     if (!joins) {
-      this.#wanted = null
+      this.#pendingSettings = null
       this.#settings = settings
       return
     }
-    const joining = this.#wanted !== null
+    const joining = this.#pendingSettings !== null
     this.#settings = { ...settings, ackAfter: 'memory' }
-    this.#wanted = settings
+    this.#pendingSettings = settings
     if (!joining) this.host.background('join the journal', this.#joinJournal())
   }
 
   /**
-   * Lets the journal take over: everything up to some position is made durable in the segment, and
-   * what was appended meanwhile is journaled from the write cache, where it still is.
+   * Switches from `memory` mode to the journal. Syncs the segment first, then journals any
+   * concurrent appends from the write cache.
    */
   async #joinJournal(): Promise<void> {
-    while (this.#wanted !== null && !this.#closed) {
+    while (this.#pendingSettings !== null && !this.#closed) {
       await this.persist()
       const { bytes } = this.active
       const from = bytes.synced
-      const whole = this.segments.every((one) => one === this.active || one.sealed !== null)
-      if (this.#wanted === null || this.#closed || !whole || bytes.cachedFrom > from) continue
+      const othersSealed = this.segments.every(
+        (segment) => segment === this.active || segment.sealed !== null,
+      )
+      if (
+        this.#pendingSettings === null ||
+        this.#closed ||
+        !othersSealed ||
+        bytes.cachedFrom > from
+      )
+        continue
       this.#stagedTo = from
       this.#runDigest = 0
       const prefix = new Uint8Array(BATCH_PREFIX_BYTES)
@@ -188,16 +197,16 @@ export class PartitionLog implements JournalOwner, DirtyLog {
         this.#runDigest = crc32cRange(prefix, 0, BATCH_PREFIX_BYTES, this.#runDigest)
         more = this.host.cursor.next()
       }
-      this.#settings = this.#wanted
-      this.#wanted = null
+      this.#settings = this.#pendingSettings
+      this.#pendingSettings = null
       bytes.restrict(bytes.length)
       this.host.markDirty(this)
     }
   }
 
   /**
-   * Opens epoch `epoch` at the current end. Zero-width: it takes no offset (the first record of a
-   * topic is 0), but is journaled like an append. Refuses an epoch that is not newer.
+   * Starts a leader epoch at the log end offset. The start is journaled like an append but consumes
+   * no offset, so a topic's first record has offset 0. `epoch` must exceed all earlier epochs.
    */
   startEpoch(epoch: LeaderEpoch): void {
     const latest = this.state.lineage.latestEpoch
@@ -224,9 +233,9 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   /**
-   * Appends one validated batch: gives it the next offsets, writes base offset and epoch into
-   * `batch` itself (both lie outside its CRC) and copies it into the write cache. Returns the base
-   * offset. `batch` may be reused afterwards.
+   * Appends one validated batch and returns its base offset. Writes the base offset and the epoch
+   * into `batch` itself, outside its CRC, then copies it into the write cache. The caller may reuse
+   * `batch` afterwards.
    */
   append(batch: Uint8Array, nowMs: number): Offset {
     assert(!this.#closed, 'A closed log takes no appends')
@@ -249,7 +258,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return base
   }
 
-  /** Tells the journal what was appended since the last call, if this partition's mode uses it. */
+  /** Stages the appends since the previous call, unless the topic bypasses the journal. */
   stage(journal: Journal): void {
     if (this.#closed) return
     const bytes = this.active.bytes
@@ -262,7 +271,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       bytes.allow(Infinity)
       return
     }
-    this.#awaited.push({ bytes, to, end: this.#nextOffset })
+    this.#awaitingJournal.push({ bytes, to, end: this.#nextOffset })
     const parts: Uint8Array[] = []
     bytes.views(from, to, parts, null)
     journal.stage(
@@ -284,12 +293,12 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   held(end: Offset): void {
     let count = 0
-    for (const { bytes, to, end: due } of this.#awaited) {
+    for (const { bytes, to, end: due } of this.#awaitingJournal) {
       if (due > end) break
       bytes.allow(to)
       count++
     }
-    if (count > 0) this.#awaited.splice(0, count)
+    if (count > 0) this.#awaitingJournal.splice(0, count)
     this.listener?.held(end)
   }
 
@@ -306,7 +315,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.active.bytes.length - this.active.bytes.flushed
   }
 
-  /** Gives everything appended so far to the segment file, not necessarily durably. */
+  /** Writes all appends to the segment file without syncing. */
   flush(): Promise<void> {
     return this.active.bytes.flush()
   }
@@ -323,7 +332,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     )
   }
 
-  /** Ends the active segment and begins the next at the current end. No-op on an empty one. */
+  /** Seals the active segment and starts a new one. Does nothing if the segment is empty. */
   roll(): void {
     const active = this.active
     if (active.bytes.length === 0) return
@@ -337,7 +346,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     assert(this.active.base === this.#nextOffset, 'A new segment begins at the end of the log')
   }
 
-  /** Makes everything appended so far durable in segment files. Concurrent calls share one pass. */
+  /** Makes all appends so far durable in segment files. Concurrent calls run sequentially. */
   async persist(): Promise<void> {
     while (this.#persisting !== null) await this.#persisting
     this.#persisting = this.#persistOnce()
@@ -360,9 +369,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   /**
-   * Moves the log start up to `to`: whole segments below it are dropped, and the start itself is
-   * made durable before this resolves. Never moves it down. Throws `closed` when that had not
-   * begun when the log was closed.
+   * Durably advances the log start offset to `to` and deletes the segments entirely below it. Never
+   * lowers the offset. Throws `closed` if the log is closed before the offset is written.
    */
   async advanceLogStart(to: Offset): Promise<void> {
     assert(to <= this.#nextOffset, 'The log start stays at or below the end')
@@ -373,22 +381,22 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     await this.dropSegmentsBelow(to)
   }
 
-  /** Removes sealed segments whose offsets all lie below `to`, which is then the log start. */
+  /** Deletes sealed segments entirely below `to`. The log then starts at the first one left. */
   dropSegmentsBelow(to: Offset): Promise<void> {
     return this.#drop(to, (base) => ({ log: base, local: base }))
   }
 
   /**
-   * Removes sealed segments whose offsets all lie below `to` from this disk. The caller vouches for
-   * it that the archive has them; the log start stays where it is.
+   * Deletes sealed segments entirely below `to` from local disk, without changing the log start
+   * offset. The caller must ensure that they are archived.
    */
   dropArchivedBelow(to: Offset): Promise<void> {
     return this.#drop(to, (base) => ({ log: this.logStart, local: base }))
   }
 
   /**
-   * The starts are made durable first: a power cut may bring removed files back, and may leave
-   * nothing else to tell the next offset.
+   * Persists the start offsets, then deletes the segments. A power cut may restore deleted files,
+   * or leave the start offsets as the only record of the next offset.
    */
   async #drop(to: Offset, startsFor: (base: Offset) => LogStarts): Promise<void> {
     await this.alone(async () => {
@@ -396,38 +404,42 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       if (kept === undefined || kept === this.segments[0]) return
       const starts = startsFor(kept.base)
       await this.#bounds.save(starts)
-      // Closed meanwhile: what lies below goes when the log is opened again.
+      // If the log was closed meanwhile, the next open deletes the segments.
       if (this.#closed) return
       this.#bounds.raise(starts)
-      const gone: Segment[] = []
+      const dropped: Segment[] = []
       while (this.segments.length > 1) {
         const next = must(this.segments[1], 'A second segment')
         if (next.base > to) break
-        gone.push(must(this.segments.shift(), 'A first segment'))
+        dropped.push(must(this.segments.shift(), 'A first segment'))
       }
-      for (const segment of gone) await segment.remove()
+      for (const segment of dropped) await segment.remove()
     })
   }
 
-  /** Runs a change of the sealed segments, one at a time. */
+  /** Runs `change` with exclusive access to the list of sealed segments. */
   alone(change: () => Promise<void>): Promise<void> {
     const run = this.#changing.then(change)
     this.#changing = run.catch(() => undefined)
     return run
   }
 
-  /** Whether the log may be closed by `leave`: the next opening has little to look through. */
+  /**
+   * Whether shutdown may use `stopFrames`, which requires that the next open has little to scan.
+   */
   get mayLeave(): boolean {
-    const isWhole = this.segments.every((one) => one === this.active || one.sealed !== null)
-    return isWhole && this.active.uncheckedBytes <= LEFT_BYTES_MAX
+    const othersSealed = this.segments.every(
+      (segment) => segment === this.active || segment.sealed !== null,
+    )
+    return othersSealed && this.active.uncheckedBytes <= STOP_FILE_BYTES_MAX
   }
 
   /**
-   * Frames with which a later opening brings back what the segment files may lose: the end of the
-   * active segment, and the epochs that began there.
+   * Returns the frames for the stop file: the unsynced end of the active segment, and the epochs
+   * that start at its boundaries.
    */
   async leave(): Promise<readonly LeftFrame[]> {
-    assert(this.mayLeave, 'A log that leaves its end has little of it')
+    assert(this.mayLeave, 'The log is eligible for the stop file')
     const { bytes, base: segmentBase } = this.active
     const position = bytes.synced
     const payload = await bytes.copyFrom(position)
@@ -445,7 +457,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     })
     const before = epochs.filter(({ frame }) => frame.baseOffset === baseOffset)
     if (bytes.length === 0) return before
-    // Written also without payload: it tells how long the segment is at least.
+    // Emit the frame even without a payload, because it records the segment's minimum length.
     const { append: kind } = FrameKind
     const frame = {
       ...common,
@@ -456,11 +468,13 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       digest,
     }
     const end = this.#nextOffset
-    const behind = epochs.filter((one) => one.frame.baseOffset === end && !before.includes(one))
-    return [...before, { frame, payload }, ...behind]
+    const after = epochs.filter(
+      (entry) => entry.frame.baseOffset === end && !before.includes(entry),
+    )
+    return [...before, { frame, payload }, ...after]
   }
 
-  /** Writes everything to its segment with an end mark, so that the next open needs no scan. */
+  /** Syncs all data, writes a final checkpoint so that the next open needs no scan, and closes. */
   async close(): Promise<void> {
     if (this.#closed) return
     await this.persist()
@@ -468,7 +482,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     await this.abandon()
   }
 
-  /** Closes files and gives memory back without writing anything more. */
+  /** Closes the files and releases memory without flushing. */
   async abandon(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
@@ -476,7 +490,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     await this.compacting?.abort()
     for (const segment of [...this.segments]) await segment.close()
     await this.#persisting?.catch(() => undefined)
-    // Segments that are being dropped are closed and removed by then, too.
+    // This also waits for segment deletions in flight.
     await Promise.all([saved, this.#changing])
   }
 }

@@ -1,7 +1,7 @@
-// Reads of one partition: finds the batch that contains an offset and hands out whole batches from
-// it on. Bytes in the write cache are borrowed and pinned until they were sent, or copied once
-// readers have pinned as much of it as they may; what is only in a file comes through the disk
-// reader. A reader that goes on where it stopped finds its place by a small table of hints.
+// Reads whole batches from one partition, starting with the batch that contains a given offset.
+// Bytes in the write cache are pinned until they are sent, or copied if the pin limit is reached.
+// Uncached bytes come from the DiskReader. A small table of position hints lets sequential readers
+// skip the index lookup.
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
@@ -12,17 +12,17 @@ import type { PartitionLog } from './partition-log.ts'
 import type { LogRead, ReadLimits } from '../cache/log-read.ts'
 import type { Segment } from '../segment/segment.ts'
 
-/** Readers' places remembered per partition. */
+/** Number of position hints per partition. */
 const HINTS = 8
 
-const nothing = (): void => undefined
+const noop = (): void => undefined
 
-/** An empty answer at `from`. */
-export const emptyRead = (from: Offset): LogRead => ({
+/** Returns an empty read at `from`. */
+const emptyRead = (from: Offset): LogRead => ({
   parts: [],
   bytes: 0,
   nextOffset: from,
-  release: nothing,
+  release: noop,
 })
 
 /** Finds and borrows batches of one partition. */
@@ -42,15 +42,15 @@ export class PartitionReader {
   }
 
   /**
-   * Whole batches from the one that contains `from`, which lies in [log start, limits.end).
-   * Synchronous when they are cached.
+   * Reads whole batches, starting with the one that contains `from`. `from` must be at or above the
+   * local start offset. Returns synchronously if the batches are cached.
    */
   read(from: Offset, limits: ReadLimits): LogRead | Promise<LogRead> {
-    assert(from >= this.#log.localStart, 'A read begins in what is here')
+    assert(from >= this.#log.localStart, 'A read starts at or above the local start offset')
     if (from >= limits.end) {
-      // A reader at the tail will ask for this offset again: remember where it will stand.
+      // A tailing reader will request this offset again, so record its future position.
       const active = this.#log.active
-      if (from === this.#log.nextOffset) this.#hint(from, active, active.bytes.length)
+      if (from === this.#log.nextOffset) this.#saveHint(from, active, active.bytes.length)
       return emptyRead(from)
     }
     const segment = this.#segmentOf(from)
@@ -60,29 +60,29 @@ export class PartitionReader {
   }
 
   /**
-   * Bytes from `from` to `end` as far as positions are known without reading; for min_bytes.
-   * Segments without a record have nothing that anybody waits for.
+   * Estimates the bytes in [from, end) without I/O, for a fetch's min_bytes. Segments without
+   * records do not count.
    */
   bytesBetween(from: Offset, end: Offset): number {
     if (from >= end) return 0
-    let sum = 0
+    let total = 0
     let isEmpty = true
     const segments = this.#log.segments
     for (let i = segments.length - 1; i >= 0; i--) {
       const segment = must(segments[i], 'segment')
       if (segment.base >= end) continue
       if (segment.recordCount > 0) {
-        const to = end >= segment.end ? segment.dataLength : this.#roughPosition(segment, end)
-        const start = from <= segment.base ? 0 : this.#roughPosition(segment, from)
-        sum += Math.max(to - start, 0)
+        const to = end >= segment.end ? segment.dataLength : this.#estimatePosition(segment, end)
+        const start = from <= segment.base ? 0 : this.#estimatePosition(segment, from)
+        total += Math.max(to - start, 0)
         isEmpty = false
       }
       if (segment.base <= from) break
     }
-    return isEmpty ? 0 : Math.max(sum, 1)
+    return isEmpty ? 0 : Math.max(total, 1)
   }
 
-  #roughPosition(segment: Segment, at: Offset): number {
+  #estimatePosition(segment: Segment, at: Offset): number {
     for (let i = 0; i < HINTS; i++) {
       if (this.#hintOffsets[i] === at && this.#hintSegments[i] === segment) {
         return this.#hintPositions[i] as number
@@ -120,7 +120,7 @@ export class PartitionReader {
     if (entry < 0) return -1
     let start = index.positionAt(entry)
     if (start < bytes.cachedFrom) {
-      // The interval begins on disk; the next one may begin in memory and still lie at or below.
+      // This interval starts on disk. The next may be cached and still start at or below `at`.
       if (entry + 1 >= index.length || index.offsetAt(entry + 1) > at) return -1
       start = index.positionAt(entry + 1)
       if (start < bytes.cachedFrom) return -1
@@ -150,12 +150,12 @@ export class PartitionReader {
       more = cursor.next()
     }
     if (end === start) return emptyRead(from)
-    this.#hint(nextOffset, segment, end)
+    this.#saveHint(nextOffset, segment, end)
     if (!bytes.host.arena.mayPin(end - start)) {
-      // Slow readers hold their share of the cache already: this one takes a copy.
+      // Slow readers have reached the pin limit, so return a copy.
       const copy = new Uint8Array(end - start)
       bytes.copy(start, copy)
-      return { parts: [copy], bytes: end - start, nextOffset, release: nothing }
+      return { parts: [copy], bytes: end - start, nextOffset, release: noop }
     }
     const parts: Uint8Array[] = []
     const pinned: Chunk[] = []
@@ -163,9 +163,7 @@ export class PartitionReader {
     return { parts, bytes: end - start, nextOffset, release: () => bytes.unpin(pinned) }
   }
 
-  /**
-   * The last known batch boundary that a read from `start` may reach without looking at headers.
-   */
+  /** Returns the last indexed batch boundary within the read's limits, or -1 without an index. */
   #jump(segment: Segment, start: number, stop: number, end: Offset): number {
     const index = segment.index
     if (index === null) return -1
@@ -180,14 +178,14 @@ export class PartitionReader {
     try {
       read = await this.#fromFile(segment, from, limits)
     } catch (error) {
-      // Compaction has put another in its place, which has what is left of the same offsets.
+      // Retry if compaction replaced the segment. The replacement covers the same offsets.
       const replaced = segment.removed && !this.#log.closed && from >= this.#log.localStart
       if (!replaced || this.#segmentOf(from) === segment) throw error
       return this.read(from, limits)
     }
     const isEnd = read.bytes === 0 && read.endPosition >= segment.dataLength
     if (!isEnd || segment === this.#log.active) return read
-    // Compaction has removed the segment's last batches: the next one is in a later segment.
+    // Compaction removed the segment's last batches, so continue in the next segment.
     return this.read(offset(Math.max(segment.end, this.#log.localStart)), limits)
   }
 
@@ -198,12 +196,12 @@ export class PartitionReader {
       ? (this.#hintPositions[hinted] as number)
       : await segment.positionOf(from)
     const read = await this.#disk.read(segment, position, from, limits)
-    if (read.bytes > 0) this.#hint(read.nextOffset, segment, read.endPosition)
+    if (read.bytes > 0) this.#saveHint(read.nextOffset, segment, read.endPosition)
     return read
   }
 
-  #hint(at: Offset, segment: Segment, position: number): void {
-    // The next segment's first batch is found by its base; a hint at the end of one is useless.
+  #saveHint(at: Offset, segment: Segment, position: number): void {
+    // A hint at the end of a rolled segment is useless. The next read starts a new segment.
     if (segment !== this.#log.active && position >= segment.dataLength) return
     let slot = this.#hintOffsets.indexOf(at)
     if (slot < 0) {

@@ -1,6 +1,6 @@
-// Finds records by time. Timestamps that producers set need not rise, so the index keeps the
-// largest one so far: the first interval whose maximum reaches the wanted time is the first that
-// can hold a record at or after it, and the search goes on from there batch by batch.
+// Finds records by timestamp. Producer timestamps need not be monotonic, so the index stores a
+// running maximum. The first interval whose maximum reaches the target is the first that can
+// contain a match. The search scans batch by batch from there.
 import { must } from '../../base/assert.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { MiB, offset } from '../../base/units.ts'
@@ -21,7 +21,7 @@ export interface FoundRecord {
   readonly leaderEpoch: LeaderEpoch
 }
 
-/** Bytes that one batch's records may take once decompressed, in a search. */
+/** Maximum decompressed size of one batch during a search, in bytes. */
 export const DECOMPRESSED_MAX = 256 * MiB
 
 /** The first record below `end` with a timestamp at or after `timestampMs`; null if none. */
@@ -76,7 +76,7 @@ export async function findMaxTimestamp(
     })
     if (found !== null) return found
   }
-  // The record that the segments remember lies outside of what may be read: look at all that is in.
+  // The maximum is outside the readable range, so scan that whole range.
   let best: FoundRecord | null = null
   await scan(reader, log.localStart, end, (bytes, at) => {
     if (best !== null && header.maxTimestamp(bytes, at) <= best.timestampMs) return null
@@ -88,7 +88,7 @@ export async function findMaxTimestamp(
   return best
 }
 
-/** The index of a segment; null when the log has let go of it meanwhile: look again. */
+/** Loads a segment's index. Returns null if the segment was removed, so the search must restart. */
 async function indexOf(log: PartitionLog, segment: Segment): Promise<SparseIndex | null> {
   try {
     return await segment.loadIndex()
@@ -98,17 +98,17 @@ async function indexOf(log: PartitionLog, segment: Segment): Promise<SparseIndex
   }
 }
 
-/** Whatever reads whole batches from an offset on. */
+/** A source of whole batches, addressed by offset. */
 export interface BatchReader {
   read(from: Offset, limits: ReadLimits): LogRead | Promise<LogRead>
 }
 
-/** Looks at every batch of `[start, end)` until `look` has found its record; null if it has not. */
+/** Calls `match` on each batch in `[start, end)`. Returns the first record it finds, or null. */
 export async function scan(
   reader: BatchReader,
   start: Offset,
   end: Offset,
-  look: (bytes: Uint8Array, at: number) => TimedRecord | null,
+  match: (bytes: Uint8Array, at: number) => TimedRecord | null,
 ): Promise<FoundRecord | null> {
   let from = start
   while (from < end) {
@@ -117,7 +117,7 @@ export async function scan(
       if (read.bytes === 0) return null
       const bytes = read.parts.length === 1 ? must(read.parts[0], 'part') : join(read.parts)
       for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
-        const hit = look(bytes, at)
+        const hit = match(bytes, at)
         if (hit !== null) return { ...hit, leaderEpoch: header.leaderEpoch(bytes, at) }
       }
       from = read.nextOffset

@@ -1,10 +1,11 @@
-// Opens one partition's log from its directory: sealed segments by their footers, the others from
-// their last checkpoint by a scan of what follows, and behind that the frames that the journal
-// still has. A torn end is cut. Damage below data that is known to have been acknowledged is never
-// cut: the partition refuses to open and says where, and nothing on disk is touched. What the
-// journal had of it then is kept beside its segments, and is replayed first by the next opening.
+// Recovers one partition's log from its directory. Sealed segments are opened by their footers.
+// Unsealed segments are scanned from their last checkpoint. Journal frames are replayed last.
 //
-//   begin ──▶ (replay a frame)* ──▶ finish        (whichever throws has given everything back)
+// A torn tail is truncated. Damage below acknowledged data is never truncated: the open fails,
+// names the location and leaves the data unchanged. The partition's journal frames then go to a
+// quarantine file, which the next open replays before the journal.
+//
+//   begin ──▶ (replay a frame)* ──▶ finish        (a step that throws releases all resources)
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
@@ -25,7 +26,7 @@ import { endOfBatches } from '../segment/segment-ends.ts'
 import type { Hole } from './segment-opener.ts'
 import { SegmentOpener } from './segment-opener.ts'
 
-/** Opens or makes the log of a partition that the journal says nothing of. */
+/** Opens or creates the log of a partition that has no journal frames to replay. */
 export async function openPartition(
   host: LogHost,
   identity: PartitionIdentity,
@@ -45,14 +46,14 @@ export class PartitionOpening {
   readonly #segments: Segment[] = []
   /** Segments on disk that wait for the journal to complete the one before them, ascending. */
   #pending: Offset[] = []
-  /** The last segment's file has bytes behind its valid batches. */
+  /** Whether the last segment's file has bytes after its valid batches. */
   #hasExcess = false
-  /** Where valid batches end in the last segment although others follow; null when none do. */
+  /** The first gap between valid batches in the last segment, or null. */
   #hole: Hole | null = null
   #starts: LogStarts = { log: offset(0), local: offset(0) }
-  /** Whether frames are kept beside the segments from an opening that failed. */
-  readonly #hasKept: boolean
-  /** Whether the directory had something when it was listed. */
+  /** Whether an earlier failed open left a quarantine file. */
+  readonly #hasQuarantineFile: boolean
+  /** Whether the directory contained any files when it was listed. */
   readonly #hasFiles: boolean
 
   private constructor(
@@ -66,11 +67,11 @@ export class PartitionOpening {
     this.#settings = settings
     this.#state = new PartitionState(settings.producerExpirationMs)
     this.#opener = new SegmentOpener(host, identity, this.#state, names)
-    this.#hasKept = names.includes(SET_ASIDE_NAME)
+    this.#hasQuarantineFile = names.includes(SET_ASIDE_NAME)
     this.#hasFiles = names.length > 0
   }
 
-  /** Reads what the directory has. Throws `corrupt` when it cannot be trusted. */
+  /** Opens the segments and replays the stop and quarantine files. Throws `corrupt` on damage. */
   static async begin(
     host: LogHost,
     identity: PartitionIdentity,
@@ -79,14 +80,14 @@ export class PartitionOpening {
     const directory = partitionDirectory(identity)
     const names = await host.directories.list(directory)
     const opening = new PartitionOpening(host, identity, settings, names)
-    return opening.#orGiveBack(async () => {
+    return opening.#closeOnError(async () => {
       await opening.#readDirectory(directory, names)
       await host.stopFile.replay(identity, async (frame, payload) => {
         await opening.#apply(frame, payload)
       })
-      const take = (frame: Frame, payload: Uint8Array): Promise<void> =>
+      const onFrame = (frame: Frame, payload: Uint8Array): Promise<void> =>
         opening.#applyJournaled(frame, payload)
-      if (opening.#hasKept) await readSetAside(host, directory, SET_ASIDE_NAME, take)
+      if (opening.#hasQuarantineFile) await readSetAside(host, directory, SET_ASIDE_NAME, onFrame)
       return opening
     })
   }
@@ -97,9 +98,8 @@ export class PartitionOpening {
       .filter((name) => /^\d{20}\.seg$/.test(name))
       .map((name) => offset(Number(name.slice(0, 20))))
     bases.sort((a, b) => a - b)
-    // Segments wholly below the local start were removed; a power cut may have brought them back.
-    // The next one's base does not tell where one ends: it may be of those that compaction
-    // replaced.
+    // A power cut may have restored deleted segments below the local start. Read each end offset
+    // from the footer, because the next file may be a stale segment that compaction replaced.
     while (bases.length > 1 && must(bases[1], 'A second base') <= this.#starts.local) {
       const first = must(bases[0], 'A first base')
       if (((await this.#opener.endOf(first)) ?? 0) > this.#starts.local) break
@@ -113,8 +113,8 @@ export class PartitionOpening {
     await this.#openPending()
   }
 
-  /** Does a step; when it fails, gives back the memory and the files that the opening holds. */
-  async #orGiveBack<T>(step: () => Promise<T>): Promise<T> {
+  /** Runs `step`. If it fails, closes the segments to release their memory and files. */
+  async #closeOnError<T>(step: () => Promise<T>): Promise<T> {
     try {
       return await step()
     } catch (error) {
@@ -138,16 +138,16 @@ export class PartitionOpening {
     for (;;) {
       const base = this.#pending[0]
       if (base === undefined) return
-      const before = this.#segments.at(-1)
-      // A log start is saved before what lies below it is removed, so nothing else may be missing.
+      const previous = this.#segments.at(-1)
+      // Stop at a gap. Deletion cannot explain it, because the log start is saved first.
       if (this.#end < base) return
-      if (before !== undefined) {
-        if (before.end > base) {
-          await this.#dropReplaced(before, base)
+      if (previous !== undefined) {
+        if (previous.end > base) {
+          await this.#dropReplaced(previous, base)
           continue
         }
-        // Sealed before the next is opened: its trailer tells of the producers at its own end.
-        await this.#finishSegment(before)
+        // Seal before opening the next segment, so the trailer has the right producer state.
+        await this.#finishSegment(previous)
       }
       const { segment, hasExcess, hole } = await this.#opener.open(base, this.#pending)
       this.#pending.shift()
@@ -158,12 +158,14 @@ export class PartitionOpening {
   }
 
   /**
-   * Removes a segment that a compacted one has replaced: a power cut has brought it back. Nothing
-   * else explains a sealed segment that lies wholly inside of another one.
+   * Deletes a segment that compaction replaced and a power cut restored. This is the only legal
+   * case of a sealed segment whose offsets are contained in another segment.
    */
-  async #dropReplaced(by: Segment, base: Offset): Promise<void> {
-    const end = by.sealed?.footer.compacted === true ? await this.#opener.endOf(base) : null
-    if (end === null || end > by.end) throw this.#damaged(by.path, base, by.end)
+  async #dropReplaced(replacement: Segment, base: Offset): Promise<void> {
+    const end =
+      replacement.sealed?.footer.compacted === true ? await this.#opener.endOf(base) : null
+    if (end === null || end > replacement.end)
+      throw this.#corruptionError(replacement.path, base, replacement.end)
     await this.#removeSegment(base)
     this.#pending.shift()
   }
@@ -173,11 +175,11 @@ export class PartitionOpening {
    * skipped. Throws `corrupt` when the frame does not continue the log.
    */
   replay(frame: Frame, payload: Uint8Array): Promise<void> {
-    return this.#orGiveBack(() => this.#applyJournaled(frame, payload))
+    return this.#closeOnError(() => this.#applyJournaled(frame, payload))
   }
 
   async #applyJournaled(frame: Frame, payload: Uint8Array): Promise<void> {
-    // The journal has all that was written to the segment behind this frame, or never promised it.
+    // Data after this frame is in the journal or was never acknowledged, so a hole is harmless.
     if (await this.#apply(frame, payload)) this.#hole = null
   }
 
@@ -191,29 +193,29 @@ export class PartitionOpening {
       }
       return false
     }
-    if (this.#endsBelow(frame)) await this.#removeLeftovers()
-    // Without payload it tells where the segment ended.
+    if (this.#followsDeletedGap(frame)) await this.#removeLeftovers()
+    // A frame without a payload records the segment's end offset.
     const end = payload.length > 0 ? endOfBatches(payload) : frame.baseOffset
     const isDeleted = end <= this.#starts.local
-    if (isDeleted && this.#beheaded(frame)) return false
+    if (isDeleted && this.#lacksSegmentStart(frame)) return false
     let segment = this.#segments.at(-1)
-    // The frame's own segment was sealed, and then replaced together with those before it.
+    // Compaction has since merged the frame's segment with earlier ones.
     if (segment?.sealed?.footer.compacted === true && frame.segmentBase < segment.end) return false
     if (segment === undefined || frame.segmentBase > segment.base) {
       segment = await this.#segmentOf(frame)
     }
     if (frame.segmentBase < segment.base || segment.sealed !== null) return false
     await this.#opener.settle()
-    const have = segment.bytes.length - frame.position
-    // Its segment was removed after the stop file had taken the beginning of it.
-    if (have < 0 && isDeleted) return false
-    if (have < 0) throw this.#damaged(segment.path, segment.end, frame.baseOffset)
-    if (have >= payload.length) return true
+    const presentBytes = segment.bytes.length - frame.position
+    // The segment was deleted after the stop file recorded its first part.
+    if (presentBytes < 0 && isDeleted) return false
+    if (presentBytes < 0) throw this.#corruptionError(segment.path, segment.end, frame.baseOffset)
+    if (presentBytes >= payload.length) return true
     const nowMs = this.#host.clock.wallMs()
     let at = 0
     while (at < payload.length) {
       const length = batchBytesOf(payload, at)
-      if (at >= have) {
+      if (at >= presentBytes) {
         const batch = payload.subarray(at, at + length)
         segment.bytes.append(batch)
         segment.noteBatch(batch, nowMs)
@@ -222,25 +224,25 @@ export class PartitionOpening {
       at += length
     }
     const { arena } = this.#host
-    if (arena.heldBytes > arena.capacityBytes / 4) await this.#makeRoom(segment)
+    if (arena.heldBytes > arena.capacityBytes / 4) await this.#releaseCache(segment)
     return true
   }
 
   /**
-   * Whether what lies between the segments and the one of `frame` is below the log start: a power
-   * cut has brought back removed segments, but not those that were removed after them.
+   * Whether the gap between the open segments and the frame's segment is below the local start.
+   * This happens when a power cut restores some deleted segments but not the later ones.
    */
-  #endsBelow(frame: Frame): boolean {
-    const before = this.#segments.at(-1)
+  #followsDeletedGap(frame: Frame): boolean {
+    const previous = this.#segments.at(-1)
     return (
-      before !== undefined &&
-      before.end < frame.segmentBase &&
+      previous !== undefined &&
+      previous.end < frame.segmentBase &&
       frame.segmentBase <= this.#starts.local
     )
   }
 
-  /** Whether its segment was removed and the journal has let go of that segment's beginning. */
-  #beheaded(frame: Frame): boolean {
+  /** Whether the frame's segment was deleted and the journal no longer has its first bytes. */
+  #lacksSegmentStart(frame: Frame): boolean {
     if (frame.position === 0) return false
     const last = this.#segments.at(-1)
     if (last === undefined) return true
@@ -257,16 +259,16 @@ export class PartitionOpening {
   }
 
   /**
-   * Cuts the last segment's file where its valid batches end; durable at once, so that nothing of it
-   * comes back behind what is appended next.
+   * Truncates the last segment after its valid batches. Syncs immediately, so that the removed
+   * bytes cannot reappear after later appends.
    */
-  async #cutExcess(): Promise<void> {
+  async #truncateExcess(): Promise<void> {
     const last = this.#segments.at(-1)
     if (!this.#hasExcess || last === undefined) return
     const { disk, openFiles } = this.#host
     const open = (): Promise<DiskFile> => disk.open(last.path, { mode: 'write' })
     await openFiles.lend(open, async (file) => {
-      // What was replayed may not be in the file yet.
+      // Replayed data may not have been flushed yet.
       if ((await file.size()) <= last.bytes.length) return
       await file.truncate(last.bytes.length)
       await file.sync()
@@ -275,30 +277,30 @@ export class PartitionOpening {
     this.#hole = null
   }
 
-  /** Leaves nothing of a segment in the cache that cannot be evicted. */
-  async #makeRoom(segment: Segment): Promise<void> {
+  /** Flushes a segment and releases its unevictable cache memory. */
+  async #releaseCache(segment: Segment): Promise<void> {
     await segment.bytes.flush()
     segment.bytes.shrink()
   }
 
-  /** The segment that the first frame for it belongs to: from disk, or a new one. */
+  /** Opens or creates the segment of `frame`, the first frame seen for that segment. */
   async #segmentOf(frame: Frame): Promise<Segment> {
     const base = offset(frame.segmentBase)
-    const before = this.#segments.at(-1)
+    const previous = this.#segments.at(-1)
     // Everything before this frame was skipped or applied, so the segment before is complete.
-    const follows = before === undefined ? base <= this.#starts.local : base === before.end
-    if (!follows || (before === undefined && frame.position > 0)) {
-      throw this.#damaged(segmentPath(this.identity, base), this.#end, frame.baseOffset)
+    const follows = previous === undefined ? base <= this.#starts.local : base === previous.end
+    if (!follows || (previous === undefined && frame.position > 0)) {
+      throw this.#corruptionError(segmentPath(this.identity, base), this.#end, frame.baseOffset)
     }
-    if (before !== undefined) await this.#finishSegment(before)
+    if (previous !== undefined) await this.#finishSegment(previous)
     await this.#openPending()
     const opened = this.#segments.at(-1)
-    if (opened !== undefined && opened !== before) return opened
-    const made = Segment.create(this.#host, this.identity, base)
-    this.#segments.push(made)
+    if (opened !== undefined && opened !== previous) return opened
+    const created = Segment.create(this.#host, this.identity, base)
+    this.#segments.push(created)
     this.#hasExcess = false
     this.#hole = null
-    return made
+    return created
   }
 
   async #finishSegment(segment: Segment): Promise<void> {
@@ -307,25 +309,26 @@ export class PartitionOpening {
     await segment.seal()
   }
 
-  /** The open log, everything in it durable in its segments. */
+  /** Completes recovery and returns the log. All its data is durable. */
   finish(): Promise<PartitionLog> {
-    return this.#orGiveBack(async () => {
+    return this.#closeOnError(async () => {
       const log = await this.#toLog()
-      // What was only in the page cache must not be lost below what is journaled from now on; that
-      // goes for the names of files as well, whose maker may have been killed before it synced
-      // them. The stop file has all that and stays as long as this run.
-      if (!this.#host.stopFile.keeps(this.identity) || this.#hasKept) {
+      // Sync data that may be only in the page cache, or a power cut could leave a hole below new
+      // journal frames. Sync the directory too, since the previous process may have died before
+      // doing so. Neither is needed if the stop file has the data, as it outlasts this run.
+      if (!this.#host.stopFile.keeps(this.identity) || this.#hasQuarantineFile) {
         await log.persist()
-        await this.#anchor()
+        await this.#syncDirectory()
       }
-      if (this.#hasKept) await removeSetAside(this.#host.disk, partitionDirectory(this.identity))
+      if (this.#hasQuarantineFile)
+        await removeSetAside(this.#host.disk, partitionDirectory(this.identity))
       this.#host.stopFile.taken(this.identity)
       return log
     })
   }
 
-  /** Makes durable which files the directory has, if it has any. */
-  async #anchor(): Promise<void> {
+  /** Syncs the partition's directory unless it is empty. */
+  async #syncDirectory(): Promise<void> {
     const { disk, directories } = this.#host
     const directory = partitionDirectory(this.identity)
     if (!this.#hasFiles && this.#segments.every(({ bytes }) => bytes.length === 0)) return
@@ -338,16 +341,16 @@ export class PartitionOpening {
     const hole = this.#hole
     if (hole !== null && hole.end > this.#end && this.#settings.ackAfter === 'fsync') {
       const path = must(this.#segments.at(-1), 'A hole is in a segment').path
-      throw this.#damaged(path, hole.from, hole.to)
+      throw this.#corruptionError(path, hole.from, hole.to)
     }
-    await this.#cutExcess()
+    await this.#truncateExcess()
     await this.#dropUnreachable()
     for (const segment of this.#segments.slice(0, -1)) await this.#finishSegment(segment)
     const last = this.#segments.at(-1)
     if (last === undefined) {
       this.#segments.push(Segment.create(this.#host, this.identity, this.#starts.local))
     } else if (last.end < this.#starts.local) {
-      // Records were deleted that had not been durable: their offsets are used up all the same.
+      // Records were deleted before they became durable. Their offsets must not be reused.
       await this.#removeLeftovers()
       this.#segments.push(Segment.create(this.#host, this.identity, this.#starts.local))
     } else if (last.sealed !== null) {
@@ -368,15 +371,15 @@ export class PartitionOpening {
   }
 
   /**
-   * Cuts what neither the segments nor the journal lead to: bytes behind the last valid batch, and
-   * segments behind a gap. They were never acknowledged as durable, because no segment byte of an
-   * `fsync` topic is written before the journal has it.
+   * Deletes the segments after a gap that the journal did not fill. They were never acknowledged as
+   * durable. For an `fsync` topic the gap is corruption and this throws, because such a topic
+   * writes segment bytes only after the journal has them.
    */
   async #dropUnreachable(): Promise<void> {
     const { disk } = this.#host
     for (const base of this.#pending) {
       if (this.#settings.ackAfter === 'fsync') {
-        throw this.#damaged(segmentPath(this.identity, base), this.#end, base)
+        throw this.#corruptionError(segmentPath(this.identity, base), this.#end, base)
       }
       await this.#removeSegment(base)
     }
@@ -384,7 +387,7 @@ export class PartitionOpening {
     this.#pending = []
   }
 
-  #damaged(path: string, from: number, to: number): OperatingError {
+  #corruptionError(path: string, from: number, to: number): OperatingError {
     return new OperatingError(
       'corrupt',
       `Cannot open partition ${this.identity.index} of topic ${this.identity.topicId}: ` +

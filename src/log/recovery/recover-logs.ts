@@ -1,8 +1,9 @@
-// Brings the logs of a broker back to what was acknowledged: hands the journal's frames to the
-// openings of their partitions, and makes what they add durable in the segments, so that the old
-// journal can be written over. Partitions that the journal does not speak of stay closed until
-// somebody asks for them. A partition whose own files are damaged is set aside: what the journal
-// has of it is kept with it, and it stays closed while the others go on.
+// Restores the acknowledged state of a broker's logs at startup. Replays the journal into the
+// partitions and syncs their segments, so that the journal files can be reused. Partitions without
+// journal frames stay closed until first use.
+//
+// A partition with damaged files is quarantined. Its journal frames are copied to its directory,
+// and it stays closed while the other partitions serve requests.
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { eachAtOnce } from '../../flow/each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
@@ -16,18 +17,18 @@ import { partitionDirectory } from '../store/log-host.ts'
 import { PartitionOpening } from './open-partition.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 
-/** What recovery needs to know of the world outside the log. */
+/** The broker state and metadata that recovery depends on. */
 export interface LogRecovery {
-  /** The last shutdown was clean: the journal holds nothing that segments do not have. */
+  /** Whether the last shutdown was clean, so that the journal needs no replay. */
   readonly clean: boolean
-  /** Settings of a partition; null when the metadata no longer knows it. */
+  /** Returns a partition's settings, or null if the partition was deleted. */
   settingsOf(identity: PartitionIdentity): LogSettings | null
-  /** Name of a topic, for the log. */
+  /** Returns a topic's name, for log messages. */
   topicName(topicId: string): string
 }
 
-/** Partitions brought back at the same time; a device syncs several files as fast as one. */
-const OPENINGS_AT_ONCE = 16
+/** Partitions recovered concurrently. A device syncs several files as fast as one. */
+const OPEN_CONCURRENCY = 16
 
 /** The frames of one partition in one file of the journal, in order. */
 interface FrameGroup {
@@ -37,8 +38,8 @@ interface FrameGroup {
 }
 
 /**
- * Replays the journal. `adopt` receives each log that it brought back, by its directory. Returns
- * what the next journal begins with. Throws `corrupt` when the journal itself is damaged.
+ * Replays the journal and passes each recovered log, with its directory, to `adopt`. Returns the
+ * initial state of the new journal. Throws `corrupt` if the journal itself is damaged.
  */
 export async function recoverLogs(
   host: LogHost,
@@ -47,10 +48,10 @@ export async function recoverLogs(
   telemetry: Pick<Telemetry, 'log'>,
   adopt: (directory: string, log: PartitionLog) => void,
 ): Promise<JournalStart> {
-  /** By directory; null for partitions that are gone or set aside. */
+  /** Keyed by directory. The value is null for deleted and quarantined partitions. */
   const openings = new Map<string, PartitionOpening | null>()
   const damaged = new Set<string>()
-  const orSetAside = async (
+  const quarantineOnDamage = async (
     identity: PartitionIdentity,
     step: () => Promise<void>,
   ): Promise<void> => {
@@ -69,10 +70,10 @@ export async function recoverLogs(
       })
     }
   }
-  // What partitions are given at once has room in the cache beside what they were given before.
-  const room = new Semaphore({
+  // Limit the bytes replayed concurrently, so that they fit in the cache next to earlier data.
+  const cacheBudget = new Semaphore({
     unitsMax: host.arena.capacityBytes / 4,
-    waitersMax: OPENINGS_AT_ONCE,
+    waitersMax: OPEN_CONCURRENCY,
   })
   const apply = async ({ identity, frames }: FrameGroup): Promise<void> => {
     const key = partitionDirectory(identity)
@@ -87,15 +88,17 @@ export async function recoverLogs(
   }
   const options = { fileBytes: journal.fileBytes, skip: recovery.clean }
   const replayed = await replayJournal(host.disk, host.crypto, options, (frames) =>
-    eachAtOnce(byPartition(frames), OPENINGS_AT_ONCE, (group) =>
-      room.with(Math.max(1, group.bytes), () => orSetAside(group.identity, () => apply(group))),
+    eachAtOnce(byPartition(frames), OPEN_CONCURRENCY, (group) =>
+      cacheBudget.with(Math.max(1, group.bytes), () =>
+        quarantineOnDamage(group.identity, () => apply(group)),
+      ),
     ),
   )
   const begun = [...openings].filter(isBegun)
-  await eachAtOnce(begun, OPENINGS_AT_ONCE, ([key, opening]) =>
-    orSetAside(opening.identity, async () => adopt(key, await opening.finish())),
+  await eachAtOnce(begun, OPEN_CONCURRENCY, ([key, opening]) =>
+    quarantineOnDamage(opening.identity, async () => adopt(key, await opening.finish())),
   )
-  if (damaged.size > 0) await keepFrames(host, damaged, replayed.frames)
+  if (damaged.size > 0) await quarantineFrames(host, damaged, replayed.frames)
   if (!recovery.clean) {
     const { frames, bytes, torn } = replayed
     telemetry.log('info', 'journal replayed', { frames, bytes, torn, partitions: openings.size })
@@ -103,16 +106,16 @@ export async function recoverLogs(
   return replayed.start
 }
 
-/** Frames by partition: between partitions they have no order to keep. */
+/** Groups frames by partition. Order matters only within a partition. */
 function byPartition(frames: readonly ValidFrame[]): Iterable<FrameGroup> {
   const groups = new Map<string, FrameGroup>()
-  for (const one of frames) {
-    const identity = { topicId: one.frame.topicId, index: one.frame.partition }
+  for (const entry of frames) {
+    const identity = { topicId: entry.frame.topicId, index: entry.frame.partition }
     const key = partitionDirectory(identity)
     let group = groups.get(key)
     if (group === undefined) groups.set(key, (group = { identity, frames: [], bytes: 0 }))
-    group.frames.push(one)
-    group.bytes += one.payload.length
+    group.frames.push(entry)
+    group.bytes += entry.payload.length
   }
   return groups.values()
 }
@@ -120,23 +123,23 @@ function byPartition(frames: readonly ValidFrame[]): Iterable<FrameGroup> {
 const isBegun = (entry: [string, PartitionOpening | null]): entry is [string, PartitionOpening] =>
   entry[1] !== null
 
-/** Whether the bytes of one partition are at fault, not the device or this process. */
+/** Whether `error` indicates corrupt partition data, as opposed to an I/O error or a bug. */
 const isDamage = (error: unknown): boolean =>
   error instanceof FormatError || (error instanceof OperatingError && error.kind === 'corrupt')
 
 /**
- * Copies the journal's frames of the partitions in `directories` beside their segments, in a second
- * pass, so that the first need not remember what it may never be asked for.
+ * Writes a quarantine file for each partition in `directories`. Rereads the journal, so that the
+ * first pass need not retain frames for this rare case.
  */
-async function keepFrames(
+async function quarantineFrames(
   host: LogHost,
   directories: ReadonlySet<string>,
-  framesBefore: number,
+  expectedFrames: number,
 ): Promise<void> {
   const writers = new Map<string, SetAsideWriter>()
   for (const directory of directories) {
-    // What an earlier start has kept is all that this journal has of it, and may be more: that
-    // start may have been cut short after it had begun to free the journal.
+    // Keep an existing file. It has all of this journal's frames for the partition, and possibly
+    // more if an earlier startup crashed while freeing the journal.
     if ((await host.disk.list(directory)).includes(SET_ASIDE_NAME)) continue
     writers.set(directory, await SetAsideWriter.begin(host, directory))
   }
@@ -148,10 +151,10 @@ async function keepFrames(
     }
     return Promise.resolve()
   })
-  if (frames !== framesBefore) {
+  if (frames !== expectedFrames) {
     throw new OperatingError(
       'corrupt',
-      `Cannot start: the journal had ${framesBefore} frames, and ${frames} when it was read ` +
+      `Cannot start: the journal had ${expectedFrames} frames, and ${frames} when it was read ` +
         'again. Nothing was changed',
     )
   }

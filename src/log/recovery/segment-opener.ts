@@ -1,8 +1,9 @@
-// Opens the segments of one partition in ascending order, each from its own file: a sealed one by
-// the footer at its end, a growing one from its last checkpoint and a scan of what follows. The
-// state of the partition is carried along: epochs from every segment that brings new ones,
-// producers from the last snapshot before whatever comes next. Bytes behind the last valid batch
-// are reported, not cut: whoever opens the partition knows whether records are missing there.
+// Opens the segment files of one partition in offset order. A sealed segment is opened by its
+// footer. An unsealed segment is restored from its last checkpoint and scanned from there.
+//
+// The opener also rebuilds the partition state. It merges the leader epochs of all segments and
+// loads the producers from the latest snapshot. Bytes after the last valid batch are reported but
+// not truncated, because only the caller knows whether records are missing.
 import { must } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
@@ -27,32 +28,32 @@ import { PRODUCERS_MAX } from '../state/partition-state.ts'
 /** Bytes of the section that holds an empty list of aborted transactions. */
 const EMPTY_ABORTED_BYTES = 4
 
-/** Offsets without valid batches between the segment's valid ones and others behind them. */
+/** A range of missing offsets between valid batches of a segment. */
 export interface Hole {
   readonly from: Offset
   readonly to: Offset
-  /** Exclusive end of the valid batches behind it; infinite when it is not known. */
+  /** End offset of the valid batches after the hole, or Infinity if unknown. */
   readonly end: number
 }
 
 /** A segment that was opened. */
 export interface OpenedSegment {
   readonly segment: Segment
-  /** Other bytes follow the valid batches: they must be cut before new batches are appended. */
+  /** Whether other bytes follow the valid batches. Truncate them before appending. */
   readonly hasExcess: boolean
-  /** What is damaged or was never written, before batches that are whole; null when nothing is. */
+  /** The first damaged or unwritten range that precedes valid batches, or null. */
   readonly hole: Hole | null
 }
 
-/** How a segment's file ends. */
+/** The size and footer of a segment file. */
 interface SegmentEnd {
   readonly size: number
   /** Null when it was not sealed. */
   readonly footer: SegmentFooter | null
 }
 
-/** Ends read ahead of the segment that is opened, so that a start does not wait for each file. */
-const ENDS_AHEAD = 32
+/** Number of footers to prefetch, so that startup does not wait for each file in turn. */
+const FOOTER_PREFETCH = 32
 
 /** Opens one partition's segments. */
 export class SegmentOpener {
@@ -61,10 +62,10 @@ export class SegmentOpener {
   readonly #state: PartitionState
   /** Names in the partition's directory when it was listed. */
   readonly #names: ReadonlySet<string>
-  /** Ends of segments that were asked for ahead of their turn, by base offset. */
+  /** Prefetched footers, keyed by base offset. */
   readonly #ends = new Map<Offset, Promise<SegmentEnd>>()
   #first = true
-  /** The last sealed segment, while its producers were not asked for yet. */
+  /** The last sealed segment, until its producer snapshot is loaded or superseded. */
   #snapshot: SealedSegment | null = null
 
   constructor(
@@ -80,15 +81,15 @@ export class SegmentOpener {
   }
 
   /**
-   * Opens the segment that begins at `base`, the first of `pending`, which are all that are not
-   * open yet. Whoever asks has opened those before it.
+   * Opens the segment at `base`. `pending` lists all unopened segments, starting with `base`. All
+   * earlier segments must already be open.
    */
   async open(base: Offset, pending: readonly Offset[]): Promise<OpenedSegment> {
-    for (let i = 0; i < pending.length && i < ENDS_AHEAD; i++)
+    for (let i = 0; i < pending.length && i < FOOTER_PREFETCH; i++)
       void this.#end(must(pending[i], 'a base'))
     const { size, footer } = await this.#end(base)
     this.#ends.delete(base)
-    if (footer === null) return this.#openGrowing(base, size)
+    if (footer === null) return this.#openUnsealed(base, size)
     return { segment: await this.#openSealed(base, size, footer), hasExcess: false, hole: null }
   }
 
@@ -103,7 +104,7 @@ export class SegmentOpener {
     let end = this.#ends.get(base)
     if (end === undefined) {
       end = this.#readEnd(base)
-      // Told to whoever opens the segment; nobody may come to it.
+      // `open` reports the error. Avoid an unhandled rejection if the segment is never opened.
       end.catch(() => undefined)
       this.#ends.set(base, end)
     }
@@ -121,7 +122,7 @@ export class SegmentOpener {
     })
   }
 
-  /** Takes the producers from the last sealed segment, if a later snapshot has not come since. */
+  /** Loads the producers from the last sealed segment, unless a later snapshot superseded them. */
   async settle(): Promise<void> {
     const sealed = this.#snapshot
     if (sealed === null) return
@@ -142,7 +143,7 @@ export class SegmentOpener {
     const list = sectionOf(footer, SectionKind.aborted)
     if (list !== null && list.length > EMPTY_ABORTED_BYTES) aborted = (await sealed.load()).aborted
     if (this.#first || footer.maxEpoch > (this.#state.lineage.latestEpoch ?? -1)) {
-      this.#follow(await sealed.lineage())
+      this.#mergeLineage(await sealed.lineage())
     }
     this.#first = false
     this.#snapshot = sealed
@@ -150,7 +151,7 @@ export class SegmentOpener {
     return new Segment(host, { base, bytes, aborted, sealed, ...growing })
   }
 
-  #follow(lineage: Lineage): void {
+  #mergeLineage(lineage: Lineage): void {
     const known = this.#state.lineage
     for (const { epoch, start } of lineage.entries()) {
       if (epoch > (known.latestEpoch ?? -1)) known.append(epoch, start)
@@ -162,9 +163,9 @@ export class SegmentOpener {
     return { producersMax: PRODUCERS_MAX, expirationMs }
   }
 
-  async #openGrowing(base: Offset, fileSize: number): Promise<OpenedSegment> {
+  async #openUnsealed(base: Offset, fileSize: number): Promise<OpenedSegment> {
     const { disk, crypto, openFiles, stopFile } = this.#host
-    // What was written behind that and not synced comes again from the stop file.
+    // Ignore unsynced bytes. The stop file replays them.
     const synced = stopFile.syncedTo(this.#identity, base)
     const size = Math.min(fileSize, synced ?? fileSize)
     const path = segmentPath(this.#identity, base)
@@ -180,17 +181,17 @@ export class SegmentOpener {
     let hasExcess = false
     const open = (): Promise<DiskFile> => disk.open(path, { mode: 'write', direct: true })
     const stub = await openFiles.lend(open, async (file) => {
-      // Also behind a checkpoint of a clean close: the segment may have grown since.
+      // Scan even after a clean-close checkpoint, because the segment may have grown since.
       const range = {
         from: builder.dataLength,
         to: size,
         nextOffset: builder.endOffset,
         epoch: builder.maxEpoch,
       }
-      let behindGap = false
+      let afterGap = false
       const result = await scanFile(crypto, file, range, (bytes, at, length, position) => {
-        behindGap ||= position !== builder.dataLength
-        if (behindGap) return
+        afterGap ||= position !== builder.dataLength
+        if (afterGap) return
         builder.append(bytes, at, length)
         this.#state.follow(bytes, at, length, nowMs, aborted)
       })
@@ -201,19 +202,19 @@ export class SegmentOpener {
         )
         hole = { from, to, end: result.nextOffset > from ? result.nextOffset : Infinity }
       }
-      // The zeros that fill the last block may stay.
+      // Zero padding in the last block need not be truncated.
       hasExcess = result.outcome !== 'clean' || size - builder.dataLength >= DIRECT_ALIGNMENT
       return readStub(file, builder.dataLength)
     })
-    // Shorter than `synced` if it is damaged: then the frames of the stop file do not continue it.
+    // A damaged segment is shorter than `synced`. Replaying the stop file detects that gap.
     const length = builder.dataLength
     const bytes = new SegmentBytes(
       this.#host,
       { directory: partitionDirectory(this.#identity), path },
       { length, synced: Math.min(synced ?? checkpointed, length), exists: true, stub },
     )
-    const parts = { base, bytes, aborted, builder, sealed: null, tail: loaded.tail }
-    return { segment: new Segment(this.#host, parts), hasExcess, hole }
+    const init = { base, bytes, aborted, builder, sealed: null, tail: loaded.tail }
+    return { segment: new Segment(this.#host, init), hasExcess, hole }
   }
 
   async #loadTail(
@@ -239,12 +240,12 @@ export class SegmentOpener {
         if (error instanceof FormatError) return null
         throw error
       })
-    // Of another version: it only shortens recovery, so it is begun anew when it is next needed.
+    // Ignore a sidecar of another version. It is optional, and the next checkpoint recreates it.
     if (loaded === null) return none
     const { tail, checkpoint } = loaded
     if (checkpoint === null) return { ...none, tail }
     this.#state.producers = checkpoint.producers
-    this.#follow(checkpoint.lineage)
+    this.#mergeLineage(checkpoint.lineage)
     const { builder, aborted } = checkpoint
     return { builder, aborted, tail }
   }

@@ -1,28 +1,28 @@
-// Gives back what segments hold and nobody uses: indexes of sealed ones in memory, and open files.
-// A million retained segments, or ten thousand quiet partitions, must cost no more than the few
-// that are in use. In bounded slices, like retention; the file of a segment opens again by itself.
+// Releases the in-memory indexes and file handles of idle segments. Resource use then depends on
+// the segments in use, even with a million retained segments or ten thousand idle partitions. Like
+// retention, the sweep runs in bounded slices. Closed files reopen on demand.
 import type { Clock } from '../../ports/clock.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
 import { Rounds } from './rounds.ts'
 
-/** What an idle sweeper acts through. */
+/** Dependencies of an IdleSweeper. */
 export interface IdleDeps {
   readonly clock: Clock
-  /** The logs that are open; asked once a round. */
+  /** Returns the open logs. Called once per round. */
   logs(): Iterable<PartitionLog>
-  /** Watches over a slice: LogStore.background. */
+  /** Supervises a slice. See `LogStore.background`. */
   background(name: string, work: Promise<void>): void
 }
 
-/** Most segments that one slice looks at. */
+/** Maximum number of segments visited per slice. */
 const SEGMENTS_PER_SLICE = 256
 
 /** A file is closed when it was not used for one to two rounds. */
 const ROUND_MS = 30_000
 const PAUSE_MS = 20
 
-/** Relaxes the segments of all logs, again and again. */
+/** Periodically releases the idle resources of all segments. */
 export class IdleSweeper {
   readonly #deps: IdleDeps
   readonly #rounds: Rounds
@@ -47,7 +47,7 @@ export class IdleSweeper {
     this.#rounds.start()
   }
 
-  /** Relaxes no more; resolves when the running slice has ended. */
+  /** Stops sweeping and waits for the running slice. */
   close(): Promise<void> {
     return this.#rounds.close()
   }
@@ -68,10 +68,10 @@ export class IdleSweeper {
   }
 }
 
-/** All segments, of logs as they are when the walk comes to them. */
+/** Iterates lazily over the segments of `logs`. */
 function* segmentsOf(logs: readonly PartitionLog[]): Generator<Segment, void, undefined> {
   for (const log of logs) {
-    // Segments go from the front while this walks; whichever it misses it meets the next time.
+    // Concurrent deletions can make this skip a segment. The next round visits it.
     for (let i = 0; !log.closed && i < log.segments.length; i++) {
       const segment = log.segments[i]
       if (segment !== undefined) yield segment

@@ -1,83 +1,92 @@
-// Which segments of one partition have outlived its settings. Pure: from what is known of the
-// segments to how many of the oldest go. A segment goes whole or stays whole, so the log start
-// moves on segment bounds; open transactions do not hold it back, as in Kafka. It does not know
-// what time it is: whoever asks says which time may be acted upon.
+// Decides which segments of a partition retention deletes. This is a pure function of the segment
+// metadata, the settings and a time supplied by the caller. Only whole segments are deleted, oldest
+// first, so the log start moves to a segment boundary. As in Kafka, open transactions do not delay
+// retention.
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import type { LogSettings } from '../store/log-host.ts'
 
-/** What retention looks at in a segment; ascending and gapless, the last one is active. */
+/** Segment metadata for retention. Lists are ascending and gapless, with the active one last. */
 export interface RetentionSegment {
   readonly base: Offset
-  /** Exclusive. */
+  /** Exclusive end offset. */
   readonly end: Offset
-  /** Bytes of batches. */
+  /** Total size of the batches in bytes. */
   readonly dataLength: number
   /** Largest timestamp of a record in ms; -1 when no record has one. */
   readonly maxTimestamp: number
 }
 
-/** Why a segment goes. */
+/** The reason for deleting a segment. `start` means that it is below the log start offset. */
 export type RetentionReason = 'start' | 'size' | 'time'
 
-/** What to do to a partition. */
+/** The deletions to apply to one partition. */
 export interface RetentionPlan {
-  /** How many segments go, from the oldest on. All of them only if the active one is rolled. */
+  /** Number of oldest segments to delete. Includes the active segment only if `roll` is set. */
   readonly count: number
-  /** The new log start: everything below goes. The present one when nothing does. */
+  /** The new log start offset. It is unchanged if nothing is deleted. */
   readonly dropBelow: Offset
-  /** The active segment goes too, so it has to be ended first. */
+  /** Whether the active segment is deleted too, so that the log must roll first. */
   readonly roll: boolean
-  /** How many go for which reason, oldest first: start, then size, then time. */
+  /** Deleted segments per reason. Reasons apply in the order start, size, time. */
   readonly reasons: Readonly<Record<RetentionReason, number>>
 }
 
-/** Where a partition stands. */
+/** The current time and bounds for a retention decision. */
 export interface RetentionMoment {
-  /** Milliseconds since 1970 by a clock that is trusted. */
+  /** Trusted time in milliseconds since 1970. */
   readonly nowMs: number
   readonly logStart: Offset
-  /** Exclusive end of what may go: the high watermark. */
+  /** Only offsets below this may be deleted. Usually the high watermark. */
   readonly limit: Offset
-  /** Most segments that go now. */
+  /** Maximum number of segments to delete. */
   readonly countMax: number
 }
 
 /**
- * Decides for one partition. Segments that lie below the log start go in any case; with
- * `deletes`, the oldest go as long as the rest still holds `retentionBytes` or more, and as long
- * as all their records are older than `retentionMs`.
+ * Plans retention for one partition. Segments below the log start are always deleted. If `deletes`
+ * is set, the oldest segments are deleted while at least `retentionBytes` would remain, and then
+ * while all their records are older than `retentionMs`.
  */
 export function planRetention(
   segments: readonly RetentionSegment[],
   settings: Pick<LogSettings, 'deletes' | 'retentionBytes' | 'retentionMs'>,
-  moment: RetentionMoment,
+  context: RetentionMoment,
 ): RetentionPlan {
   assert(segments.length > 0, 'A partition has an active segment')
-  const { logStart, limit } = moment
-  const most = Math.min(segments.length, moment.countMax)
+  const { logStart, limit } = context
+  const countMax = Math.min(segments.length, context.countMax)
   let count = 0
   const reasons = { start: 0, size: 0, time: 0 }
   const drop = (reason: RetentionReason): void => {
     count++
     reasons[reason]++
   }
-  while (count < most && count + 1 < segments.length) {
+  while (count < countMax && count + 1 < segments.length) {
     if (must(segments[count + 1], 'A next segment').base > logStart) break
     drop('start')
   }
   if (settings.deletes) {
-    const mayGo = (segment: RetentionSegment): boolean =>
+    const isDeletable = (segment: RetentionSegment): boolean =>
       segment.end > segment.base && segment.end <= limit
     let excess = excessBytes(segments, count, settings.retentionBytes)
-    for (let next = segments[count]; count < most && next !== undefined; next = segments[count]) {
-      if (excess < next.dataLength || !mayGo(next)) break
+    for (
+      let next = segments[count];
+      count < countMax && next !== undefined;
+      next = segments[count]
+    ) {
+      if (excess < next.dataLength || !isDeletable(next)) break
       excess -= next.dataLength
       drop('size')
     }
     const times = new SegmentTimes(segments)
-    for (let next = segments[count]; count < most && next !== undefined; next = segments[count]) {
-      if (!isOld(times.at(count), settings.retentionMs, moment.nowMs) || !mayGo(next)) break
+    for (
+      let next = segments[count];
+      count < countMax && next !== undefined;
+      next = segments[count]
+    ) {
+      if (!isExpired(times.at(count), settings.retentionMs, context.nowMs) || !isDeletable(next))
+        break
       drop('time')
     }
   }
@@ -102,12 +111,12 @@ function excessBytes(
   return bytes - retentionBytes
 }
 
-const isOld = (timestampMs: number, retentionMs: number, nowMs: number): boolean =>
+const isExpired = (timestampMs: number, retentionMs: number, nowMs: number): boolean =>
   retentionMs >= 0 && timestampMs >= 0 && nowMs - timestampMs > retentionMs
 
 /**
- * The time by which a segment is judged. One without timestamps is as old as the next that has
- * some, because it was written before; without any it has no age and stays.
+ * Provides the timestamp that determines a segment's age. A segment without timestamps uses that of
+ * the next segment with one, which was written later. If there is none, it does not expire.
  */
 class SegmentTimes {
   readonly #segments: readonly RetentionSegment[]
@@ -117,7 +126,7 @@ class SegmentTimes {
     this.#segments = segments
   }
 
-  /** Milliseconds, or -1. To be asked with a rising `index`. */
+  /** Returns the timestamp in ms, or -1. `index` must not decrease between calls. */
   at(index: number): number {
     let at = Math.max(index, this.#foundAt)
     while (at < this.#segments.length && this.#timestamp(at) < 0) at++

@@ -1,20 +1,20 @@
-// Work that goes round and round over everything a broker has, a slice at a time, so that it never
-// holds up clients: slices with pauses between them until a round is through, then a long rest. A
-// slice that fails is reported and ends its round; the next round begins as if nothing had been.
+// Runs periodic background work in short slices, so that it does not block clients. A round is a
+// sequence of slices separated by short pauses. A longer interval separates rounds. A failed slice
+// is reported and ends its round, and the next round starts normally.
 //
-//   resting ──everyMs──▶ slice ──more to do──▶ pause ──▶ slice … ──done──▶ resting
+//   idle ──everyMs──▶ slice ──more to do──▶ pause ──▶ slice … ──done──▶ idle
 import { assert } from '../../base/assert.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 
-/** How a round goes. */
+/** The schedule of a periodic task. */
 export interface RoundsOptions {
-  /** For reports: what it does. */
+  /** Name of the task in error reports. */
   readonly name: string
-  /** From the end of a round to the beginning of the next; asked anew at each end. */
+  /** Interval between the end of a round and the next round. It is reread after each round. */
   readonly everyMs: number
-  /** Between two slices. */
+  /** Pause between two slices. */
   readonly pauseMs: number
-  /** Watches over a slice, by name. */
+  /** Supervises a slice. */
   readonly background: (name: string, work: Promise<void>) => void
 }
 
@@ -29,31 +29,31 @@ export class Rounds {
   #closed = false
 
   /**
-   * `slice` does a bounded piece of work and tells whether the round goes on, or after how many
-   * milliseconds it does.
+   * `slice` does a bounded amount of work. It returns false to end the round, true to continue
+   * after `pauseMs`, or a custom pause in milliseconds.
    */
   constructor(clock: Clock, options: RoundsOptions, slice: () => Promise<boolean | number>) {
-    assert(options.everyMs > 0, 'A round rests')
+    assert(options.everyMs > 0, 'The interval between rounds is positive')
     this.#clock = clock
     this.#options = options
     this.#slice = slice
   }
 
-  /** Plans the first round, `firstMs` from now. */
+  /** Schedules the first round to start in `firstMs`. */
   start(firstMs: number = this.#options.everyMs): void {
     assert(!this.#started, 'Rounds are started once')
     this.#started = true
-    this.#plan(firstMs)
+    this.#schedule(firstMs)
   }
 
-  /** Begins no more slices; resolves when the running one has ended. */
+  /** Stops scheduling and waits for the running slice. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancel()
     await this.#running?.catch(() => undefined)
   }
 
-  #plan(delayMs: number): void {
+  #schedule(delayMs: number): void {
     if (!this.#closed) this.#cancel = this.#clock.after(delayMs, () => this.#run())
   }
 
@@ -61,11 +61,11 @@ export class Rounds {
     const { name, pauseMs, background } = this.#options
     this.#running = this.#slice().then(
       (more) => {
-        if (typeof more === 'number') this.#plan(more)
-        else this.#plan(more ? pauseMs : this.#options.everyMs)
+        if (typeof more === 'number') this.#schedule(more)
+        else this.#schedule(more ? pauseMs : this.#options.everyMs)
       },
       (error: unknown) => {
-        this.#plan(this.#options.everyMs)
+        this.#schedule(this.#options.everyMs)
         throw error
       },
     )

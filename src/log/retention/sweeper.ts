@@ -1,6 +1,6 @@
-// Deletes what has outlived its settings, on every partition of a broker, in bounded slices; and
-// forgets idle producers on the way. What goes is decided in plan.ts, by the time of
-// trusted-time.ts; how a partition lets go of it, and who has to hear of it, is the partition's.
+// Applies retention to all partitions of a broker in bounded slices, and expires idle producers.
+// plan.ts selects the segments, using the time from trusted-time.ts. The partition performs the
+// deletion and notifies its waiters.
 import { must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -12,53 +12,50 @@ import { Rounds } from './rounds.ts'
 import type { TimeEvidence } from './trusted-time.ts'
 import { TrustedTime } from './trusted-time.ts'
 
-/** A partition that retention looks after. */
+/** A partition as seen by the retention sweeper. */
 export interface SweptPartition {
   readonly log: PartitionLog
-  /** Exclusive end of what may go at this moment: its high watermark. */
+  /** Returns the high watermark. Only offsets below it may be deleted. */
   limit(): Offset
-  /** Null for a partition that has all its records here. */
+  /** Null if the partition is not tiered. */
   readonly archive: SweptArchive | null
-  /** Whether this broker stamps its records by its own clock; producers do, if absent. */
+  /** Whether the broker sets the record timestamps (LogAppendTime). The default is false. */
   readonly isStampedHere?: boolean
-  /**
-   * Moves the log start up to `to`, durably, drops what lies below it and tells those who wait
-   * for the partition.
-   */
+  /** Durably advances the log start to `to`, deletes the data below it and notifies waiters. */
   advance(to: Offset): Promise<unknown>
 }
 
-/** What retention has to know of a partition's archive. */
+/** A partition's archive as seen by the retention sweeper. */
 export interface SweptArchive {
-  /** Exclusive end of what is archived for sure; null when that is not known. */
+  /** Exclusive end of the offsets confirmed as archived, or null if unknown. */
   readonly archivedEnd: Offset | null
-  /** Where the log is to start by its total retention at `nowMs`; where it does, when unknown. */
+  /** Returns the log start that total retention implies, or the current one if that is unknown. */
   expiredTo(nowMs: number): Promise<Offset>
 }
 
-/** What a sweeper acts through. */
+/** Dependencies of a RetentionSweeper. */
 export interface SweeperDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  /** The partitions of this broker; asked once a round. */
+  /** Returns the broker's partitions. Called once per round. */
   partitions(): Iterable<SweptPartition>
-  /** Watches over a slice: LogStore.background. */
+  /** Supervises a slice. See `LogStore.background`. */
   background(name: string, work: Promise<void>): void
 }
 
-/** Most partitions that one slice looks at, and segments that it removes. */
+/** Limits per slice on partitions visited and segments deleted. */
 const PARTITIONS_PER_SLICE = 256
 const SEGMENTS_PER_SLICE = 32
 
-/** How far ahead of the wall clock a record may be and still count as new. */
+/** Timestamps further ahead of the wall clock than this are ignored as evidence of the time. */
 const FUTURE_MAX_MS = 3_600_000
 
-/** Rest between two slices, for the disk more than for the processor. */
+/** Pause between two slices, mainly to limit disk load. */
 const PAUSE_MS = 20
 
 const REASONS: readonly RetentionReason[] = ['start', 'size', 'time']
 
-/** Deletes old segments of all partitions, again and again. */
+/** Periodically deletes the expired segments of all partitions. */
 export class RetentionSweeper {
   readonly #deps: SweeperDeps
   readonly #rounds: Rounds
@@ -71,8 +68,8 @@ export class RetentionSweeper {
   readonly #roundsDone: Counter
 
   /**
-   * Starts no work before `start`, which should come when the logs that were there before this
-   * process are open: their newest record is what the first look at the clock is judged by.
+   * Starts no work. Call `start` after the existing logs are open, because the first clock sample
+   * is checked against their newest record.
    */
   constructor(deps: SweeperDeps, options: { readonly checkMs: number }) {
     this.#deps = deps
@@ -88,8 +85,9 @@ export class RetentionSweeper {
       () => this.#slice(),
     )
     const byReason = (name: string, help: string): Record<RetentionReason, Counter> => {
-      const of = (reason: RetentionReason): Counter => telemetry.counter(name, help, { reason })
-      return { start: of('start'), size: of('size'), time: of('time') }
+      const counter = (reason: RetentionReason): Counter =>
+        telemetry.counter(name, help, { reason })
+      return { start: counter('start'), size: counter('size'), time: counter('time') }
     }
     this.#deletedSegments = byReason(
       'stratalog_retention_segments_deleted_total',
@@ -101,47 +99,47 @@ export class RetentionSweeper {
     )
     this.#expiredProducers = telemetry.counter(
       'stratalog_producers_expired_total',
-      'Idle producers whose state was forgotten.',
+      'Idle producers whose state expired.',
     )
     this.#roundsDone = telemetry.counter(
       'stratalog_retention_rounds_total',
-      'Times that retention has looked at every partition.',
+      'Completed retention rounds over all partitions.',
     )
     telemetry.gauge(
       'stratalog_retention_clock_lag_seconds',
-      'How far the wall clock is ahead of the time that retention believes.',
+      'How far the wall clock is ahead of the time that retention uses.',
       () => this.#time.lagMs / 1000,
     )
   }
 
-  /** Looks at the clock now, and at the partitions `checkMs` from now. */
+  /** Samples the clock and schedules the first round to start in `checkMs`. */
   start(): void {
-    this.#begin()
+    this.#beginRound()
     this.#round = []
     this.#rounds.start()
   }
 
-  /** Deletes no more; resolves when what is being deleted is gone. */
+  /** Stops sweeping and waits for deletions in flight. */
   close(): Promise<void> {
     return this.#rounds.close()
   }
 
-  #begin(): void {
+  #beginRound(): void {
     this.#round = [...this.#deps.partitions()]
     this.#next = 0
     this.#time.look(evidenceOf(this.#round, this.#deps.clock))
   }
 
   async #slice(): Promise<boolean> {
-    if (this.#round.length === 0) this.#begin()
-    let room = SEGMENTS_PER_SLICE
+    if (this.#round.length === 0) this.#beginRound()
+    let budget = SEGMENTS_PER_SLICE
     const until = Math.min(this.#next + PARTITIONS_PER_SLICE, this.#round.length)
     while (this.#next < until) {
       const partition = must(this.#round[this.#next], 'A partition of the round')
-      const count = partition.log.closed ? 0 : await this.#sweep(partition, room)
-      room -= count
-      // The partition may have more to give: it is looked at again.
-      if (room === 0) return true
+      const count = partition.log.closed ? 0 : await this.#sweep(partition, budget)
+      budget -= count
+      // The partition may have more expired segments, so the next slice revisits it.
+      if (budget === 0) return true
       this.#next++
     }
     if (this.#next < this.#round.length) return true
@@ -150,7 +148,7 @@ export class RetentionSweeper {
     return false
   }
 
-  /** Drops at most `countMax` segments; returns how many. */
+  /** Deletes at most `countMax` segments and returns their number. */
   async #sweep(partition: SweptPartition, countMax: number): Promise<number> {
     const { log } = partition
     this.#expiredProducers.value += log.state.producers.expire(
@@ -165,23 +163,23 @@ export class RetentionSweeper {
       countMax,
     })
     if (plan.count === 0) return 0
-    this.#count(log, plan, 'segments deleted by retention', 'logStart')
+    this.#report(log, plan, 'segments deleted by retention', 'logStart')
     if (plan.roll) log.roll()
-    // Segments below a log start that has already moved are left over from an earlier end.
+    // Segments below the current log start are leftovers of an interrupted deletion.
     const work =
       plan.dropBelow > log.logStart
         ? partition.advance(plan.dropBelow)
         : log.dropSegmentsBelow(plan.dropBelow)
     await work.catch((error: unknown) => {
-      // Its topic was deleted meanwhile, files and all.
+      // Ignore the error if the topic was deleted concurrently.
       if (!log.closed) throw error
     })
     return plan.count
   }
 
   /**
-   * Of a tiered partition the log start moves by what archive and disk hold together; from the disk
-   * goes what the archive has for sure.
+   * Sweeps a tiered partition. Total retention applies to archive and disk together and advances
+   * the log start. Local retention deletes only segments that are confirmed as archived.
    */
   async #sweepArchived(
     partition: SweptPartition,
@@ -189,17 +187,17 @@ export class RetentionSweeper {
     countMax: number,
   ): Promise<number> {
     const { log } = partition
-    const settle = (error: unknown): void => {
+    const ignoreIfClosed = (error: unknown): void => {
       if (!log.closed) throw error
     }
     const expired = await archive.expiredTo(this.#time.nowFor(log.settings.retentionMs))
-    // What is here and not archived yet may be old, and not committed all the same.
+    // Unarchived local records can be expired but still uncommitted.
     const limit = partition.limit()
     const start = expired < limit ? expired : limit
-    if (start > log.logStart) await partition.advance(start).catch(settle)
+    if (start > log.logStart) await partition.advance(start).catch(ignoreIfClosed)
     const { archivedEnd } = archive
     const local = log.settings.archive
-    // The newest sealed segment stays: it tells a start after a crash of producers and epochs.
+    // Keep the newest sealed segment. Crash recovery reads producers and epochs from it.
     const newest = log.segments.at(-2)
     if (archivedEnd === null || local === null || newest === undefined) return 0
     const { localRetentionBytes: retentionBytes, localRetentionMs: retentionMs } = local
@@ -211,13 +209,13 @@ export class RetentionSweeper {
       countMax,
     })
     if (plan.count === 0) return 0
-    this.#count(log, plan, 'archived segments removed from disk', 'localStart')
-    await log.dropArchivedBelow(plan.dropBelow).catch(settle)
+    this.#report(log, plan, 'archived segments removed from disk', 'localStart')
+    await log.dropArchivedBelow(plan.dropBelow).catch(ignoreIfClosed)
     return plan.count
   }
 
-  /** `event` tells whether the records are gone, or only from this disk; `start` what has moved. */
-  #count(
+  /** Updates the metrics and logs `event`. `start` names the start offset that advanced. */
+  #report(
     log: PartitionLog,
     plan: RetentionPlan,
     event: string,
@@ -227,11 +225,11 @@ export class RetentionSweeper {
     let bytes = 0
     for (const reason of REASONS) {
       const count = plan.reasons[reason]
-      let sum = 0
-      for (const end = at + count; at < end; at++) sum += log.segments[at]?.dataLength ?? 0
+      let reasonBytes = 0
+      for (const end = at + count; at < end; at++) reasonBytes += log.segments[at]?.dataLength ?? 0
       this.#deletedSegments[reason].value += count
-      this.#deletedBytes[reason].value += sum
-      bytes += sum
+      this.#deletedBytes[reason].value += reasonBytes
+      bytes += reasonBytes
     }
     this.#deps.telemetry.log('info', event, {
       topicId: log.identity.topicId,
@@ -244,7 +242,7 @@ export class RetentionSweeper {
   }
 }
 
-/** What clocks and records say of the time at this moment. */
+/** Samples the clocks and the newest record timestamps for TrustedTime. */
 export function evidenceOf(
   partitions: Iterable<Pick<SweptPartition, 'log' | 'isStampedHere'>>,
   clock: Clock,
@@ -253,8 +251,8 @@ export function evidenceOf(
   let newestMs = -1
   let stampedMs = -1
   for (const { log, isStampedHere } of partitions) {
-    const newest = newestOf(log)
-    // A record from the future proves that its producer's clock is wrong, and nothing else.
+    const newest = newestTimestamp(log)
+    // A far-future timestamp shows only that the producer's clock is wrong.
     if (newest > wallMs + FUTURE_MAX_MS) continue
     if (isStampedHere === true) stampedMs = Math.max(stampedMs, newest)
     else newestMs = Math.max(newestMs, newest)
@@ -262,8 +260,8 @@ export function evidenceOf(
   return { wallMs, monotonicMs: clock.monotonicMs(), newestMs, stampedMs }
 }
 
-/** Newest timestamp of a log, by its last two segments: the active one may be empty. */
-function newestOf(log: PartitionLog): number {
+/** Returns a log's newest timestamp. Checks two segments because the active one may be empty. */
+function newestTimestamp(log: PartitionLog): number {
   const { segments } = log
   return Math.max(segments.at(-1)?.maxTimestamp ?? -1, segments.at(-2)?.maxTimestamp ?? -1)
 }

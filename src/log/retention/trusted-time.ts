@@ -1,110 +1,107 @@
-// The time by which records are deleted. A wall clock may be wrong: an hour ahead for an hour, or
-// years ahead since the start. Acting upon it would delete fresh records, which can not be undone;
-// acting late can. Elapsed monotonic time is the only thing that is certain, so the rule is:
+// A conservative clock for deleting records. The wall clock can be wrong: an hour ahead for an
+// hour, or years ahead since boot. Deleting early is irreversible, whereas deleting late is not.
+// Only elapsed monotonic time is reliable, so the rule is:
 //
-//   A record that is to be kept for R goes once the wall clock says so, and would have said so at
-//   every moment of the last R.
+//   A record with retention R expires only if every wall clock reading of the last R, advanced by
+//   the monotonic time since that reading, says that it has expired.
 //
-// Whatever the clock did meanwhile, a record that came while it was right is then older than R. A
-// leap counts after it has lasted for R; a leap that was taken back never does. What lay on the
-// disk when the process started is judged as if the process had started right behind the newest
-// record, so the time that a broker was off counts after R as well.
+// A record appended while the clock was correct is then really older than R. A forward jump takes
+// effect after it has lasted for R, and never if it is reverted. At startup, time resumes from the
+// newest record on disk, so downtime also takes effect only after R.
 //
-// The clock is also believed no further than the newest record, carried on by monotonic time:
-// producers whose records stay behind it contradict it. Records that this broker stamps itself say
-// nothing while there are others. Only a broker that had no records takes records of more than a
-// day ago for old ones, not for a clock that is ahead.
+// Trusted time also never passes the newest record's timestamp, advanced by monotonic time, because
+// lagging producer timestamps suggest that the clock is ahead. Broker-assigned timestamps count
+// only if there are no producer timestamps. As an exception, a broker that had no records treats
+// records more than a day old as a backfill.
 import { assert } from '../../base/assert.ts'
 
-/** On a broker that was empty, records older than this are old; younger ones question the clock. */
-export const DOUBT_MAX_MS: number = 24 * 3_600_000
+/** On a previously empty broker, older records are a backfill and do not limit the clock. */
+const BACKFILL_AGE_MS = 24 * 3_600_000
 
-/** A clock that gains less than this between two looks has not leapt: it is being adjusted. */
+/** A smaller gain between two samples is a clock adjustment, not a jump. */
 const STEP_MS = 1000
 
-/** Leaps that are remembered. Beyond it the oldest two count as one, from the later of them on. */
-const LEAPS_MAX = 256
+/** Maximum number of tracked jumps. Beyond it the oldest two merge at the later one's time. */
+const JUMPS_MAX = 256
 
-/** One look at the clocks. */
+/** One sample of the clocks and the newest record timestamps. */
 export interface TimeEvidence {
   /** Milliseconds since 1970. */
   readonly wallMs: number
-  /** Milliseconds since some beginning; never goes back. */
+  /** Monotonic time in milliseconds. */
   readonly monotonicMs: number
-  /** Timestamp of the newest record that a producer has stamped; -1 when there is none. */
+  /** The newest producer-assigned timestamp, or -1 if there is none. */
   readonly newestMs: number
-  /** The same of records that this broker has stamped by its own clock. */
+  /** The newest broker-assigned timestamp. */
   readonly stampedMs?: number
 }
 
-/** What was believed for a while: wall time minus monotonic time. */
-interface Belief {
+/** A clock offset (wall time minus monotonic time) that was trusted for a period. */
+interface OffsetPeriod {
   offsetMs: number
-  /** Monotonic time up to which nothing more was believed. */
+  /** Monotonic time at which the period ended. */
   untilMs: number
 }
 
-/** The time by which records are deleted. */
+/** Derives a time that is safe for deletion from clock samples. */
 export class TrustedTime {
-  /** Ascending in both fields; the last is of the last look. */
-  readonly #beliefs: Belief[] = []
+  /** Ascending in both fields. The last entry reflects the latest sample. */
+  readonly #periods: OffsetPeriod[] = []
   #wallMs = 0
   #monotonicMs = 0
-  /** Wall time minus monotonic time by the newest record of producers; null while unknown. */
+  /** The clock offset implied by the newest producer timestamp, or null if unknown. */
   #newestMs: number | null = null
-  /** The same by the newest record that was stamped here. */
+  /** The clock offset implied by the newest broker timestamp, or null if unknown. */
   #stampedMs: number | null = null
 
-  /** Takes notice of the clocks. What happened between two looks is taken for the worse of both. */
-  look(at: TimeEvidence): void {
-    const { wallMs, monotonicMs, newestMs, stampedMs = -1 } = at
+  /** Records a sample. The interval between two samples uses the lower of their offsets. */
+  look(sample: TimeEvidence): void {
+    const { wallMs, monotonicMs, newestMs, stampedMs = -1 } = sample
     assert(monotonicMs >= this.#monotonicMs, 'Monotonic time does not go back')
     const clockMs = wallMs - monotonicMs
-    const isBackfill = this.#beliefs.length > 0 && wallMs - newestMs > DOUBT_MAX_MS
-    if (this.#newestMs !== null || !isBackfill) this.#newestMs = later(this.#newestMs, newestMs, at)
-    this.#stampedMs = later(this.#stampedMs, stampedMs, at)
-    this.#believe(Math.min(clockMs, this.#newestMs ?? this.#stampedMs ?? clockMs), monotonicMs)
+    const isBackfill = this.#periods.length > 0 && wallMs - newestMs > BACKFILL_AGE_MS
+    if (this.#newestMs !== null || !isBackfill)
+      this.#newestMs = raiseOffset(this.#newestMs, newestMs, sample)
+    this.#stampedMs = raiseOffset(this.#stampedMs, stampedMs, sample)
+    this.#recordOffset(Math.min(clockMs, this.#newestMs ?? this.#stampedMs ?? clockMs), monotonicMs)
     this.#wallMs = wallMs
     this.#monotonicMs = monotonicMs
   }
 
-  #believe(offsetMs: number, monotonicMs: number): void {
-    const beliefs = this.#beliefs
-    const before = beliefs.at(-1)
+  #recordOffset(offsetMs: number, monotonicMs: number): void {
+    const periods = this.#periods
+    const before = periods.at(-1)
     if (before !== undefined) before.untilMs = monotonicMs
-    while ((beliefs.at(-1)?.offsetMs ?? -Infinity) >= offsetMs) beliefs.pop()
-    const last = beliefs.at(-1)
+    while ((periods.at(-1)?.offsetMs ?? -Infinity) >= offsetMs) periods.pop()
+    const last = periods.at(-1)
     if (last !== undefined && offsetMs - last.offsetMs < STEP_MS) last.untilMs = monotonicMs
-    else beliefs.push({ offsetMs, untilMs: monotonicMs })
-    const [first, second] = beliefs
-    if (beliefs.length <= LEAPS_MAX || first === undefined || second === undefined) return
+    else periods.push({ offsetMs, untilMs: monotonicMs })
+    const [first, second] = periods
+    if (periods.length <= JUMPS_MAX || first === undefined || second === undefined) return
     second.offsetMs = first.offsetMs
-    beliefs.shift()
+    periods.shift()
   }
 
   /**
-   * The time, in milliseconds since 1970, to judge records by that are kept for `keptMs`. As of the
-   * last look, and never ahead of its wall clock.
+   * Returns the time, in ms since 1970, for expiring records with retention `retentionMs`. The
+   * result is as of the latest sample and never exceeds that sample's wall time.
    */
-  nowFor(keptMs: number): number {
-    const sinceMs = this.#monotonicMs - Math.max(keptMs, 0)
-    const belief = this.#beliefs.find(({ untilMs }) => untilMs >= sinceMs)
-    assert(belief !== undefined, 'The clocks were looked at')
-    return this.#monotonicMs + belief.offsetMs
+  nowFor(retentionMs: number): number {
+    const sinceMs = this.#monotonicMs - Math.max(retentionMs, 0)
+    const period = this.#periods.find(({ untilMs }) => untilMs >= sinceMs)
+    assert(period !== undefined, 'The clocks have been sampled')
+    return this.#monotonicMs + period.offsetMs
   }
 
-  /** How far the wall clock was ahead of what is believed of it, in milliseconds. */
+  /** How far the wall clock was ahead of the trusted time at the latest sample, in ms. */
   get lagMs(): number {
-    const last = this.#beliefs.at(-1)
+    const last = this.#periods.at(-1)
     return last === undefined ? 0 : this.#wallMs - this.#monotonicMs - last.offsetMs
   }
 }
 
-/**
- * Wall time minus monotonic time by the newest record so far. One from the future says no more than
- * the clock does.
- */
-const later = (
+/** Raises the `known` clock offset to that implied by `recordMs`, capped at the wall clock. */
+const raiseOffset = (
   known: number | null,
   recordMs: number,
   { wallMs, monotonicMs }: TimeEvidence,

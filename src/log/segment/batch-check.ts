@@ -1,7 +1,9 @@
-// Whether stored bytes are the batch that should stand there: length, magic and counts plausible,
-// CRC right, offsets continuing the ones before, leader epoch not falling. Header checks come
-// first, so a stranger's bytes seldom cost a CRC. A length and a fault share one number, because
-// this runs per batch and must not allocate; the view that the CRC port takes is the exception.
+// Validates a stored batch. Length, magic and counts must be plausible, the CRC must match, offsets
+// must continue the log, and the leader epoch must not decrease. The header is checked first, so
+// garbage rarely costs a CRC.
+//
+// This code runs per batch and allocates only the view for the CRC port. It therefore returns a
+// length or a fault as a single number.
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import {
@@ -17,7 +19,7 @@ import {
   recordCountOf,
 } from './batch-view.ts'
 
-/** Why the bytes at some position are not the batch that was expected there. */
+/** Reasons why a stored batch is invalid. */
 export const BatchFault = {
   /** The bytes end before the batch does. */
   short: -1,
@@ -29,7 +31,7 @@ export const BatchFault = {
   attributes: -7,
   crc: -8,
 } as const
-/** One of the faults; all are negative, so that a length and a fault share one number. */
+/** A fault code. All codes are negative, which distinguishes them from lengths. */
 export type BatchFault = (typeof BatchFault)[keyof typeof BatchFault]
 
 const faultNames = new Map<number, string>(Object.entries(BatchFault).map(([name, f]) => [f, name]))
@@ -37,25 +39,23 @@ const faultNames = new Map<number, string>(Object.entries(BatchFault).map(([name
 /** The name of a fault, for findings and messages. */
 export const batchFaultName = (fault: number): string => faultNames.get(fault) ?? 'unknown'
 
-/**
- * A batch above this many bytes is taken for a damaged length: a frame cannot bring a larger one.
- */
+/** A larger batch length is treated as corruption, because no request can carry such a batch. */
 export const BATCH_BYTES_MAX = 104_857_600
-/** What the next batch must continue. Advanced by the scan as it goes. */
+/** Constraints on the next batch. The scan advances them after each batch. */
 export interface Continuity {
-  /** Base offset expected; with `gaps` the smallest one allowed. */
+  /** The expected base offset, or the minimum base offset if `gaps` is set. */
   nextOffset: Offset
   /** Smallest leader epoch allowed; -1 when there was no batch before. */
   epoch: LeaderEpoch
   /** True for compacted segments, whose offsets may skip but never fall. */
   readonly gaps: boolean
-  /** Base offsets from here on cannot be of this segment: its index has 32 bits for them. */
+  /** Exclusive limit on base offsets. The index stores relative offsets in 32 bits. */
   readonly offsetLimit: number
 }
 
 /**
- * The length of the valid batch at `bytes[at, end)`, or a negative `BatchFault`. `bytesMax` bounds
- * the length. Everything but the CRC costs no more than reading the header.
+ * Returns the length of the valid batch at `bytes[at, end)`, or a negative `BatchFault`. `bytesMax`
+ * limits the length. Only the CRC check reads past the header.
  */
 export function checkBatch(
   crypto: Crypto,
@@ -73,7 +73,7 @@ export function checkBatch(
   return crypto.crc32c(body) === crcOf(bytes, at) ? length : BatchFault.crc
 }
 
-/** 0 when the 61-byte header at `at` is plausible, else its fault. */
+/** Returns 0 if the 61-byte header at `at` is plausible, or else a `BatchFault`. */
 export function checkHeader(
   bytes: Uint8Array,
   at: number,

@@ -1,10 +1,11 @@
-// Walks stored batches and says how far they can be trusted. What follows the first invalid byte
-// decides what that byte means: nothing valid behind it is a torn tail, which may be cut; a valid
-// batch further on is corruption, which may not.
+// Scans stored batches and classifies any damage. Invalid bytes with no valid batch after them are
+// a torn tail, which may be truncated. Invalid bytes followed by a valid batch are corruption,
+// which must not be truncated.
 //
-// A batch's first 21 bytes lie outside its CRC and only continuity protects them here; the index's
-// prefix CRCs do the rest once a segment is sealed. A value that holds batches of its own, made to
-// continue the log, can make a torn tail look like corruption: the safe side, since it is repaired.
+// A batch's CRC excludes its first 21 bytes, so only the continuity checks protect them here. In a
+// sealed segment the index's prefix CRCs cover them too. A record value that embeds batches with
+// matching offsets can make a torn tail look like corruption. That error is safe, since it leads to
+// a repair instead of data loss.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import {
@@ -32,13 +33,13 @@ import {
   leaderEpochOf,
 } from './batch-view.ts'
 
-/** Bytes read at once. */
+/** Size of one read. */
 const WINDOW_BYTES = 1 << 20
-/** Bytes of candidates whose CRC is computed in one scan's searches for valid batches. */
+/** Maximum candidate bytes that one scan checksums while searching for a valid batch. */
 const RESYNC_BYTES_MAX = 2 ** 30
-/** Gaps listed in one result; a scan stops at the first one above it. */
+/** A scan stops after this many gaps. */
 const GAPS_MAX = 1_000
-/** The largest step of offsets that a search for the next valid batch believes. */
+/** Maximum offset jump accepted when searching for the next valid batch. */
 const RESYNC_OFFSETS_MAX = 2 ** 40
 /** Where the magic byte stands in a batch. */
 const MAGIC_POSITION = 16
@@ -52,25 +53,26 @@ export type BatchVisitor = (
   position: number,
 ) => void
 
-/** A damaged range of a file with valid batches behind it (or none found within the limits). */
+/** A damaged range of a file. Valid batches follow it, unless the search hit its limits. */
 export interface ScanGap {
   /** Bytes `[from, to)` that belong to no valid batch. */
   readonly from: number
   readonly to: number
   /**
-   * Offsets `[fromOffset, toOffset)` that are missing with them; equal when the end is unknown.
-   * With an `epoch` fault it may be the batch just before whose epoch is damaged.
+   * The missing offsets `[fromOffset, toOffset)`. The two are equal if the end is unknown. With an
+   * `epoch` fault, the damaged epoch may be in the preceding batch.
    */
   readonly fromOffset: Offset
   readonly toOffset: Offset
   readonly fault: BatchFault
 }
 
-/** How a scan ended. */
+/** The result of a scan. */
 export interface ScanResult {
   /**
-   * `clean`: batches up to the limit, or only zeros behind them. `torn`: invalid bytes and nothing
-   * valid behind: cut at `end`. `corrupt`: invalid bytes with valid batches behind, see `gaps`.
+   * - `clean`: valid batches reach the limit, or only zeros follow them.
+   * - `torn`: no valid batch follows the invalid bytes. Truncate at `end`.
+   * - `corrupt`: valid batches follow the invalid bytes. See `gaps`.
    */
   readonly outcome: 'clean' | 'torn' | 'corrupt'
   /** Exclusive end in bytes of the last valid batch. */
@@ -81,11 +83,11 @@ export interface ScanResult {
   readonly epoch: LeaderEpoch
   readonly batches: number
   readonly gaps: readonly ScanGap[]
-  /** What was wrong at `end` for `torn`; null for `clean`. */
+  /** The fault at `end` if the outcome is `torn`. Null if it is `clean`. */
   readonly fault: BatchFault | null
 }
 
-/** Where a scan begins and ends, and what its first batch must continue. */
+/** The byte range to scan, and the offset and epoch expected of its first batch. */
 export interface ScanRange {
   /** Bytes `[from, to)` of the file; `from` is the first byte of a batch. */
   readonly from: number
@@ -106,14 +108,14 @@ export function scanBytes(
 ): ScanResult {
   const to = Math.max(Math.min(range.to, bytes.length), range.from)
   const scan = new Scan(crypto, { ...range, to }, visit)
-  const wanted = scan.run(bytes, 0, bytes.length)
-  assert(wanted === null, 'A scan wants no bytes beyond its range')
+  const request = scan.run(bytes, 0, bytes.length)
+  assert(request === null, 'A scan requests no bytes beyond its range')
   return scan.result()
 }
 
 /**
- * Scans a file in large reads. Bytes behind the end of the file count as absent. Memory: 1 MiB, or
- * the largest batch if that is larger. For a direct file positions and memory are kept aligned.
+ * Scans a file in large reads, stopping at the end of the range or of the file. Uses 1 MiB of
+ * memory, or the size of the largest batch if that is more. Reads are aligned for direct I/O.
  */
 export async function scanFile(
   crypto: Crypto,
@@ -127,31 +129,31 @@ export async function scanFile(
     file.direct ? pageAlignedPiece(alignUp(size, DIRECT_ALIGNMENT)) : new Uint8Array(size)
   const span = alignUp(limit - alignDown(range.from, DIRECT_ALIGNMENT), DIRECT_ALIGNMENT)
   let window = memory(Math.min(WINDOW_BYTES, Math.max(span, DIRECT_ALIGNMENT)))
-  let wanted: Wanted | null = { from: range.from, least: 0 }
-  while (wanted !== null) {
-    const start = alignDown(wanted.from, DIRECT_ALIGNMENT)
-    const room = alignUp(wanted.from - start + wanted.least, DIRECT_ALIGNMENT)
+  let request: ReadRequest | null = { from: range.from, least: 0 }
+  while (request !== null) {
+    const start = alignDown(request.from, DIRECT_ALIGNMENT)
+    const room = alignUp(request.from - start + request.least, DIRECT_ALIGNMENT)
     if (room > window.length) window = memory(room)
     const filled = start < limit ? await file.read(start, window) : 0
     if (filled < Math.min(window.length, limit - start)) {
       throw new OperatingError('retry', `Cannot scan ${file.path}: it shrank to ${start + filled}`)
     }
-    wanted = scan.run(window, start, filled)
+    request = scan.run(window, start, filled)
   }
   return scan.result()
 }
 
-/** Bytes that a scan needs next: `[from, from + least)`, which the file has. */
-interface Wanted {
+/** The bytes `[from, from + least)` that a scan needs next. They are within the file. */
+interface ReadRequest {
   readonly from: number
   readonly least: number
 }
 
 /**
- * The state of one scan, fed with windows of the file until it wants no more.
+ * The state machine of one scan. The caller feeds it the windows of the file that it requests.
  *
  *   walk ──fault──▶ probe (the damaged batch's own length) ──no──▶ search (every byte) ──▶ done
- *    ▲                │ valid batch behind                           │ valid batch behind
+ *    ▲                │ valid batch found                            │ valid batch found
  *    └────────────────┴──────────────────────────────────────────────┘
  */
 class Scan {
@@ -160,19 +162,19 @@ class Scan {
   readonly #limit: number
   readonly #bytesMax: number
   readonly #expect: Continuity
-  /** What a batch behind a fault must continue. */
-  readonly #behind: Continuity
+  /** The relaxed constraints on a batch after a fault. */
+  readonly #afterFault: Continuity
   readonly #gaps: ScanGap[] = []
   #stage: 'walk' | 'probe' | 'search' = 'walk'
-  /** Where the next batch should be. */
+  /** Expected file position of the next batch. */
   #position: number
-  /** Where the search behind a fault stands. */
-  #searching = 0
+  /** Current file position of the search after a fault. */
+  #searchPosition = 0
   #searchedBytes = 0
   #end: number
   #batches = 0
   #fault: BatchFault | null = null
-  /** False once a byte other than zero was seen at or behind the fault. */
+  /** Whether all bytes seen since the fault are zero. */
   #zeros = true
 
   constructor(crypto: Crypto, range: ScanRange, visit: BatchVisitor) {
@@ -181,20 +183,20 @@ class Scan {
     this.#limit = range.to
     this.#bytesMax = range.batchBytesMax ?? BATCH_BYTES_MAX
     const { nextOffset, epoch } = range
-    // A scan begins at most 2^31 offsets behind the segment's base.
+    // A scan starts at most 2^31 offsets after the segment's base offset.
     const offsetLimit = Math.min(nextOffset + 2 ** 31, Number.MAX_SAFE_INTEGER - 2 ** 32)
     this.#expect = { nextOffset, epoch, gaps: range.gaps === true, offsetLimit }
-    this.#behind = { nextOffset, epoch: leaderEpoch(-1), gaps: true, offsetLimit }
+    this.#afterFault = { nextOffset, epoch: leaderEpoch(-1), gaps: true, offsetLimit }
     this.#position = range.from
     this.#end = range.from
   }
 
-  /** Goes on with `bytes[0, filled)`, which stand at `start` in the file; null when it is done. */
-  run(bytes: Uint8Array, start: number, filled: number): Wanted | null {
+  /** Processes `bytes[0, filled)`, read at file position `start`. Returns null when done. */
+  run(bytes: Uint8Array, start: number, filled: number): ReadRequest | null {
     const end = Math.min(filled, this.#limit - start)
     for (;;) {
       const step = this.#step(bytes, start, end)
-      if (step !== 'go on') return step
+      if (step !== 'continue') return step
     }
   }
 
@@ -212,36 +214,36 @@ class Scan {
     }
   }
 
-  #step(bytes: Uint8Array, start: number, end: number): Wanted | null | 'go on' {
+  #step(bytes: Uint8Array, start: number, end: number): ReadRequest | null | 'continue' {
     if (this.#stage === 'walk') return this.#walk(bytes, start, end)
     if (this.#stage === 'probe') return this.#probe(bytes, start, end)
     return this.#search(bytes, start, end)
   }
 
-  /** Takes valid batches until the window ends, the limit is reached or one is invalid. */
-  #walk(bytes: Uint8Array, start: number, end: number): Wanted | null | 'go on' {
+  /** Accepts batches until the window ends, the limit is reached or a batch is invalid. */
+  #walk(bytes: Uint8Array, start: number, end: number): ReadRequest | null | 'continue' {
     while (this.#position < this.#limit) {
       const at = this.#position - start
       const outcome = checkBatch(this.#crypto, bytes, at, end, this.#expect, this.#bytesMax)
       if (outcome > 0) {
-        this.#take(bytes, at, outcome)
+        this.#accept(bytes, at, outcome)
         continue
       }
-      const wanted =
-        outcome === BatchFault.short ? this.#whole(bytes, this.#position, start, end) : null
-      if (wanted !== null) return wanted
+      const request =
+        outcome === BatchFault.short ? this.#requestBatch(bytes, this.#position, start, end) : null
+      if (request !== null) return request
       this.#fault = outcome as BatchFault
       this.#zeros = true
       const claimed = end - at < BATCH_HEADER_BYTES ? 0 : batchBytesOf(bytes, at)
-      const leads = claimed >= BATCH_HEADER_BYTES && claimed <= this.#limit - this.#position
-      this.#stage = leads ? 'probe' : 'search'
-      this.#searching = leads ? this.#position + claimed : this.#position
-      return 'go on'
+      const isPlausible = claimed >= BATCH_HEADER_BYTES && claimed <= this.#limit - this.#position
+      this.#stage = isPlausible ? 'probe' : 'search'
+      this.#searchPosition = isPlausible ? this.#position + claimed : this.#position
+      return 'continue'
     }
     return null
   }
 
-  #take(bytes: Uint8Array, at: number, length: number): void {
+  #accept(bytes: Uint8Array, at: number, length: number): void {
     this.#visit(bytes, at, length, this.#position)
     this.#expect.nextOffset = offset(baseOffsetOf(bytes, at) + lastOffsetDeltaOf(bytes, at) + 1)
     this.#expect.epoch = leaderEpochOf(bytes, at)
@@ -251,90 +253,98 @@ class Scan {
   }
 
   /**
-   * A damaged batch whose length is whole leads straight to the next one. Tried before the search,
-   * so that batches inside its values are not taken for the log's own.
+   * Tries the position that the damaged batch's length field points to. This precedes the search,
+   * so that batches embedded in record values are not mistaken for the log's own.
    */
-  #probe(bytes: Uint8Array, start: number, end: number): Wanted | 'go on' | null {
-    const at = this.#searching - start
-    if (this.#searching < this.#limit) {
-      const length = at > end ? BatchFault.short : this.#checkBehind(bytes, at, end)
+  #probe(bytes: Uint8Array, start: number, end: number): ReadRequest | 'continue' | null {
+    const at = this.#searchPosition - start
+    if (this.#searchPosition < this.#limit) {
+      const length = at > end ? BatchFault.short : this.#checkCandidate(bytes, at, end)
       if (length > 0) return this.#resume(bytes, at)
       if (length === BatchFault.short) {
-        const wanted = this.#whole(bytes, this.#searching, start, end)
-        if (wanted !== null) return wanted
+        const request = this.#requestBatch(bytes, this.#searchPosition, start, end)
+        if (request !== null) return request
       }
     }
     this.#stage = 'search'
-    this.#searching = this.#position
-    return this.#position < start ? { from: this.#position, least: 0 } : 'go on'
+    this.#searchPosition = this.#position
+    return this.#position < start ? { from: this.#position, least: 0 } : 'continue'
   }
 
-  /** Looks for the next valid batch behind a fault, byte by byte. */
-  #search(bytes: Uint8Array, start: number, end: number): Wanted | null | 'go on' {
+  /** Searches byte by byte for the next valid batch after a fault. */
+  #search(bytes: Uint8Array, start: number, end: number): ReadRequest | null | 'continue' {
     while (this.#searchedBytes <= RESYNC_BYTES_MAX) {
-      const at = this.#searching - start
-      // A batch at p has its magic at p + 16, so the places to look at are 16 before every 2.
+      const at = this.#searchPosition - start
+      // The magic is at byte 16 of a batch, so a candidate starts 16 bytes before every 2.
       const magic = bytes.indexOf(2, at + MAGIC_POSITION)
       const found = magic >= 0 && magic < end
       const next = found ? magic - MAGIC_POSITION : Math.max(end - MAGIC_POSITION, at)
       if (this.#zeros) this.#zeros = allZero(bytes, at, found ? magic : end)
-      this.#searching = start + next
+      this.#searchPosition = start + next
       if (!found) {
         if (start + end >= this.#limit) return null
-        return { from: this.#searching, least: Math.min(64, this.#limit - this.#searching) }
+        return {
+          from: this.#searchPosition,
+          least: Math.min(64, this.#limit - this.#searchPosition),
+        }
       }
       this.#zeros = false
-      // The faulty batch itself may be whole and only out of its place.
-      const self = this.#searching === this.#position
-      const length = self ? BatchFault.offset : this.#checkBehind(bytes, next, end)
+      // Skip the faulty batch itself, which may be intact but misplaced.
+      const self = this.#searchPosition === this.#position
+      const length = self ? BatchFault.offset : this.#checkCandidate(bytes, next, end)
       if (length > 0) return this.#resume(bytes, next)
       if (length === BatchFault.short) {
-        const wanted = this.#whole(bytes, this.#searching, start, end)
-        if (wanted !== null) return wanted
+        const request = this.#requestBatch(bytes, this.#searchPosition, start, end)
+        if (request !== null) return request
       }
-      this.#searching++
+      this.#searchPosition++
     }
-    // Too many near misses to be chance: called corrupt, so that nothing is cut.
-    this.#noteGap(this.#limit, this.#expect.nextOffset)
+    // This many near misses cannot be chance. Report corruption to prevent truncation.
+    this.#recordGap(this.#limit, this.#expect.nextOffset)
     return null
   }
 
-  /** What is missing of the batch at `position`; null if the file does not have it either. */
-  #whole(bytes: Uint8Array, position: number, start: number, end: number): Wanted | null {
+  /** Requests the rest of the batch at `position`. Returns null if it extends past the limit. */
+  #requestBatch(
+    bytes: Uint8Array,
+    position: number,
+    start: number,
+    end: number,
+  ): ReadRequest | null {
     const at = position - start
-    const header = end - at < BATCH_HEADER_BYTES
-    const least = header ? BATCH_HEADER_BYTES : batchBytesOf(bytes, at)
+    const lacksHeader = end - at < BATCH_HEADER_BYTES
+    const least = lacksHeader ? BATCH_HEADER_BYTES : batchBytesOf(bytes, at)
     return least <= this.#limit - position ? { from: position, least } : null
   }
 
   /**
-   * The length of a batch at `at` that may stand behind the fault, or its fault. Its epoch proves
-   * nothing: one damaged epoch that is too high must not make all that follows look torn.
+   * Returns the length or the fault of a candidate batch after a fault. Ignores the epoch, because
+   * one corrupt, too high epoch must not make all later batches look like a torn tail.
    */
-  #checkBehind(bytes: Uint8Array, at: number, end: number): number {
-    this.#behind.nextOffset = this.#expect.nextOffset
-    const header = checkHeader(bytes, at, end, this.#behind, this.#bytesMax)
-    if (header < 0) return header
+  #checkCandidate(bytes: Uint8Array, at: number, end: number): number {
+    this.#afterFault.nextOffset = this.#expect.nextOffset
+    const fault = checkHeader(bytes, at, end, this.#afterFault, this.#bytesMax)
+    if (fault < 0) return fault
     const ahead = baseOffsetOf(bytes, at) - this.#expect.nextOffset
     if (ahead > RESYNC_OFFSETS_MAX) return BatchFault.offset
     this.#searchedBytes += batchBytesOf(bytes, at)
-    return checkBatch(this.#crypto, bytes, at, end, this.#behind, this.#bytesMax)
+    return checkBatch(this.#crypto, bytes, at, end, this.#afterFault, this.#bytesMax)
   }
 
-  /** Notes the gap and goes on with the valid batch behind it. */
-  #resume(bytes: Uint8Array, at: number): 'go on' | null {
+  /** Records the gap and resumes at the valid batch after it. */
+  #resume(bytes: Uint8Array, at: number): 'continue' | null {
     const next = baseOffsetOf(bytes, at)
-    if (!this.#noteGap(this.#searching, next)) return null
-    this.#position = this.#searching
+    if (!this.#recordGap(this.#searchPosition, next)) return null
+    this.#position = this.#searchPosition
     this.#expect.nextOffset = next
     this.#expect.epoch = leaderEpochOf(bytes, at)
     this.#fault = null
     this.#stage = 'walk'
-    return 'go on'
+    return 'continue'
   }
 
-  /** True when the scan may go on. */
-  #noteGap(to: number, toOffset: Offset): boolean {
+  /** Records a gap. Returns whether the scan may continue. */
+  #recordGap(to: number, toOffset: Offset): boolean {
     assert(this.#fault !== null, 'A gap begins with a fault')
     assert(to > this.#position, 'A gap is not empty')
     const fromOffset = this.#expect.nextOffset

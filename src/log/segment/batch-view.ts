@@ -64,19 +64,19 @@ export const baseSequenceOf = (bytes: Uint8Array, at: number): number => int32At
 /** Records in the batch. */
 export const recordCountOf = (bytes: Uint8Array, at: number): number => int32At(bytes, at + 57)
 
-/** What a transaction marker says (EndTxnMarker.json, ControlRecordType). */
+/** The content of a transaction marker (EndTxnMarker.json, ControlRecordType). */
 export interface MarkerValue {
   readonly commit: boolean
   readonly coordinatorEpoch: number
 }
 
 /**
- * The transaction marker in the control batch `bytes[at, end)`; null for control records of other
- * types and for a control batch that compaction emptied. The caller has checked the batch's CRC.
+ * Parses the transaction marker in the control batch `bytes[at, end)`. Returns null for other
+ * control records and for a batch that compaction emptied. The caller must verify the CRC first.
  */
 export function markerOf(bytes: Uint8Array, at: number, end: number): MarkerValue | null {
   if (recordCountOf(bytes, at) < 1) return null
-  // length, attributes, timestamp delta, offset delta: four varints around one plain byte.
+  // Skip the length (varint), attributes (one byte), timestamp delta and offset delta (varints).
   let cursor = skipVarint(bytes, at + BATCH_HEADER_BYTES, end) + 1
   cursor = skipVarint(bytes, cursor, end)
   cursor = skipVarint(bytes, cursor, end)
@@ -89,7 +89,7 @@ export function markerOf(bytes: Uint8Array, at: number, end: number): MarkerValu
   return { commit: type === 1, coordinatorEpoch: int32At(bytes, value + 2) }
 }
 
-/** Position after the varint at `at`; `end` when it does not stop before. */
+/** Returns the position after the varint at `at`, or `end` if the varint is truncated. */
 function skipVarint(bytes: Uint8Array, at: number, end: number): number {
   let cursor = at
   while (cursor < end && (bytes[cursor] as number) >= 0x80) cursor++

@@ -1,7 +1,7 @@
-// A sealed segment: batches, trailer, footer, never written again. Opening it costs one read of the
-// file's last 4 KiB; the index and the aborted list are read when first needed and kept in a cache
-// with a bound that all segments share, so that 10,000 segments cost 10,000 footers and no more.
-// It answers with byte ranges; who reads and serves the batches in them is not its business.
+// Reads the metadata of a sealed segment, an immutable file of batches and a trailer. Opening one
+// costs a single read of the last 4 KiB. The index and the aborted list are loaded on demand into a
+// shared, bounded cache, so 10,000 idle segments cost only 10,000 footers. Lookups return byte
+// ranges, and the caller reads the batches.
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { alignDown, alignUp, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
@@ -26,7 +26,7 @@ import {
 import { encodeHashes, type SegmentHashes } from './segment-hash.ts'
 import { SparseIndex } from './sparse-index.ts'
 
-/** What is read of a file here; a caller may open the file only when it is read. */
+/** Read access to a segment file. An implementation may open the file lazily. */
 export type SegmentSource = Pick<DiskFile, 'path' | 'direct' | 'read' | 'size'>
 
 /** Bytes at a file's end that hold the footer and the largest table. */
@@ -44,20 +44,20 @@ export interface LoadedIndex {
   readonly aborted: AbortedList
 }
 
-/** What the batches of a compacted segment do not tell any more. */
+/** Metadata of a compacted segment that cannot be derived from its remaining batches. */
 export interface CompactedRange {
-  /** Exclusive end of the segment's offsets, whether its last batches are there or not. */
+  /** Exclusive end offset, even if the last batches were removed. */
   readonly endOffset: Offset
-  /** As in the footer. */
+  /** See `SegmentFooter.cleanedTo`. */
   readonly cleanedTo: Offset
-  /** Newest epoch that the segment had a batch of. */
+  /** Highest leader epoch before compaction. */
   readonly maxEpoch: LeaderEpoch
 }
 
-/** What sealing writes behind the data. */
+/** The input of `sealTrailer`. */
 export interface SealParts {
   readonly builder: SegmentBuilder
-  /** What compaction says of the segment that it made; absent for any other. */
+  /** Set only for segments written by compaction. */
   readonly compacted?: CompactedRange
   readonly aborted: AbortedList
   readonly lineage: Lineage
@@ -66,9 +66,9 @@ export interface SealParts {
   readonly hashes?: SegmentHashes
 }
 
-/** The trailer that seals a segment: to be written at `builder.dataLength`, as the file's end. */
-export function sealTrailer(crypto: Crypto, parts: SealParts): Uint8Array {
-  const { builder, aborted, lineage, producers, hashes, compacted } = parts
+/** Encodes the trailer that seals a segment. The caller writes it at `builder.dataLength`. */
+export function sealTrailer(crypto: Crypto, input: SealParts): Uint8Array {
+  const { builder, aborted, lineage, producers, hashes, compacted } = input
   builder.settle()
   const section = (kind: number, encode: (to: Writer) => void): Section => {
     const to = new Writer(1024)
@@ -100,15 +100,15 @@ export function sealTrailer(crypto: Crypto, parts: SealParts): Uint8Array {
   })
 }
 
-/** Bytes `[at, at + length)` of a file in one read. Throws `corrupt` when the file ends before. */
+/** Reads bytes `[at, at + length)` in one call. Throws `corrupt` if the file is too short. */
 export async function readRange(
   file: SegmentSource,
   at: number,
   length: number,
 ): Promise<Uint8Array> {
   const from = file.direct ? alignDown(at, DIRECT_ALIGNMENT) : at
-  const room = file.direct ? alignUp(at - from + length, DIRECT_ALIGNMENT) : length
-  const buffer = file.direct ? pageAlignedPiece(room) : new Uint8Array(room)
+  const capacity = file.direct ? alignUp(at - from + length, DIRECT_ALIGNMENT) : length
+  const buffer = file.direct ? pageAlignedPiece(capacity) : new Uint8Array(capacity)
   const filled = await file.read(from, buffer)
   if (filled < at - from + length) {
     throw new OperatingError('corrupt', `Cannot read ${file.path}: it ends at ${from + filled}`)
@@ -123,7 +123,7 @@ export async function readFooter(crypto: Crypto, file: SegmentSource): Promise<S
   return decodeFooter(crypto, await readRange(file, size - length, length), size)
 }
 
-/** Indexes of sealed segments in memory, least recently used out first. */
+/** An LRU cache of the indexes of sealed segments. */
 export class IndexCache {
   readonly #bytesMax: number
   readonly #loaded = new Map<SealedSegment, LoadedIndex>()
@@ -133,17 +133,17 @@ export class IndexCache {
     this.#bytesMax = bytesMax
   }
 
-  /** Bytes of memory that the loaded indexes take. */
+  /** Estimated memory use of the cached indexes. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** How many segments have theirs loaded. */
+  /** Number of cached indexes. */
   get size(): number {
     return this.#loaded.size
   }
 
-  /** The index of `segment` if it is loaded, which makes it the last to go. */
+  /** Returns the cached index of `segment`, or null. A hit marks it most recently used. */
   get(segment: SealedSegment): LoadedIndex | null {
     const loaded = this.#loaded.get(segment)
     if (loaded === undefined) return null
@@ -152,7 +152,7 @@ export class IndexCache {
     return loaded
   }
 
-  /** Takes an index; others go until the bound holds. One above the bound is not kept at all. */
+  /** Adds an index and evicts down to the limit. An index larger than the limit is not kept. */
   put(segment: SealedSegment, loaded: LoadedIndex): void {
     this.drop(segment)
     this.#loaded.set(segment, loaded)
@@ -163,7 +163,7 @@ export class IndexCache {
     }
   }
 
-  /** Forgets the index of a segment that is closed or deleted. */
+  /** Removes the index of a segment from the cache. */
   drop(segment: SealedSegment): void {
     const loaded = this.#loaded.get(segment)
     if (loaded === undefined) return
@@ -191,7 +191,7 @@ export class SealedSegment {
     this.footer = footer
   }
 
-  /** Opens by footer alone. Throws FormatError when the file is no whole sealed segment. */
+  /** Opens a segment by reading its footer. Throws FormatError if the footer is invalid. */
   static async open(
     crypto: Crypto,
     file: SegmentSource,
@@ -200,9 +200,7 @@ export class SealedSegment {
     return new SealedSegment(crypto, file, cache, await readFooter(crypto, file))
   }
 
-  /**
-   * Index and aborted list: from the cache, else read and checked. Throws FormatError on damage.
-   */
+  /** Returns the index and the aborted list, loading them if needed. Throws FormatError. */
   async load(): Promise<LoadedIndex> {
     const cached = this.#cache.get(this)
     if (cached !== null) return cached
@@ -213,7 +211,7 @@ export class SealedSegment {
     })
   }
 
-  /** Where to look for the batch with `target`: at most one interval and its last batch. */
+  /** Returns the byte range of the index interval that contains `target`. */
   async positionOf(target: Offset): Promise<ByteRange> {
     const { index } = await this.load()
     const i = index.floor(target)
@@ -222,9 +220,8 @@ export class SealedSegment {
   }
 
   /**
-   * Where to look for the first batch with a timestamp at or after `timestampMs`; null when the
-   * segment has none. Compaction may have removed the record that a batch's header promises: then
-   * the search goes on behind the range.
+   * Returns the byte range with the first batch whose timestamp is at or after `timestampMs`, or
+   * null. If compaction removed the matching record, the caller must search on past the range.
    */
   async positionOfTimestamp(timestampMs: number): Promise<ByteRange | null> {
     if (this.footer.batchCount === 0 || this.footer.maxTimestamp < timestampMs) return null
@@ -253,7 +250,7 @@ export class SealedSegment {
     return decodeProducers(new Reader(bytes), limits)
   }
 
-  /** Forgets what is loaded. */
+  /** Evicts the segment's index from the cache. */
   close(): void {
     this.#cache.drop(this)
   }
@@ -269,12 +266,12 @@ export class SealedSegment {
     return loaded
   }
 
-  async #section(place: SectionPlace | null): Promise<Uint8Array> {
-    if (place === null) {
+  async #section(location: SectionPlace | null): Promise<Uint8Array> {
+    if (location === null) {
       throw new OperatingError('corrupt', `Cannot use ${this.#file.path}: a section is missing`)
     }
-    const bytes = await readRange(this.#file, place.position, place.length)
-    checkSection(this.#crypto, place, bytes)
+    const bytes = await readRange(this.#file, location.position, location.length)
+    checkSection(this.#crypto, location, bytes)
     return bytes
   }
 }

@@ -1,7 +1,6 @@
-// What is known of a segment while it grows: its sparse index, counts, time span and epoch, kept up
-// to date batch by batch. The same code runs on append, on recovery and when a sealed segment is
-// verified, so all three agree on every field of the footer. It acts on nothing and allocates
-// nothing per batch; it takes batches that have been checked and does not check them again.
+// Accumulates a segment's metadata batch by batch: sparse index, counts, time range and epoch.
+// Appends, recovery and verification share this code, so they agree on every footer field. It
+// performs no I/O, allocates nothing per batch, and expects batches that are already validated.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
@@ -19,11 +18,11 @@ import { INDEX_INTERVAL_BYTES, NO_TIMESTAMP, SparseIndex } from './sparse-index.
 
 /** Counts and bounds of a segment's data. */
 export interface SegmentState {
-  /** First offset the segment stands for: its name. */
+  /** First offset that the segment covers, which is also its file name. */
   readonly baseOffset: Offset
   /** Exclusive end of its offsets. */
   readonly endOffset: Offset
-  /** Bytes of batches from position 0 on. */
+  /** Total size of the batches, which start at position 0. */
   readonly dataLength: number
   readonly batchCount: number
   readonly recordCount: number
@@ -34,18 +33,18 @@ export interface SegmentState {
   readonly maxEpoch: LeaderEpoch
 }
 
-/** Prefixes gathered before one call of the CRC: 1,344 bytes. */
+/** Number of 21-byte batch prefixes buffered per CRC call (1,344 bytes). */
 const PENDING_PREFIXES = 64
 
-/** Bounds a timestamp from the wire to ±2^53, which its 8 bytes may exceed. */
-const boundedTimestamp = (value: number): number =>
+/** Clamps an int64 timestamp to ±2^53. */
+const clampTimestamp = (value: number): number =>
   Math.max(Math.min(value, Number.MAX_SAFE_INTEGER), Number.MIN_SAFE_INTEGER)
 
 /** A growing segment's index and state. One writer. */
 export class SegmentBuilder implements SegmentState {
   readonly baseOffset: Offset
   readonly index: SparseIndex
-  /** Bytes of data that one index entry stands for. */
+  /** Data bytes per index entry. */
   readonly indexInterval: number
   endOffset: Offset
   dataLength = 0
@@ -68,9 +67,7 @@ export class SegmentBuilder implements SegmentState {
     this.indexInterval = intervalBytes
   }
 
-  /**
-   * Takes the batch `bytes[at, at + length)`, checked by the caller, as the next of the segment.
-   */
+  /** Adds the validated batch `bytes[at, at + length)` to the segment's metadata. */
   append(bytes: Uint8Array, at: number, length: number): void {
     const base = baseOffsetOf(bytes, at)
     assert(base >= this.endOffset, 'A batch continues its segment')
@@ -78,14 +75,14 @@ export class SegmentBuilder implements SegmentState {
     const first = this.batchCount === 0
     if (first || this.dataLength - this.#intervalStart >= this.indexInterval) {
       if (!first) this.settle()
-      // The first entry stands for the segment's base even if compaction removed that offset.
+      // The first entry has the segment's base offset, even if compaction removed that record.
       this.index.add({ offset: first ? this.baseOffset : base, position: this.dataLength })
       this.#intervalStart = this.dataLength
       this.#intervalCrc = 0
     }
-    this.#notePrefix(bytes, at)
-    const maxTimestamp = boundedTimestamp(maxTimestampOf(bytes, at))
-    const minTimestamp = boundedTimestamp(baseTimestampOf(bytes, at))
+    this.#addPrefix(bytes, at)
+    const maxTimestamp = clampTimestamp(maxTimestampOf(bytes, at))
+    const minTimestamp = clampTimestamp(baseTimestampOf(bytes, at))
     if (first || minTimestamp < this.minTimestamp) this.minTimestamp = minTimestamp
     if (first || maxTimestamp > this.maxTimestamp) this.maxTimestamp = maxTimestamp
     this.index.raise(maxTimestamp)
@@ -96,15 +93,15 @@ export class SegmentBuilder implements SegmentState {
     this.dataLength += length
   }
 
-  /** Makes the newest entry's prefix CRC true: before the index is encoded or compared. */
+  /** Updates the last entry's prefix CRC. Call before encoding or comparing the index. */
   settle(): void {
     if (this.#pending > 0) this.#flush()
     if (this.index.length > 0) this.index.sealLast(this.#intervalCrc)
   }
 
   /**
-   * Goes on from a state and an index that were stored; those from `first` on replace what is
-   * there. Throws FormatError when the two do not go together.
+   * Restores a stored state and replaces the index entries from `entries.first` on. Throws
+   * FormatError if the state and the index are inconsistent.
    */
   restore(
     state: SegmentState,
@@ -118,7 +115,7 @@ export class SegmentBuilder implements SegmentState {
     }
     const isEmpty = last < 0
     if ((state.batchCount === 0) !== isEmpty || (state.dataLength === 0) !== isEmpty) {
-      throw new FormatError('An index and what it is of do not go together')
+      throw new FormatError('An index does not match its segment')
     }
     this.endOffset = state.endOffset
     this.dataLength = state.dataLength
@@ -132,7 +129,7 @@ export class SegmentBuilder implements SegmentState {
     this.#intervalCrc = last < 0 ? 0 : this.index.prefixCrcAt(last)
   }
 
-  #notePrefix(bytes: Uint8Array, at: number): void {
+  #addPrefix(bytes: Uint8Array, at: number): void {
     const to = this.#pending * BATCH_PREFIX_BYTES
     for (let i = 0; i < BATCH_PREFIX_BYTES; i++) this.#prefixes[to + i] = bytes[at + i] as number
     this.#pending++

@@ -1,5 +1,5 @@
-// How the end of a segment is told: whether a file ends with a whole footer, what stands in its
-// last partial block, and behind which offset a run of batches ends. What recovery asks first.
+// Helpers that recovery uses to inspect the end of a segment: its footer, its last partial block,
+// and the end offset of a run of batches.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { alignDown } from '../../base/units.ts'
@@ -10,7 +10,7 @@ import { baseOffsetOf, batchBytesOf, lastOffsetDeltaOf } from './batch-view.ts'
 import type { SegmentFooter } from './segment-format.ts'
 import { decodeFooter, looksSealed } from './segment-format.ts'
 
-/** Exclusive end of the offsets of whole batches. */
+/** Returns the exclusive end offset of `payload`, which holds whole batches. */
 export function endOfBatches(payload: Uint8Array): number {
   let end = 0
   for (let at = 0; at < payload.length; at += batchBytesOf(payload, at)) {
@@ -19,7 +19,7 @@ export function endOfBatches(payload: Uint8Array): number {
   return end
 }
 
-/** The footer in a file's last bytes, or null when there is no whole one: torn ones are none. */
+/** Decodes the footer in a file's last bytes. Returns null if it is missing or torn. */
 export function soundFooter(crypto: Crypto, end: Uint8Array, size: number): SegmentFooter | null {
   if (!looksSealed(end)) return null
   try {
@@ -30,21 +30,21 @@ export function soundFooter(crypto: Crypto, end: Uint8Array, size: number): Segm
   }
 }
 
-/** The last bytes of a file, at most 4 KiB, ending where it ends. */
+/** Reads the last 4 KiB of a file, or the whole file if it is smaller. */
 export async function readEnd(file: DiskFile, size: number): Promise<Uint8Array> {
   const from = alignDown(Math.max(0, size - DIRECT_ALIGNMENT), DIRECT_ALIGNMENT)
   const memory = pageAlignedPiece(2 * DIRECT_ALIGNMENT)
-  const got = await file.read(from, memory)
-  const length = Math.min(got, size - from)
+  const bytesRead = await file.read(from, memory)
+  const length = Math.min(bytesRead, size - from)
   return memory.subarray(Math.max(0, length - DIRECT_ALIGNMENT), length)
 }
 
-/** The bytes of the last partial block of a file of `length` bytes; null when there is none. */
+/** Reads the last partial block of `length` bytes of data. Returns null if `length` is aligned. */
 export async function readStub(file: DiskFile, length: number): Promise<Uint8Array | null> {
   const from = alignDown(length, DIRECT_ALIGNMENT)
   if (from === length) return null
   const memory = pageAlignedPiece(DIRECT_ALIGNMENT)
-  const got = await file.read(from, memory)
-  assert(got >= length - from, 'A partial block is in the file')
+  const bytesRead = await file.read(from, memory)
+  assert(bytesRead >= length - from, 'A partial block is in the file')
   return Uint8Array.from(memory.subarray(0, length - from))
 }

@@ -1,27 +1,25 @@
-// The file of one segment: opened when first used, made with its directories if it does not exist,
-// closed when nobody has used it for a while or when another needs its place, and never closed
-// while an operation on it runs. It knows positions and bytes, not what is written there or in
-// which order.
+// Manages the file handle of one segment. The file is opened on first use, and created with its
+// directories if needed. The handle is closed when it is idle or evicted by OpenFiles, but never
+// during an operation. This layer is unaware of the file's content and of write order.
 //
-//   absent ──use──▶ open ◀──use/rest──▶ resting ──close──▶ closed
+//   absent ──use──▶ open ◀──use/suspend──▶ suspended ──close──▶ closed
 //
-// A file that is closed and opened again loses no error of a write. Direct writes tell theirs at
-// once; what went through the page cache is synced before the file is closed, because the system
-// may tell a later handle nothing. A failure of that sync is told by the next write or sync, and
-// to the host at once.
+// Reopening never loses a write error. Direct writes report errors immediately. Buffered writes are
+// synced before the handle is closed, because the OS may not report their errors to a later handle.
+// If that sync fails, the host is notified at once and the next write or sync throws.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { OpenFiles, RestingFile } from '../cache/open-files.ts'
 import type { Directories } from '../store/directories.ts'
 
-/** Where a segment's file lies, relative to the data directory. */
+/** The location of a segment file, relative to the data directory. */
 export interface SegmentPlace {
   readonly directory: string
   readonly path: string
 }
 
-/** What the files of segments share. */
+/** The services that all segment files share. */
 export interface SegmentFileHost {
   readonly disk: Disk
   readonly directories: Directories
@@ -31,58 +29,60 @@ export interface SegmentFileHost {
 /** One segment file and its handle. */
 export class SegmentFile implements RestingFile {
   readonly path: string
-  readonly #place: SegmentPlace
+  readonly #location: SegmentPlace
   readonly #host: SegmentFileHost
   readonly #onFailure: (error: unknown) => void
   #file: DiskFile | null = null
   #opening: Promise<DiskFile> | null = null
   #exists: boolean
-  /** Whether its directory entry is durable; if it never became so, that is tried again. */
-  #anchored: boolean
+  /** Whether the directory entry is durable. If not, the next open syncs the directory. */
+  #entrySynced: boolean
   #users = 0
-  #usedLately = false
-  /** Bytes may be in the page cache that no sync of this handle has covered. */
+  #recentlyUsed = false
+  /** Whether the page cache may hold unsynced writes of this handle. */
   #unsynced = false
-  /** The handle is being closed. */
-  #resting: Promise<void> | null = null
-  /** A sync that nobody waited for has failed: what the file holds is not known. */
+  /** Pending while the handle is being closed. */
+  #suspending: Promise<void> | null = null
+  /** Set after a failed sync or a fatal write error. The file's content is then unknown. */
   #failure: Error | undefined
   #closed = false
-  #whenIdle: (() => void)[] = []
+  #idleWaiters: (() => void)[] = []
 
-  /** `onFailure` hears of a failed sync that nobody waits for. */
+  /** `onFailure` receives the errors of background syncs and closes. */
   constructor(
     host: SegmentFileHost,
-    place: SegmentPlace,
+    location: SegmentPlace,
     exists: boolean,
     onFailure: (error: unknown) => void,
   ) {
     this.#host = host
     this.#onFailure = onFailure
-    this.#place = place
-    this.path = place.path
+    this.#location = location
+    this.path = location.path
     this.#exists = exists
-    this.#anchored = exists
+    this.#entrySynced = exists
   }
 
-  /** Whether there is a handle; else the next call opens one first. */
+  /** Whether the handle is open. If not, the next operation opens it. */
   get isOpen(): boolean {
     return this.#file !== null
   }
 
-  /** Reads up to `into.length` bytes from `at`; returns how many. Aligned, as for a direct file. */
+  /**
+   * Reads into `into` from `at` and returns the byte count. Both must be aligned for direct I/O.
+   */
   read(at: number, into: Uint8Array): Promise<number> {
     return this.#use((file) => file.read(at, into))
   }
 
-  /** Writes all of `bytes` at `at`, both aligned; they must not change until it settles. */
+  /** Writes `bytes` at `at`. Both must be aligned, and `bytes` must not change during the write. */
   write(at: number, bytes: Uint8Array): Promise<void> {
     return this.#use(async (file) => {
-      this.#mustBeSound()
+      this.#throwIfFailed()
       try {
         await file.writeBehind(at, bytes)
       } catch (error) {
-        // The handle will take no more; nor may the next one.
+        // Keep the error, so that a reopened handle also rejects writes.
         if (error instanceof OperatingError && error.kind === 'broken') this.#failure ??= error
         throw error
       } finally {
@@ -91,16 +91,16 @@ export class SegmentFile implements RestingFile {
     })
   }
 
-  /** Makes what was written durable. */
+  /** Makes all completed writes durable. */
   sync(): Promise<void> {
     return this.#use((file) => {
-      this.#mustBeSound()
+      this.#throwIfFailed()
       return this.#sync(file)
     })
   }
 
   async #sync(file: DiskFile): Promise<void> {
-    // What is written while the sync runs is not covered by it.
+    // Clear the flag first, because the sync does not cover concurrent writes.
     this.#unsynced = false
     try {
       await file.sync()
@@ -110,18 +110,18 @@ export class SegmentFile implements RestingFile {
     }
   }
 
-  #mustBeSound(): void {
+  #throwIfFailed(): void {
     if (this.#failure !== undefined) throw this.#failure
   }
 
   /**
-   * Opens the file and keeps the handle until the returned function is called: another file is
-   * about to take its name.
+   * Keeps the file open until the returned function is called. Use this before renaming another
+   * file over it.
    */
   async hold(): Promise<() => void> {
-    let letGo: () => void = () => undefined
+    let release: () => void = () => undefined
     const held = new Promise<void>((resolve) => {
-      letGo = resolve
+      release = resolve
     })
     await new Promise<void>((resolve, reject) => {
       this.#use(() => {
@@ -129,13 +129,13 @@ export class SegmentFile implements RestingFile {
         return held
       }).catch(reject)
     })
-    return letGo
+    return release
   }
 
-  /** Closes the handle if nobody has used it since the last call; it opens again when used. */
+  /** Closes the handle if it was not used since the previous call. It reopens on demand. */
   async closeIdle(): Promise<void> {
-    const idle = !this.#usedLately && this.#users === 0
-    this.#usedLately = false
+    const idle = !this.#recentlyUsed && this.#users === 0
+    this.#recentlyUsed = false
     if (!idle || this.#file === null) return
     const { openFiles } = this.#host
     openFiles.used(this)
@@ -144,13 +144,13 @@ export class SegmentFile implements RestingFile {
   }
 
   rest(): Promise<void> {
-    assert(this.#users === 0, 'A file that is used does not rest')
+    assert(this.#users === 0, 'Only an idle file is suspended')
     const file = must(this.#file, 'Only an open file is closed')
     this.#file = null
-    this.#resting = this.#closeHandle(file).finally(() => {
-      this.#resting = null
+    this.#suspending = this.#closeHandle(file).finally(() => {
+      this.#suspending = null
     })
-    return this.#resting
+    return this.#suspending
   }
 
   async #closeHandle(file: DiskFile): Promise<void> {
@@ -162,11 +162,11 @@ export class SegmentFile implements RestingFile {
     await file.close().catch((error: unknown) => this.#onFailure(error))
   }
 
-  /** Waits for what runs and closes; whatever comes later fails with `closed`. */
+  /** Waits for in-flight operations and closes the file. Later operations throw `closed`. */
   async close(): Promise<void> {
     this.#closed = true
-    while (this.#users > 0) await new Promise<void>((resolve) => this.#whenIdle.push(resolve))
-    await this.#resting
+    while (this.#users > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve))
+    await this.#suspending
     const file = this.#file
     this.#file = null
     if (file === null) return
@@ -178,40 +178,40 @@ export class SegmentFile implements RestingFile {
     }
   }
 
-  async #use<T>(act: (file: DiskFile) => Promise<T>): Promise<T> {
+  async #use<T>(operation: (file: DiskFile) => Promise<T>): Promise<T> {
     if (this.#closed) throw new OperatingError('closed', `Cannot use ${this.path}: it is closed`)
-    this.#usedLately = true
+    this.#recentlyUsed = true
     if (this.#users++ === 0 && this.#file !== null) this.#host.openFiles.used(this)
     try {
-      return await act(this.#file ?? (await this.#open()))
+      return await operation(this.#file ?? (await this.#open()))
     } finally {
       this.#users--
       if (this.#users === 0) {
         if (this.#file !== null) this.#host.openFiles.unused(this)
-        const waiting = this.#whenIdle
-        this.#whenIdle = []
+        const waiting = this.#idleWaiters
+        this.#idleWaiters = []
         for (const done of waiting) done()
       }
     }
   }
 
   #open(): Promise<DiskFile> {
-    this.#opening ??= this.#openAgain().finally(() => {
+    this.#opening ??= this.#acquireHandle().finally(() => {
       this.#opening = null
     })
     return this.#opening
   }
 
-  async #openAgain(): Promise<DiskFile> {
-    await this.#resting
-    this.#file = await this.#host.openFiles.open(() => this.#openOnce())
+  async #acquireHandle(): Promise<DiskFile> {
+    await this.#suspending
+    this.#file = await this.#host.openFiles.open(() => this.#openOrCreate())
     return this.#file
   }
 
-  async #openOnce(): Promise<DiskFile> {
-    const { directory, path } = this.#place
+  async #openOrCreate(): Promise<DiskFile> {
+    const { directory, path } = this.#location
     const { disk, directories } = this.#host
-    if (this.#anchored) return disk.open(path, { mode: 'write', direct: true })
+    if (this.#entrySynced) return disk.open(path, { mode: 'write', direct: true })
     await directories.make(directory)
     const mode = this.#exists ? 'write' : 'create'
     const file = await disk.open(path, { mode, direct: true })
@@ -222,7 +222,7 @@ export class SegmentFile implements RestingFile {
       await file.close()
       throw error
     }
-    this.#anchored = true
+    this.#entrySynced = true
     return file
   }
 }

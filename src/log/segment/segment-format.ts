@@ -1,15 +1,15 @@
-// The end of a sealed segment. Batches stand from byte 0 on; behind them sections, a table of the
-// sections, and a footer of fixed size as the very last bytes, so that one read of the file's end
-// tells everything needed to use it. Sections are contiguous and every byte is under a CRC: of its
-// section, of table and footer together, and of the whole trailer.
+// Encodes and decodes the trailer of a sealed segment. Batches start at byte 0. They are followed
+// by contiguous sections, a section table and a fixed-size footer, so one read of the file's end is
+// enough to open the segment. CRCs cover each section, the table with the footer, and everything
+// between data and footer.
 //
 //   data · section… · table { kind u16 · 0 u16 · crc u32 · position u64 · length u64 }… · footer
 //   footer, 128 bytes: version u16 · flags u16 · sections u32 · data length u64 · batches u64
 //   · records u64 · base i64 · end i64 · min timestamp i64 · max timestamp i64 · max epoch i32
-//   · index interval u32 · trailer length u32 · trailer crc u32 · zeros · crc u32 · magic 8 bytes
-//   The first of the zeros are, in a compacted segment, cleaned to i64.
+//   · index interval u32 · trailer length u32 · trailer crc u32 · cleaned to i64 (0 unless
+//   compacted) · zeros · crc u32 · magic 8 bytes
 //
-// Unknown kinds are kept by position and skipped; an unknown version is refused. Pure.
+// Readers skip unknown section kinds and reject unknown versions. This module performs no I/O.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -18,20 +18,20 @@ import { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { SegmentState } from './segment-builder.ts'
 
-/** Bytes of the footer: the last ones of every sealed segment. */
+/** Size of the footer that ends every sealed segment. */
 export const FOOTER_BYTES = 128
 /** The last eight bytes of a sealed segment: "STRATSEG". */
-export const SEGMENT_MAGIC = 0x5354524154534547n
+const SEGMENT_MAGIC = 0x5354524154534547n
 /** Version of the format that this code writes, and the only one it reads. */
-export const SEGMENT_VERSION = 1
+const SEGMENT_VERSION = 1
 
-/** Bytes of a section's line in the table. */
+/** Size of one row of the section table. */
 export const SECTION_ROW_BYTES = 24
 const SECTIONS_MAX = 64
 const CRC_AT = FOOTER_BYTES - 12
 const FLAG_COMPACTED = 1
 
-/** Kinds of sections. Numbers are for ever. */
+/** Section kinds. The numbers are stored on disk and must never change. */
 export const SectionKind = {
   /** SparseIndex entries of 20 bytes. */
   index: 1,
@@ -45,10 +45,10 @@ export const SectionKind = {
   hashes: 5,
 } as const
 
-/** A section's number; others than the known ones are legal and skipped. */
+/** A known section kind. Files may contain other kinds, which readers skip. */
 export type SectionKind = (typeof SectionKind)[keyof typeof SectionKind]
 
-/** Where a section stands in the file and what its bytes must add up to. */
+/** The byte range and checksum of a section. */
 export interface SectionPlace {
   readonly kind: number
   readonly position: number
@@ -56,18 +56,18 @@ export interface SectionPlace {
   readonly crc: number
 }
 
-/** What a footer and its table say. */
+/** A decoded footer and section table. */
 export interface SegmentFooter extends SegmentState {
   /** True when compaction removed records, so that offsets may skip. */
   readonly compacted: boolean
   /**
-   * Of a compacted segment: no key of a record below this offset comes again in a record below it,
-   * in this segment or behind. 0 when the segment is not compacted.
+   * In a compacted segment, no record is superseded by another record below this offset. The value
+   * is 0 in other segments.
    */
   readonly cleanedTo: Offset
-  /** Data bytes that one index entry stands for. */
+  /** Data bytes per index entry. */
   readonly indexInterval: number
-  /** Bytes behind the data, footer included. */
+  /** Size of the trailer in bytes, including the footer. */
   readonly trailerLength: number
   /** CRC-32C of everything between data and footer. */
   readonly trailerCrc: number
@@ -80,7 +80,7 @@ export interface Section {
   readonly bytes: Uint8Array
 }
 
-/** What a trailer is made of. */
+/** The input of `encodeTrailer`. */
 export interface TrailerParts {
   readonly state: SegmentState
   readonly compacted: boolean
@@ -89,10 +89,10 @@ export interface TrailerParts {
   readonly sections: readonly Section[]
 }
 
-/** The bytes that seal a segment: to be written right behind its `dataLength` bytes of batches. */
-export function encodeTrailer(crypto: Crypto, parts: TrailerParts): Uint8Array {
-  const { state, sections } = parts
-  assert(sections.length <= SECTIONS_MAX, 'A segment has few sections')
+/** Encodes the trailer, which the caller writes at file position `dataLength`. */
+export function encodeTrailer(crypto: Crypto, input: TrailerParts): Uint8Array {
+  const { state, sections } = input
+  assert(sections.length <= SECTIONS_MAX, 'The section count is within its limit')
   const size = sections.reduce((sum, section) => sum + section.bytes.length + SECTION_ROW_BYTES, 0)
   const to = new Writer(size + FOOTER_BYTES)
   for (const section of sections) to.raw(section.bytes)
@@ -108,19 +108,19 @@ export function encodeTrailer(crypto: Crypto, parts: TrailerParts): Uint8Array {
   }
   const trailerCrc = crypto.crc32c(to.bytes())
   const footer = to.at
-  writeFooter(to, parts, trailerCrc)
-  assert(to.at === size + FOOTER_BYTES, 'A trailer is as long as announced')
+  writeFooter(to, input, trailerCrc)
+  assert(to.at === size + FOOTER_BYTES, 'A trailer has its computed size')
   const crc = crypto.crc32c(to.bytes().subarray(table, footer + CRC_AT))
   to.patchUint32(footer + CRC_AT, crc)
   return to.bytes()
 }
 
-function writeFooter(to: Writer, parts: TrailerParts, trailerCrc: number): void {
-  const { state } = parts
+function writeFooter(to: Writer, input: TrailerParts, trailerCrc: number): void {
+  const { state } = input
   const start = to.at
   to.uint16(SEGMENT_VERSION)
-  to.uint16(parts.compacted ? FLAG_COMPACTED : 0)
-  to.uint32(parts.sections.length)
+  to.uint16(input.compacted ? FLAG_COMPACTED : 0)
+  to.uint32(input.sections.length)
   to.int64(state.dataLength)
   to.int64(state.batchCount)
   to.int64(state.recordCount)
@@ -129,24 +129,24 @@ function writeFooter(to: Writer, parts: TrailerParts, trailerCrc: number): void 
   to.int64(state.minTimestamp)
   to.int64(state.maxTimestamp)
   to.int32(state.maxEpoch)
-  to.uint32(parts.indexInterval)
+  to.uint32(input.indexInterval)
   to.uint32(start + FOOTER_BYTES)
   to.uint32(trailerCrc)
-  to.int64(parts.cleanedTo)
+  to.int64(input.cleanedTo)
   while (to.at < start + CRC_AT) to.uint32(0)
   to.uint32(0)
   to.bigInt64(SEGMENT_MAGIC)
 }
 
-/** True when the last bytes of a file carry the magic of a sealed segment: no more than a hint. */
+/** Whether `tailView` ends with the segment magic. This does not validate the footer. */
 export function looksSealed(tailView: Uint8Array): boolean {
   if (tailView.length < FOOTER_BYTES) return false
   return new Reader(tailView, tailView.length - 8).bigInt64() === SEGMENT_MAGIC
 }
 
 /**
- * Reads footer and table from the last bytes of a file of `fileSize` bytes; 4 KiB hold the largest
- * table. Throws FormatError when they are not those of a sealed segment of exactly that size.
+ * Decodes the footer and the section table from the last bytes of a file. 4 KiB is always enough.
+ * Throws FormatError unless they describe a sealed segment of exactly `fileSize` bytes.
  */
 export function decodeFooter(
   crypto: Crypto,
@@ -224,13 +224,13 @@ function readTable(table: Reader, count: number, dataLength: number, end: number
   return sections
 }
 
-/** The place of the section of that kind; null when the segment has none. */
+/** Returns the location of the section of `kind`, or null if there is none. */
 export function sectionOf(footer: SegmentFooter, kind: SectionKind): SectionPlace | null {
   return footer.sections.find((section) => section.kind === kind) ?? null
 }
 
-/** Throws FormatError unless `bytes` are what was written as that section. */
-export function checkSection(crypto: Crypto, place: SectionPlace, bytes: Uint8Array): void {
-  if (bytes.length !== place.length) throw new FormatError('A segment section is cut short')
-  if (crypto.crc32c(bytes) !== place.crc) throw new FormatError('A segment section fails its CRC')
+/** Throws FormatError unless `bytes` match the section's length and CRC. */
+export function checkSection(crypto: Crypto, section: SectionPlace, bytes: Uint8Array): void {
+  if (bytes.length !== section.length) throw new FormatError('A segment section is cut short')
+  if (crypto.crc32c(bytes) !== section.crc) throw new FormatError('A segment section fails its CRC')
 }

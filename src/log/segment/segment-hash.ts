@@ -1,7 +1,8 @@
-// SHA-256 over a segment's data: one hash for every 1 MiB block, and a root over all of them, so
-// that a reader of one block from an untrusted copy can prove it. Inner nodes are SHA-256(1, left,
-// right); an odd last node rises as it is; the root is SHA-256(0, data length u64, block count u32,
-// top), which fixes the tree's shape. Written only when asked for: a local disk has CRCs enough.
+// A SHA-256 Merkle tree over the 1 MiB blocks of a segment's data. It lets a reader verify a single
+// block from an untrusted copy. The tree is optional, because CRCs suffice on local disk.
+//
+// An inner node is SHA-256(1, left, right). An odd last node is promoted unchanged. The root is
+// SHA-256(0, data length u64, block count u32, top node), which fixes the shape of the tree.
 import { assert } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -10,7 +11,7 @@ import { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { pageAlignedMemory, type DiskFile } from '../../ports/disk.ts'
 
-/** Bytes of data under one hash; the last block may be shorter. */
+/** Size of a hashed block. The last block may be shorter. */
 export const HASH_BLOCK_BYTES: number = MiB
 /** Bytes of one hash. */
 export const HASH_BYTES = 32
@@ -21,7 +22,7 @@ export interface SegmentHashes {
   readonly root: Uint8Array
 }
 
-/** The root over `blocks`, the hashes of `dataLength` bytes of data. */
+/** Computes the root from the block hashes of `dataLength` bytes of data. */
 export function hashRoot(
   crypto: Crypto,
   blocks: readonly Uint8Array[],
@@ -77,7 +78,7 @@ export async function hashFile(
   return { blocks, root: hashRoot(crypto, blocks, dataLength) }
 }
 
-/** The section's bytes: root, then every block's hash. */
+/** Encodes the hash section: the root, then the hash of each block. */
 export function encodeHashes(hashes: SegmentHashes): Uint8Array {
   const to = new Writer((hashes.blocks.length + 1) * HASH_BYTES)
   to.raw(hashes.root)
@@ -85,7 +86,7 @@ export function encodeHashes(hashes: SegmentHashes): Uint8Array {
   return to.bytes()
 }
 
-/** Reads the section of a segment with `dataLength` bytes of data; does not compute the root. */
+/** Decodes the hash section for `dataLength` bytes of data. Does not verify the root. */
 export function decodeHashes(from: Reader, dataLength: number): SegmentHashes {
   const count = Math.ceil(dataLength / HASH_BLOCK_BYTES)
   if (from.left !== (count + 1) * HASH_BYTES) throw new FormatError('A hash section is cut short')

@@ -1,9 +1,10 @@
-// The sidecar of an active segment, `<base>.tail`: checkpoints of what its trailer will say,
-// appended about every 16 MiB of data and at a clean close. It only shortens recovery: when it is
-// missing or its end is damaged, the segment is scanned from the last good checkpoint, or from 0.
-// One block is one checkpoint, so a torn block loses no consistency; index and aborted entries are
-// written once, producers and lineage whole each time. The caller syncs the data before it appends
-// a block.
+// The sidecar of an active segment, `<base>.tail`. It holds checkpoints of the segment's metadata,
+// appended as the segment is persisted and at a clean close. The sidecar only speeds up recovery.
+// If it is missing or damaged, recovery scans from the last valid checkpoint or from byte 0.
+//
+// Each checkpoint is one block, so a torn block leaves the earlier ones consistent. Index and
+// aborted entries are written incrementally, producers and lineage in full. The caller must sync
+// the segment data before it appends a checkpoint.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -24,15 +25,15 @@ import {
   type TailParts,
 } from './tail-block.ts'
 
-/** Data appended to a segment between two checkpoints, about: what an unclean restart scans. */
+/** `SegmentTail.due` returns true once this much data follows the last checkpoint. */
 export const CHECKPOINT_BYTES: number = 16 * MiB
-/** The last good checkpoint of a tail file. */
+/** The last valid checkpoint of a sidecar. */
 export interface TailCheckpoint extends TailParts {
-  /** True when it was written by a clean close and nothing stands behind it. */
+  /** Whether a clean close wrote the checkpoint and no bytes follow it. */
   readonly closed: boolean
 }
 
-/** What a tail file belongs to, and how its parts are made. */
+/** Identifies the segment of a sidecar and configures the restored state. */
 export interface TailOptions {
   readonly crypto: Crypto
   readonly baseOffset: Offset
@@ -40,7 +41,7 @@ export interface TailOptions {
   readonly indexInterval?: number
 }
 
-/** One block in the file and how far it goes. */
+/** The end of one block in the sidecar, and the data and entries that it covers. */
 interface BlockMark {
   readonly fileEnd: number
   readonly dataLength: number
@@ -56,8 +57,8 @@ export interface PreparedCheckpoint {
 }
 
 /**
- * Writer of one tail file. One writer. The file is lent to it for each write: there may be more
- * partitions than files that can be open.
+ * Writes one sidecar. Not safe for concurrent use. The caller passes the file to each write,
+ * because partitions may outnumber file descriptors.
  */
 export class SegmentTail {
   readonly #options: TailOptions
@@ -68,15 +69,15 @@ export class SegmentTail {
     this.#marks = marks
   }
 
-  /** The tail of a new segment, whose file is empty or does not exist yet. */
+  /** Creates the writer for a sidecar that is empty or does not exist yet. */
   static create(options: TailOptions): SegmentTail {
     return new SegmentTail(options, [])
   }
 
   /**
-   * Reads the checkpoints that describe at most `dataSize` bytes of data and cuts off the rest of
-   * the file. The checkpoint is null when there is none. Throws FormatError if a block with a good
-   * CRC makes no sense: then the file is of another version, and the caller starts it anew.
+   * Loads the checkpoints that cover at most `dataSize` bytes and truncates the rest of the file.
+   * `checkpoint` is null if there is none. Throws FormatError if a block has a valid CRC but cannot
+   * be decoded. That indicates another format version, and the caller recreates the file.
    */
   static async load(
     file: DiskFile,
@@ -108,8 +109,11 @@ export class SegmentTail {
     const tail = new SegmentTail(options, marks)
     if (producers === null) return { tail, checkpoint: null }
     const state = decodeProducers(producers, producerLimits)
-    const whole = closed && at === size
-    return { tail, checkpoint: { builder, aborted, lineage, producers: state, closed: whole } }
+    const closedCleanly = closed && at === size
+    return {
+      tail,
+      checkpoint: { builder, aborted, lineage, producers: state, closed: closedCleanly },
+    }
   }
 
   /** Bytes of data that the newest checkpoint describes; 0 when there is none. */
@@ -117,14 +121,14 @@ export class SegmentTail {
     return this.#marks.at(-1)?.dataLength ?? 0
   }
 
-  /** True when the data has grown by so much that a checkpoint is due. */
+  /** Whether enough data was appended for another checkpoint. */
   due(dataLength: number): boolean {
     return dataLength - this.dataLength >= CHECKPOINT_BYTES
   }
 
   /**
-   * A checkpoint of this moment, to be written once all the data that the builder has taken by now
-   * is durable: else the checkpoint could outlive its data. One at a time.
+   * Captures a checkpoint of the current state. Write it only after the data it covers is durable,
+   * or it could survive a crash without that data. Only one checkpoint may be pending.
    */
   prepare(parts: TailParts, close: 'closed' | 'open'): PreparedCheckpoint {
     const { builder, aborted } = parts
@@ -132,7 +136,7 @@ export class SegmentTail {
     assert(builder.baseOffset === this.#options.baseOffset, 'A tail belongs to its segment')
     assert(last === undefined || builder.dataLength >= last.dataLength, 'Checkpoints go forward')
     builder.settle()
-    // The newest entry may have been provisional in the block before: it is stated again.
+    // Repeat the last entry of the previous block, because it may have changed since.
     const firstIndex = Math.max((last?.indexCount ?? 0) - 1, 0)
     const at = last?.fileEnd ?? 0
     const bytes = encodeTailBlock(this.#options.crypto, parts, {
@@ -144,24 +148,21 @@ export class SegmentTail {
     return { at, bytes, mark: markOf(builder, aborted, at + bytes.length) }
   }
 
-  /**
-   * Writes a prepared checkpoint; it is in the OS when this returns, durable after the file's
-   * `sync`.
-   */
+  /** Writes a prepared checkpoint to the OS. The caller syncs the file if needed. */
   write(file: DiskFile, prepared: PreparedCheckpoint): void {
     assert((this.#marks.at(-1)?.fileEnd ?? 0) === prepared.at, 'Checkpoints are written in order')
     file.writeNow(prepared.at, [prepared.bytes])
     this.#marks.push(prepared.mark)
   }
 
-  /** Prepares and writes: for data that is durable already. */
+  /** Prepares and writes a checkpoint for data that is already durable. */
   append(file: DiskFile, parts: TailParts, close: 'closed' | 'open'): void {
     this.write(file, this.prepare(parts, close))
   }
 
   /**
-   * Forgets the checkpoints that go beyond `dataLength`: the segment was cut there. The caller then
-   * loads the file again and scans from its checkpoint.
+   * Drops the checkpoints beyond `dataLength` after the segment was truncated. The caller must then
+   * reload the sidecar and scan from its last checkpoint.
    */
   async truncate(file: DiskFile, dataLength: number): Promise<void> {
     let keep = this.#marks.length
@@ -179,7 +180,7 @@ const markOf = (builder: SegmentBuilder, aborted: AbortedList, fileEnd: number):
   abortedCount: aborted.length,
 })
 
-/** True when the block belongs to the segment and goes on from the one before it. */
+/** Whether the block belongs to the segment and continues the previous block. */
 function continues(
   block: TailBlock,
   last: BlockMark | undefined,
@@ -191,7 +192,7 @@ function continues(
   return state.dataLength >= (last?.dataLength ?? 0)
 }
 
-/** The block at `at`; null when there is none that is whole and undamaged. */
+/** Reads the block at `at`. Returns null if it is missing, incomplete or damaged. */
 async function readBlock(
   file: DiskFile,
   at: number,
@@ -199,9 +200,9 @@ async function readBlock(
   crypto: Crypto,
 ): Promise<TailBlock | null> {
   if (size - at < TAIL_HEADER_BYTES) return null
-  const front = new Uint8Array(TAIL_HEADER_BYTES)
-  if ((await file.read(at, front)) < front.length) return null
-  const length = tailBlockBytes(front)
+  const header = new Uint8Array(TAIL_HEADER_BYTES)
+  if ((await file.read(at, header)) < header.length) return null
+  const length = tailBlockBytes(header)
   if (length === 0 || length > size - at) return null
   const block = new Uint8Array(length)
   if ((await file.read(at, block)) < length) return null

@@ -1,7 +1,11 @@
-// Checks every byte of a sealed segment and lists what is wrong, for the dump command and the
-// scrubber. Batches by their CRCs and continuity; their prefixes, positions and times by rebuilding
-// the index and comparing it; counts by the footer; sections, table and footer by their CRCs. It
-// decides nothing and repairs nothing. A finding is its outcome, so a FormatError ends here.
+// Verifies every byte of a sealed segment, for the dump command and the scrubber. It checks:
+//
+// - batches, by their CRCs and offset continuity
+// - batch prefixes, positions and timestamps, by rebuilding the index and comparing it
+// - counts, against the footer
+// - sections, the section table and the footer, by their CRCs
+//
+// It repairs nothing. Format errors are returned as findings instead of being thrown.
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -25,7 +29,7 @@ import {
 import { decodeHashes, hashFile, hashRoot } from './segment-hash.ts'
 import { INDEX_ENTRY_BYTES, SparseIndex } from './sparse-index.ts'
 
-/** One thing that is wrong with a segment file. */
+/** One defect in a segment file. */
 export interface SegmentFinding {
   readonly part: 'footer' | 'trailer' | 'section' | 'data' | 'index' | 'counts' | 'hashes'
   /** Bytes `[from, to)` of the file that are affected. */
@@ -37,12 +41,10 @@ export interface SegmentFinding {
 /** A segment is checked with all its producers, however many a partition may now remember. */
 const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
-/**
- * Everything that is wrong with a sealed segment file; empty when every byte is as it was sealed.
- */
+/** Returns all defects of a sealed segment file. The list is empty if the file is intact. */
 export async function verifySegment(crypto: Crypto, file: DiskFile): Promise<SegmentFinding[]> {
   const size = await file.size()
-  const footer = await attempt(() => readFooter(crypto, file))
+  const footer = await catchFormatError(() => readFooter(crypto, file))
   if (footer instanceof FormatError) {
     return [
       {
@@ -60,12 +62,12 @@ export async function verifySegment(crypto: Crypto, file: DiskFile): Promise<Seg
     findings.push({ part: 'trailer', from: footer.dataLength, to, text: 'trailer fails its CRC' })
   }
   let index: SparseIndex | null = null
-  for (const place of footer.sections) {
-    const at = place.position - footer.dataLength
-    const bytes = trailer.subarray(at, at + place.length)
-    const decoded = await attempt(() => decodeSection(crypto, footer, place, bytes))
+  for (const location of footer.sections) {
+    const at = location.position - footer.dataLength
+    const bytes = trailer.subarray(at, at + location.length)
+    const decoded = await catchFormatError(() => decodeSection(crypto, footer, location, bytes))
     if (decoded instanceof FormatError) {
-      const { position: from, length } = place
+      const { position: from, length } = location
       findings.push({ part: 'section', from, to: from + length, text: decoded.message })
     } else if (decoded instanceof SparseIndex) index = decoded
   }
@@ -74,7 +76,7 @@ export async function verifySegment(crypto: Crypto, file: DiskFile): Promise<Seg
   return findings
 }
 
-/** The data against footer and index. */
+/** Verifies the batches against the footer and the index. */
 async function verifyData(
   crypto: Crypto,
   file: DiskFile,
@@ -94,7 +96,7 @@ async function verifyData(
   })
   builder.settle()
   const findings = dataFindings(result, footer, index)
-  // Behind a gap every position and count differs, which would say nothing more.
+  // After a gap all positions and counts differ, so further findings would be noise.
   if (findings.length > 0) return findings
   findings.push(...countFindings(builder, footer))
   if (index === null) {
@@ -102,7 +104,7 @@ async function verifyData(
       part: 'index',
       from: 0,
       to: footer.dataLength,
-      text: 'there is no sound index',
+      text: 'there is no valid index',
     })
   } else findings.push(...indexFindings(builder.index, index, footer.dataLength))
   return findings
@@ -113,8 +115,7 @@ function dataFindings(
   footer: SegmentFooter,
   index: SparseIndex | null,
 ): SegmentFinding[] {
-  // Of two batches that do not fit together the first may be the wrong one: its interval counts
-  // too.
+  // If two batches are discontinuous, the first may be the damaged one. Include its interval.
   const suspect = (from: number, fault: number): number => {
     if (fault !== BatchFault.epoch && fault !== BatchFault.offset) return from
     const i = index?.floorPosition(from - 1) ?? -1
@@ -136,23 +137,23 @@ function dataFindings(
 
 function countFindings(builder: SegmentBuilder, footer: SegmentFooter): SegmentFinding[] {
   const fields = ['batchCount', 'recordCount', 'minTimestamp', 'maxTimestamp'] as const
-  const wrong: string[] = fields.filter((field) => builder[field] !== footer[field])
-  // The batches of the newest epoch may be gone.
-  const epochs = footer.compacted
+  const mismatched: string[] = fields.filter((field) => builder[field] !== footer[field])
+  // Compaction may have removed all batches of the latest epoch.
+  const epochMatches = footer.compacted
     ? builder.maxEpoch <= footer.maxEpoch
     : builder.maxEpoch === footer.maxEpoch
-  if (!epochs) wrong.push('maxEpoch')
-  const ends = footer.compacted
+  if (!epochMatches) mismatched.push('maxEpoch')
+  const endMatches = footer.compacted
     ? builder.endOffset <= footer.endOffset
     : builder.endOffset === footer.endOffset
-  if (!ends) wrong.push('endOffset')
-  return wrong.map((field) => {
+  if (!endMatches) mismatched.push('endOffset')
+  return mismatched.map((field) => {
     const text = `footer and batches disagree about ${field}`
     return { part: 'counts', from: 0, to: footer.dataLength, text }
   })
 }
 
-/** Intervals whose stored entry is not the one that the data gives. */
+/** Reports the intervals whose stored index entry differs from the rebuilt one. */
 function indexFindings(
   rebuilt: SparseIndex,
   stored: SparseIndex,
@@ -176,18 +177,18 @@ function indexFindings(
   return findings
 }
 
-/** Block hashes, where the segment has them. */
+/** Verifies the block hashes, if the segment has them. */
 async function verifyHashes(
   crypto: Crypto,
   file: DiskFile,
   footer: SegmentFooter,
   trailer: Uint8Array,
 ): Promise<SegmentFinding[]> {
-  const place = footer.sections.find((section) => section.kind === SectionKind.hashes)
-  if (place === undefined) return []
-  const at = place.position - footer.dataLength
-  const bytes = trailer.subarray(at, at + place.length)
-  const stored = await attempt(() => decodeHashes(new Reader(bytes), footer.dataLength))
+  const location = footer.sections.find((section) => section.kind === SectionKind.hashes)
+  if (location === undefined) return []
+  const at = location.position - footer.dataLength
+  const bytes = trailer.subarray(at, at + location.length)
+  const stored = await catchFormatError(() => decodeHashes(new Reader(bytes), footer.dataLength))
   if (stored instanceof FormatError) return []
   const actual = await hashFile(crypto, file, footer.dataLength)
   const same = actual.blocks.every((block, i) =>
@@ -198,31 +199,31 @@ async function verifyHashes(
   return [{ part: 'hashes', from: 0, to: footer.dataLength, text: 'a block fails its SHA-256' }]
 }
 
-/** The index when it is that section, else null. Throws FormatError on damage. */
+/** Validates a section. Returns it if it is the index, or else null. Throws FormatError. */
 function decodeSection(
   crypto: Crypto,
   footer: SegmentFooter,
-  place: SectionPlace,
+  location: SectionPlace,
   bytes: Uint8Array,
 ): SparseIndex | null {
-  checkSection(crypto, place, bytes)
+  checkSection(crypto, location, bytes)
   const from = new Reader(bytes)
-  if (place.kind === SectionKind.index) {
+  if (location.kind === SectionKind.index) {
     return SparseIndex.decode(footer.baseOffset, bytes, footer.dataLength)
   }
-  if (place.kind === SectionKind.aborted) new AbortedList().decode(from)
-  else if (place.kind === SectionKind.lineage) Lineage.decode(from)
-  else if (place.kind === SectionKind.producers) decodeProducers(from, ANY_PRODUCERS)
-  else if (place.kind === SectionKind.hashes) decodeHashes(from, footer.dataLength)
+  if (location.kind === SectionKind.aborted) new AbortedList().decode(from)
+  else if (location.kind === SectionKind.lineage) Lineage.decode(from)
+  else if (location.kind === SectionKind.producers) decodeProducers(from, ANY_PRODUCERS)
+  else if (location.kind === SectionKind.hashes) decodeHashes(from, footer.dataLength)
   else return null
-  if (from.left > 0 && place.kind !== SectionKind.hashes) {
+  if (from.left > 0 && location.kind !== SectionKind.hashes) {
     throw new FormatError('A segment section has bytes left over')
   }
   return null
 }
 
-/** What `run` gives, or the FormatError it throws. */
-async function attempt<T>(run: () => T | Promise<T>): Promise<T | FormatError> {
+/** Returns the result of `run`, or the FormatError that it throws. */
+async function catchFormatError<T>(run: () => T | Promise<T>): Promise<T | FormatError> {
   try {
     return await run()
   } catch (error) {

@@ -1,8 +1,8 @@
-// One segment of a partition's log, from its first batch to its removal: its bytes, its index while
-// it is needed in memory, the sidecar that shortens recovery while it grows, and the sealed form
-// that any reader of the file can use.
+// One segment of a partition log, from its first batch to its removal. A segment owns its bytes and
+// its in-memory index. While it is active, it maintains a sidecar that speeds up recovery. Sealing
+// appends a trailer that makes the file self-describing.
 //
-//   active ──finish──▶ finishing ──seal──▶ sealed ──remove, or retire for another──▶ removed
+//   active ──finish──▶ finishing ──seal──▶ sealed ──remove or retire──▶ removed
 import { assert, must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { KiB, offset } from '../../base/units.ts'
@@ -19,35 +19,35 @@ import { SegmentTail } from './segment-tail.ts'
 import type { SparseIndex } from './sparse-index.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 
-/** Data appended since the last sidecar checkpoint that makes another one worth its write. */
+/** Minimum data between two sidecar checkpoints. */
 const TAIL_EVERY_BYTES = 256 * KiB
 
-/** Segments that this process has made, so that two of the same name can be told apart. */
-let segmentsMade = 0
+/** Counts the segments of this process, to distinguish segments with the same path. */
+let segmentCount = 0
 
-/** A segment and what is known of it. */
+/** A segment's data and metadata. */
 export class Segment {
   readonly base: Offset
   readonly bytes: SegmentBytes
   readonly aborted: AbortedList
-  /** What reads of its file are remembered by: no other segment ever has the same. */
+  /** The segment's key in the read cache. It is unique within the process. */
   readonly readKey: string
   readonly #host: LogHost
   #builder: SegmentBuilder | null
   #sealed: SealedSegment | null
   #tail: SegmentTail | null = null
   /** A checkpoint that is being written to the sidecar. */
-  #marking: Promise<void> | null = null
+  #checkpointWrite: Promise<void> | null = null
   #trailer: Uint8Array | null = null
   #sealing: Promise<void> | null = null
-  #ending: Promise<void> | null = null
-  /** When the first batch came, in wall ms; -1 before. For rolling by time. */
+  #finalCheckpoint: Promise<void> | null = null
+  /** Wall-clock time of the first append in ms, or -1 if empty. Used for time-based rolling. */
   firstAppendMs = -1
   #removed = false
 
   constructor(
     host: LogHost,
-    parts: {
+    init: {
       readonly base: Offset
       readonly bytes: SegmentBytes
       readonly aborted: AbortedList
@@ -56,20 +56,20 @@ export class Segment {
       readonly tail: SegmentTail | null
     },
   ) {
-    assert(parts.builder !== null || parts.sealed !== null, 'A segment has an index somewhere')
+    assert(init.builder !== null || init.sealed !== null, 'A segment has a builder or is sealed')
     this.#host = host
-    this.base = parts.base
-    this.bytes = parts.bytes
-    this.readKey = `${this.path}#${++segmentsMade}`
-    this.aborted = parts.aborted
-    this.#builder = parts.builder
-    this.#sealed = parts.sealed
-    this.#tail = parts.tail
-    if (parts.builder !== null && parts.builder.batchCount > 0)
-      this.firstAppendMs = parts.builder.minTimestamp
+    this.base = init.base
+    this.bytes = init.bytes
+    this.readKey = `${this.path}#${++segmentCount}`
+    this.aborted = init.aborted
+    this.#builder = init.builder
+    this.#sealed = init.sealed
+    this.#tail = init.tail
+    if (init.builder !== null && init.builder.batchCount > 0)
+      this.firstAppendMs = init.builder.minTimestamp
   }
 
-  /** A new, empty active segment. Nothing is on disk before its first bytes are flushed. */
+  /** Creates an empty active segment. The first flush creates its file. */
   static create(host: LogHost, identity: PartitionIdentity, base: Offset): Segment {
     return new Segment(host, {
       base,
@@ -95,12 +95,12 @@ export class Segment {
     return this.#builder?.endOffset ?? must(this.#sealed, 'sealed').footer.endOffset
   }
 
-  /** Bytes of batches. */
+  /** Total size of the batches in bytes, excluding the trailer. */
   get dataLength(): number {
     return this.bytes.length
   }
 
-  /** Records in its batches; of a range that holds none there may be a batch all the same. */
+  /** Number of records. It can be 0 even if the segment contains batches. */
   get recordCount(): number {
     return this.#builder?.recordCount ?? must(this.#sealed, 'sealed').footer.recordCount
   }
@@ -110,12 +110,12 @@ export class Segment {
     return this.#builder?.maxTimestamp ?? must(this.#sealed, 'sealed').footer.maxTimestamp
   }
 
-  /** Bytes behind the last checkpoint: an opening scans them. */
+  /** Bytes after the last sidecar checkpoint, which recovery must scan. */
   get uncheckedBytes(): number {
     return this.bytes.length - (this.#tail?.dataLength ?? 0)
   }
 
-  /** Bytes that may be read from the file: what was flushed. */
+  /** Number of flushed bytes, which can be read from the file. */
   get readableFromFile(): number {
     return this.bytes.flushed
   }
@@ -124,20 +124,20 @@ export class Segment {
     return this.bytes.path
   }
 
-  /** Whether the trailer is fixed and no more batches are taken. */
+  /** Whether the trailer has been computed. A finished segment accepts no more batches. */
   get finished(): boolean {
     return this.#trailer !== null || this.#sealed !== null
   }
 
-  /** Follows a batch that was just appended to `bytes`. */
+  /** Indexes a batch that was just appended to `bytes`. */
   noteBatch(batch: Uint8Array, nowMs: number): void {
     const builder = must(this.#builder, 'An active segment has its builder')
     if (this.firstAppendMs < 0) this.firstAppendMs = nowMs
     builder.append(batch, 0, batch.length)
-    assert(builder.dataLength === this.bytes.length, 'The index follows the bytes')
+    assert(builder.dataLength === this.bytes.length, 'The index covers all appended bytes')
   }
 
-  /** Ends the segment: its trailer is fixed from the state of this moment. */
+  /** Closes the segment for appends and computes its trailer from the current `state`. */
   finish(state: PartitionState): void {
     const builder = must(this.#builder, 'An active segment has its builder')
     assert(this.#trailer === null, 'A segment is finished once')
@@ -152,7 +152,7 @@ export class Segment {
     )
   }
 
-  /** Flushes the data, writes the trailer behind it and makes all of it durable. */
+  /** Flushes the data, appends the trailer and syncs the file. */
   seal(): Promise<void> {
     assert(this.#trailer !== null, 'A segment is finished before it is sealed')
     this.#sealing ??= this.#sealOnce(this.#trailer).then(
@@ -169,10 +169,10 @@ export class Segment {
     const { disk, crypto, openFiles } = this.#host
     await this.bytes.flush()
     const size = this.bytes.length + trailer.length
-    // The trailer begins inside a block: it goes through the page cache, on a handle of its own.
+    // The trailer is not block-aligned, so write it through a separate buffered handle.
     const open = (): Promise<DiskFile> => disk.open(this.bytes.path, { mode: 'write' })
     await openFiles.lend(open, async (file) => {
-      // The footer follows once all it vouches for is durable: whoever finds it may trust the rest.
+      // Write the footer last, after a sync. A valid footer then implies a complete file.
       const footer = trailer.length - FOOTER_BYTES
       await file.writeBehind(this.bytes.length, trailer.subarray(0, footer))
       await file.truncate(size - FOOTER_BYTES)
@@ -192,9 +192,7 @@ export class Segment {
     )
   }
 
-  /**
-   * Makes everything appended so far durable, and leaves a checkpoint where it shortens recovery.
-   */
+  /** Makes all appends durable. Also writes a sidecar checkpoint if enough data has accumulated. */
   async persist(state: PartitionState): Promise<void> {
     if (this.#sealed !== null || this.#removed) return
     if (this.#trailer !== null) return this.seal()
@@ -202,32 +200,32 @@ export class Segment {
     if (this.bytes.length - (this.#tail?.dataLength ?? 0) < TAIL_EVERY_BYTES) {
       return this.bytes.sync()
     }
-    await this.#mark(state, 'open')
+    await this.#checkpoint(state, 'open')
   }
 
-  /** Leaves a checkpoint with an end mark: the next open scans nothing. */
+  /** Writes a clean-close checkpoint, so that the next open has nothing to scan. */
   markEnd(state: PartitionState): Promise<void> {
-    this.#ending = this.#markEnd(state)
-    return this.#ending
+    this.#finalCheckpoint = this.#markEnd(state)
+    return this.#finalCheckpoint
   }
 
   async #markEnd(state: PartitionState): Promise<void> {
     if (this.#sealed !== null || this.bytes.length === 0) return
-    await this.#mark(state, 'closed')
+    await this.#checkpoint(state, 'closed')
     await this.#host.disk.syncDirectory(this.bytes.directory)
   }
 
-  /** Makes everything appended so far durable, then a checkpoint of it. One at a time. */
-  async #mark(state: PartitionState, close: 'closed' | 'open'): Promise<void> {
+  /** Syncs the data, then writes a checkpoint for it. Calls must not overlap. */
+  async #checkpoint(state: PartitionState, close: 'closed' | 'open'): Promise<void> {
     const tail = (this.#tail ??= this.#newTail(state))
-    // Taken before the sync, so that it never tells of data that is not durable.
+    // Capture the checkpoint before the sync, so that it covers only durable data.
     const checkpoint = tail.prepare(this.#tailParts(state), close)
     await this.bytes.sync()
-    // Finished meanwhile: the trailer will say it all, and the sidecar goes.
+    // A segment that was finished or removed during the sync needs no sidecar.
     if (this.#trailer !== null || this.#removed) return
-    this.#marking = this.#writeTail(tail, checkpoint, close)
-    await this.#marking.finally(() => {
-      this.#marking = null
+    this.#checkpointWrite = this.#writeTail(tail, checkpoint, close)
+    await this.#checkpointWrite.finally(() => {
+      this.#checkpointWrite = null
     })
   }
 
@@ -270,7 +268,7 @@ export class Segment {
   }
 
   async #dropTail(): Promise<void> {
-    await this.#marking?.catch(() => undefined)
+    await this.#checkpointWrite?.catch(() => undefined)
     this.#tail = null
     await this.#host.disk.remove(tailPath(this.bytes.path))
   }
@@ -288,21 +286,19 @@ export class Segment {
     return (await must(this.#sealed, 'A segment without builder is sealed').load()).index
   }
 
-  /** Lets go of the index once no bytes are cached, and of the file when nobody has used it. */
+  /** Releases a sealed segment's index if no bytes are cached, and closes its file if idle. */
   async relax(): Promise<void> {
     if (this.#sealed === null) return
     if (this.bytes.chunks.length === 0) this.#builder = null
     await this.bytes.closeIdleFile()
   }
 
-  /** Whether its files are gone or going. */
+  /** Whether the segment is being, or has been, deleted or replaced. */
   get removed(): boolean {
     return this.#removed
   }
 
-  /**
-   * Closes a segment whose name another file has taken. Whoever reads it then finds the other.
-   */
+  /** Closes a replaced segment without deleting files. Readers retry on its replacement. */
   async retire(): Promise<void> {
     this.#removed = true
     await this.close()
@@ -316,14 +312,14 @@ export class Segment {
     await this.#host.disk.remove(tailPath(this.bytes.path))
   }
 
-  /** Closes files and gives memory back. */
+  /** Closes the files and releases memory. */
   async close(): Promise<void> {
     await this.bytes.close()
     await this.#sealing?.catch(() => undefined)
-    await this.#ending?.catch(() => undefined)
+    await this.#finalCheckpoint?.catch(() => undefined)
     this.#sealed?.close()
     this.#host.forgetReads(this.readKey)
-    await this.#marking?.catch(() => undefined)
+    await this.#checkpointWrite?.catch(() => undefined)
   }
 }
 
@@ -334,7 +330,7 @@ export const tailPath = (segmentPath: string): string => `${segmentPath.slice(0,
 export const segmentPath = (identity: PartitionIdentity, base: number): string =>
   `${partitionDirectory(identity)}/${offsetName(base)}.seg`
 
-/** Bytes of a segment that does not exist yet. */
+/** Creates the SegmentBytes of a new segment. */
 function newBytes(host: LogHost, identity: PartitionIdentity, base: Offset): SegmentBytes {
   return new SegmentBytes(
     host,

@@ -1,26 +1,27 @@
-// Sparse index of one segment: an entry for the first batch at or after every 64 KiB of data, with
-// its offset, its position, the largest timestamp from the segment's start to the end of that
-// interval, and a CRC-32C over the 21-byte prefixes of the interval's batches, which their own CRCs
-// leave out. An entry's 20 bytes are the same in memory and on disk, for active and for sealed
-// segments, so sealing and loading are copies. Lookups are binary searches; no I/O here.
+// The sparse index of one segment, with one entry per interval of at least 64 KiB. An entry holds:
+//
+// - the offset and the position of the interval's first batch
+// - the maximum timestamp from the start of the segment to the end of the interval
+// - a CRC-32C over the 21-byte prefixes of the interval's batches, which their own CRCs exclude
+//
+// Entries have the same 20-byte layout in memory and on disk, so sealing and loading are plain
+// copies. Lookups are binary searches and perform no I/O.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
 
-/** Bytes of data that one entry stands for, at least. */
+/** Minimum data bytes per index entry. */
 export const INDEX_INTERVAL_BYTES = 65536
 /** Bytes of one entry, in memory and on disk. */
 export const INDEX_ENTRY_BYTES = 20
+/** Exclusive limit on relative offsets and file positions. */
+const SEGMENT_SPAN_MAX = 2 ** 32
 /**
- * The largest distance of an offset from its segment's base, and the largest position, plus one.
- */
-export const SEGMENT_SPAN_MAX: number = 2 ** 32
-/**
- * The most offsets that a segment stands for. Whoever looks for batches behind damage believes no
- * more, and one more batch always fits the index.
+ * Maximum number of offsets in a segment. A scan past damage rejects batches beyond it. The limit
+ * leaves room in the index for one more batch.
  */
 export const SEGMENT_OFFSETS_MAX = 0x7fffffff
-/** Stands for "no timestamp yet": what Kafka writes for it. */
+/** Kafka's value for a missing timestamp. */
 export const NO_TIMESTAMP = -1
 
 const OFFSET = 0
@@ -28,7 +29,7 @@ const POSITION = 4
 const TIMESTAMP = 8
 const CRC = 16
 
-/** Entries of one segment. Growing; `decode` gives one that is exactly as large as its entries. */
+/** The growable entry list of one segment. `decode` allocates no spare capacity. */
 export class SparseIndex {
   readonly baseOffset: Offset
   #bytes: Uint8Array
@@ -42,12 +43,12 @@ export class SparseIndex {
     this.#count = 0
   }
 
-  /** How many entries there are. */
+  /** Number of entries. */
   get length(): number {
     return this.#count
   }
 
-  /** Bytes of memory that the entries take, growth reserve included. */
+  /** Allocated bytes, including spare capacity. */
   get memoryBytes(): number {
     return this.#bytes.length
   }
@@ -73,9 +74,7 @@ export class SparseIndex {
     return this.#view.getUint32(this.#at(i) + CRC)
   }
 
-  /**
-   * Opens an interval at the batch that begins at `at.position`; it inherits the timestamp so far.
-   */
+  /** Starts an interval at the given batch. The entry inherits the running maximum timestamp. */
   add(at: { readonly offset: Offset; readonly position: number }): void {
     const delta = at.offset - this.baseOffset
     assert(delta >= 0, 'An index entry lies at or after its segment base')
@@ -158,16 +157,14 @@ export class SparseIndex {
     this.#count = count
   }
 
-  /**
-   * The entries from `first` on in their disk form: a borrowed view, valid until the next change.
-   */
+  /** Returns the encoded entries from `first` on. The view is valid until the next change. */
   entryBytes(first = 0): Uint8Array {
     return this.#bytes.subarray(first * INDEX_ENTRY_BYTES, this.#count * INDEX_ENTRY_BYTES)
   }
 
   /**
-   * Drops the entries from `first` on and adds those in `bytes`, which are copied. Throws
-   * FormatError unless offsets and positions rise, timestamps do not fall, and all lie in the data.
+   * Replaces the entries from `first` on with a copy of `bytes`. Throws FormatError unless offsets
+   * and positions increase, timestamps do not decrease, and positions are below `dataLength`.
    */
   splice(first: number, bytes: Uint8Array, dataLength: number): void {
     if (bytes.length % INDEX_ENTRY_BYTES !== 0) throw new FormatError('An index is cut short')
@@ -183,7 +180,7 @@ export class SparseIndex {
     this.#count = count
   }
 
-  /** The index whose disk form is `bytes`, which are copied. Throws FormatError like `splice`. */
+  /** Decodes an index from a copy of `bytes`. Throws FormatError like `splice`. */
   static decode(baseOffset: Offset, bytes: Uint8Array, dataLength: number): SparseIndex {
     const index = new SparseIndex(baseOffset, new Uint8Array(0))
     index.splice(0, bytes, dataLength)
@@ -201,7 +198,7 @@ export class SparseIndex {
     this.#view.setUint32(entry + TIMESTAMP + 4, timestampMs >>> 0)
   }
 
-  /** Grows by an eighth: 10,000 active segments should not hold half-empty buffers. */
+  /** Grows by only an eighth, so that 10,000 active segments do not hold half-empty buffers. */
   #grow(): void {
     const entries = this.#count + Math.max(16, this.#count >>> 3)
     const bytes = new Uint8Array(entries * INDEX_ENTRY_BYTES)
@@ -211,19 +208,19 @@ export class SparseIndex {
   }
 }
 
-/** Throws FormatError unless entry `i` follows on the one before it. */
+/** Throws FormatError unless entry `i` is within the data and ordered after its predecessor. */
 function checkEntry(view: DataView, i: number, dataLength: number): void {
   const at = i * INDEX_ENTRY_BYTES
   const position = view.getUint32(at + POSITION)
-  if (position >= dataLength) throw new FormatError('An index points behind the data')
+  if (position >= dataLength) throw new FormatError('An index points past the data')
   if (i === 0) {
     if (position !== 0) throw new FormatError('An index does not begin with the data')
     return
   }
   const before = at - INDEX_ENTRY_BYTES
-  const rises =
+  const isOrdered =
     view.getUint32(at + OFFSET) > view.getUint32(before + OFFSET) &&
     position > view.getUint32(before + POSITION) &&
     view.getBigInt64(at + TIMESTAMP) >= view.getBigInt64(before + TIMESTAMP)
-  if (!rises) throw new FormatError('An index is out of order')
+  if (!isOrdered) throw new FormatError('An index is out of order')
 }

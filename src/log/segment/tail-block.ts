@@ -1,5 +1,5 @@
-// One block of a segment's tail file: a checkpoint under one CRC that is seeded with the block's
-// own position, so that it fits only where it was written. Pure.
+// Encodes and decodes one checkpoint block of a segment's sidecar. The block's CRC is seeded with
+// its file position, so a misplaced block fails verification. Performs no I/O.
 //
 //   magic u32 · kind u8 · version u8 · 0 u16 · payload length u32 · crc u32 over all the rest
 //   · base i64 · end i64 · data length i64 · batches i64 · records i64 · min timestamp i64
@@ -17,10 +17,10 @@ import { encodeProducers } from '../state/producer-snapshot.ts'
 import type { Producers } from '../state/producers.ts'
 import type { SegmentBuilder, SegmentState } from './segment-builder.ts'
 
-/** Bytes of a block before its payload. */
+/** Size of a block header. */
 export const TAIL_HEADER_BYTES = 88
-/** A larger block is taken for damage. */
-export const TAIL_BLOCK_BYTES_MAX: number = 64 * MiB
+/** A larger block length is treated as corruption. */
+const TAIL_BLOCK_BYTES_MAX = 64 * MiB
 
 const MAGIC = 0x53545442
 const VERSION = 1
@@ -29,17 +29,17 @@ const CLOSED = 2
 const LENGTH_AT = 8
 const CRC_AT = 12
 
-/** Everything that a checkpoint keeps; the parts stay their owners'. */
+/** The state that a checkpoint stores. The objects are borrowed. */
 export interface TailParts {
   readonly builder: SegmentBuilder
-  /** Aborted transactions whose markers lie in this segment. */
+  /** Aborted transactions whose markers are in this segment. */
   readonly aborted: AbortedList
-  /** Lineage of the segment, with an epoch that begins at its very end. */
+  /** Lineage of the segment, including any epoch that starts at its end offset. */
   readonly lineage: Lineage
   readonly producers: Producers
 }
 
-/** A block as it was read. */
+/** A decoded block. */
 export interface TailBlock {
   /** Bytes of the whole block. */
   readonly length: number
@@ -49,27 +49,27 @@ export interface TailBlock {
   readonly firstIndex: number
   readonly firstAborted: number
   readonly indexView: Uint8Array
-  /** Stands at the aborted list; lineage and producers follow. */
+  /** A reader positioned at the aborted list. The lineage and the producers follow it. */
   readonly rest: Reader
 }
 
-/** The bytes of a block that will stand at `place.at`. The builder is settled. */
+/** Encodes a block for file position `options.at`. Call `builder.settle()` first. */
 export function encodeTailBlock(
   crypto: Crypto,
   parts: TailParts,
-  place: {
+  options: {
     readonly closed: boolean
     readonly at: number
-    /** First entries that the block before did not have, or had provisionally. */
+    /** The first entries that are new or may have changed since the previous block. */
     readonly firstIndex: number
     readonly firstAborted: number
   },
 ): Uint8Array {
   const { builder, aborted, lineage, producers } = parts
-  const entries = builder.index.entryBytes(place.firstIndex)
+  const entries = builder.index.entryBytes(options.firstIndex)
   const to = new Writer(TAIL_HEADER_BYTES + entries.length + 4096)
   to.uint32(MAGIC)
-  to.uint8(place.closed ? CLOSED : CHECKPOINT)
+  to.uint8(options.closed ? CLOSED : CHECKPOINT)
   to.uint8(VERSION)
   to.uint16(0)
   to.uint32(0)
@@ -82,37 +82,37 @@ export function encodeTailBlock(
   to.int64(builder.minTimestamp)
   to.int64(builder.maxTimestamp)
   to.int32(builder.maxEpoch)
-  to.uint32(place.firstIndex)
-  to.uint32(place.firstAborted)
+  to.uint32(options.firstIndex)
+  to.uint32(options.firstAborted)
   to.uint32(entries.length)
   assert(to.at === TAIL_HEADER_BYTES, 'A tail block header has its size')
   to.raw(entries)
-  aborted.encode(to, place.firstAborted)
+  aborted.encode(to, options.firstAborted)
   lineage.encode(to)
   encodeProducers(producers, to)
   to.patchUint32(LENGTH_AT, to.at - TAIL_HEADER_BYTES)
   const bytes = to.bytes()
-  assert(bytes.length <= TAIL_BLOCK_BYTES_MAX, 'A tail block keeps its bound')
-  to.patchUint32(CRC_AT, blockCrc(crypto, bytes, place.at))
+  assert(bytes.length <= TAIL_BLOCK_BYTES_MAX, 'A tail block is within the size limit')
+  to.patchUint32(CRC_AT, blockCrc(crypto, bytes, options.at))
   return bytes
 }
 
-/** CRC of a whole block but the CRC itself, seeded with its position so that it fits only there. */
+/** Computes a block's CRC, excluding the CRC field and seeded with the file position. */
 function blockCrc(crypto: Crypto, block: Uint8Array, at: number): number {
   const front = crypto.crc32c(block.subarray(0, CRC_AT), at >>> 0)
   return crypto.crc32c(block.subarray(CRC_AT + 4), front)
 }
 
-/** Bytes of the block that begins with these 88; 0 when none does. */
-export function tailBlockBytes(front: Uint8Array): number {
-  if (front.length < TAIL_HEADER_BYTES || new Reader(front).uint32() !== MAGIC) return 0
-  const length = TAIL_HEADER_BYTES + new Reader(front, LENGTH_AT).uint32()
+/** Returns the block length given by an 88-byte header, or 0 if the header is invalid. */
+export function tailBlockBytes(header: Uint8Array): number {
+  if (header.length < TAIL_HEADER_BYTES || new Reader(header).uint32() !== MAGIC) return 0
+  const length = TAIL_HEADER_BYTES + new Reader(header, LENGTH_AT).uint32()
   return length > TAIL_BLOCK_BYTES_MAX ? 0 : length
 }
 
 /**
- * Reads a whole block that stands at `at`; null when its CRC is wrong. Throws FormatError when the
- * CRC is right and the version is not known or the fields make no sense.
+ * Decodes the block read from position `at`. Returns null if the CRC does not match. Throws
+ * FormatError if the CRC matches but the version or a field is invalid.
  */
 export function decodeTailBlock(crypto: Crypto, block: Uint8Array, at: number): TailBlock | null {
   assert(block.length >= TAIL_HEADER_BYTES, 'A tail block has a header')

@@ -1,7 +1,8 @@
-// Aborted transactions of one segment: those whose abort marker lies in it. A read_committed reader
-// is told of every one that overlaps what it was given, also of those that began long before.
-// Entries stand in the order of their markers; each carries the last stable offset at that moment,
-// which tells a reader when no later marker can reach back into its range. Pure.
+// The aborted transactions whose markers are in one segment. A read_committed fetch must list every
+// aborted transaction that overlaps its range, even one that started much earlier.
+//
+// Entries are in marker order. Each records the last stable offset at its marker, so a search can
+// stop once no later transaction can overlap the range.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -15,7 +16,7 @@ export interface AbortedSpan {
   readonly firstOffset: Offset
   /** Offset of its abort marker. */
   readonly lastOffset: Offset
-  /** Everything below was decided once the marker was there. */
+  /** The last stable offset just after the marker. */
   readonly lastStableOffset: Offset
 }
 
@@ -25,17 +26,17 @@ const ENTRY_BYTES = 32
 export class AbortedList {
   readonly #spans: AbortedSpan[] = []
 
-  /** How many there are. */
+  /** Number of aborted transactions. */
   get length(): number {
     return this.#spans.length
   }
 
-  /** All of them, borrowed. */
+  /** A borrowed view of all entries. */
   get spans(): readonly AbortedSpan[] {
     return this.#spans
   }
 
-  /** Adds one whose marker comes after all the others. */
+  /** Appends a transaction. Its marker must follow all earlier markers. */
   push(span: AbortedSpan): void {
     const last = this.#spans.at(-1)
     assert(span.firstOffset <= span.lastOffset, 'An aborted transaction begins before it ends')
@@ -43,14 +44,14 @@ export class AbortedList {
     this.#spans.push(span)
   }
 
-  /** Forgets those whose marker lies at or after `end`. */
+  /** Removes the transactions whose marker is at or after `end`. */
   truncateFromEnd(end: Offset): void {
     this.#spans.length = this.#firstMarkerAt(end)
   }
 
   /**
-   * Adds to `into` every aborted transaction with an offset in `[from, to)`. True when no later
-   * segment can hold another one; else the caller goes on with the next segment.
+   * Adds the aborted transactions that overlap `[from, to)` to `into`. Returns true if the search
+   * is complete, or false if the caller must continue with the next segment.
    */
   collect(from: Offset, to: Offset, into: AbortedSpan[]): boolean {
     for (let i = this.#firstMarkerAt(from); i < this.#spans.length; i++) {
@@ -61,7 +62,7 @@ export class AbortedList {
     return false
   }
 
-  /** Appends the count and 32 bytes an entry, from entry `first` on, to `to`. */
+  /** Encodes the entries from `first` on as a count followed by 32 bytes per entry. */
   encode(to: Writer, first = 0): void {
     to.uint32(this.#spans.length - first)
     for (let i = first; i < this.#spans.length; i++) {
@@ -73,7 +74,7 @@ export class AbortedList {
     }
   }
 
-  /** Reads what `encode` wrote and adds it. Throws FormatError when cut short or out of order. */
+  /** Decodes entries and appends them. Throws FormatError if they are truncated or out of order. */
   decode(from: Reader): void {
     const count = from.uint32()
     if (count > from.left / ENTRY_BYTES) throw new FormatError('An aborted list is cut short')
@@ -91,7 +92,7 @@ export class AbortedList {
     }
   }
 
-  /** Index of the first entry whose marker lies at or after `from`. */
+  /** Index of the first entry whose marker is at or after `from`. */
   #firstMarkerAt(from: Offset): number {
     let low = 0
     let high = this.#spans.length

@@ -1,7 +1,7 @@
-// Which leader epoch wrote which offsets: an ascending chain of (epoch, first offset). It answers
-// where two replicas' histories part (KIP-101, KIP-320), which OffsetForLeaderEpoch exposes to
-// clients. An epoch that wrote nothing keeps its entry: it begins where the next one begins.
-// Pure; it knows neither segments nor the high watermark.
+// The leader epoch history of a partition: an ascending list of (epoch, start offset). It locates
+// the point where two replicas diverge (KIP-101, KIP-320), which OffsetForLeaderEpoch exposes to
+// clients. An epoch without records keeps its entry, with the same start offset as the next epoch.
+// The lineage is independent of segments and the high watermark.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -22,12 +22,12 @@ export interface EpochEnd {
 
 const ENTRY_BYTES = 12
 
-/** Epochs strictly ascending, start offsets never descending. */
+/** A leader epoch history. Epochs strictly increase, and start offsets never decrease. */
 export class Lineage {
   readonly #epochs: LeaderEpoch[] = []
   readonly #starts: Offset[] = []
 
-  /** How many epochs are known. */
+  /** Number of epochs. */
   get length(): number {
     return this.#epochs.length
   }
@@ -37,14 +37,14 @@ export class Lineage {
     return this.#epochs.at(-1) ?? null
   }
 
-  /** Every entry in order, copied. */
+  /** Returns a copy of all entries in order. */
   entries(): EpochStart[] {
     return this.#epochs.map((epoch, i) => ({ epoch, start: this.#starts[i] as Offset }))
   }
 
   /**
-   * Notes that `epoch` begins at `start`; false when it is the newest epoch already. An older
-   * epoch, or a start below the newest one's, is a bug of the caller, who fences both.
+   * Records that `epoch` starts at `start`. Returns false if it is already the latest epoch. The
+   * caller must fence older epochs and lower start offsets, which fail an assertion here.
    */
   append(epoch: LeaderEpoch, start: Offset): boolean {
     const last = this.#epochs.length - 1
@@ -61,9 +61,9 @@ export class Lineage {
   }
 
   /**
-   * The largest epoch at or below `epoch` with the exclusive end of its records: the start of the
-   * next epoch, or `logEnd` for the newest. An epoch before the first known one ends where that
-   * begins. Null when `epoch` is newer than all known, or nothing is known.
+   * Returns the largest epoch at or below `epoch` and its exclusive end offset. The end is the
+   * start of the next epoch, or `logEnd` for the latest. An epoch older than all entries ends where
+   * the first entry starts. Returns null if `epoch` is newer than all entries or there are none.
    */
   endOfEpoch(epoch: LeaderEpoch, logEnd: Offset): EpochEnd | null {
     const count = this.#epochs.length
@@ -74,17 +74,15 @@ export class Lineage {
     return { epoch: floor < 0 ? epoch : (this.#epochs[floor] as LeaderEpoch), end }
   }
 
-  /**
-   * The epoch whose records contain `at` (or would, at the end of the log); null before the first.
-   */
+  /** Returns the epoch in effect at offset `at`, or null if `at` precedes the first entry. */
   epochAt(at: Offset): LeaderEpoch | null {
     const floor = this.#floor(this.#starts, at)
     return floor < 0 ? null : (this.#epochs[floor] as LeaderEpoch)
   }
 
   /**
-   * The part that explains offsets in `[from, to)`, as a lineage of its own: all epochs that begin
-   * in there, and before them the one in force at `from`, stated as beginning there.
+   * Returns the lineage of the offsets `[from, to)`. It has the epoch in effect at `from`, with its
+   * start moved to `from`, and all epochs that start within the range.
    */
   slice(from: Offset, to: Offset): Lineage {
     const part = new Lineage()
@@ -98,7 +96,7 @@ export class Lineage {
     return part
   }
 
-  /** Forgets epochs that begin at or after `end`: the log now ends there. */
+  /** Removes the epochs that start at or after `end`, the new log end offset. */
   truncateFromEnd(end: Offset): void {
     let keep = this.#starts.length
     while (keep > 0 && (this.#starts[keep - 1] as number) >= end) keep--
@@ -106,7 +104,9 @@ export class Lineage {
     this.#starts.length = keep
   }
 
-  /** Forgets epochs that end at or before `start`; the one in force there now begins there. */
+  /**
+   * Removes the epochs that end at or before `start`. The first remaining one then starts there.
+   */
   truncateFromStart(start: Offset): void {
     const floor = this.#floor(this.#starts, start)
     if (floor < 0) return
@@ -115,7 +115,7 @@ export class Lineage {
     this.#starts[0] = start
   }
 
-  /** Appends the count and 12 bytes an epoch to `to`. */
+  /** Encodes the lineage as a count followed by 12 bytes per epoch. */
   encode(to: Writer): void {
     to.uint32(this.#epochs.length)
     for (let i = 0; i < this.#epochs.length; i++) {
@@ -124,7 +124,7 @@ export class Lineage {
     }
   }
 
-  /** Reads what `encode` wrote. Throws FormatError when it is cut short or out of order. */
+  /** Decodes a lineage. Throws FormatError if it is truncated or out of order. */
   static decode(from: Reader): Lineage {
     const count = from.uint32()
     if (count > from.left / ENTRY_BYTES) throw new FormatError('A lineage is cut short')
@@ -143,7 +143,7 @@ export class Lineage {
     return lineage
   }
 
-  /** Index of the last value at or below `bound`; -1 when all lie above. */
+  /** Index of the last value at or below `bound`, or -1 if there is none. */
   #floor(values: readonly number[], bound: number): number {
     let low = 0
     let high = values.length

@@ -1,6 +1,6 @@
-// Transactions of one partition in the order in which they began: open ones, and ended ones whose
-// marker the write quorum may not hold yet. Read_committed readers must not pass the first of them,
-// or a failover that loses a marker would take back what they were shown.
+// Tracks the unstable transactions of one partition in start order. A transaction is unstable while
+// it is open or its marker is not yet below the high watermark. A read_committed consumer must not
+// pass the first of them, or a failover that loses a marker could revoke records it has seen.
 import { assert } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 
@@ -11,40 +11,40 @@ export interface TransactionSpan {
   markerOffset: number
 }
 
-/** Below this many entries, tidying is not worth its cost. */
-const TIDY_LEAST = 64
+/** Minimum number of entries before `begin` prunes the list. */
+const PRUNE_MIN = 64
 
-/** Transactions that keep the last stable offset down. */
+/** The transactions that hold back the last stable offset. */
 export class OpenTransactions {
   #spans: TransactionSpan[] = []
-  /** Open ones by producer, of which each has one at most. */
+  /** Open transactions by producer id. A producer has at most one. */
   readonly #open = new Map<number, TransactionSpan>()
   #highWatermark = 0
-  /** How many entries make a tidying worth its cost: twice what the last one left. */
-  #tidyAt = TIDY_LEAST
+  /** List length that triggers the next prune: twice the length after the previous one. */
+  #pruneAt = PRUNE_MIN
 
-  /** How many are open. */
+  /** Number of open transactions. */
   get count(): number {
     return this.#open.size
   }
 
-  /** Open and lately ended ones, oldest first: borrowed. */
+  /** A borrowed view of the open and recently ended transactions, oldest first. */
   get spans(): readonly TransactionSpan[] {
     return this.#spans
   }
 
-  /** A transaction begins; later than all that are known. */
+  /** Opens a transaction. `firstOffset` must exceed that of all tracked transactions. */
   begin(producerId: number, firstOffset: Offset): void {
     const last = this.#spans.at(-1)
     assert(last === undefined || last.firstOffset < firstOffset, 'Transactions begin in order')
     assert(!this.#open.has(producerId), 'A producer has one open transaction')
-    if (this.#spans.length >= this.#tidyAt) this.#tidy()
+    if (this.#spans.length >= this.#pruneAt) this.#prune()
     const span = { producerId, firstOffset, markerOffset: -1 }
     this.#spans.push(span)
     this.#open.set(producerId, span)
   }
 
-  /** Its marker was appended at `markerOffset`. */
+  /** Ends a transaction whose marker was appended at `markerOffset`. */
   end(producerId: number, firstOffset: Offset, markerOffset: Offset): void {
     const span = this.#open.get(producerId)
     assert(span !== undefined, 'A transaction that ends was open')
@@ -53,7 +53,7 @@ export class OpenTransactions {
     this.#open.delete(producerId)
   }
 
-  /** First offset of the oldest open one; null when none is. */
+  /** Returns the first offset of the oldest open transaction, or null. */
   firstUndecided(): Offset | null {
     if (this.#open.size === 0) return null
     for (const span of this.#spans) if (span.markerOffset < 0) return span.firstOffset
@@ -61,19 +61,19 @@ export class OpenTransactions {
   }
 
   /**
-   * First offset of the oldest that is open, or whose marker is at or above `highWatermark`; null
-   * if none. Called whenever the high watermark moves: ended ones are forgotten by it.
+   * Returns the first offset of the oldest unstable transaction, or null. Call this whenever the
+   * high watermark advances, because it also prunes stable transactions.
    */
   firstUnstable(highWatermark: Offset): Offset | null {
     this.#highWatermark = highWatermark
     const first = this.#spans[0]
     if (first === undefined) return null
     if (this.#unstable(first)) return first.firstOffset
-    this.#tidy()
+    this.#prune()
     return this.#spans[0]?.firstOffset ?? null
   }
 
-  /** Takes a lately ended one from a snapshot; in the order of their first offsets. */
+  /** Restores a transaction from a snapshot. Call in order of first offsets. */
   adopt(span: TransactionSpan): void {
     this.begin(span.producerId, span.firstOffset)
     if (span.markerOffset >= 0)
@@ -84,9 +84,9 @@ export class OpenTransactions {
     return span.markerOffset < 0 || span.markerOffset >= this.#highWatermark
   }
 
-  /** Forgets those that keep nothing down any more. */
-  #tidy(): void {
+  /** Removes the transactions that have become stable. */
+  #prune(): void {
     this.#spans = this.#spans.filter((span) => this.#unstable(span))
-    this.#tidyAt = Math.max(TIDY_LEAST, this.#spans.length * 2)
+    this.#pruneAt = Math.max(PRUNE_MIN, this.#spans.length * 2)
   }
 }

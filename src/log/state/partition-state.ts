@@ -1,6 +1,6 @@
-// What a partition remembers besides bytes: its producers with their open transactions, and the
-// lineage of leader epochs. It follows the batches of the log and nothing else, so that the leader,
-// a replica and recovery come to the same state. It refuses nothing: what is in the log is decided.
+// The state derived from a partition's log: producers, open transactions and leader epochs. The
+// leader, replicas and recovery apply the same batches and therefore reach the same state. Batches
+// are never rejected here, because they are already in the log.
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import type { AbortedList } from './aborted.ts'
@@ -21,7 +21,7 @@ import { Lineage } from './lineage.ts'
 import type { ProducerBatch } from './producers.ts'
 import { Producers } from './producers.ts'
 
-/** Producers remembered per partition; the longest idle go first. */
+/** Maximum number of producers tracked per partition. Idle producers are evicted first. */
 export const PRODUCERS_MAX = 10_000
 
 /** State derived from one partition's batches. */
@@ -42,7 +42,7 @@ export class PartitionState {
     this.lineage = new Lineage()
   }
 
-  /** Follows the stored batch `bytes[at, at + length)`, noting an aborted transaction it ends. */
+  /** Applies the batch `bytes[at, at + length)`. An abort marker adds an entry to `aborted`. */
   follow(bytes: Uint8Array, at: number, length: number, nowMs: number, aborted: AbortedList): void {
     const base = baseOffsetOf(bytes, at)
     const epoch = leaderEpochOf(bytes, at)
@@ -73,12 +73,12 @@ export class PartitionState {
     this.producers.update(batch, base, nowMs)
   }
 
-  /** Forgets what only explains offsets below `start`. */
+  /** Drops the leader epochs below the new log start offset. */
   truncateFront(start: Offset): void {
     this.lineage.truncateFromStart(start)
   }
 
-  /** End (exclusive) of what is decided, given the high watermark. */
+  /** Returns the last stable offset for the given high watermark. */
   lastStable(highWatermark: Offset): Offset {
     const unstable = this.producers.firstUnstable(highWatermark)
     return unstable === null ? highWatermark : offset(Math.min(unstable, highWatermark))

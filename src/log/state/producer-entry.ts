@@ -1,10 +1,10 @@
-// What one partition remembers of one producer: its epoch, its last five batches, its transaction.
-// The window is one flat array of numbers made once, so that following a batch allocates nothing.
-// Rules live in producers.ts; this knows only how to keep and find.
+// The state of one producer on one partition: its epoch, its last five batches and its open
+// transaction. The batch window is a preallocated ring of numbers, so appends allocate nothing. The
+// validation rules are in producers.ts.
 import { assert } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 
-/** Batches remembered per producer: as many as Kafka's clients keep in flight. */
+/** Batches tracked per producer. Matches the in-flight limit of Kafka's clients. */
 export const WINDOW_BATCHES = 5
 
 /** "No offset", as on the wire. */
@@ -20,17 +20,17 @@ export class ProducerEntry {
   epoch = -1
   /** Epoch of the coordinator that wrote the last marker; -1 before the first. */
   coordinatorEpoch = -1
-  /** Timestamp of the newest batch or marker, as its records say. */
+  /** Record timestamp of the latest batch or marker. */
   lastTimestamp = -1
   /** Broker time of the newest batch or marker. */
   touchedMs: number
-  /** Whether it did anything since somebody last looked whom to forget. */
+  /** Whether the producer was active since the last eviction pass (the second-chance bit). */
   isBack = false
   /** First offset of the open transaction; -1 when none is. */
   transactionStart: Offset = NONE
-  /** How many batches the window holds. */
+  /** Number of batches in the window. */
   count = 0
-  /** Where the oldest of them stands in the ring. */
+  /** Ring index of the oldest batch. */
   #oldest = 0
   readonly #window: number[] = new Array<number>(WINDOW_BATCHES * FIELDS).fill(0.5)
 
@@ -44,7 +44,7 @@ export class ProducerEntry {
     return this.count === 0 ? -1 : (this.#window[this.#at(this.count - 1) + 1] as number)
   }
 
-  /** Enters `epoch`; the window of another one is forgotten. */
+  /** Switches to `epoch`. A change of epoch clears the window. */
   moveTo(epoch: number): void {
     if (epoch === this.epoch) return
     this.epoch = epoch
@@ -52,7 +52,7 @@ export class ProducerEntry {
     this.#oldest = 0
   }
 
-  /** Remembers a batch, and forgets the oldest when there are five. */
+  /** Adds a batch to the window, replacing the oldest if the window is full. */
   push(
     firstSequence: number,
     lastSequence: number,
@@ -70,7 +70,7 @@ export class ProducerEntry {
     this.#window[at + 4] = timestampMs
   }
 
-  /** Which batch of the window has exactly these sequences; -1 if none. */
+  /** Returns the index of the batch with exactly these sequences, or -1. */
   find(firstSequence: number, lastSequence: number): number {
     for (let i = this.count - 1; i >= 0; i--) {
       const at = this.#at(i)

@@ -1,5 +1,5 @@
-// Producer state as bytes: a section of a segment's trailer and of its tail file, from which a
-// restart, a new replica or a restored archive goes on without reading the log from its start.
+// Encodes and decodes the producer snapshots in segment trailers and sidecars. With a snapshot, a
+// restart, a new replica or a restored archive does not have to read the log from its start.
 //
 //   version u8 · producers u32 · { id i64 · epoch i16 · coordinator epoch i32 · last timestamp i64
 //   · touched i64 · batches u8 · { first sequence i32 · last sequence i32 · base i64 · end i64
@@ -15,7 +15,7 @@ const VERSION = 1
 const PRODUCER_BYTES_MIN = 31
 const TRANSACTION_BYTES = 24
 
-/** Appends the state to `to`. */
+/** Encodes a snapshot of `producers` into `to`. */
 export function encodeProducers(producers: Producers, to: Writer): void {
   const { entries, count, open } = producers.parts
   to.uint8(VERSION)
@@ -43,7 +43,7 @@ export function encodeProducers(producers: Producers, to: Writer): void {
   }
 }
 
-/** Reads what `encodeProducers` wrote. Throws FormatError when it is not that. */
+/** Decodes a snapshot. Throws FormatError if it is invalid. */
 export function decodeProducers(from: Reader, limits: ProducerLimits): Producers {
   if (from.uint8() !== VERSION) throw new FormatError('A producer snapshot has an unknown version')
   const producers = new Producers(limits)
@@ -67,7 +67,7 @@ function decodeEntry(from: Reader): ProducerEntry {
   const lastTimestamp = from.int64()
   const touchedMs = from.int64()
   const batches = from.uint8()
-  if (producerId < 0) throw new FormatError('A snapshot names no producer')
+  if (producerId < 0) throw new FormatError('A snapshot has a negative producer id')
   if (batches > WINDOW_BATCHES) throw new FormatError('A producer window is too long')
   const entry = new ProducerEntry(producerId, touchedMs)
   entry.moveTo(epoch)

@@ -1,12 +1,13 @@
-// Idempotent producers and transactions of one partition: what is a retry, what is out of order,
-// which transactions are open, where the last stable offset is. `check` decides and changes
-// nothing; `update` and `complete` follow what was appended, on the leader and on replicas and in
-// recovery alike, and refuse nothing, because what is in the log has been decided.
+// The idempotent producers and transactions of one partition. Detects duplicates and out-of-order
+// sequences, and tracks open transactions for the last stable offset.
+//
+// `check` validates a batch without changing state. `update` and `complete` apply appended batches
+// on the leader, on replicas and during recovery. They never reject a batch that is in the log.
 //
 //   unknown ──batch──▶ known ──transactional batch──▶ open ──marker──▶ known ──idle──▶ unknown
 //
-// Pure and without a clock: the caller tells the time. Nothing is allocated for a known producer.
-// It does not know which partitions a transaction holds; the coordinator does (KIP-98, KIP-890).
+// The caller supplies the time. Batches of known producers allocate nothing. Only the transaction
+// coordinator knows which partitions a transaction spans (KIP-98, KIP-890).
 import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -15,9 +16,9 @@ import type { MarkerValue } from '../segment/batch-view.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { NONE, ProducerEntry } from './producer-entry.ts'
 
-/** The fields of a batch that matter here. A caller on the hot path fills the same object again. */
+/** The producer fields of a batch. Callers on the hot path reuse one object. */
 export interface ProducerBatch {
-  /** -1 when the producer is not idempotent; such batches never come here. */
+  /** Must not be -1. Batches of non-idempotent producers bypass this module. */
   producerId: number
   producerEpoch: number
   /**
@@ -29,11 +30,11 @@ export interface ProducerBatch {
   maxTimestamp: number
 }
 
-/** What `check` found. The object is reused: valid until the next `check`. */
+/** The result of `check`. The object is reused, so it is valid only until the next call. */
 export interface ProducerVerdict {
-  /** 0, or the Kafka error code with which the batch must be refused. */
+  /** 0, or the Kafka error code with which to reject the batch. */
   readonly code: number
-  /** True for a repeat of a batch in the window: answer with the fields below, append nothing. */
+  /** Whether the batch is a retry. If so, respond with the fields below and do not append it. */
   readonly duplicate: boolean
   /** First offset, exclusive end and timestamp of the original; -1 unless a duplicate. */
   readonly baseOffset: Offset
@@ -41,13 +42,13 @@ export interface ProducerVerdict {
   readonly timestampMs: number
 }
 
-/** A transaction marker as it stands in the log, or is about to. */
+/** A transaction marker and its producer. */
 export interface ProducerMarker extends MarkerValue {
   readonly producerId: number
   readonly producerEpoch: number
 }
 
-/** What DescribeProducers tells of one producer. */
+/** One producer in a DescribeProducers response. */
 export interface ProducerDescription {
   readonly producerId: number
   readonly producerEpoch: number
@@ -62,9 +63,9 @@ export interface ProducerDescription {
 
 /** Limits of one partition's producer state. */
 export interface ProducerLimits {
-  /** Producers remembered; above it idle ones without a transaction are forgotten. */
+  /** Maximum number of producers. Beyond it, idle ones without a transaction are evicted. */
   readonly producersMax: number
-  /** Idle time after which a producer is forgotten: `producer.id.expiration.ms`. */
+  /** Idle time after which a producer expires: `producer.id.expiration.ms`. */
   readonly expirationMs: number
 }
 
@@ -96,24 +97,24 @@ export class Producers {
   }
 
   constructor(limits: ProducerLimits) {
-    assert(limits.producersMax > 0, 'Producers need room for one')
+    assert(limits.producersMax > 0, 'The producer limit is positive')
     this.limits = limits
   }
 
-  /** How many producers are remembered. */
+  /** Number of tracked producers. */
   get size(): number {
     return this.#entries.size
   }
 
-  /** Whether this producer is remembered. */
+  /** Whether the producer is tracked. */
   knows(producerId: number): boolean {
     return this.#entries.has(producerId)
   }
 
   /**
-   * Decides on a client's batch: append it, answer it as a repeat, or refuse it. Changes nothing.
-   * `epochBumps` tells that its transaction's coordinator raises the epoch with every transaction
-   * (transaction version 2), so that an unknown producer can only be at sequence 0.
+   * Classifies a client's batch as acceptable, duplicate or invalid, without changing state.
+   * `epochBumps` means that the coordinator bumps the epoch for every transaction (transaction
+   * version 2). An unknown producer must then start at sequence 0.
    */
   check(batch: ProducerBatch, epochBumps: boolean): ProducerVerdict {
     const verdict = this.#verdict
@@ -143,8 +144,8 @@ export class Producers {
   }
 
   /**
-   * Follows a data batch that was appended at `[base, base + lastOffsetDelta]`. `nowMs` is the
-   * broker's time, by which idleness is measured: record timestamps are the client's to invent.
+   * Applies a data batch appended at `[base, base + lastOffsetDelta]`. Idle time is measured by
+   * `nowMs`, the broker's clock, because clients control the record timestamps.
    */
   update(batch: ProducerBatch, base: Offset, nowMs: number): void {
     assert(batch.producerId >= 0, 'Only batches with a producer id have producer state')
@@ -164,23 +165,23 @@ export class Producers {
   }
 
   /**
-   * 0 when a coordinator's marker may be appended, else its error code. With transaction version 2
-   * a marker's epoch is above its data's, so an equal one is only a repeat of a finished ending.
+   * Returns 0 if a coordinator's marker may be appended, or else an error code. With transaction
+   * version 2 a marker must bump the epoch, unless it is a retry for a completed transaction.
    */
   checkMarker(marker: ProducerMarker, transactionVersion: number): number {
     const entry = this.#entries.get(marker.producerId)
     if (entry === undefined) return ErrorCode.NONE
-    const repeat = marker.producerEpoch === entry.epoch && entry.transactionStart === NONE
-    const least = transactionVersion >= 2 && !repeat ? entry.epoch + 1 : entry.epoch
-    if (marker.producerEpoch < least) return ErrorCode.INVALID_PRODUCER_EPOCH
+    const isRetry = marker.producerEpoch === entry.epoch && entry.transactionStart === NONE
+    const epochMin = transactionVersion >= 2 && !isRetry ? entry.epoch + 1 : entry.epoch
+    if (marker.producerEpoch < epochMin) return ErrorCode.INVALID_PRODUCER_EPOCH
     return marker.coordinatorEpoch < entry.coordinatorEpoch
       ? ErrorCode.TRANSACTION_COORDINATOR_FENCED
       : ErrorCode.NONE
   }
 
   /**
-   * Follows a marker appended at `at`. The aborted transaction it ends, for the aborted list; null
-   * when it commits, or when no transaction of that producer was open here.
+   * Applies a marker appended at `at`. Returns the transaction that it aborts. Returns null for a
+   * commit, or if the producer had no open transaction on this partition.
    */
   complete(
     marker: ProducerMarker,
@@ -203,15 +204,15 @@ export class Producers {
   }
 
   /**
-   * First offset that is not stable: of the oldest transaction that is open, or whose marker lies
-   * at or above `highWatermark`; null when there is none. The last stable offset is the smaller of
-   * it and the high watermark, raised to the log start.
+   * Returns the first offset of the oldest transaction that is open or has its marker at or above
+   * `highWatermark`, or null. The last stable offset is the minimum of this offset and the high
+   * watermark, but at least the log start offset.
    */
   firstUnstable(highWatermark: Offset): Offset | null {
     return this.#open.firstUnstable(highWatermark)
   }
 
-  /** Forgets producers idle for longer than their expiration, but none with an open transaction. */
+  /** Removes expired producers that have no open transaction, and returns their number. */
   expire(nowMs: number): number {
     let expired = 0
     for (const [id, entry] of this.#entries) {
@@ -223,7 +224,7 @@ export class Producers {
     return expired
   }
 
-  /** Every producer that is remembered, for DescribeProducers. */
+  /** Lists all tracked producers, for DescribeProducers. */
   describe(): ProducerDescription[] {
     return Array.from(this.#entries.values(), (entry) => ({
       producerId: entry.producerId,
@@ -235,7 +236,7 @@ export class Producers {
     }))
   }
 
-  /** Its entries and transactions, borrowed: for the snapshot alone. */
+  /** A borrowed view of the entries and transactions, for snapshots and compaction. */
   get parts(): {
     readonly entries: Iterable<ProducerEntry>
     readonly count: number
@@ -244,9 +245,7 @@ export class Producers {
     return { entries: this.#entries.values(), count: this.#entries.size, open: this.#open }
   }
 
-  /**
-   * Takes an entry that was read from a snapshot; `open` transactions are taken in offset order.
-   */
+  /** Restores an entry from a snapshot. Transactions are restored separately, in offset order. */
   adopt(entry: ProducerEntry): void {
     assert(!this.#entries.has(entry.producerId), 'A snapshot names a producer once')
     this.#entries.set(entry.producerId, entry)
@@ -256,7 +255,7 @@ export class Producers {
     if (epochBumps && batch.transactional && batch.baseSequence > 0) {
       return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
     }
-    // Full of open transactions only when a coordinator leaves them hanging: retriable for clients.
+    // Only hanging transactions can fill the whole table. Clients retry on this error.
     if (this.#entries.size >= this.limits.producersMax && this.#open.count >= this.#entries.size) {
       return ErrorCode.NOT_ENOUGH_REPLICAS
     }
@@ -276,30 +275,30 @@ export class Producers {
   }
 
   /**
-   * Forgets a sixty-fourth: those that have stood here longest and did nothing more. Who came back,
-   * or has a transaction open, goes to the end once more (the second chance of page replacement).
+   * Evicts 1/64 of the capacity with the second-chance algorithm, oldest entries first. A producer
+   * that was recently active or has an open transaction moves to the back of the queue instead.
    */
   #evict(): void {
-    let room = Math.max(1, Math.floor(this.limits.producersMax / 64))
-    let looks = 2 * this.#entries.size
+    let evictionsLeft = Math.max(1, Math.floor(this.limits.producersMax / 64))
+    let visitsLeft = 2 * this.#entries.size
     for (const [id, entry] of this.#entries) {
-      if (room === 0 || looks-- === 0) break
+      if (evictionsLeft === 0 || visitsLeft-- === 0) break
       this.#entries.delete(id)
       if (entry.isBack || entry.transactionStart !== NONE) {
         entry.isBack = false
         this.#entries.set(id, entry)
-      } else room--
+      } else evictionsLeft--
     }
   }
 }
 
-/** 0 when `batch` may follow on what `entry` remembers and is not a repeat, else the error code. */
+/** Validates a non-duplicate batch against `entry`. Returns 0 or an error code. */
 function checkKnown(entry: ProducerEntry, batch: ProducerBatch): number {
   if (batch.producerEpoch < entry.epoch) return ErrorCode.INVALID_PRODUCER_EPOCH
   if (batch.baseSequence >= 0) {
-    // The window is empty after an epoch began with a marker: then -1 + 1 asks for sequence 0.
-    const fresh = batch.producerEpoch > entry.epoch
-    const expected = fresh ? 0 : advanceSequence(entry.lastSequence, 1)
+    // If a marker started the epoch, `lastSequence` is -1 and the expected sequence is 0.
+    const isNewEpoch = batch.producerEpoch > entry.epoch
+    const expected = isNewEpoch ? 0 : advanceSequence(entry.lastSequence, 1)
     if (batch.baseSequence !== expected) return ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
   }
   if (entry.transactionStart !== NONE && !batch.transactional) return ErrorCode.INVALID_TXN_STATE

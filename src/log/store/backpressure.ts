@@ -1,133 +1,132 @@
-// Backpressure: producers wait while the write cache is short of memory, or while too many journal
-// files wait for a checkpoint. The caller asks before every request; a request that is let through
-// is appended whole, however large it is, so the cache is exceeded by at most one request. Relief
-// lets waiting producers go on in the order in which they came, one after the other, and stops as
-// soon as their requests have filled the cache again.
+// Pauses producers while the write cache is short of memory or too many journal files wait for a
+// checkpoint. The caller checks before every request. An admitted request is always appended in
+// full, so the cache overshoots by at most one request. Waiting producers resume one at a time in
+// arrival order, until the cache is full again.
 //
-// To make room, open chunks of quiet partitions are flushed and released. A store that refuses
-// producers (its disk is full or broken) holds none of them back, so that all of them are told.
+// Memory is reclaimed by flushing and releasing the open chunks of idle partitions. A store that
+// rejects appends (full or failed disk) pauses no producers, so that all of them get the error.
 import { isClosed } from '../../base/errors.ts'
 import { eachAtOnce } from '../../flow/each.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Arena } from '../cache/arena.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 
-/** Where producers are held back and let go, as fractions of the cache that cannot be evicted. */
-const PRESS_AT = 0.7
-const RELIEVE_AT = 0.5
-/** Making room stops here, so that it need not begin again at once. */
-const ROOM_AT = 0.4
-/** How long after a vain attempt to make room the next one begins. */
-const PRESS_AGAIN_MS = 5
-/** Segments flushed at the same time. */
-const FLUSHES_AT_ONCE = 16
+/** Fractions of the cache that are unevictable when producers pause and resume. */
+const PAUSE_AT = 0.7
+const RESUME_AT = 0.5
+/** Reclaiming stops below this fraction. The margin keeps it from restarting immediately. */
+const RECLAIM_TO = 0.4
+/** Delay before retrying a reclaim that freed too little. */
+const RECLAIM_RETRY_MS = 5
+/** Maximum number of concurrent segment flushes. */
+const FLUSH_CONCURRENCY = 16
 
-/** What pressure is made of, and what it may ask for. */
+/** The state and operations of the log store that backpressure depends on. */
 export interface PressureHost {
   readonly clock: Pick<Clock, 'after'>
   journalPressed(): boolean
-  /** The store has failed or is closing: nothing is flushed any more. */
+  /** Whether the store has failed or is closing. No flushes start in that case. */
   stopped(): boolean
-  /** Appends are refused at once: the disk is full, or the store has failed. */
+  /** Whether the store rejects appends because the disk is full or the store has failed. */
   refusing(): boolean
   /** Starts a checkpoint if none runs. */
   checkpoint(): void
   /** All open logs, whose active segments may hold memory. */
   logs(): Iterable<{ readonly active: { readonly bytes: SegmentBytes } }>
-  /** Watches over work that nobody waits for. */
+  /** Supervises a background task. */
   background(name: string, work: Promise<void>): void
 }
 
-/** Whether producers must wait. */
+/** Decides when producers pause and resume. */
 export class Pressure {
   readonly #arena: Arena
   readonly #host: PressureHost
-  readonly #pressBytes: number
-  #pressed = false
-  /** Waiting producers, in the order in which they came. */
-  #relief: (() => void)[] = []
-  #relieving = false
-  #makingRoom = false
+  readonly #pauseBytes: number
+  #paused = false
+  /** Callbacks of waiting producers, in arrival order. */
+  #waiters: (() => void)[] = []
+  #resuming = false
+  #reclaiming = false
 
   constructor(arena: Arena, host: PressureHost) {
     this.#arena = arena
     this.#host = host
-    this.#pressBytes = arena.capacityBytes * PRESS_AT
+    this.#pauseBytes = arena.capacityBytes * PAUSE_AT
   }
 
-  /** Producers must wait. Counts what was appended up to this call. */
+  /** Whether producers must wait. Accounts for all appends up to this call. */
   get pressed(): boolean {
-    if (!this.#pressed && this.#arena.heldBytes > this.#pressBytes) this.update()
-    return this.#pressed && !this.#host.refusing()
+    if (!this.#paused && this.#arena.heldBytes > this.#pauseBytes) this.update()
+    return this.#paused && !this.#host.refusing()
   }
 
-  /** Calls `run` once producers need not wait; at once if they need not now. */
+  /** Calls `run` when backpressure ends, or immediately if there is none. */
   onRelief(run: () => void): void {
-    if (this.pressed) this.#relief.push(run)
+    if (this.pressed) this.#waiters.push(run)
     else run()
   }
 
-  /** Looks again, at the cost of two comparisons while all is well. */
+  /** Calls `update` only if usage is high. The common case costs two comparisons. */
   updateIfHigh(): void {
     const { heldBytes, capacityBytes } = this.#arena
-    if (heldBytes > capacityBytes * RELIEVE_AT || this.#host.journalPressed()) this.update()
+    if (heldBytes > capacityBytes * RESUME_AT || this.#host.journalPressed()) this.update()
   }
 
-  /** Looks at memory and journal again. */
+  /** Re-evaluates cache and journal usage, and resumes producers if possible. */
   update(): void {
     const { heldBytes, capacityBytes } = this.#arena
     const journalPressed = this.#host.journalPressed()
-    if (heldBytes > capacityBytes * RELIEVE_AT) this.#makeRoom()
+    if (heldBytes > capacityBytes * RESUME_AT) this.#reclaim()
     if (journalPressed) this.#host.checkpoint()
-    if (!this.#pressed) this.#pressed = heldBytes > this.#pressBytes || journalPressed
-    else if (heldBytes <= capacityBytes * RELIEVE_AT && !journalPressed) this.#pressed = false
-    if (this.#relief.length > 0 && !this.#relieving) this.#relieve()
+    if (!this.#paused) this.#paused = heldBytes > this.#pauseBytes || journalPressed
+    else if (heldBytes <= capacityBytes * RESUME_AT && !journalPressed) this.#paused = false
+    if (this.#waiters.length > 0 && !this.#resuming) this.#resumeWaiters()
   }
 
-  #relieve(): void {
-    this.#relieving = true
-    const waiting = this.#relief
-    this.#relief = []
+  #resumeWaiters(): void {
+    this.#resuming = true
+    const waiting = this.#waiters
+    this.#waiters = []
     let next = 0
     try {
       while (next < waiting.length && !this.pressed) waiting[next++]?.()
     } finally {
-      // Those that were let go and already wait again stand behind those that still wait.
-      this.#relief = [...waiting.slice(next), ...this.#relief]
-      this.#relieving = false
+      // Producers that resumed and paused again go to the back of the queue.
+      this.#waiters = [...waiting.slice(next), ...this.#waiters]
+      this.#resuming = false
     }
   }
 
-  /** Flushes open chunks so that they can be let go. */
-  #makeRoom(): void {
-    if (this.#makingRoom || this.#host.stopped()) return
-    this.#makingRoom = true
+  /** Flushes open chunks in the background so that they can be released. */
+  #reclaim(): void {
+    if (this.#reclaiming || this.#host.stopped()) return
+    this.#reclaiming = true
     const work = this.#release().finally(() => {
-      this.#makingRoom = false
-      if (!this.#pressed || this.#host.stopped()) return
+      this.#reclaiming = false
+      if (!this.#paused || this.#host.stopped()) return
       if (this.#hasRoom) this.update()
-      // Readers still hold what could go, or the journal is behind: look again a little later.
-      else this.#host.clock.after(PRESS_AGAIN_MS, () => this.update())
+      // Readers still pin memory, or checkpoints are lagging. Retry shortly.
+      else this.#host.clock.after(RECLAIM_RETRY_MS, () => this.update())
     })
     this.#host.background('make room', work)
   }
 
   get #hasRoom(): boolean {
-    return this.#arena.heldBytes < this.#arena.capacityBytes * ROOM_AT
+    return this.#arena.heldBytes < this.#arena.capacityBytes * RECLAIM_TO
   }
 
-  /** Those whose memory holds nothing else go first. */
+  /** Flushes and releases segments, starting with those that hold a single chunk. */
   async #release(): Promise<void> {
     const all = [...this.#host.logs()].map((log) => log.active.bytes)
     const segments = all.filter((bytes) => bytes.chunks.length > 0)
     segments.sort((a, b) => Number(a.chunks.length > 1) - Number(b.chunks.length > 1))
-    await eachAtOnce(segments, FLUSHES_AT_ONCE, async (bytes) => {
+    await eachAtOnce(segments, FLUSH_CONCURRENCY, async (bytes) => {
       if (this.#hasRoom || this.#host.stopped()) return
       try {
         await bytes.flush()
         bytes.shrink()
       } catch (error) {
-        // Its topic was deleted meanwhile, and its memory came back with it.
+        // A closed segment belongs to a deleted topic, whose memory is already released.
         if (!isClosed(error)) throw error
       }
     })

@@ -1,20 +1,21 @@
-// Whether the disk has room: below a reserve, and after any write that failed for want of room, the
-// broker refuses produce and goes on serving reads. It looks again every second, and lets the
-// writes that failed be tried again once there is room, so that it recovers by itself. Writes that
-// failed for want of something else that comes back, such as file descriptors, are tried again at
-// the next look as well; nobody is refused for them.
+// Polls free disk space once a second. The disk counts as full below the reserve and after any
+// write that ran out of space. The broker then rejects produce requests but keeps serving reads.
+// Failed writes are retried automatically once space is available.
+//
+// Writes that hit another transient error, such as a shortage of file descriptors, are retried at
+// the next poll. They do not cause requests to be rejected.
 import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 
-const LOOK_EVERY_MS = 1000
+const POLL_INTERVAL_MS = 1000
 
-/** Something whose writes failed for want of room. */
+/** A writer whose writes failed with a transient error. */
 export interface RoomWaiter {
   retryWrites(): void
 }
 
-/** Whether a write that failed like this may succeed later, with nothing lost until then. */
+/** Whether a write that failed with `error` can be retried without data loss. */
 export const isPassing = (error: unknown): error is OperatingError =>
   error instanceof OperatingError && (error.kind === 'full' || error.kind === 'retry')
 
@@ -24,13 +25,13 @@ export class FreeSpace {
   readonly #clock: Clock
   readonly #reserveBytes: number
   readonly #onFailure: (error: unknown) => void
-  /** Whose writes are to be tried again, and whether only once there is room. */
+  /** Maps each waiting writer to whether its retry requires free space. */
   readonly #waiting = new Map<RoomWaiter, boolean>()
   #full = false
   #stopped = false
   #cancel: Cancel = () => undefined
 
-  /** `onFailure` is called when the disk cannot tell how much is free. */
+  /** `onFailure` is called if querying the free space fails permanently. */
   constructor(disk: Disk, clock: Clock, reserveBytes: number, onFailure: (error: unknown) => void) {
     this.#disk = disk
     this.#clock = clock
@@ -38,43 +39,43 @@ export class FreeSpace {
     this.#onFailure = onFailure
   }
 
-  /** There is no room: refuse what would take more. */
+  /** Whether the disk is full, so that appends must be rejected. */
   get full(): boolean {
     return this.#full
   }
 
-  /** Begins to look. */
+  /** Starts polling. */
   start(): void {
     this.#disk.freeBytes().then(
       (free) => {
         if (this.#stopped) return
         this.#full = free < this.#reserveBytes
         this.#retry()
-        this.#cancel = this.#clock.after(LOOK_EVERY_MS, () => this.start())
+        this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())
       },
       (error: unknown) => {
         if (this.#stopped) return
-        if (isPassing(error)) this.#cancel = this.#clock.after(LOOK_EVERY_MS, () => this.start())
+        if (isPassing(error)) this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())
         else this.#onFailure(error)
       },
     )
   }
 
-  /** A write failed with a passing `error`; `waiter` is told when it may be tried again. */
+  /** Registers `waiter` for a retry after its write failed with the transient `error`. */
   ranOut(waiter: RoomWaiter, error: OperatingError): void {
-    const needsRoom = error.kind === 'full'
-    if (needsRoom) this.#full = true
-    this.#waiting.set(waiter, needsRoom || this.#waiting.get(waiter) === true)
+    const needsSpace = error.kind === 'full'
+    if (needsSpace) this.#full = true
+    this.#waiting.set(waiter, needsSpace || this.#waiting.get(waiter) === true)
   }
 
-  /** Looks no more. */
+  /** Stops polling. */
   stop(): void {
     this.#stopped = true
     this.#cancel()
   }
 
   #retry(): void {
-    const ready = [...this.#waiting].filter(([, needsRoom]) => !needsRoom || !this.#full)
+    const ready = [...this.#waiting].filter(([, needsSpace]) => !needsSpace || !this.#full)
     for (const [waiter] of ready) this.#waiting.delete(waiter)
     for (const [waiter] of ready) waiter.retryWrites()
   }

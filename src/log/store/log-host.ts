@@ -1,6 +1,6 @@
-// What the logs of partitions share: the disk, the write cache, the journal, and the few things the
-// store does for them. An interface, so that a partition's log knows no more of the store than
-// this.
+// The interfaces between a partition log and the log store, and the settings of a log. The store
+// provides the shared disk, write cache and journal through `LogHost`, so that a partition log does
+// not depend on the store's implementation.
 import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -11,28 +11,28 @@ import type { SegmentHost } from '../cache/segment-bytes.ts'
 import type { Frame } from '../journal/journal-format.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 
-/** When an append counts as held by this replica. */
+/** The durability level at which this replica acknowledges an append. */
 export type AckAfter = 'fsync' | 'write' | 'memory'
 
-/** How a topic is compacted, by Kafka's settings of these names. Times in milliseconds. */
+/** Compaction settings of a topic, with Kafka's semantics. Times are in milliseconds. */
 export interface CompactionSettings {
-  /** `delete.retention.ms`: how long a tombstone stays once it was cleaned. */
+  /** `delete.retention.ms`: how long a tombstone is kept after its first compaction. */
   readonly deleteRetentionMs: number
-  /** `min.compaction.lag.ms`: records younger than this stay as they are. */
+  /** `min.compaction.lag.ms`: younger records are not compacted. */
   readonly lagMinMs: number
-  /** `max.compaction.lag.ms`: records older than this are compacted whatever the ratio. */
+  /** `max.compaction.lag.ms`: older records are compacted regardless of the dirty ratio. */
   readonly lagMaxMs: number
-  /** `min.cleanable.dirty.ratio`: share of the log above which it is worth a round, 0 to 1. */
+  /** `min.cleanable.dirty.ratio`: compaction runs above this dirty fraction, from 0 to 1. */
   readonly dirtyRatioMin: number
 }
 
-/** How a topic is archived. Times in milliseconds, sizes in bytes; -1 is unlimited. */
+/** Archive settings of a topic. Times are in milliseconds, sizes in bytes. -1 is unlimited. */
 export interface ArchiveSettings {
-  /** `local.retention.ms`: what is archived and older is not kept here. */
+  /** `local.retention.ms`: archived segments older than this are deleted from local disk. */
   readonly localRetentionMs: number
-  /** `local.retention.bytes`: of what is archived no more is kept here. */
+  /** `local.retention.bytes`: archived segments beyond this size are deleted from local disk. */
   readonly localRetentionBytes: number
-  /** `tier.upload.max.lag.ms`: how far the archive may lag behind a partition that is quiet. */
+  /** `tier.upload.max.lag.ms`: maximum archive lag of a low-traffic partition. */
   readonly lagMaxMs: number
 }
 
@@ -49,86 +49,86 @@ export interface LogSettings {
   readonly compaction: CompactionSettings | null
   /** Null unless sealed segments go to the object store. */
   readonly archive: ArchiveSettings | null
-  /**
-   * `tier.stores`: names of the stores that are to have the archive; empty leaves it where it is.
-   */
+  /** `tier.stores`: the object stores that hold the archive. Empty keeps the current ones. */
   readonly stores: readonly string[]
-  /** `tier.ack.stores`: how many of them must have a segment before it may go from this disk. */
+  /** `tier.ack.stores`: how many stores must hold a segment before it is deleted locally. */
   readonly ackStores: number
-  /** For `memory`: write to the segment after this long, or this many bytes. */
+  /** With `ackAfter: 'memory'`, the log flushes after `flushMs` or `flushBytes`. */
   readonly flushMs: number
   readonly flushBytes: number
   readonly producerExpirationMs: number
 }
 
-/** Which partition a log belongs to. */
+/** Identifies a partition. */
 export interface PartitionIdentity {
   /** UUID text. */
   readonly topicId: string
   readonly index: number
 }
 
-/** Directory of a partition, relative to the data directory. Names never appear in paths. */
+/** Directory of a partition, relative to the data directory. Paths never contain topic names. */
 export const partitionDirectory = (identity: PartitionIdentity): string =>
   `topics/${identity.topicId}/${identity.index}`
 
-/** An offset as file name: 20 digits. */
+/** Formats an offset as a 20-digit file name. */
 export const offsetName = (base: number): string => String(base).padStart(20, '0')
 
-/** A log with something to stage at the end of the turn. */
+/** A log as seen by the group commit at the end of a turn. */
 export interface DirtyLog {
-  /** Whether it is in the store's list; kept by the store. */
+  /** Whether the log is in the store's dirty list. The store maintains this flag. */
   dirty: boolean
   readonly settings: LogSettings
-  /** Exclusive end of what was staged, or needs no journal. */
+  /** Exclusive end offset of the appends that are staged or bypass the journal. */
   readonly stagedEnd: Offset
-  /** Tells the journal what was appended since the last call. */
+  /** Stages the appends since the previous call. */
   stage(journal: Journal): void
-  /** This replica now holds everything below `end` at the level its topic asks for. */
+  /** Reports that offsets below `end` have reached the topic's `ackAfter` level on this replica. */
   held(end: Offset): void
-  /** Only the leader's journal has it, without waiting for a sync: what acks=1 waits for. */
+  /**
+   * Reports that offsets below `end` are journaled, but maybe not synced. This satisfies acks=1.
+   */
   written(end: Offset): void
-  /** What was staged waits for room in the journal, maybe for long. */
+  /** Reports that the staged appends are waiting for disk space, possibly for a long time. */
   delayed(): void
-  /** Puts what only memory holds into the segment file; for `memory` topics. */
+  /** Writes cached bytes to the segment file. Used for `memory` topics. */
   flush(): Promise<void>
   readonly unflushedBytes: number
 }
 
-/** What segments lacked when the broker stopped last: its stop file. */
+/** The stop file as seen by partition recovery. */
 export interface LeftFrames {
-  /** Hands `take` the frames of a partition in order, if there are any. */
+  /** Calls `onFrame` for each frame of the partition, in order. */
   replay(
     identity: PartitionIdentity,
-    take: (frame: Frame, payload: Uint8Array) => Promise<void>,
+    onFrame: (frame: Frame, payload: Uint8Array) => Promise<void>,
   ): Promise<void>
   /**
-   * How many bytes of the segment at `segmentBase` were durable in its file when its last run
-   * stopped; what follows comes from the frames. Null when the file alone tells.
+   * Returns the durable length, at the last shutdown, of the segment at `segmentBase`. Later bytes
+   * come from the frames. Returns null if the length must be derived from the segment file.
    */
   syncedTo(identity: PartitionIdentity, segmentBase: number): number | null
-  /** The stop file keeps durably what the segments lack: an opening need not sync them. */
+  /** Whether the stop file holds all unsynced data of the partition, so opening needs no sync. */
   keeps(identity: PartitionIdentity): boolean
-  /** The partition's log is open and stands for its frames from now on. */
+  /** Marks the partition as open. Its log is responsible for the frames' data from now on. */
   taken(identity: PartitionIdentity): void
 }
 
-/** What a partition's log may ask of the store. */
+/** The services that the store provides to a partition log. */
 export interface LogHost extends SegmentHost {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly journal: Journal
   readonly cursor: BatchCursor
-  /** What segments lacked when the broker stopped last. */
+  /** The segment data that was unsynced at the last clean shutdown. */
   readonly stopFile: LeftFrames
   /** Indexes of sealed segments in memory. */
   readonly indexes: IndexCache
-  /** Forgets what was read of a segment that is going away. */
+  /** Drops a closed segment from the read cache. */
   forgetReads(readKey: string): void
-  /** The partition has something to stage at the end of this turn. */
+  /** Includes the log in the group commit at the end of this turn. */
   markDirty(log: DirtyLog): void
-  /** Watches over work that nobody waits for. */
+  /** Supervises a background task. */
   background(name: string, work: Promise<void>): void
-  /** Makes durable where a log starts that no segment boundary shows. */
+  /** Durably records a partition's start offsets. */
   saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void>
 }

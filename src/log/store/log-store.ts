@@ -1,12 +1,13 @@
-// All logs of one broker, and what they share: the write cache, the journal and the commit that
-// ends every turn. A turn's appends of all partitions go to the journal in one write; a sync, if
-// any topic asks for it, runs beside the following turns. Behind the acknowledgement a checkpoint
-// makes segments durable so that journal files can be recycled. When memory or the journal runs
-// short the store is "pressed" and whoever reads from producers stops until it is relieved.
+// Owns all partition logs of a broker, their shared write cache and journal, and the group commit.
 //
-// A turn that the journal has no room for stays open, its appends unacknowledged, until there is.
+// At the end of each turn, the appends of all partitions go to the journal in one write. If a topic
+// requires a sync, the sync runs concurrently with later turns. After the acknowledgement,
+// checkpoints make segments durable so that journal files can be recycled. When the cache or the
+// journal fills up, the store applies backpressure to producers.
 //
-//   running ──▶ failed (latched: nothing is acknowledged any more)   running ──▶ closed
+// If the disk is full, the turn stays open and its appends unacknowledged until space is available.
+//
+//   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
@@ -43,10 +44,10 @@ import { IndexCache } from '../segment/sealed-segment.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 import { chunkClassFor } from '../cache/segment-bytes.ts'
 
-/** Logs closed at the same time. */
-const CLOSES_AT_ONCE = 16
-/** Up to so many logs make their own segments durable when the store closes, unless told. */
-const CLOSED_ALONE_MAX = 256
+/** Maximum number of logs closed concurrently. */
+const CLOSE_CONCURRENCY = 16
+/** Default of `LogStoreOptions.stopFileThreshold`. */
+const STOP_FILE_THRESHOLD = 256
 
 /** The logs of one broker. */
 export class LogStore implements LogHost {
@@ -82,11 +83,11 @@ export class LogStore implements LogHost {
   #failure: Error | null = null
   #closed = false
   readonly #space: FreeSpace
-  readonly #cancelRelief: Cancel | null
-  readonly #journalRoom: RoomWaiter = { retryWrites: () => this.#retryWrites() }
+  readonly #cancelShortageWatch: Cancel | null
+  readonly #journalRetry: RoomWaiter = { retryWrites: () => this.#retryWrites() }
   #onFailure: (error: Error) => void
   readonly #background = new Set<Promise<void>>()
-  readonly #appended: Counter
+  readonly #turns: Counter
   readonly #syncSeconds: Histogram
 
   private constructor(
@@ -99,7 +100,7 @@ export class LogStore implements LogHost {
     this.disk = deps.disk
     this.directories = new Directories(deps.disk)
     this.openFiles = new OpenFiles(options.openFilesMax ?? Infinity)
-    this.#cancelRelief = deps.disk.onShortage?.(() => this.openFiles.relieve()) ?? null
+    this.#cancelShortageWatch = deps.disk.onShortage?.(() => this.openFiles.relieve()) ?? null
     this.clock = deps.clock
     this.crypto = deps.crypto
     this.#telemetry = deps.telemetry
@@ -118,10 +119,10 @@ export class LogStore implements LogHost {
     )
     this.#checkpointer = new Checkpointer({
       clock: deps.clock,
-      onFailure: (error) => this.#writeTrouble(error),
+      onFailure: (error) => this.#onWriteError(error),
     })
     this.#space = new FreeSpace(deps.disk, deps.clock, options.diskReserveBytes, (error) =>
-      this.#fail('Cannot tell how much disk is free', error),
+      this.#fail('Cannot query free disk space', error),
     )
     this.#pressure = new Pressure(this.arena, {
       clock: deps.clock,
@@ -133,21 +134,20 @@ export class LogStore implements LogHost {
       background: (name, work) => this.background(name, work),
     })
     this.#lazyFlush = new LazyFlush(deps.clock, (name, work) => this.background(name, work))
-    this.#appended = deps.telemetry.counter(
+    this.#turns = deps.telemetry.counter(
       'stratalog_log_turns_total',
-      'Turns in which something was appended.',
+      'Group commits (event-loop turns with appends).',
     )
     this.#syncSeconds = deps.telemetry.histogram(
       'stratalog_journal_sync_seconds',
-      'Time of one journal sync.',
+      'Duration of journal syncs.',
       LATENCY_BUCKETS_S,
     )
   }
 
   /**
-   * Opens a store: replays what the journal still has, makes it durable in the segments, and begins
-   * a new journal in the old one's files. `onFailure` is called once when the store latches; the
-   * process should then stop.
+   * Opens a store. Replays the journal, syncs the recovered segments and starts a new journal in
+   * the old files. `onFailure` is called once if the store fails. The process should then exit.
    */
   static async open(
     deps: LogStoreDeps,
@@ -167,7 +167,7 @@ export class LogStore implements LogHost {
       {
         onDurable: (position) => store.#onDurable(position),
         onFailure: (error) => store.#fail('Journal write failed', error),
-        onTrouble: (error) => store.#writeTrouble(error),
+        onTrouble: (error) => store.#onWriteError(error),
         onRotate: () => store.#onRotate(),
       },
       start,
@@ -189,47 +189,47 @@ export class LogStore implements LogHost {
     this.diskReader.forget(readKey)
   }
 
-  /** Counts a read that failed, -1 for the opening of a log; the log is told of each cause once. */
+  /** Counts a failed read and logs each cause once. `offset` is -1 if opening the log failed. */
   reportReadError(error: unknown, { topicId, index }: PartitionIdentity, offset: number): void {
     this.#readErrors.value++
     const at = { topicId, partition: index, ...(offset >= 0 && { offset }) }
     this.#readFailures.of(`${topicId}/${index}/${offset}`, error, at)
   }
 
-  /** A read went well. */
+  /** Records a successful read, which clears an earlier failure at that offset. */
   reportRead({ topicId, index }: PartitionIdentity, offset: number): void {
     if (this.#readFailures.isAny) this.#readFailures.over(`${topicId}/${index}/${offset}`)
   }
 
-  /** Why nothing is acknowledged any more, or null. */
+  /** The error that failed the store, or null. A failed store acknowledges nothing. */
   get failure(): Error | null {
     return this.#failure
   }
 
-  /** The disk is below its reserve, or has no room: refuse produce, go on serving reads. */
+  /** Whether the disk is full or below its reserve. Callers reject appends but serve reads. */
   get full(): boolean {
     return this.#space.full || this.stalled
   }
 
-  /** What was appended last waits for room in the journal: nothing more can be acknowledged. */
+  /** Whether the journal is waiting for disk space, which blocks all acknowledgements. */
   get stalled(): boolean {
     return this.#journal?.stalled ?? false
   }
 
   /**
-   * Memory or journal is short: producers must wait for `onRelief`. Asked before each request is
-   * appended, since one may be as large as what is left.
+   * Whether producers must wait for `onRelief` because the cache or the journal is full. Check
+   * before appending each request, since a single request can use up the remaining space.
    */
   get pressed(): boolean {
     return this.#pressure.pressed
   }
 
-  /** Calls `run` once the store is no longer pressed; at once if it is not. */
+  /** Calls `run` when backpressure ends, or immediately if there is none. */
   onRelief(run: () => void): void {
     this.#pressure.onRelief(run)
   }
 
-  /** How many logs are open. */
+  /** Number of open logs. */
   get openLogs(): number {
     return this.#logs.size
   }
@@ -244,7 +244,7 @@ export class LogStore implements LogHost {
     return this.#logs.get(partitionDirectory(identity))
   }
 
-  /** Opens the log of a partition, making it if it does not exist. Concurrent calls share one. */
+  /** Opens or creates the log of a partition. Concurrent calls return the same log. */
   async open(identity: PartitionIdentity, settings: LogSettings): Promise<PartitionLog> {
     const key = partitionDirectory(identity)
     await this.#removing.get(key)
@@ -277,7 +277,7 @@ export class LogStore implements LogHost {
     const work = (async (): Promise<void> => {
       if (log !== undefined) {
         this.#lazyFlush.forget(log)
-        // What the turn has staged of it lies in memory that goes with it.
+        // Commit first, because staged frames borrow memory that is about to be released.
         if (this.#scheduled) this.#commit()
         const abandoned = log.abandon()
         this.#checkpointer.forget(this.journal, log)
@@ -312,8 +312,8 @@ export class LogStore implements LogHost {
   }
 
   chunkClass(segment: SegmentBytes, bytes: number): number {
-    // What open chunks of all partitions leave unused must not be most of the memory; a chunk that
-    // the append fills leaves nothing.
+    // Cap the size so that unused space in open chunks cannot dominate the cache. A chunk that this
+    // append fills wastes nothing, so it is exempt.
     const share = this.arena.capacityBytes / (2 * Math.max(1, this.arena.openChunks))
     const sizeMax = Math.max(share, bytes)
     let sizeClass = chunkClassFor(segment.appended + bytes)
@@ -322,12 +322,12 @@ export class LogStore implements LogHost {
   }
 
   background(name: string, work: Promise<void>): void {
-    const watched = work.catch((error: unknown) => {
-      this.#writeTrouble(error)
+    const supervised = work.catch((error: unknown) => {
+      this.#onWriteError(error)
       this.#telemetry.log('error', 'background work failed', { name, error: String(error) })
     })
-    this.#background.add(watched)
-    void watched.finally(() => this.#background.delete(watched))
+    this.#background.add(supervised)
+    void supervised.finally(() => this.#background.delete(supervised))
   }
 
   async saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void> {
@@ -349,7 +349,7 @@ export class LogStore implements LogHost {
     if (this.#pressure.pressed) this.#pressure.update()
   }
 
-  /** Ends the turn: one journal write for all appends, then the acknowledgements it allows. */
+  /** Ends the turn. Writes all appends to the journal at once, then acknowledges them or syncs. */
   #commit(): void {
     this.#scheduled = false
     const dirty = this.#dirty
@@ -358,7 +358,7 @@ export class LogStore implements LogHost {
       return
     }
     const journal = this.journal
-    this.#appended.value++
+    this.#turns.value++
     let position: number
     try {
       for (const log of dirty) log.stage(journal)
@@ -369,7 +369,7 @@ export class LogStore implements LogHost {
       return
     }
     if (journal.stalled) {
-      // They stay dirty: the turn ends when there is room.
+      // The logs stay dirty. The commit is retried when disk space is available.
       for (const log of dirty) log.delayed()
       return
     }
@@ -428,17 +428,17 @@ export class LogStore implements LogHost {
     this.#pressure.update()
   }
 
-  /** There may be room again: ends the turn that waits for it, if one does. */
+  /** Retries the stalled commit, if any. */
   #retryWrites(): void {
-    const waited = this.stalled
+    const wasStalled = this.stalled
     this.#journal?.unstall()
-    if (waited && !this.#scheduled) this.#commit()
+    if (wasStalled && !this.#scheduled) this.#commit()
   }
 
-  /** Trouble that may pass latches nothing: a full disk, too many open files. */
-  #writeTrouble(error: unknown): void {
+  /** Schedules a retry for transient errors (full disk, EMFILE). Other errors fail the store. */
+  #onWriteError(error: unknown): void {
     if (isPassing(error)) {
-      this.#space.ranOut(this.#journalRoom, error)
+      this.#space.ranOut(this.#journalRetry, error)
       this.#pressure.update()
       return
     }
@@ -446,37 +446,37 @@ export class LogStore implements LogHost {
     this.#fail('Cannot write log data', error)
   }
 
-  #fail(what: string, error: unknown): void {
+  #fail(action: string, error: unknown): void {
     if (this.#failure !== null || this.#closed) return
-    this.#failure = new OperatingError('broken', `${what}: ${String(error)}`, error)
+    this.#failure = new OperatingError('broken', `${action}: ${String(error)}`, error)
     this.#telemetry.log('error', 'log store failed', { error: String(error) })
     this.#pressure.update()
     this.#onFailure(this.#failure)
   }
 
   /**
-   * Closes all logs. When there are many, most do not make their segments durable one by one: the
-   * stop file gets what those lack. It is replaced last, because until then the journal needs the
-   * one before it.
+   * Closes all logs. With many logs, most write their unsynced data to the stop file instead of
+   * syncing their own segments. The stop file is replaced last, because until then journal replay
+   * depends on the previous one.
    */
   async #closeLogs(): Promise<void> {
     const logs = [...this.#logs.values()]
-    const isMany = logs.length > (this.#options.closedAloneMax ?? CLOSED_ALONE_MAX)
-    const left = logs.filter((log) => isMany && log.mayLeave)
-    const alone = logs.filter((log) => !isMany || !log.mayLeave)
-    await eachAtOnce(alone, CLOSES_AT_ONCE, async (log) => {
+    const useStopFile = logs.length > (this.#options.closedAloneMax ?? STOP_FILE_THRESHOLD)
+    const deferred = logs.filter((log) => useStopFile && log.mayLeave)
+    const toSync = logs.filter((log) => !useStopFile || !log.mayLeave)
+    await eachAtOnce(toSync, CLOSE_CONCURRENCY, async (log) => {
       await log.close().catch((error: unknown) => {
-        // Its topic was deleted meanwhile: there is nothing to keep.
+        // Ignore the error if the topic was deleted concurrently.
         if (!log.closed) throw error
       })
     })
     const frames = async function* (): AsyncGenerator<readonly LeftFrame[]> {
-      for (const log of left) if (!log.closed) yield await log.leave()
+      for (const log of deferred) if (!log.closed) yield await log.leave()
     }
     await this.stopFile.replace(frames(), this.#isKnown)
   }
 
-  /** Makes everything durable and closes; the journal is then not needed by the next start. */
+  /** Makes all data durable and closes the store. The next startup needs no journal replay. */
   async close(): Promise<void> {
     if (this.#closed) return
     if (this.#scheduled) this.#commit()
@@ -484,10 +484,10 @@ export class LogStore implements LogHost {
     this.#closed = true
     this.#space.stop()
     this.#lazyFlush.stop()
-    this.#cancelRelief?.()
+    this.#cancelShortageWatch?.()
     await Promise.allSettled([...this.#opening.values(), ...this.#removing.values()])
     let failure = this.#failure
-    if (this.stalled) failure ??= new OperatingError('full', 'The journal has no room on its disk')
+    if (this.stalled) failure ??= new OperatingError('full', 'The disk of the journal is full')
     if (failure === null) {
       await this.#checkpointer.stop()
       await Promise.all(this.#background)
@@ -497,9 +497,9 @@ export class LogStore implements LogHost {
         failure = asError(error)
       })
     }
-    await eachAtOnce(this.#logs.values(), CLOSES_AT_ONCE, (log) => log.abandon())
+    await eachAtOnce(this.#logs.values(), CLOSE_CONCURRENCY, (log) => log.abandon())
     await Promise.allSettled(this.#removing.values())
-    // Whoever waited for what a failed store can no longer do has been told by now.
+    // Abandoning the logs rejected their waiters, so these cannot hang on a failed store.
     await this.#checkpointer.stop()
     await Promise.all(this.#background)
     await this.journal.close()

@@ -6,24 +6,24 @@ import type { Disk } from '../../ports/disk.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { JournalOptions } from '../journal/journal.ts'
 
-/** Sizes and reserves of a store. */
+/** Sizes and limits of a log store. */
 export interface LogStoreOptions {
   /** Memory of the write cache, in bytes. */
   readonly cacheBytes: number
-  /** Memory for reads that the write cache does not have, in bytes. */
+  /** Memory for reads that miss the write cache, in bytes. */
   readonly readCacheBytes: number
   /** Memory for indexes of sealed segments, in bytes. */
   readonly indexCacheBytes: number
-  /** Segment files that are open at the same time; as many as there are, if absent. */
+  /** Maximum number of open segment files. The default is unlimited. */
   readonly openFilesMax?: number
-  /** Up to so many logs make their own segments durable when the store closes; 256, if absent. */
+  /** With more open logs than this, shutdown uses the stop file. The default is 256. */
   readonly closedAloneMax?: number
   readonly journal: JournalOptions
-  /** Below this much free disk, producers are refused. */
+  /** Appends are rejected when free disk space falls below this. */
   readonly diskReserveBytes: number
 }
 
-/** The ports a store acts through. */
+/** The ports that a log store depends on. */
 export interface LogStoreDeps {
   readonly disk: Disk
   readonly clock: Clock

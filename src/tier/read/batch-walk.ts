@@ -1,5 +1,5 @@
-// Steps from batch to batch through consecutive blocks, as if they were one run of bytes. Only the
-// headers are looked at; a header that straddles two blocks is put together.
+// Iterates over the batches in consecutive blocks of an archived segment. Reads only the batch
+// headers. A header that spans two blocks is copied to a scratch buffer.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -11,14 +11,14 @@ import {
 } from '../../log/segment/batch-view.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 
-/** Blocks of a segment, one after the other, and a batch among them. */
+/** A cursor over the batches in consecutive blocks. */
 export class BatchWalk {
   readonly #blocks: readonly Uint8Array[]
-  /** Position in the segment's data of the first byte of the first block, and behind the last. */
+  /** The blocks cover bytes [#from, #to) of the segment's data. */
   readonly #from: number
   readonly #to: number
   readonly #header = new Uint8Array(BATCH_HEADER_BYTES)
-  /** The batch it stands at. */
+  /** Position of the current batch in the segment's data. */
   position = 0
   length = 0
   baseOffset: Offset = offset(0)
@@ -31,7 +31,7 @@ export class BatchWalk {
     this.#to = this.#from + blocks.reduce((sum, { length }) => sum + length, 0)
   }
 
-  /** Stands at the batch that begins at `position`; false when not all of it is in the blocks. */
+  /** Moves to the batch at `position`. Returns false if it extends past the blocks. */
   seek(position: number): boolean {
     if (position + BATCH_HEADER_BYTES > this.#to) return false
     const at = position - this.#from
@@ -39,16 +39,19 @@ export class BatchWalk {
     let inBlock = at % BLOCK_BYTES
     let bytes = block
     if (inBlock + BATCH_HEADER_BYTES > block.length) {
-      const here = block.subarray(inBlock)
+      const firstPart = block.subarray(inBlock)
       const next = must(this.#blocks[Math.floor(at / BLOCK_BYTES) + 1], 'A next block')
-      this.#header.set(here)
-      this.#header.set(next.subarray(0, BATCH_HEADER_BYTES - here.length), here.length)
+      this.#header.set(firstPart)
+      this.#header.set(next.subarray(0, BATCH_HEADER_BYTES - firstPart.length), firstPart.length)
       bytes = this.#header
       inBlock = 0
     }
     const length = batchBytesOf(bytes, inBlock)
     if (length < BATCH_HEADER_BYTES) {
-      throw new OperatingError('corrupt', `An archived batch at byte ${position} has no length`)
+      throw new OperatingError(
+        'corrupt',
+        `An archived batch at byte ${position} has an invalid length`,
+      )
     }
     if (position + length > this.#to) return false
     this.position = position
@@ -58,7 +61,7 @@ export class BatchWalk {
     return true
   }
 
-  /** Stands at the next batch; false when not all of it is in the blocks. */
+  /** Moves to the next batch. Returns false if it extends past the blocks. */
   next(): boolean {
     return this.seek(this.position + this.length)
   }

@@ -1,6 +1,6 @@
-// What is left of an archived segment that is damaged: which of its batches can still be read, and
-// which offsets can not. Blocks are judged by the manifest's hashes. A batch is lost with any block
-// that it touches; reading goes on with the first batch that the block table knows behind.
+// Determines which batches of a damaged archived segment are readable and which offsets are lost.
+// Blocks are verified against the hashes in the manifest. A batch is lost if it overlaps a damaged
+// block. Reading resumes at the next batch boundary in the block table.
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -30,12 +30,12 @@ export interface OffsetRange {
   readonly to: Offset
 }
 
-/** Batches that can be read: where they lie in the data, and their offsets. */
+/** The offsets and byte range of a run of readable batches. */
 export interface KeptRange extends OffsetRange {
   readonly bytes: ByteRange
 }
 
-/** What a trailer tells besides the index. */
+/** A decoded trailer, without the index. */
 export interface TrailerParts {
   readonly footer: SegmentFooter
   readonly aborted: AbortedList
@@ -43,74 +43,74 @@ export interface TrailerParts {
   readonly producers: Producers
 }
 
-/** What is left of a segment, in the order of its offsets. */
+/** The readable and lost ranges of a segment, in offset order. */
 export interface Survey {
   readonly kept: readonly KeptRange[]
   readonly lost: readonly OffsetRange[]
-  /** Null when it is damaged. */
+  /** Null if the trailer is damaged. */
   readonly trailer: TrailerParts | null
 }
 
 const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
-/** Looks at every byte of the segment of `place`. Throws what the store does. */
-export async function surveySegment(crypto: Crypto, place: SegmentPlace): Promise<Survey> {
-  const { entry } = place
-  const trailer = await readTrailer(crypto, place)
+/** Reads and verifies the whole segment at `location`. Propagates object store errors. */
+export async function surveySegment(crypto: Crypto, location: SegmentPlace): Promise<Survey> {
+  const { entry } = location
+  const trailer = await readTrailer(crypto, location)
   const all = { from: entry.objectBase, to: entry.end }
-  // Without the list of aborted transactions nobody can tell which records are committed.
+  // Without the list of aborted transactions, committed records cannot be identified.
   const needsTrailer = entry.hasAborted || entry.stable < entry.end
-  const isThere = (await place.store.head(placeKey(place))) !== null
-  if (!isThere || (trailer === null && needsTrailer)) return { kept: [], lost: [all], trailer }
-  return { ...(await surveyData(crypto, place)), trailer }
+  const exists = (await location.store.head(placeKey(location))) !== null
+  if (!exists || (trailer === null && needsTrailer)) return { kept: [], lost: [all], trailer }
+  return { ...(await surveyData(crypto, location)), trailer }
 }
 
 async function surveyData(
   crypto: Crypto,
-  place: SegmentPlace,
+  location: SegmentPlace,
 ): Promise<Pick<Survey, 'kept' | 'lost'>> {
-  const { objectBase, end, dataLength, blocks } = place.entry
-  const file = new ObjectFile(place.store, placeKey(place))
+  const { objectBase, end, dataLength, blocks } = location.entry
+  const file = new ObjectFile(location.store, placeKey(location))
   const kept: KeptRange[] = []
   const lost: OffsetRange[] = []
-  /** Where the run of whole batches began that is followed, and behind its last one. */
-  let began = 0
+  /** The current run of readable batches starts at byte `runStart` and covers [from, next). */
+  let runStart = 0
   let from = objectBase
   let next = objectBase
-  const follow = (): BatchStream =>
+  const newStream = (): BatchStream =>
     new BatchStream(crypto, (headerView) => {
       next = offset(baseOffsetOf(headerView, 0) + lastOffsetDeltaOf(headerView, 0) + 1)
     })
-  let batches = follow()
+  let batches = newStream()
   const endRun = (): void => {
-    const to = began + batches.position
-    if (to > began) kept.push({ from, to: next, bytes: { from: began, to } })
+    const to = runStart + batches.position
+    if (to > runStart) kept.push({ from, to: next, bytes: { from: runStart, to } })
   }
   for (let at = 0; at < dataLength;) {
     const i = Math.floor(at / BLOCK_BYTES)
     const block = new Uint8Array(Math.min(BLOCK_BYTES, dataLength - i * BLOCK_BYTES))
     const filled = await file.read(i * BLOCK_BYTES, block)
-    if (filled === block.length && (await isSoundBlock(crypto, place.entry, i, block))) {
+    if (filled === block.length && (await isSoundBlock(crypto, location.entry, i, block))) {
       batches.push(block.subarray(at - i * BLOCK_BYTES))
       at = i * BLOCK_BYTES + block.length
       continue
     }
     endRun()
-    const isRunOn = lost.length > 0 && next === lost.at(-1)?.to
-    const lostFrom = isRunOn ? (lost.pop()?.from ?? next) : next
+    const extendsLastGap = lost.length > 0 && next === lost.at(-1)?.to
+    const lostFrom = extendsLastGap ? (lost.pop()?.from ?? next) : next
     at = blocks.startBehind(i, dataLength)
     next =
       at === dataLength ? end : offset(objectBase + blocks.deltaAt(Math.floor(at / BLOCK_BYTES)))
     lost.push({ from: lostFrom, to: next })
-    began = at
+    runStart = at
     from = next
-    batches = follow()
+    batches = newStream()
   }
   endRun()
   return { kept, lost }
 }
 
-/** What the trailer of a segment's object says; null when it is damaged or missing. */
+/** Reads the trailer of a segment object. Returns null if it is damaged or missing. */
 export async function readTrailer(
   crypto: Crypto,
   { store, identity, entry }: SegmentPlace,
@@ -120,17 +120,17 @@ export async function readTrailer(
   if (trailer?.length !== range.to - range.from) return null
   try {
     const footer = decodeFooter(crypto, trailer, entry.objectBytes)
-    const isWhole =
+    const isIntact =
       footer.baseOffset === entry.objectBase &&
       footer.endOffset === entry.end &&
       footer.dataLength === entry.dataLength &&
       footer.trailerCrc === crypto.crc32c(trailer.subarray(0, trailer.length - FOOTER_BYTES))
-    if (!isWhole) return null
+    if (!isIntact) return null
     const section = (kind: SectionKind): Reader => {
-      const place = sectionOf(footer, kind)
-      if (place === null) throw new FormatError('A trailer lacks a section')
-      const at = place.position - entry.dataLength
-      return new Reader(trailer.subarray(at, at + place.length))
+      const location = sectionOf(footer, kind)
+      if (location === null) throw new FormatError('A trailer lacks a section')
+      const at = location.position - entry.dataLength
+      return new Reader(trailer.subarray(at, at + location.length))
     }
     const aborted = new AbortedList()
     aborted.decode(section(SectionKind.aborted))

@@ -1,10 +1,10 @@
-// A sealed segment of the local disk on its way to the bucket. The object is the file byte for byte
-// up to the end of the batches; behind them stands the same trailer, with the SHA-256 tree that a
-// local file does without. Everything is read once: while the store takes the bytes they are
-// checked, batch by batch and against the index that was kept while they were written, and hashed.
-// A segment that is not what was acknowledged fails its own upload.
+// Presents a sealed local segment as an object to upload. The object has the same batches as the
+// file, byte for byte. Its trailer adds the SHA-256 tree that local files omit.
 //
-//   opened ──read from the front to the end──▶ whole ──entry()
+// The file is read only once. During the upload the data is hashed and verified against the batch
+// CRCs and the index built at append time. A corrupt segment therefore fails its own upload.
+//
+//   opened ──read from start to end──▶ complete ──▶ entry()
 import { assert, must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
@@ -37,20 +37,20 @@ import { PartMemory } from './part-memory.ts'
 /** However many producers a partition may remember now. */
 const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
-/** By whom and as what a segment is archived. */
+/** Identifies one upload of a segment. */
 export interface ArchiveName {
   readonly epoch: LeaderEpoch
   /** 16 hex digits. */
   readonly nonce: string
-  /** First offset that shall be read from it: its own, unless others are archived already. */
+  /** First offset to serve. It exceeds the base offset if earlier ones are already archived. */
   readonly base: Offset
 }
 
-/** How a segment is read. */
+/** Options of `SegmentObject.open`. */
 export interface SegmentObjectOptions {
-  /** For its pieces; they are made anew, if absent. */
+  /** Pool of read buffers. By default each read allocates. */
   readonly memory?: PartMemory
-  /** Holds up hashing while producers wait; none does, if absent. */
+  /** Makes hashing yield to producers. By default hashing is not paced. */
   readonly pace?: Pace | undefined
 }
 
@@ -64,12 +64,12 @@ export class SegmentObject implements ObjectSource {
   readonly #footer: SegmentFooter
   readonly #sections: readonly Section[]
   readonly #hashes: Uint8Array[] = []
-  /** Hashes of blocks that were handed out before it was their turn to be checked. */
-  readonly #early = new Map<number, Uint8Array>()
+  /** Hashes of blocks that were read out of order and are not verified yet. */
+  readonly #outOfOrderHashes = new Map<number, Uint8Array>()
   readonly #builder: SegmentBuilder
   readonly #blocks: BlockTableBuilder
   readonly #batches: BatchStream
-  /** Data below is checked and hashed; what follows waits for its turn. */
+  /** Data below this position is verified and hashed. */
   #checkedTo = 0
   #checking: Promise<void> = Promise.resolve()
   #trailer: Uint8Array | null = null
@@ -114,11 +114,11 @@ export class SegmentObject implements ObjectSource {
     try {
       const footer = await readFooter(crypto, file)
       const sections: Section[] = []
-      for (const place of footer.sections) {
-        if (place.kind === SectionKind.hashes) continue
-        const bytes = Uint8Array.from(await readRange(file, place.position, place.length))
-        checkSection(crypto, place, bytes)
-        sections.push({ kind: place.kind, bytes })
+      for (const location of footer.sections) {
+        if (location.kind === SectionKind.hashes) continue
+        const bytes = Uint8Array.from(await readRange(file, location.position, location.length))
+        checkSection(crypto, location, bytes)
+        sections.push({ kind: location.kind, bytes })
       }
       return new SegmentObject(crypto, file, footer, sections, options)
     } catch (error) {
@@ -132,7 +132,7 @@ export class SegmentObject implements ObjectSource {
   }
 
   async read(from: number, to: number): Promise<Uint8Array> {
-    assert(from % BLOCK_BYTES === 0, 'An object is read from the border of a block')
+    assert(from % BLOCK_BYTES === 0, 'An object is read from a block boundary')
     assert(from < to && to <= this.size, 'An object is read within its size')
     const { dataLength } = this.#footer
     if (from >= dataLength) {
@@ -146,16 +146,16 @@ export class SegmentObject implements ObjectSource {
     return bytes
   }
 
-  /** Checks and hashes what nobody has read, so that the object can be told of. */
+  /** Verifies and hashes any unread data, so that `entry` can be called. */
   async complete(): Promise<void> {
     await this.#checkRest()
     this.#finish()
   }
 
-  /** What a manifest says of the object, once it is complete. */
+  /** Returns the object's manifest entry. The object must be complete. */
   entry(name: ArchiveName): SegmentEntry {
     const footer = this.#footer
-    assert(this.#trailer !== null, 'An object is told of once it is complete')
+    assert(this.#trailer !== null, 'Only a complete object has a manifest entry')
     assert(name.base >= footer.baseOffset, 'An entry begins in its object')
     assert(name.base < footer.endOffset, 'An entry has offsets')
     return {
@@ -170,7 +170,7 @@ export class SegmentObject implements ObjectSource {
       minTimestamp: footer.minTimestamp,
       maxTimestamp: footer.maxTimestamp,
       hasAborted: this.#hasAborted(),
-      stable: this.#stable(),
+      stable: this.#lastStableOffset(),
       root: must(this.#root, 'A root over all blocks'),
       blocks: this.#blocks.finish(),
     }
@@ -178,19 +178,16 @@ export class SegmentObject implements ObjectSource {
 
   /** SHA-256 of block `i` of the data, once it was read. */
   hashOf(i: number): Uint8Array {
-    return must(this.#hashes[i] ?? this.#early.get(i), 'A block that was read')
+    return must(this.#hashes[i] ?? this.#outOfOrderHashes.get(i), 'A block that was read')
   }
 
-  /** The bytes behind the data, once all of it was read. */
+  /** The object's trailer. It is available once all data has been read. */
   get trailer(): Uint8Array {
-    return must(this.#trailer, 'A trailer behind all data')
+    return must(this.#trailer, 'The trailer of a complete object')
   }
 
-  /**
-   * Bytes `[at, at + length)` of the file, with room for `size` in all; `at` lies on the border of
-   * a block.
-   */
-  async #readWhole(at: number, length: number, size: number): Promise<Uint8Array> {
+  /** Reads bytes `[at, at + length)` into a buffer of at least `size`. `at` is block-aligned. */
+  async #readExactly(at: number, length: number, size: number): Promise<Uint8Array> {
     const file = this.#file
     const read = file.direct ? alignUp(length, DIRECT_ALIGNMENT) : length
     const buffer = this.#memory.take(Math.max(read, size))
@@ -201,25 +198,24 @@ export class SegmentObject implements ObjectSource {
     return buffer
   }
 
-  /** Takes back memory that a store has sent. */
+  /** Returns a buffer to the pool after the store has sent it. */
   recycle(bytes: Uint8Array): void {
     this.#memory.give(bytes)
   }
 
   /**
-   * Bytes `[from, to)`, as far as they are data; behind those there is room for the rest. They are
-   * hashed before they are handed out, so that what the store was given, the first time or again,
-   * is what the manifest will vouch for.
+   * Returns a buffer for `[from, to)` with the data filled in and space left for any trailer bytes.
+   * The data is hashed on every read, so the manifest matches the uploaded bytes even on a retry.
    */
   async #readData(from: number, to: number): Promise<Uint8Array> {
     const length = Math.min(alignUp(to, BLOCK_BYTES), this.#footer.dataLength) - from
-    const bytes = await this.#readWhole(from, length, to - from)
+    const bytes = await this.#readExactly(from, length, to - from)
     const blocks: Uint8Array[] = []
     for (let at = 0; at < length; at += BLOCK_BYTES) {
       blocks.push(bytes.subarray(at, Math.min(at + BLOCK_BYTES, length)))
     }
-    // All at once, so that those of the next part stay behind these; one after the other in turns
-    // of their own, so that nobody else waits for more than one.
+    // Queue all blocks at once, so that they precede those of the next part. Each block is hashed
+    // in its own turn, so other work waits for one block at most.
     const hashing = blocks.map(async (block, i) => {
       await this.#pace?.turn()
       const hash = await this.#crypto.digest(block)
@@ -230,7 +226,7 @@ export class SegmentObject implements ObjectSource {
     return bytes.subarray(0, to - from)
   }
 
-  /** Checks what no reader has asked for yet, so that the trailer can be told. */
+  /** Verifies the remaining data, which the trailer depends on. */
   async #checkRest(): Promise<void> {
     await this.#checking
     while (this.#checkedTo < this.#footer.dataLength) {
@@ -241,51 +237,51 @@ export class SegmentObject implements ObjectSource {
     }
   }
 
-  /** Follows block `i` when it is the next; any other is only compared with itself. */
+  /** Compares block `i` with any earlier read of it, and verifies it if it is next in order. */
   #check(i: number, block: Uint8Array, hash: Uint8Array): void {
-    const known = this.#hashes[i] ?? this.#early.get(i)
+    const known = this.#hashes[i] ?? this.#outOfOrderHashes.get(i)
     if (known !== undefined && !equalBytes(known, hash)) {
       throw this.#corrupt(`block ${i} reads differently each time`, undefined)
     }
-    if (i > this.#hashes.length) this.#early.set(i, hash)
+    if (i > this.#hashes.length) this.#outOfOrderHashes.set(i, hash)
     if (i !== this.#hashes.length) return
     this.#push(block)
     this.#blocks.hash(i, hash)
     this.#hashes.push(hash)
-    this.#early.delete(i)
+    this.#outOfOrderHashes.delete(i)
     this.#checkedTo += block.length
   }
 
   #push(block: Uint8Array): void {
-    this.#named(() => this.#batches.push(block))
+    this.#withPath(() => this.#batches.push(block))
   }
 
-  /** What goes wrong when batches are followed is told with the file's name. */
-  #named(follow: () => void): void {
+  /** Runs `parse` and rethrows any error as `corrupt`, with the file's path. */
+  #withPath(parse: () => void): void {
     try {
-      follow()
+      parse()
     } catch (error) {
       throw this.#corrupt(error instanceof Error ? error.message : String(error), error)
     }
   }
 
-  /** Compares what passed by with what the segment says of itself; makes the object's trailer. */
+  /** Checks the streamed batches against the footer and the index, then encodes the trailer. */
   #finish(): Uint8Array {
     if (this.#trailer !== null) return this.#trailer
     const footer = this.#footer
     const builder = this.#builder
-    assert(this.#checkedTo === footer.dataLength, 'All data is checked before its trailer is told')
-    this.#named(() => this.#batches.finish())
+    assert(this.#checkedTo === footer.dataLength, 'All data is checked before the trailer is built')
+    this.#withPath(() => this.#batches.finish())
     builder.settle()
     const index = this.#sections.find(({ kind }) => kind === SectionKind.index)
-    const same =
+    const matches =
       builder.batchCount === footer.batchCount &&
       builder.recordCount === footer.recordCount &&
       builder.minTimestamp === footer.minTimestamp &&
       builder.maxTimestamp === footer.maxTimestamp &&
       index !== undefined &&
       equalBytes(index.bytes, builder.index.entryBytes())
-    if (!same) throw this.#corrupt('its batches are not those of its index', undefined)
+    if (!matches) throw this.#corrupt('its batches are not those of its index', undefined)
     const { dataLength } = footer
     this.#root = hashRoot(this.#crypto, this.#hashes, dataLength)
     const hashes = encodeHashes({ blocks: this.#hashes, root: this.#root })
@@ -298,7 +294,7 @@ export class SegmentObject implements ObjectSource {
         sections: [...this.#sections, { kind: SectionKind.hashes, bytes: hashes }],
       }),
     )
-    assert(dataLength + this.#trailer.length === this.size, 'An object is as large as announced')
+    assert(dataLength + this.#trailer.length === this.size, 'An object has its declared size')
     return this.#trailer
   }
 
@@ -310,8 +306,8 @@ export class SegmentObject implements ObjectSource {
     return list.length > 0
   }
 
-  /** Where the oldest transaction begins that was open at the segment's end; else that end. */
-  #stable(): Offset {
+  /** Returns the last stable offset as of the segment's end. */
+  #lastStableOffset(): Offset {
     const section = this.#sections.find(({ kind }) => kind === SectionKind.producers)
     const { baseOffset, endOffset } = this.#footer
     if (section === undefined) return baseOffset
@@ -319,7 +315,7 @@ export class SegmentObject implements ObjectSource {
     return producers.parts.open.firstUndecided() ?? endOffset
   }
 
-  #corrupt(what: string, cause: unknown): OperatingError {
-    return new OperatingError('corrupt', `Cannot archive ${this.#file.path}: ${what}`, cause)
+  #corrupt(reason: string, cause: unknown): OperatingError {
+    return new OperatingError('corrupt', `Cannot archive ${this.#file.path}: ${reason}`, cause)
   }
 }
