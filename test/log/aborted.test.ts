@@ -1,3 +1,4 @@
+// Tests the search, truncation and encoding of aborted transaction lists.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
@@ -51,7 +52,7 @@ describe('AbortedList', () => {
     )
   })
 
-  it('truncateFromEnd() forgets markers at or behind the new end', () => {
+  it('truncateFromEnd() drops markers at or after the new end', () => {
     const span = (first: number, last: number): AbortedSpan => ({
       producerId: 1,
       firstOffset: offset(first),

@@ -1,5 +1,5 @@
-// A log of which the oldest part lies only in the archive: where it starts, here and in all, must
-// outlive every stop, and segments that a power cut brings back must not change it.
+// Tests a log whose oldest offsets exist only in the archive. Its log start and local start must
+// survive every shutdown, even if a power cut restores deleted segments.
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import type { SimDisk } from '../sim/disk.ts'
@@ -40,7 +40,7 @@ const segmentFiles = async (bed: Bed): Promise<string[]> => {
 }
 
 describe('a log with an archived prefix', () => {
-  it('starts where it did after a clean stop, and after none', async () => {
+  it('keeps its start offsets across clean and unclean shutdowns', async () => {
     for (const clean of [true, false]) {
       const bed = await filled()
       await bed.run(bed.at(0).dropArchivedBelow(offset(18)))
@@ -61,7 +61,7 @@ describe('a log with an archived prefix', () => {
     }
   })
 
-  it('is the same from every state that a power cut leaves while segments are dropped', async () => {
+  it('recovers from every crash image taken while segments are dropped', async () => {
     const bed = await filled()
     const dropping = bed.at(0).dropArchivedBelow(offset(28))
     const seen = new Set<number>()
@@ -87,7 +87,7 @@ describe('a log with an archived prefix', () => {
       }
     }
     await bed.run(dropping)
-    // Both happened, and some came back that had to go again.
+    // The images cover both outcomes, including restored segments that were deleted again.
     expect([...seen].sort((a, b) => a - b)).toEqual([0, 28])
     expect(Math.max(...leftovers)).toBeGreaterThan(0)
     bed.clock.kill()
@@ -106,7 +106,7 @@ describe('a log with an archived prefix', () => {
       await next.verify(0)
       next.clock.kill()
     }
-    // What is archived meanwhile may go from here; the log starts where it did.
+    // Dropping newly archived segments does not change the log start.
     await bed.run(bed.at(0).dropArchivedBelow(offset(32)))
     expect(state(bed)).toEqual({ ...expected, localStart: 32, first: 32 })
     await bed.close()
@@ -115,7 +115,7 @@ describe('a log with an archived prefix', () => {
     again.clock.kill()
   })
 
-  it('goes on at its local start when all that was behind it is gone', async () => {
+  it('resumes at its local start if all later data is lost', async () => {
     const bed = await filled()
     await bed.run(bed.at(0).dropArchivedBelow(offset(40)))
     await bed.close()

@@ -1,3 +1,4 @@
+// Tests allocation, pinning and eviction in the write cache.
 import { describe, expect, it } from 'vitest'
 import { MiB } from '../../src/base/units.ts'
 import type { Chunk } from '../../src/log/cache/arena.ts'
@@ -5,7 +6,7 @@ import { Arena, CHUNK_SIZES } from '../../src/log/cache/arena.ts'
 
 const LARGEST = CHUNK_SIZES.length - 1
 
-/** An owner that only counts, as a segment would hold its chunks. */
+/** A minimal chunk owner that stands in for a segment. */
 class Owner {
   readonly chunks: Chunk[] = []
 
@@ -15,7 +16,7 @@ class Owner {
   }
 }
 
-/** Takes, fills, retires, flushes and hands over one chunk. */
+/** Allocates, fills, retires and flushes one chunk, then marks it evictable. */
 function flushed(arena: Arena, owner: Owner): Chunk | null {
   const chunk = arena.take(LARGEST, owner)
   if (chunk === null) return null
@@ -27,7 +28,7 @@ function flushed(arena: Arena, owner: Owner): Chunk | null {
 }
 
 describe('Arena', () => {
-  it('take() passes over a pinned chunk, and what its owner filled after it can still go', () => {
+  it('take() evicts past a pinned chunk to later chunks of its owner', () => {
     const arena = new Arena(8 * MiB)
     const owner = new Owner()
     const first = flushed(arena, owner)
@@ -83,7 +84,7 @@ describe('Arena', () => {
     expect(arena.heldBytes).toBe(2 * MiB)
   })
 
-  it('takeBeyond() gives memory that is free once the chunk is given back', () => {
+  it('takeOverflow() allocates memory that release() frees', () => {
     const arena = new Arena(MiB)
     const owner = new Owner()
     const chunk = arena.takeBeyond(LARGEST, owner)

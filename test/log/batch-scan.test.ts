@@ -1,3 +1,4 @@
+// Tests that batch scans distinguish clean ends, torn tails and corruption.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
@@ -38,7 +39,7 @@ describe('scanBytes()', () => {
     expect(result).toMatchObject({ outcome: 'clean', end: data.length, batches: 3 })
   })
 
-  it('calls every cut inside a batch a torn tail at the end of the batch before', () => {
+  it('reports any truncation inside a batch as a torn tail', () => {
     const parts = log(3, 30)
     const bytes = joined(parts)
     const whole = parts[0] as Uint8Array
@@ -74,7 +75,7 @@ describe('scanBytes()', () => {
     }
   })
 
-  it('refuses an epoch that falls', () => {
+  it('rejects a decreasing epoch', () => {
     const bytes = joined([
       makeBatch({ base: 0, epoch: 5 }),
       makeBatch({ base: 1, epoch: 4 }),
@@ -100,12 +101,12 @@ describe('scanBytes()', () => {
     }
   })
 
-  it('calls a whole last batch in the wrong place torn', () => {
+  it('reports an intact but misplaced last batch as torn', () => {
     const bytes = joined([makeBatch({ base: 0 }), makeBatch({ base: 5 })])
     expect(scan(bytes)).toMatchObject({ outcome: 'torn', end: 101, fault: BatchFault.offset })
   })
 
-  it('lists several gaps and goes on behind each', () => {
+  it('lists several gaps and resumes after each', () => {
     const parts = log(30)
     const damaged = parts.map((part, i) => (i % 10 === 4 ? flipped(part, 700) : part))
     const result = scan(joined(damaged))
@@ -113,14 +114,14 @@ describe('scanBytes()', () => {
     expect(result.batches).toBe(27)
   })
 
-  it('takes gaps of offsets only where compaction may have made them', () => {
+  it('accepts offset gaps only in compacted segments', () => {
     const bytes = joined([makeBatch({ base: 0 }), makeBatch({ base: 7 }), makeBatch({ base: 9 })])
     expect(scan(bytes, true)).toMatchObject({ outcome: 'clean', nextOffset: 10 })
-    // Whose base offset is wrong cannot be told, so the stray batch counts as missing itself.
+    // Either base offset could be the wrong one, so the stray batch counts as missing.
     expect(scan(bytes).gaps[0]).toMatchObject({ fromOffset: 1, toOffset: 9 })
   })
 
-  it('does not take batches inside a damaged batch for the log', () => {
+  it('ignores batches embedded in a damaged batch', () => {
     const inner = makeBatch({ base: 1, count: 1 })
     const parts = [
       makeBatch({ base: 0 }),
@@ -132,7 +133,7 @@ describe('scanBytes()', () => {
     expect(result.gaps).toEqual([expect.objectContaining({ fromOffset: 1, toOffset: 2 })])
   })
 
-  it('never throws, and trusts nothing it should not, on hostile bytes', () => {
+  it('neither throws nor accepts invalid batches on hostile bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.nat(3), (noise, keep) => {
         const good = joined(log(keep, 20))
@@ -195,7 +196,7 @@ describe('markerOf()', () => {
     expect(markerOf(bytes, 0, bytes.length)).toEqual({ commit, coordinatorEpoch: 77 })
   })
 
-  it('is null for what is no marker, whatever the bytes', () => {
+  it('returns null for bytes that are not a marker', () => {
     expect(markerOf(makeBatch({ base: 0, count: 0, delta: 0 }), 0, 101)).toBe(null)
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (payload) => {

@@ -1,12 +1,12 @@
-// Batches for these tests: a true v2 header with a true CRC over opaque bytes, which is all that
-// this folder looks at, and real transaction markers, of which it reads the one record.
+// Batch builders for the log tests. Data batches have a valid v2 header and CRC over an opaque
+// payload, which the log does not parse. Transaction markers contain a real record.
 import { crc32c } from '@node-rs/crc32'
 import { createHash } from 'node:crypto'
 import { Writer } from '../../src/base/writer.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { DiskFile } from '../../src/ports/disk.ts'
 
-/** The crypto port over npm and node, without randomness: nothing here draws any. */
+/** A crypto port without randomness, which these tests do not need. */
 export const crypto: Crypto = {
   crc32c: (bytes, seed = 0) => crc32c(bytes, seed),
   sha256: (bytes) => Uint8Array.from(createHash('sha256').update(bytes).digest()),
@@ -27,7 +27,7 @@ export interface BatchShape {
   readonly producerId?: number
   readonly producerEpoch?: number
   readonly sequence?: number
-  /** Bytes of payload behind the header. */
+  /** Payload size in bytes. */
   readonly size?: number
   readonly payload?: Uint8Array
 }
@@ -76,7 +76,7 @@ export function makeMarker(
   return makeBatch({ ...shape, attributes: 0x30, payload: payload.copy() })
 }
 
-/** Bytes that look like nothing and never repeat a batch header; the same for the same seed. */
+/** Deterministic pseudo-random bytes that never resemble a batch header. */
 export function filler(size: number, seed: number): Uint8Array {
   const bytes = new Uint8Array(size)
   let state = (seed * 2654435761 + 12345) >>> 0
@@ -87,7 +87,7 @@ export function filler(size: number, seed: number): Uint8Array {
   return bytes
 }
 
-/** All of `parts` in one piece. */
+/** Concatenates `parts`. */
 export function joined(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
   let at = 0
@@ -98,14 +98,14 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array {
   return bytes
 }
 
-/** A copy of `bytes` with bit `bit` of the whole turned over. */
+/** Returns a copy of `bytes` with bit number `bit` flipped. */
 export function flipped(bytes: Uint8Array, bit: number): Uint8Array {
   const copy = Uint8Array.from(bytes)
   copy[bit >>> 3] = (copy[bit >>> 3] as number) ^ (1 << (bit & 7))
   return copy
 }
 
-/** A file in memory. `reads` counts what was asked of it. */
+/** An in-memory file that tracks its reads in `reads`. */
 export class MemoryFile implements DiskFile {
   readonly path = 'memory'
   readonly direct: boolean

@@ -1,5 +1,5 @@
-// A random life of a LogStore with power cuts in it: what is done between them, which states the
-// disk may be left in, and what must hold of every store that is opened on one of them.
+// Random crash scenarios for a LogStore. A scenario runs random operations, cuts the power, and
+// checks the invariants of a store recovered from each sampled disk image.
 import type { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
 import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
@@ -11,21 +11,21 @@ import { Harness, MODES, Model, TINY, settings } from './store-harness.ts'
 
 const KIB = 1024
 
-/** How much of a life is lived. */
+/** The size and fault options of a scenario. */
 export interface LifeShape {
-  /** Power cuts that the store lives through. */
+  /** Number of power cuts. */
   readonly lives: number
-  /** Acts between two power cuts. */
+  /** Operations between two power cuts. */
   readonly acts: number
   /** Images of the disk that are recovered at each power cut. */
   readonly images: number
-  /** Chance that a write finds the disk full; absent is 0. */
+  /** Probability that a write fails with ENOSPC. The default is 0. */
   readonly writeEnospc?: number
   /** Whether sealed segments are dropped as archived. */
   readonly archives?: boolean
 }
 
-/** What happened, so that a run can show that it was not idle. */
+/** Event counts, which show that a run exercised the code. */
 export interface LifeCounts {
   images: number
   batches: number
@@ -39,10 +39,10 @@ export interface LifeCounts {
   dropped: number
 }
 
-/** The lives that the test and the lane live, so that a seed of one replays in the other. */
+/** The scenario size shared by the test and the lane, so that seeds replay in both. */
 export const SHAPE: LifeShape = { lives: 3, acts: 120, images: 24 }
 
-/** Before the first life. */
+/** Returns zeroed counts. */
 export const noCounts = (): LifeCounts => ({
   images: 0,
   batches: 0,
@@ -54,7 +54,7 @@ export const noCounts = (): LifeCounts => ({
   dropped: 0,
 })
 
-/** Lives one life; throws at the first broken promise. */
+/** Runs one scenario. Throws at the first violated invariant. */
 export async function live(prng: Prng, shape: LifeShape, counts: LifeCounts): Promise<void> {
   const scheduler = new Scheduler()
   const options: LogStoreOptions = {
@@ -81,7 +81,7 @@ export async function live(prng: Prng, shape: LifeShape, counts: LifeCounts): Pr
     await act(harness, prng, shape, counts)
     disk.faults.rates = {}
     counts.full += disk.faults.counts.ENOSPC
-    // What is over must have been told: a dead process tells nothing.
+    // Deliver pending completions now, because none arrive after the kill.
     await scheduler.advance(0)
     const images = [...disk.crashImages(shape.images)]
     const known = models.map((model) => model.copy())
@@ -94,7 +94,7 @@ export async function live(prng: Prng, shape: LifeShape, counts: LifeCounts): Pr
       const keptAll = i === 1
       const copies = known.map((model) => model.copy())
       const next = i === chosen && life + 1 < shape.lives
-      // The one that lives on is checked when it is opened again; here it must stay untouched.
+      // The scenario continues on this image, so leave it untouched. Reopening checks it.
       if (next) continue
       await checkImage({ scheduler, disk: image }, copies, sized, { keptAll, prng, counts })
     }
@@ -104,7 +104,7 @@ export async function live(prng: Prng, shape: LifeShape, counts: LifeCounts): Pr
     await checkStore(again, { keptAll: chosen === 1, counts })
     again.clock.kill()
     disk.kill()
-    // What was read back is now the truth; it need not be durable before it is acknowledged again.
+    // Continue from the recovered state. It need not be durable until it is acknowledged again.
     for (const [i, model] of known.entries()) {
       const kept = models[i] as Model
       Object.assign(kept, model)
@@ -130,7 +130,7 @@ async function act(
     const choice = prng.below(100)
     if (shape.archives === true && prng.chance(0.06)) dropArchived(model, log, counts)
     else if (choice < 70) {
-      // A leader refuses producers now; what was appended before waits.
+      // A leader would reject appends now. Earlier appends keep waiting.
       if (harness.store.full) {
         await harness.scheduler.advance(prng.below(700))
         continue
@@ -172,7 +172,7 @@ async function act(
   }
 }
 
-/** Drops what is sealed and acknowledged, but for the newest of it, as if it were archived. */
+/** Drops sealed, acknowledged segments except the newest, as if they were archived. */
 function dropArchived(model: Model, log: PartitionLog, counts: LifeCounts): void {
   const acked = log.segments.filter(({ sealed, end }) => sealed !== null && end <= model.acked)
   const to = acked.at(-1)?.base ?? 0
@@ -188,7 +188,7 @@ function dropArchived(model: Model, log: PartitionLog, counts: LifeCounts): void
 }
 
 interface CheckOptions {
-  /** Nothing was lost: the image of a killed process on a living system. */
+  /** Whether the image lost no writes, as after a process kill without a power cut. */
   readonly keptAll: boolean
   readonly counts: LifeCounts
 }
@@ -201,13 +201,13 @@ async function checkImage(
 ): Promise<void> {
   const harness = await Harness.open(at, models, options)
   await checkStore(harness, how)
-  // A quarter of them live on, so that the others can be many.
+  // Run the further checks on a quarter of the images, to leave time for more images.
   if (!how.prng.chance(0.25)) {
     harness.clock.kill()
     at.disk.kill()
     return
   }
-  // Life goes on: the next offset is the next one, is acknowledged, and survives a clean stop.
+  // A new append must get the next offset, be acknowledged and survive a clean shutdown.
   for (const model of models) {
     model.cutTo(harness.at(model.index).nextOffset)
     model.logStart = harness.at(model.index).logStart
@@ -233,7 +233,7 @@ async function checkImage(
   at.disk.kill()
 }
 
-/** What must hold of a store that was opened on a crash image of what the models know. */
+/** Checks a store recovered from a crash image against the models. */
 async function checkStore(harness: Harness, how: CheckOptions): Promise<void> {
   for (const model of harness.models) {
     const log = harness.at(model.index)
@@ -275,9 +275,9 @@ function checkProducers(log: PartitionLog, model: Model, name: string): void {
   const { producers } = log.state
   const last = new Map<number, Model['batches'][number]>()
   for (const batch of model.batches) {
-    // What was deleted takes its producers with it.
-    const there = batch.base >= log.logStart && batch.end <= log.nextOffset
-    if (batch.producerId >= 0 && there) last.set(batch.producerId, batch)
+    // Producer state is not required for deleted batches.
+    const isPresent = batch.base >= log.logStart && batch.end <= log.nextOffset
+    if (batch.producerId >= 0 && isPresent) last.set(batch.producerId, batch)
   }
   for (const [producerId, batch] of last) {
     const lastOffsetDelta = batch.end - batch.base - 1

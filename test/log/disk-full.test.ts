@@ -1,5 +1,5 @@
-// A journal that cannot grow holds its turn open: nothing of it is acknowledged, nothing is lost,
-// and it goes on by itself once there is room.
+// Tests the journal on a full disk. The stalled turn is neither acknowledged nor lost, and it
+// completes automatically once space is available.
 import { describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
@@ -9,7 +9,7 @@ import { Harness, Model, TINY, partition, settings } from './store-harness.ts'
 
 type SimHarness = Harness & { readonly disk: SimDisk }
 
-/** A store with acknowledged records whose journal has run out of room in the next turn. */
+/** Returns a store that has acknowledged records and a stalled journal. */
 async function stalled(count = 1): Promise<{ harness: SimHarness; makeRoom: () => void }> {
   const harness = await Harness.fresh({
     settings: [{}, { ackAfter: 'write', segmentBytes: 4 << 20 }, {}],
@@ -22,7 +22,7 @@ async function stalled(count = 1): Promise<{ harness: SimHarness; makeRoom: () =
   return { harness, makeRoom }
 }
 
-/** What is found on the disk of `old` by the next process. */
+/** Recovers the partitions of `old` from `disk`. */
 async function recovered(old: SimHarness, disk: SimDisk): Promise<Harness> {
   const models = old.models.map((model) => model.copy())
   const harness = await Harness.open({ scheduler: old.scheduler, disk }, models)
@@ -35,8 +35,8 @@ async function recovered(old: SimHarness, disk: SimDisk): Promise<Harness> {
   return harness
 }
 
-describe('a journal without room', () => {
-  it('acknowledges nothing, tells who waits, serves reads, and goes on when there is room', async () => {
+describe('a journal on a full disk', () => {
+  it('withholds acknowledgements, notifies waiters, serves reads and resumes', async () => {
     const { harness, makeRoom } = await stalled()
     expect(harness.store.full).toBe(true)
     expect(harness.models.map(({ acked, written }) => [acked, written])).toEqual([
@@ -73,10 +73,10 @@ describe('a journal without room', () => {
     for (const image of harness.disk.crashImages(20)) await recovered(harness, image)
   })
 
-  it('keeps what waits although its partition and its memory go meanwhile', async () => {
+  it('keeps staged frames after their partition and its memory are released', async () => {
     const { harness, makeRoom } = await stalled()
     await harness.run(harness.store.remove(partition(2)))
-    // Others take all the memory that there is, and what they append waits behind.
+    // Another partition fills the cache, and its appends queue behind the stalled frames.
     harness.fillCache(1)
     harness.startEpoch(0)
     await harness.settle()
@@ -94,7 +94,7 @@ describe('a journal without room', () => {
     expect(again.store.get(partition(gone.index))).toBeUndefined()
   })
 
-  it('takes more partitions than fit in its memory while it waits', async () => {
+  it('stages more frames than its buffer holds while stalled', async () => {
     const harness = await Harness.fresh({
       settings: Array.from({ length: 40 }, () => ({})),
       options: { cacheBytes: 4 << 20 },
@@ -113,7 +113,7 @@ describe('a journal without room', () => {
     await recovered(harness, harness.disk)
   })
 
-  it('lets the store close; the next start finds what was acknowledged', async () => {
+  it('lets the store close and recovers all acknowledged records', async () => {
     const { harness, makeRoom } = await stalled()
     harness.at(0).roll()
     const closing = harness.close()
@@ -124,7 +124,7 @@ describe('a journal without room', () => {
     await recovered(harness, harness.disk)
   })
 
-  it('does not close in vain when there is room at last', async () => {
+  it('closes cleanly if space has become available', async () => {
     const { harness, makeRoom } = await stalled()
     makeRoom()
     await harness.close()
@@ -132,7 +132,7 @@ describe('a journal without room', () => {
   })
 })
 
-it('a journal that could not make another file tries again when there is room', async () => {
+it('a journal retries a failed preallocation once space is available', async () => {
   const scheduler = new Scheduler()
   const disk = new SimDisk(scheduler, new Prng(1))
   const makeRoom = disk.faults.fill('journal/')

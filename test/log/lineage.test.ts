@@ -1,3 +1,4 @@
+// Tests the lookups, truncation and encoding of the leader epoch history.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AssertionError } from '../../src/base/assert.ts'
@@ -70,7 +71,7 @@ describe('Lineage', () => {
     expect(cut.latestEpoch).toBe(null)
   })
 
-  it('slice() of adjoining ranges, put together, is the whole', () => {
+  it('slice() of adjacent ranges concatenates to the original', () => {
     fc.assert(
       fc.property(anyEntries, fc.nat(200), (entries, at) => {
         const whole = lineageOf(...entries)
@@ -90,7 +91,7 @@ describe('Lineage', () => {
     )
   })
 
-  it('decode() gives back what encode() wrote, and refuses anything cut short', () => {
+  it('decode() reverses encode() and rejects truncated input', () => {
     fc.assert(
       fc.property(anyEntries, (entries) => {
         const to = new Writer()
@@ -104,7 +105,7 @@ describe('Lineage', () => {
     )
   })
 
-  it('decode() refuses epochs and offsets out of order, and a count that lies', () => {
+  it('decode() rejects misordered entries and a wrong count', () => {
     for (const entries of [
       [5, 0, 5, 1],
       [5, 0, 4, 1],

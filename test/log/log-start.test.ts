@@ -1,3 +1,4 @@
+// Tests that log start offsets are durable, checksummed and never decrease.
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
@@ -17,7 +18,7 @@ const starts = (log: number, local: number = log): LogStarts => ({
   local: offset(local),
 })
 
-/** Bounds that begin at 0, and what was written of them; writes fail while `broken`. */
+/** LogBounds that start at 0 and record their writes. Writes fail while `broken` is set. */
 class Rig {
   readonly written: [number, number][] = []
   broken = false
@@ -29,7 +30,7 @@ class Rig {
 }
 
 describe('LogBounds', () => {
-  it('writes what is higher, and nothing that is not', async () => {
+  it('writes only offsets that increase', async () => {
     const { bounds, written } = new Rig()
     await bounds.save(starts(0, 10))
     expect([bounds.log, bounds.local]).toEqual([0, 0])
@@ -51,7 +52,7 @@ describe('LogBounds', () => {
     ])
   })
 
-  it('never writes lower ones after higher, whenever they are raised', async () => {
+  it('never writes lower offsets after higher ones, regardless of raise()', async () => {
     const { bounds, written } = new Rig()
     await Promise.all([
       bounds.save(starts(10)),
@@ -65,7 +66,7 @@ describe('LogBounds', () => {
     ])
   })
 
-  it('writes again what could not be written', async () => {
+  it('retries a failed write on the next save', async () => {
     const rig = new Rig()
     rig.broken = true
     const failed = rig.bounds.save(starts(3))
@@ -78,7 +79,7 @@ describe('LogBounds', () => {
     expect(rig.written).toEqual([[3, 3]])
   })
 
-  it('finishes what is being written when it is closed, and refuses what has to wait', async () => {
+  it('finishes the in-flight write on close and rejects queued saves', async () => {
     const { bounds, written } = new Rig()
     const begun = bounds.save(starts(3))
     await Promise.resolve()
@@ -88,13 +89,13 @@ describe('LogBounds', () => {
     await begun
     await expect(waiting).rejects.toMatchObject({ kind: 'closed' })
     await closing
-    // What is durable already stays so.
+    // Saving offsets that are already durable still succeeds.
     await bounds.save(starts(2))
     await expect(bounds.save(starts(4))).rejects.toMatchObject({ kind: 'closed' })
     expect(written).toEqual([[3, 3]])
   })
 
-  it('only ever rises, whatever is saved and raised', async () => {
+  it('never decreases under any sequence of save() and raise()', async () => {
     const prng = new Prng(5)
     for (let round = 0; round < 100; round++) {
       const rig = new Rig()
@@ -126,7 +127,7 @@ describe('saveLogStart()', () => {
   const at = async (disk: SimDisk): Promise<LogStarts> =>
     loadLogStart(disk, 'p', await disk.list('p'))
 
-  it('is read back, from every state that a power cut leaves', async () => {
+  it('is readable from every crash image', async () => {
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, new Prng(2), { garbage: true })
     await scheduler.settle(disk.makeDirectory('p'))
@@ -149,7 +150,7 @@ describe('saveLogStart()', () => {
     }
   })
 
-  it.each([starts(5), starts(5, 77)])('is refused with any bit turned over: %o', async (saved) => {
+  it.each([starts(5), starts(5, 77)])('is rejected with any flipped bit: %o', async (saved) => {
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, new Prng(2))
     await scheduler.settle(disk.makeDirectory('p'))

@@ -1,3 +1,4 @@
+// Tests LogStore appends, reads, recovery and removal, with and without disk failures.
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
@@ -99,7 +100,7 @@ describe('LogStore', () => {
     for (const model of again.models) await again.verify(model.index)
   })
 
-  it('seals what a roll ends, and reads across segments', async () => {
+  it('seals rolled segments and reads across them', async () => {
     const harness = await Harness.fresh()
     for (let i = 0; i < 5; i++) {
       for (let k = 0; k < 5; k++) harness.append(0, { size: 4_000 })
@@ -112,7 +113,7 @@ describe('LogStore', () => {
     await harness.verify(0, 1)
   })
 
-  it('reads from files what the cache no longer has, within the limits asked for', async () => {
+  it('reads evicted data from files, within the read limits', async () => {
     const harness = await Harness.fresh({ settings: [{ segmentBytes: 8 * 1024 * KIB }] })
     for (let i = 0; i < 300; i++) {
       while (harness.store.pressed) await harness.scheduler.advance(1)
@@ -151,7 +152,7 @@ describe('LogStore', () => {
     await harness.verify(1, 1)
   })
 
-  it('keeps a log start that was promised, and drops the segments below it', async () => {
+  it('keeps an acknowledged log start and drops the segments below it', async () => {
     const harness = await Harness.fresh()
     for (let i = 0; i < 12; i++) {
       harness.append(0, { size: 1_000 })
@@ -166,7 +167,7 @@ describe('LogStore', () => {
     await again.verify(0)
   })
 
-  it('never gives an offset twice when every segment was dropped', async () => {
+  it('never reuses an offset after all segments were dropped', async () => {
     const harness = await Harness.fresh()
     for (let i = 0; i < 3; i++) harness.append(0)
     await harness.settle()
@@ -190,7 +191,7 @@ describe('LogStore', () => {
     expect((await reopened(harness, false)).at(0).logStart).toBe(7)
   })
 
-  it('scans a segment whose sidecar makes no sense', async () => {
+  it('scans a segment whose sidecar is invalid', async () => {
     const harness = await Harness.fresh()
     for (let i = 0; i < 5; i++) harness.append(0, { size: 2_000 })
     await harness.settle()
@@ -356,7 +357,7 @@ describe('durable calls that fail', () => {
     }
   })
 
-  it('a failed journal sync latches the store and is never tried again', async () => {
+  it('a failed journal sync fails the store and is never retried', async () => {
     const harness = await Harness.fresh()
     for (let i = 0; i < 4; i++) {
       harness.append(0)

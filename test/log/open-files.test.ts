@@ -1,5 +1,4 @@
-// Places for open files: never more than allowed, the one used longest ago gives way, nobody waits
-// for ever.
+// Tests the open file limit: it is never exceeded, eviction is LRU, and no caller starves.
 import { describe, expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { OpenFiles } from '../../src/log/cache/open-files.ts'
@@ -8,7 +7,7 @@ import { SegmentFile } from '../../src/log/segment/segment-file.ts'
 import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import type { Disk, DiskFile } from '../../src/ports/disk.ts'
 
-/** A disk that counts the files that are open, and what is done to each. */
+/** A disk that counts open files and records the operations on each. */
 function counting(direct = false): {
   disk: Disk
   open: () => number
@@ -55,7 +54,7 @@ function counting(direct = false): {
   return { disk, open: () => open, most: () => most, calls }
 }
 
-/** Segment files that share `filesMax` places. */
+/** Segment files that share `filesMax` slots. */
 function bed(filesMax: number, direct = false) {
   const counted = counting(direct)
   const { disk } = counted
@@ -72,7 +71,7 @@ function bed(filesMax: number, direct = false) {
 const block = (value: number): Uint8Array => new Uint8Array(4096).fill(value)
 
 describe('OpenFiles', () => {
-  test('holds any number of files in few places, whatever is done to them at once', async () => {
+  test('serves many files from few slots under concurrent use', async () => {
     const { file, most, open, openFiles } = bed(4)
     const files = Array.from({ length: 50 }, (_, i) => file(String(i)))
     const prng = new Prng(7)
@@ -93,7 +92,7 @@ describe('OpenFiles', () => {
     expect([open(), openFiles.count]).toEqual([0, 0])
   })
 
-  test('closes the file that was used longest ago', async () => {
+  test('closes the least recently used file', async () => {
     const { file, calls } = bed(2, true)
     const [a, b, c] = [file('a'), file('b'), file('c')]
     await a.write(0, block(1))
@@ -103,7 +102,7 @@ describe('OpenFiles', () => {
     expect(calls).toEqual(['close d/b'])
   })
 
-  test('relieve() closes half of what rests, and nothing that is in use', async () => {
+  test('relieve() closes half of the idle files and none in use', async () => {
     const { file, open, openFiles } = bed(Infinity)
     const files = Array.from({ length: 6 }, (_, i) => file(String(i)))
     for (const one of files) await one.write(0, block(1))
@@ -116,14 +115,14 @@ describe('OpenFiles', () => {
     expect(openFiles.count).toBe(0)
   })
 
-  test('a file that cannot be opened gives its place back', async () => {
+  test('releases the slot if opening fails', async () => {
     const { openFiles } = bed(1)
     const fail = (): Promise<DiskFile> => Promise.reject(new Error('no such file'))
     for (let i = 0; i < 3; i++) await expect(openFiles.open(fail)).rejects.toThrow('no such file')
     expect(openFiles.count).toBe(0)
   })
 
-  test('lend() gives the place back when the file cannot be closed', async () => {
+  test('withFile() releases the slot if closing fails', async () => {
     const { disk, openFiles } = bed(1)
     const open = async (): Promise<DiskFile> => {
       const file = await disk.open('a', { mode: 'create' })
@@ -136,7 +135,7 @@ describe('OpenFiles', () => {
 })
 
 describe('SegmentFile', () => {
-  test('syncs what went through the page cache before another takes its place', async () => {
+  test('syncs buffered writes before its handle is evicted', async () => {
     const { file, calls } = bed(1)
     const [a, b] = [file('a'), file('b')]
     await a.write(0, block(1))
@@ -147,7 +146,7 @@ describe('SegmentFile', () => {
     expect(calls.slice(2)).toEqual(['sync d/b', 'close d/b'])
   })
 
-  test('forgets no sync that failed while nobody waited for it', async () => {
+  test('reports a failed background sync', async () => {
     const { file, failures } = bed(1)
     const [bad, other] = [file('bad'), file('other')]
     await bad.write(0, block(1))

@@ -1,3 +1,4 @@
+// Tests idempotence checks, transaction tracking and producer snapshots.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -12,7 +13,7 @@ import { advanceSequence, Producers, type ProducerBatch } from '../../src/log/st
 const LIMITS = { producersMax: 1_000, expirationMs: 86_400_000 }
 const INT32_MAX = 0x7fffffff
 
-/** A partition's log end with its producer state: appends what `check` allows. */
+/** A log end offset and producer state. Appends the batches that `check` accepts. */
 class Bench {
   producers: Producers = new Producers(LIMITS)
   end = 0
@@ -47,7 +48,7 @@ class Bench {
     return this.producers.complete(marker, offset(this.end++), this.now, this.now)
   }
 
-  /** The same state after a trip through a snapshot. */
+  /** Round-trips the state through a snapshot. */
   reload(): void {
     const to = new Writer()
     encodeProducers(this.producers, to)
@@ -144,7 +145,7 @@ describe('Producers.check()', () => {
     expect(bench.producers.firstUnstable(offset(9))).toBe(0)
   })
 
-  it('remembers no more producers than its limit, and forgets the longest idle', () => {
+  it('evicts the longest idle producers at its limit', () => {
     const bench = new Bench()
     bench.producers = new Producers({ producersMax: 128, expirationMs: 1e9 })
     for (let id = 0; id < 1_000; id++) {
@@ -159,7 +160,7 @@ describe('Producers.check()', () => {
     expect(bench.producers.firstUnstable(offset(1_000))).toBe(3)
   })
 
-  it('knows who goes on producing, however many others come and go', () => {
+  it('keeps active producers while many others come and go', () => {
     const bench = new Bench()
     bench.producers = new Producers({ producersMax: 128, expirationMs: 1e9 })
     for (let id = 1; id < 5_000; id++) {
@@ -172,7 +173,7 @@ describe('Producers.check()', () => {
     }
   })
 
-  it('refuses a new producer, retriably, when all it remembers have a transaction open', () => {
+  it('rejects a new producer retriably if all entries have open transactions', () => {
     const bench = new Bench()
     bench.producers = new Producers({ producersMax: 2, expirationMs: 1e9 })
     bench.send({ producerId: 1, transactional: true })
@@ -184,7 +185,7 @@ describe('Producers.check()', () => {
 })
 
 describe('Producers.expire()', () => {
-  it('forgets the idle by broker time, never a live one with old record timestamps [I7]', () => {
+  it('expires by broker time, not by record timestamps [I7]', () => {
     const bench = new Bench()
     bench.send({ producerId: 1, maxTimestamp: 9e15 })
     bench.send({ producerId: 2, transactional: true })
@@ -270,7 +271,7 @@ describe('Producers.complete()', () => {
   })
 })
 
-/** The simplest thing that could be right: every batch ever appended, searched from the end. */
+/** A reference model that keeps every batch and searches from the end. */
 class Model {
   log: { id: number; epoch: number; first: number; count: number; base: number; txn: boolean }[] =
     []

@@ -1,4 +1,4 @@
-// What thousands of partitions cost that are written a little each.
+// Tests the memory and I/O cost of many low-traffic partitions.
 import { expect, test } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
 import { SmallWrites } from '../../src/log/cache/small-writes.ts'
@@ -16,7 +16,7 @@ test('a partition holds a page of the write cache after its first record', async
   await harness.close()
 })
 
-test('SmallWrites begins as many writes as it may, and another as each of them ends, in their order', async () => {
+test('SmallWrites runs writes in order, up to its concurrency limit', async () => {
   const writes = new SmallWrites(3)
   const begun: number[] = []
   const ends: (() => void)[] = []

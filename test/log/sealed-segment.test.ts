@@ -1,3 +1,4 @@
+// Tests lookups in sealed segments, the index cache and corruption detection.
 import { readFileSync, writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -79,7 +80,7 @@ describe('SealedSegment', () => {
     }
   })
 
-  it('loads its index once, however many ask at once, and again after it was dropped', async () => {
+  it('loads its index once for concurrent callers, and again after eviction', async () => {
     const file = new MemoryFile(bytes)
     const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))
     await Promise.all([segment.load(), segment.load(), segment.positionOf(offset(701))])
@@ -97,14 +98,14 @@ describe('SealedSegment', () => {
     await expect(segment.load()).rejects.toThrow(FormatError)
   })
 
-  it('says which file is cut short', async () => {
+  it('names a truncated file', async () => {
     const file = new MemoryFile(bytes)
     const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))
     file.bytes = bytes.subarray(0, 100)
     await expect(segment.load()).rejects.toThrow(OperatingError)
   })
 
-  it('is as it was when its format was fixed (golden bytes)', async () => {
+  it('matches the golden bytes', async () => {
     const small = buildSegment({ base: 5, count: 3, size: 30, interval: 256 })
     const hashes = await hashFile(crypto, new MemoryFile(small.data), small.data.length)
     const sealed = sealedBytes(small, hashes)
@@ -124,7 +125,7 @@ describe('SealedSegment', () => {
     expect(trailer.length).toBeLessThan(parts.builder.dataLength * 0.002)
   })
 
-  it('is sound without a batch, and with the offsets that compaction left out', async () => {
+  it('is valid without batches and with offset gaps from compaction', async () => {
     const empty = emptyParts(9)
     const range20 = { endOffset: offset(20), cleanedTo: offset(9), maxEpoch: leaderEpoch(3) }
     const nothing = sealTrailer(crypto, { ...empty, compacted: range20 })
@@ -146,7 +147,7 @@ describe('SealedSegment', () => {
 })
 
 describe('IndexCache', () => {
-  it('holds no more than its bytes, least recently used out first', async () => {
+  it('evicts the least recently used index to stay within its limit', async () => {
     const cache = new IndexCache(10_000)
     const bytes = sealedBytes(buildSegment({ base: 0, count: 20, size: 900, interval: 512 }))
     const segments = await Promise.all(Array.from({ length: 30 }, () => open(bytes, cache)))
@@ -190,7 +191,7 @@ describe('decodeFooter()', () => {
     )
   })
 
-  it('throws nothing but FormatError when every CRC is right and the fields lie', () => {
+  it('throws only FormatError for invalid fields with valid CRCs', () => {
     fc.assert(
       fc.property(fc.nat(115), fc.nat(255), fc.nat(4_000), (at, value, size) => {
         const lying = Uint8Array.from(bytes)
@@ -215,7 +216,7 @@ describe('verifySegment()', () => {
   const sealed = sealedBytes(built)
 
   it('detects every single flipped bit in 64 KiB of data', () => {
-    // What verifySegment() does to a whole file, done to the one interval that the bit lies in.
+    // Apply the checks of verifySegment() only to the interval with the flipped bit.
     const { index, dataLength } = built.builder
     const data = Uint8Array.from(built.data)
     expect(dataLength).toBeGreaterThan(65_536)

@@ -1,3 +1,4 @@
+// Tests the encoding of segment trailers and block hashes.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'

@@ -1,3 +1,4 @@
+// Tests writing and loading sidecar checkpoints, including torn and corrupt blocks.
 import { readFileSync, writeFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -24,8 +25,8 @@ const OPTIONS: TailOptions = {
   indexInterval: INTERVAL,
 }
 
-/** All that a segment's parts say, comparable. */
-function told(parts: TailParts): unknown {
+/** Converts a segment's state to a comparable value. */
+function snapshotOf(parts: TailParts): unknown {
   const producers = new Writer()
   encodeProducers(parts.producers, producers)
   const { builder } = parts
@@ -44,30 +45,30 @@ interface Written {
   readonly file: MemoryFile
   readonly data: Uint8Array
   readonly parts: TailParts
-  /** After each block: the file's size, and what the parts said. */
-  readonly blocks: readonly { readonly size: number; readonly said: unknown }[]
+  /** The file size and the segment state after each block. */
+  readonly blocks: readonly { readonly size: number; readonly snapshot: unknown }[]
 }
 
-/** A segment with a checkpoint after each of `steps` appends of so many transactions. */
+/** Builds a segment. Each entry of `steps` appends that many transactions and a checkpoint. */
 function written(steps: readonly number[], closed: boolean): Written {
   const parts = emptyParts(0, INTERVAL)
   const file = new MemoryFile()
   const tail = SegmentTail.create(OPTIONS)
   const batches: Uint8Array[] = []
-  const blocks: { size: number; said: unknown }[] = []
+  const blocks: { size: number; snapshot: unknown }[] = []
   let next = 0
   steps.forEach((count, i) => {
     const grown = grow(parts, next, count, 300)
     batches.push(...grown.batches)
     next = grown.end
     tail.append(file, parts, closed && i === steps.length - 1 ? 'closed' : 'open')
-    blocks.push({ size: file.bytes.length, said: told(parts) })
+    blocks.push({ size: file.bytes.length, snapshot: snapshotOf(parts) })
   })
   return { file, data: joined(batches), parts, blocks }
 }
 
 describe('SegmentTail.load()', () => {
-  it('gives back what each checkpoint knew, and the segment can go on from there', async () => {
+  it('restores the state of each checkpoint, from which appends continue', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.nat(12), { minLength: 1, maxLength: 6 }),
@@ -77,26 +78,27 @@ describe('SegmentTail.load()', () => {
           const { tail, checkpoint } = await SegmentTail.load(file, data.length, OPTIONS)
           if (checkpoint === null) throw new Error('no checkpoint')
           expect(checkpoint.closed).toBe(closed)
-          expect(told(checkpoint)).toEqual(blocks.at(-1)?.said)
+          expect(snapshotOf(checkpoint)).toEqual(blocks.at(-1)?.snapshot)
           grow(checkpoint, checkpoint.builder.endOffset, 7, 300)
           tail.append(file, checkpoint, 'open')
           const again = await SegmentTail.load(file, 1e9, OPTIONS)
           expect(again.checkpoint?.closed).toBe(false)
-          if (again.checkpoint !== null) expect(told(again.checkpoint)).toEqual(told(checkpoint))
+          if (again.checkpoint !== null)
+            expect(snapshotOf(again.checkpoint)).toEqual(snapshotOf(checkpoint))
         },
       ),
       { numRuns: 40 },
     )
   })
 
-  it('falls back to the last whole block at every cut, and cuts the rest off', async () => {
+  it('falls back to the last complete block and truncates the rest', async () => {
     const { file, data, blocks } = written([3, 4, 0, 5], true)
     for (let cut = 0; cut < file.bytes.length; cut++) {
       const torn = new MemoryFile(file.bytes.subarray(0, cut))
       const { tail, checkpoint } = await SegmentTail.load(torn, data.length, OPTIONS)
       const whole = blocks.filter((block) => block.size <= cut)
       if (checkpoint === null) expect(whole.length).toBe(0)
-      else expect(told(checkpoint)).toEqual(whole.at(-1)?.said)
+      else expect(snapshotOf(checkpoint)).toEqual(whole.at(-1)?.snapshot)
       expect(torn.bytes.length).toBe(whole.at(-1)?.size ?? 0)
       expect(checkpoint?.closed ?? false).toBe(false)
       expect(tail.dataLength).toBe(checkpoint?.builder.dataLength ?? 0)
@@ -114,23 +116,25 @@ describe('SegmentTail.load()', () => {
     }
   })
 
-  it('believes no checkpoint that goes beyond the data, nor one of another segment', async () => {
+  it('ignores checkpoints beyond the data or from another segment', async () => {
     const { file, data, blocks } = written([3, 4], true)
     const copy = new MemoryFile(file.bytes)
     const short = await SegmentTail.load(copy, data.length - 1, OPTIONS)
-    expect(short.checkpoint === null ? null : told(short.checkpoint)).toEqual(blocks[0]?.said)
+    expect(short.checkpoint === null ? null : snapshotOf(short.checkpoint)).toEqual(
+      blocks[0]?.snapshot,
+    )
     const other = { ...OPTIONS, baseOffset: offset(3) }
     const alien = await SegmentTail.load(new MemoryFile(file.bytes), data.length, other)
     expect(alien.checkpoint).toBe(null)
   })
 
-  it('believes no block that was moved', async () => {
+  it('ignores a misplaced block', async () => {
     const { file, data, blocks } = written([3, 3], false)
     const moved = new MemoryFile(file.bytes.subarray(blocks[0]?.size))
     expect((await SegmentTail.load(moved, data.length, OPTIONS)).checkpoint).toBe(null)
   })
 
-  it('throws nothing but FormatError when the CRC is right and the content lies', async () => {
+  it('throws only FormatError for invalid content with a valid CRC', async () => {
     const { file, data } = written([4], false)
     await fc.assert(
       fc.asyncProperty(fc.nat(file.bytes.length - 1), fc.nat(255), async (at, value) => {
@@ -149,7 +153,7 @@ describe('SegmentTail.load()', () => {
     )
   })
 
-  it('is as it was when its format was fixed (golden bytes)', () => {
+  it('matches the golden bytes', () => {
     const { file } = written([2, 1], true)
     const path = new URL('../golden/log/segment.tail', import.meta.url)
     if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(path, file.bytes)

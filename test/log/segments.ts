@@ -1,4 +1,4 @@
-// Whole segments for these tests, built the way the log builds them.
+// Builds complete segments for tests, using the same code as the log.
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import { AbortedList } from '../../src/log/state/aborted.ts'
 import { Lineage } from '../../src/log/state/lineage.ts'

@@ -1,5 +1,5 @@
-// A partition whose files are damaged is set aside at the start while the others go on, and what
-// the journal had of it outlives the journal: once the files are restored, nothing is missing.
+// Tests the quarantine of a damaged partition at startup. Other partitions keep working. The
+// damaged partition's journal frames are preserved, so restoring its files loses nothing.
 import { describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
@@ -14,17 +14,20 @@ const SIDE = `${DIRECTORY}/unapplied.wal`
 
 type SimHarness = Harness & { readonly disk: SimDisk }
 
-/** The next process on the disk of `old`; partition 0 is not opened unless `opens` says so. */
-async function next(old: SimHarness, how = { clean: false, opens: false }): Promise<SimHarness> {
+/** Restarts on the disk of `old`. Partition 0 is opened only if `opens` is set. */
+async function restart(
+  old: SimHarness,
+  options = { clean: false, opens: false },
+): Promise<SimHarness> {
   old.clock.kill()
   old.disk.kill()
-  const left = how.opens ? [] : [0]
+  const left = options.opens ? [] : [0]
   const at = { scheduler: old.scheduler, disk: old.disk }
-  return (await Harness.open(at, old.models, TINY, how.clean, left)) as SimHarness
+  return (await Harness.open(at, old.models, TINY, options.clean, left)) as SimHarness
 }
 
 /** Two partitions with more data than the journal still holds. */
-async function lived(): Promise<SimHarness> {
+async function populatedStore(): Promise<SimHarness> {
   const big = { segmentBytes: 4096 * KIB }
   const harness = await Harness.fresh({ settings: [big, big] })
   for (let i = 0; i < 120; i++) {
@@ -59,74 +62,74 @@ async function overwrite(
 }
 
 describe('a partition that is damaged when the store opens', () => {
-  it('is set aside alone, and has lost nothing once its file is restored', async () => {
-    const old = await lived()
+  it('is quarantined alone and loses nothing once its file is restored', async () => {
+    const old = await populatedStore()
     old.disk.crash()
-    const sound = old.disk.peek(SEGMENT)
+    const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
     const damaged = old.disk.peek(SEGMENT)
 
-    const harness = await next(old)
+    const harness = await restart(old)
     await harness.verify(1)
     expect(harness.telemetry.events).toContain('error partition set aside')
     expect(JSON.stringify(harness.telemetry.fields)).toContain(SEGMENT)
     await failsToOpen(harness)
     expect(harness.disk.peek(SEGMENT)).toEqual(damaged)
-    // The others write the journal over many times.
+    // Appends to the other partition recycle the journal many times.
     for (let i = 0; i < 200; i++) {
       while (harness.store.pressed) await harness.scheduler.advance(1)
       harness.append(1, { size: 6_000 })
       if (i % 4 === 0) await harness.scheduler.advance(2)
     }
     await harness.settle()
-    await overwrite(harness, SEGMENT, sound)
+    await overwrite(harness, SEGMENT, intact)
     await harness.log(must(harness.models[0], 'model'))
     await harness.verify(0)
     expect(await listed(harness)).not.toContain('unapplied.wal')
     harness.append(0, { producerId: 1 })
     await harness.settle()
     harness.disk.crash()
-    const again = await next(harness, { clean: false, opens: true })
+    const again = await restart(harness, { clean: false, opens: true })
     await again.verify(0)
     await again.verify(1)
   })
 
-  it('is set aside alone when the device cannot read its file, and opens once it can', async () => {
-    const old = await lived()
+  it('is quarantined alone on a read error and opens once reads succeed', async () => {
+    const old = await populatedStore()
     old.disk.crash()
     old.disk.faults.failNth('read', 1, 'EIO', SEGMENT)
-    const harness = await next(old)
+    const harness = await restart(old)
     expect(harness.telemetry.events).toContain('error partition set aside')
     await harness.verify(1)
     await harness.log(must(harness.models[0], 'model'))
     await harness.verify(0)
   })
 
-  it('keeps what it has through clean stops and power cuts', async () => {
-    const old = await lived()
+  it('keeps its data across clean shutdowns and power cuts', async () => {
+    const old = await populatedStore()
     old.disk.crash()
-    const sound = old.disk.peek(SEGMENT)
+    const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
-    let harness = await next(old)
+    let harness = await restart(old)
     await harness.close()
-    harness = await next(harness, { clean: true, opens: false })
+    harness = await restart(harness, { clean: true, opens: false })
     await failsToOpen(harness)
     harness.append(1)
     await harness.settle()
     harness.disk.crash()
-    harness = await next(harness)
+    harness = await restart(harness)
     await failsToOpen(harness)
-    await overwrite(harness, SEGMENT, sound)
+    await overwrite(harness, SEGMENT, intact)
     await harness.close()
-    const again = await next(harness, { clean: true, opens: true })
+    const again = await restart(harness, { clean: true, opens: true })
     await again.verify(0)
     await again.verify(1)
   })
 
-  it('is found again wherever the start that set it aside was cut short', async () => {
-    const old = await lived()
+  it('recovers from a crash at any point of the quarantine', async () => {
+    const old = await populatedStore()
     old.disk.crash()
-    const sound = old.disk.peek(SEGMENT)
+    const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
     old.clock.kill()
     old.disk.kill()
@@ -150,9 +153,9 @@ describe('a partition that is damaged when the store opens', () => {
       cut++
       for (const [i, image] of [...disk.crashImages(4)].entries()) {
         // Repaired before the next start, or while it runs.
-        if (i % 2 === 0) await overwrite({ ...at, disk: image }, SEGMENT, sound)
+        if (i % 2 === 0) await overwrite({ ...at, disk: image }, SEGMENT, intact)
         const second = await Harness.open({ ...at, disk: image }, old.models, TINY, false, [0])
-        if (i % 2 === 1) await overwrite({ ...at, disk: image }, SEGMENT, sound)
+        if (i % 2 === 1) await overwrite({ ...at, disk: image }, SEGMENT, intact)
         await second.log(must(old.models[0], 'model'))
         await second.verify(0)
         await second.verify(1)
@@ -162,30 +165,30 @@ describe('a partition that is damaged when the store opens', () => {
     expect(cut).toBeGreaterThan(20)
   })
 
-  it('is set aside when its hole is not in the journal', async () => {
-    const old = await lived()
+  it('is quarantined if the journal cannot fill its hole', async () => {
+    const old = await populatedStore()
     await old.close()
-    let harness = await next(old, { clean: true, opens: true })
+    let harness = await restart(old, { clean: true, opens: true })
     harness.startEpoch(0)
     await harness.settle()
     harness.disk.crash()
-    const sound = harness.disk.peek(SEGMENT)
+    const intact = harness.disk.peek(SEGMENT)
     harness.disk.rot(SEGMENT, 3_000)
     const tail = SEGMENT.replace('.seg', '.tail')
     await harness.run(harness.disk.remove(tail))
-    harness = await next(harness)
+    harness = await restart(harness)
     await failsToOpen(harness)
-    await overwrite(harness, SEGMENT, sound)
+    await overwrite(harness, SEGMENT, intact)
     await harness.log(must(harness.models[0], 'model'))
     await harness.verify(0)
     expect(harness.at(0).state.lineage.latestEpoch).toBe(1)
   })
 
-  it('gives back all memory and files each time it fails to open', async () => {
-    const old = await lived()
+  it('releases all memory and files after each failed open', async () => {
+    const old = await populatedStore()
     old.disk.crash()
     old.disk.rot(SEGMENT, 3_000)
-    const harness = await next(old)
+    const harness = await restart(old)
     await failsToOpen(harness)
     const { openFiles } = harness.disk
     const { usedBytes } = harness.store.arena
@@ -194,13 +197,13 @@ describe('a partition that is damaged when the store opens', () => {
     expect(harness.store.arena.usedBytes).toBe(usedBytes)
   })
 
-  it('says so when what was kept of it is damaged too', async () => {
-    const old = await lived()
+  it('reports a damaged quarantine file', async () => {
+    const old = await populatedStore()
     old.disk.crash()
-    const sound = old.disk.peek(SEGMENT)
+    const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
-    const harness = await next(old)
-    await overwrite(harness, SEGMENT, sound)
+    const harness = await restart(old)
+    await overwrite(harness, SEGMENT, intact)
     const kept = harness.disk.peek(SIDE)
     harness.disk.rot(SIDE, FILE_HEADER_BYTES + 500)
     await failsToOpen(harness)
@@ -211,11 +214,11 @@ describe('a partition that is damaged when the store opens', () => {
     await harness.verify(0)
   })
 
-  it('takes what was kept with it when it is removed', async () => {
-    const old = await lived()
+  it('loses its quarantine file when it is removed', async () => {
+    const old = await populatedStore()
     old.disk.crash()
     old.disk.rot(SEGMENT, 3_000)
-    const harness = await next(old)
+    const harness = await restart(old)
     expect(await listed(harness)).toContain('unapplied.wal')
     await harness.run(harness.store.remove(partition(0)))
     expect(await listed(harness)).toEqual([])

@@ -1,3 +1,4 @@
+// Tests the lookups, prefix CRCs, size and encoding of the sparse index.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
@@ -17,7 +18,7 @@ interface Placed {
   readonly bytes: Uint8Array
 }
 
-/** Random batches, and where each stands. */
+/** Random batches with their positions. */
 const anyBatches = fc
   .array(
     fc.record({ count: fc.integer({ min: 1, max: 9 }), size: fc.nat(300), time: fc.nat(50) }),
@@ -124,7 +125,7 @@ describe('SparseIndex', () => {
     expect(index.firstReaching(Number.MAX_SAFE_INTEGER)).toBe(0)
   })
 
-  it('decode() gives back the entries, and refuses damage that breaks their order', () => {
+  it('decode() restores the entries and rejects misordered ones', () => {
     fc.assert(
       fc.property(anyBatches, (batches) => {
         const { index, dataLength } = built(batches, 100)

@@ -1,5 +1,4 @@
-// A start that is itself cut short, at every one of its calls to the disk, must leave what the next
-// start can go on from.
+// Interrupts startup at each of its disk calls and checks that the next startup succeeds.
 import { expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeFileHeader } from '../../src/log/journal/journal-format.ts'
@@ -8,7 +7,7 @@ import { Harness, TINY } from './store-harness.ts'
 
 const OPTIONS = { ...TINY, journal: { fileBytes: 64 * 1024, filesTarget: 5, filesMax: 8 } }
 
-it('LogStore opens after a start that was cut short while it freed the journal', async () => {
+it('LogStore opens after a crash while startup was freeing the journal', async () => {
   const old = await Harness.fresh({ settings: [{ segmentBytes: 1 << 22 }, {}], options: OPTIONS })
   for (let i = 0; i < 84; i++) {
     old.append(i % 2, { size: 6_000 })

@@ -1,6 +1,5 @@
-// A stop with many partitions writes one file in place of as many segments, and the next run takes
-// from it what it needs: after a clean stop, after a crash behind one, and after a stop before
-// which only some partitions had been opened again.
+// Tests the stop file, which replaces per-segment syncs at shutdown. Covers recovery after a clean
+// shutdown, after a later crash, and after a run that opened only some partitions.
 import { describe, expect, it, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
@@ -14,7 +13,7 @@ import { Harness, MODES, Model, TINY, partition, settings } from './store-harnes
 type SimHarness = Harness & { readonly disk: SimDisk }
 
 const COUNT = 300
-/** The journal has room for all that is written, so that no checkpoint makes segments. */
+/** The journal is large enough that no checkpoint creates segment files. */
 const OPTIONS = {
   ...TINY,
   cacheBytes: 8 * MiB,
@@ -22,7 +21,7 @@ const OPTIONS = {
 }
 
 /** A store with many partitions, each of which has been appended to a few times. */
-async function lived(ackAfter: (typeof MODES)[number] = 'fsync'): Promise<SimHarness> {
+async function populatedStore(ackAfter: (typeof MODES)[number] = 'fsync'): Promise<SimHarness> {
   const one = { ackAfter, flushMs: 60_000 }
   const given = Array.from({ length: COUNT }, () => one)
   const harness = await Harness.fresh({ settings: given, options: OPTIONS })
@@ -37,8 +36,8 @@ async function write(harness: Harness, partitions: readonly number[]): Promise<v
   }
 }
 
-/** The next process on the same disk; partitions in `left` stay closed. */
-async function next(
+/** Restarts on the same disk. Partitions in `left` stay closed. */
+async function restart(
   old: SimHarness,
   how: { readonly clean: boolean; readonly left?: readonly number[] },
 ): Promise<SimHarness> {
@@ -62,72 +61,72 @@ async function verifyAll(harness: SimHarness): Promise<void> {
 }
 
 describe('A stop with many partitions', () => {
-  it.each(MODES)('leaves one file, from which the next run goes on (%s)', async (mode) => {
-    const harness = await lived(mode)
+  it.each(MODES)('writes one file from which the next run resumes (%s)', async (mode) => {
+    const harness = await populatedStore(mode)
     await harness.close()
     expect(await stopFileOf(harness)).toBe(true)
     expect(await harness.run(harness.disk.list('topics'))).toEqual([])
-    const again = await next(harness, { clean: true })
+    const again = await restart(harness, { clean: true })
     await verifyAll(again)
     await write(again, odd)
     await again.close()
-    await verifyAll(await next(again, { clean: true }))
+    await verifyAll(await restart(again, { clean: true }))
   })
 
-  test('keeps what partitions have that were not opened since the last one', async () => {
-    const harness = await lived()
+  test('carries over the frames of partitions that were not opened', async () => {
+    const harness = await populatedStore()
     await harness.close()
-    const second = await next(harness, { clean: true, left: even })
+    const second = await restart(harness, { clean: true, left: even })
     await write(second, odd)
     await second.close()
-    const third = await next(second, { clean: true, left: odd })
+    const third = await restart(second, { clean: true, left: odd })
     await third.close()
-    await verifyAll(await next(third, { clean: true }))
+    await verifyAll(await restart(third, { clean: true }))
   })
 
   test.each([
     ['kill', false],
     ['power cut', true],
   ])('outlives a %s of the next run', async (_, cutsPower) => {
-    const harness = await lived()
+    const harness = await populatedStore()
     await harness.close()
-    const second = await next(harness, { clean: true, left: even })
+    const second = await restart(harness, { clean: true, left: even })
     await write(second, odd)
     if (cutsPower) second.disk.crash()
-    const third = await next(second, { clean: false })
+    const third = await restart(second, { clean: false })
     await verifyAll(third)
     await write(third, even)
     await third.close()
-    await verifyAll(await next(third, { clean: true }))
+    await verifyAll(await restart(third, { clean: true }))
   })
 
-  test('forgets partitions that the metadata no longer knows', async () => {
-    const harness = await lived()
+  test('drops the frames of deleted partitions', async () => {
+    const harness = await populatedStore()
     await harness.close()
     const none = [...harness.models.keys()]
     harness.models.splice(10)
-    const second = await next(harness, { clean: true, left: none })
+    const second = await restart(harness, { clean: true, left: none })
     await second.close()
-    const third = await next(second, { clean: true })
+    const third = await restart(second, { clean: true })
     await verifyAll(third)
     await third.close()
     expect(await stopFileOf(third)).toBe(false)
   })
 
-  test('closes logs by themselves that have much to look through', async () => {
-    const harness = await lived()
+  test('syncs logs individually if they would need a long scan', async () => {
+    const harness = await populatedStore()
     for (let i = 0; i < 8; i++) {
       harness.append(7, { size: 30 * KiB, producerId: 7 })
       harness.append(8, { size: 40 * KiB, producerId: 8 })
       await harness.settle()
     }
     await harness.close()
-    const again = await next(harness, { clean: true })
+    const again = await restart(harness, { clean: true })
     await verifyAll(again)
   })
 })
 
-describe('What a stop left', () => {
+describe('The stop file', () => {
   const P = 0
   const SEGMENT = 'topics/00000000-0000-4000-8000-0000000000aa/0/00000000000000000000.seg'
   /** Every stop writes the file. */
@@ -135,7 +134,7 @@ describe('What a stop left', () => {
 
   const fresh = (): Promise<SimHarness> => Harness.fresh({ settings: [{}, {}], options: EACH })
 
-  /** The next process on the same disk; with `left`, P stays closed unless the journal has it. */
+  /** Restarts on the same disk. With `left`, P stays closed unless it has journal frames. */
   async function start(
     old: SimHarness,
     how: 'clean' | 'killed',
@@ -156,13 +155,13 @@ describe('What a stop left', () => {
     await harness.settle()
   }
 
-  /** Makes P durable in its segment, and writes the journal over that had it. */
+  /** Makes P durable in its segment and recycles the journal files with its frames. */
   async function checkpoint(harness: SimHarness): Promise<void> {
     await harness.run(harness.at(P).persist())
     await append(harness, 1, 400)
   }
 
-  test('cuts nothing that a run has written which was killed', async () => {
+  test('does not truncate data written by a later run that was killed', async () => {
     const first = await fresh()
     await append(first, P)
     await first.close()
@@ -188,7 +187,7 @@ describe('What a stop left', () => {
     await first.close()
     expect(disk.has(STOP_FILE_PATH)).toBe(true)
     const left = disk.peek(STOP_FILE_PATH)
-    // Killed before meta.json said that there is a stop file: older versions open the directory.
+    // Kill before meta.json records the stop file, so older versions can open the directory.
     disk.kill()
     first.clock.kill()
 

@@ -1,6 +1,6 @@
-// Random lives of a data directory whose stops write a stop file: appends, checkpoints, retention,
-// clean stops, kills and power cuts, also in the middle of a stop, and starts after which only some
-// partitions are opened. After each start no acknowledged record may be missing.
+// Random restart scenarios for the stop file. They mix appends, checkpoints and retention with
+// clean shutdowns, kills and power cuts, some during a shutdown. Some runs open only a subset of
+// the partitions. Every startup must recover all acknowledged records.
 import { expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
@@ -22,21 +22,21 @@ const OPTIONS: LogStoreOptions = {
 }
 const OWNER = { nodeId: 1, clusterId: null, newClusterId: () => 'AAAAAAAAAAAAAAAAAAAAAA' }
 
-/** A partition and what the next start must find of it. */
-class Known extends Model {
-  /** Exclusive end of what outlives a kill. */
+/** A partition model with the offsets that the next startup must recover. */
+class DurabilityModel extends Model {
+  /** Offsets below this must survive a kill. */
   kept = 0
-  /** Exclusive end of what outlives a power cut. */
+  /** Offsets below this must survive a power cut. */
   durable = 0
 
-  /** Takes over what was acknowledged. */
+  /** Raises the guaranteed offsets to cover the acknowledged appends. */
   promise(): void {
     const { ackAfter } = this.settings
     if (ackAfter !== 'memory') this.kept = Math.max(this.kept, this.acked)
     if (ackAfter === 'fsync') this.durable = Math.max(this.durable, this.acked)
   }
 
-  /** Compares the open log with what was promised, and goes on from what it has. */
+  /** Checks the open log against the guarantees, then adopts its state. */
   async check(harness: Harness): Promise<void> {
     const log = harness.at(this.index)
     const end = log.nextOffset
@@ -58,7 +58,7 @@ class Known extends Model {
 /** One run of the broker: from the start to a stop, a kill or a power cut. */
 async function run(
   at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
-  models: Known[],
+  models: DurabilityModel[],
   prng: Prng,
 ): Promise<void> {
   const { scheduler, disk } = at
@@ -67,10 +67,10 @@ async function run(
   const left = models.filter(() => !prng.chance(share)).map(({ index }) => index)
   const harness = await Harness.open(at, models, OPTIONS, directory.wasClean, left)
   expect(harness.telemetry.events).not.toContain('error partition set aside')
-  // The start has made durable what only a kill would have spared.
+  // Startup has synced the data that was only in the page cache.
   for (const model of models) model.durable = model.kept
-  const open = new Set<Known>()
-  const use = async (model: Known): Promise<void> => {
+  const open = new Set<DurabilityModel>()
+  const use = async (model: DurabilityModel): Promise<void> => {
     if (open.has(model)) return
     await harness.log(model)
     await model.check(harness)
@@ -79,14 +79,14 @@ async function run(
   }
   for (const model of models) if (harness.store.get(partition(model.index))) await use(model)
   for (let acts = prng.below(4) * prng.below(12); acts > 0; acts--) {
-    const model = models[prng.below(models.length)] as Known
+    const model = models[prng.below(models.length)] as DurabilityModel
     await use(model)
     await act(harness, model, prng)
   }
   await end(harness, directory, { models, open, prng, disk })
 }
 
-async function act(harness: Harness, model: Known, prng: Prng): Promise<void> {
+async function act(harness: Harness, model: DurabilityModel, prng: Prng): Promise<void> {
   const log = harness.at(model.index)
   const choice = prng.below(20)
   if (choice < 9) {
@@ -94,12 +94,12 @@ async function act(harness: Harness, model: Known, prng: Prng): Promise<void> {
     harness.append(model.index, { size: prng.below(prng.chance(0.2) ? 9000 : 300) })
   } else if (choice < 12) await harness.scheduler.advance(prng.below(20))
   else if (choice < 15) {
-    // A checkpoint: nothing of what was appended stays in the journal.
+    // Force a checkpoint, so that the journal holds none of the appends.
     harness.store.journal.seal()
     await harness.settle()
   } else if (choice < 16) log.roll()
   else {
-    // Retention: of what was acknowledged, all or some.
+    // Delete some or all of the acknowledged records.
     await harness.settle()
     const ends = model.batches.map((batch) => batch.end).filter((to) => to > model.logStart)
     const to = prng.chance(0.5) ? ends.at(-1) : ends[prng.below(ends.length)]
@@ -118,8 +118,8 @@ async function end(
   harness: Harness,
   directory: DataDirectory,
   life: {
-    readonly models: readonly Known[]
-    readonly open: ReadonlySet<Known>
+    readonly models: readonly DurabilityModel[]
+    readonly open: ReadonlySet<DurabilityModel>
     readonly prng: Prng
     readonly disk: SimDisk
   },
@@ -136,7 +136,7 @@ async function end(
     if (prng.chance(0.7)) await harness.run(stopping)
     else await harness.scheduler.advance(prng.float() * 15)
   }
-  // What has begun waits for the disk now: a dead process does nothing more.
+  // Let started operations reach the disk, so that nothing runs after the kill.
   await harness.scheduler.advance(0)
   for (const model of open) {
     model.promise()
@@ -150,14 +150,15 @@ async function end(
   expect(harness.failures).toEqual([])
 }
 
-test('LogStore keeps what was acknowledged, whatever stops and starts follow each other', async () => {
+test('LogStore keeps acknowledged records across any sequence of restarts', async () => {
   for (let seed = FIRST; seed < FIRST + LIVES; seed++) {
     const prng = new Prng(seed)
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, prng.fork(), { garbage: true })
     const modes = ['fsync', 'fsync', 'write', 'memory'] as const
     const models = modes.map(
-      (ackAfter, i) => new Known(i, settings({ ackAfter, segmentBytes: 20_000, flushMs: 5 })),
+      (ackAfter, i) =>
+        new DurabilityModel(i, settings({ ackAfter, segmentBytes: 20_000, flushMs: 5 })),
     )
     try {
       for (let i = 0; i < RUNS; i++) await run({ scheduler, disk }, models, prng)

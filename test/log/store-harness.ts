@@ -1,6 +1,5 @@
-// A LogStore on a simulated disk under virtual time, with a model beside it that remembers every
-// batch given to it, so that tests can compare what is read, and what recovery finds, with what was
-// appended and what was acknowledged.
+// Runs a LogStore on a simulated disk under virtual time. A model records every appended batch and
+// acknowledgement, so that tests can verify reads and recovery against it.
 import { Prng } from '../../src/base/prng.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import type { Offset } from '../../src/base/units.ts'
@@ -18,7 +17,7 @@ import type { SimDiskOptions } from '../sim/disk.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { crypto as real, joined, makeBatch } from './batches.ts'
 
-/** Telemetry that keeps nothing but what was logged. */
+/** Telemetry that records only log events. */
 export class QuietTelemetry implements Telemetry {
   readonly events: string[] = []
   counter(): { value: number } {
@@ -37,7 +36,7 @@ export class QuietTelemetry implements Telemetry {
 
 const KIB = 1024
 
-/** Small sizes, so that every limit is met soon. */
+/** Small sizes, so that tests reach every limit quickly. */
 export const TINY: LogStoreOptions = {
   cacheBytes: 1024 * KIB,
   readCacheBytes: 4096 * KIB,
@@ -46,7 +45,7 @@ export const TINY: LogStoreOptions = {
   diskReserveBytes: 0,
 }
 
-/** Settings of a log with one difference each. */
+/** Default log settings with `change` applied. */
 export const settings = (change: Partial<LogSettings> = {}): LogSettings => ({
   ackAfter: 'fsync',
   segmentBytes: 256 * KIB,
@@ -79,22 +78,22 @@ export interface Appended {
   readonly sequence: number
 }
 
-/** What a test knows of one partition. */
+/** The expected state of one partition. */
 export class Model {
   readonly index: number
   settings: LogSettings
   batches: Appended[] = []
-  /** Exclusive end of what was acknowledged at the level of the settings. */
+  /** Exclusive end of the offsets acknowledged at the topic's `ackAfter` level. */
   acked = 0
   written = 0
   end = 0
   epoch = 0
-  /** Turns that had to wait for room. */
+  /** Number of turns that waited for disk space. */
   delays = 0
-  /** The log start that was promised, and the highest that was asked for. */
+  /** The acknowledged log start, and the highest one requested. */
   logStart = 0
   logStartAsked = 0
-  /** The same of the local start: what lies below is archived. */
+  /** The acknowledged local start, and the highest one requested. */
   localStart = 0
   localStartAsked = 0
   sequences = new Map<number, number>()
@@ -113,7 +112,7 @@ export class Model {
     return copy
   }
 
-  /** Forgets what a crash took: everything from `end` on. */
+  /** Drops the batches from `end` on, which a crash lost. */
   cutTo(end: number): void {
     this.batches = this.batches.filter((batch) => batch.end <= end)
     this.end = end
@@ -126,7 +125,7 @@ export class Model {
   }
 }
 
-/** Randomness of all runs in one simulated world: no two draw the same. */
+/** One random source per simulation, so that its broker runs get different values. */
 const entropy = new WeakMap<Scheduler, Prng>()
 
 function entropyOf(scheduler: Scheduler): Prng {
@@ -215,7 +214,7 @@ export class Harness {
     return this.scheduler.settle(promise)
   }
 
-  /** The log of a model's partition, opened if need be, telling the model of acknowledgements. */
+  /** Opens the log of a model's partition if needed and routes acknowledgements to the model. */
   async log(model: Model): Promise<PartitionLog> {
     const log = await this.run(this.store.open(partition(model.index), model.settings))
     log.listener = {
@@ -342,7 +341,7 @@ export class Harness {
     }
   }
 
-  /** Lets the store come to rest: everything acknowledged that will be. */
+  /** Advances time until pending acknowledgements have arrived. */
   async settle(): Promise<void> {
     await this.scheduler.advance(50)
   }
@@ -353,5 +352,5 @@ export class Harness {
   }
 }
 
-/** The modes in which a replica counts. */
+/** All `ackAfter` modes. */
 export const MODES: readonly AckAfter[] = ['fsync', 'write', 'memory']

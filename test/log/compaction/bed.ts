@@ -1,5 +1,5 @@
-// A store of compacted logs on a simulated disk under virtual time, whose batches hold true
-// records; a model that knows which of them must be there; and a compactor, or one round by hand.
+// Test fixture for compaction: a LogStore with real records on a simulated disk under virtual time.
+// A model tracks the records that must survive. Tests run a Compactor or step a job manually.
 import { must } from '../../../src/base/assert.ts'
 import { Cleaner, viewOf } from '../../../src/log/compaction/cleaner.ts'
 import type { CleanOptions, CleanStats } from '../../../src/log/compaction/cleaner.ts'
@@ -20,10 +20,10 @@ import { build, readAll, utf8 } from '../../record/support.ts'
 import { crypto } from '../batches.ts'
 import { Harness, Model, partition, settings, TINY } from '../store-harness.ts'
 
-/** What these tests clean with. */
+/** The Cleaner's dependencies in these tests. */
 export const cleanerTools = { crypto, compression: createCompression() }
 
-/** Settings of compaction with one difference each. */
+/** Default compaction settings with `change` applied. */
 export const rules = (change: Partial<CompactionSettings> = {}): CompactionSettings => ({
   deleteRetentionMs: 1_000,
   lagMinMs: 0,
@@ -40,7 +40,7 @@ export const compacted = (
 
 const text = new TextDecoder()
 
-/** A record as these tests look at it. */
+/** A decoded record. */
 export interface Seen {
   readonly offset: number
   readonly key: string | null
@@ -55,7 +55,7 @@ const seen = (record: BatchRecord): Seen => ({
   timestampMs: record.timestampMs,
 })
 
-/** The batches in `bytes`, each in memory of its own. */
+/** Splits `bytes` into copies of its batches. */
 export function split(bytes: Uint8Array): Uint8Array[] {
   const batches: Uint8Array[] = []
   for (let at = 0; at < bytes.length;) {
@@ -86,7 +86,7 @@ export class CompactedBed {
     return new CompactedBed(harness)
   }
 
-  /** A store on `disk`, with what an earlier bed has appended. */
+  /** Opens a store on `disk`, expecting the records of an earlier fixture. */
   static async on(
     at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
     given: LogSettings,
@@ -136,7 +136,7 @@ export class CompactedBed {
     return planCompaction(this.log.segments.map(viewOf), how, { nowMs, limit })
   }
 
-  /** A round that nobody steps yet. */
+  /** Creates a compaction job without running it. */
   job(change: Partial<CleanOptions> = {}): CompactionJob {
     const nowMs = this.harness.clock.wallMs()
     const options = {
@@ -152,7 +152,7 @@ export class CompactedBed {
     )
   }
 
-  /** One whole round; throws what it does. */
+  /** Runs one complete round and propagates its errors. */
   async compact(change: Partial<CleanOptions> = {}): Promise<CleanStats> {
     const job = this.job(change)
     try {
@@ -200,16 +200,16 @@ export class CompactedBed {
   }
 
   /**
-   * Throws unless what can be read is a legal outcome of compaction below `cleanEnd`: records that
-   * were appended, in their order; the last value of each key; nothing that has been deleted by a
-   * tombstone which is gone; and everything from `cleanEnd` on.
+   * Throws unless the log is a legal result of compaction below `cleanEnd`. It must hold only
+   * appended records, in order, including each key's last value and all records from `cleanEnd` on.
+   * No record may outlive the tombstone that deleted it.
    */
   async check(cleanEnd: number = this.log.active.base): Promise<void> {
     checkOutcome(this.all, await this.records(), { start: this.log.logStart, cleanEnd })
   }
 }
 
-/** Throws unless `read` is what compaction below `cleanEnd` may leave of `appended`. */
+/** Throws unless `read` is a legal result of compacting `appended` below `cleanEnd`. */
 export function checkOutcome(
   appended: readonly Seen[],
   read: readonly Seen[],
@@ -230,7 +230,7 @@ export function checkOutcome(
   for (const record of appended) if (record.offset >= at.start) newest.set(record.key, record)
   for (const record of read) {
     const last = newest.get(record.key)
-    // A tombstone goes after all that it has deleted.
+    // A tombstone must outlive the records that it deletes.
     if (record.key !== null && last !== undefined && !there.has(last.offset)) {
       throw new Error(`Offset ${record.offset} of key ${record.key} outlives its tombstone`)
     }
@@ -245,7 +245,7 @@ export function checkOutcome(
   }
 }
 
-/** Steps through a job. */
+/** Runs a job to completion. */
 export async function all(job: CompactionJob): Promise<void> {
   while (await job.step());
 }

@@ -1,4 +1,4 @@
-// Rounds over one partition: what is left, what readers see, what is on disk.
+// Tests compaction of one partition: the surviving records, concurrent reads and the files on disk.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
@@ -109,7 +109,7 @@ describe('Cleaner', () => {
     await again.harness.close()
   })
 
-  test('goes as far as the map has room, and on from there the next time', async () => {
+  test('stops when the map is full and resumes there in the next round', async () => {
     const bed = await CompactedBed.fresh(compacted({ segmentBytes: 1 }))
     const keys = Array.from({ length: 10 }, (_, i) => `k${i}`)
     bed.append([['x6', 'old']])
@@ -121,12 +121,12 @@ describe('Cleaner', () => {
       cleaned.push((await bed.compact({ mapBytesMax: 16 * SLOT_BYTES })).cleanedTo)
       await bed.check()
     }
-    // Fourteen keys fit: the ten, x6 and three more of the batch, in the middle of which it ends.
+    // Fourteen keys fit: the first ten, x6 and three more. The map fills up mid-batch.
     expect([cleaned[0], cleaned.at(-1)]).toEqual([64, 78])
     expect(await offsets(bed)).toEqual(Array.from({ length: 17 }, (_, i) => 61 + i))
   })
 
-  test('knows the frames of a segment that went into another, in a journal that has them', async () => {
+  test('skips journal frames of a segment that was merged into another', async () => {
     const bed = await CompactedBed.fresh(compacted({ segmentBytes: 2_000 }))
     await fill(bed, 4)
     await bed.compact()
@@ -143,7 +143,7 @@ describe('Cleaner', () => {
     }
   })
 
-  test('keeps the last batch of a producer, whose sequence goes on', async () => {
+  test('keeps the last batch of a producer so that its sequence continues', async () => {
     const bed = await CompactedBed.fresh()
     const producer = { producerId: 7, producerEpoch: 0 }
     bed.append([['a', '1']], { ...producer, baseSequence: 0 })
@@ -168,7 +168,7 @@ describe('Cleaner', () => {
     expect(check(1)).toMatchObject({ code: 0, duplicate: true, baseOffset: 1 })
   })
 
-  test('keeps lineage and the newest epoch when the batches of it are gone', async () => {
+  test('keeps the lineage and the latest epoch after its batches are removed', async () => {
     const bed = await CompactedBed.fresh(compacted({ segmentBytes: 160 }))
     const epochs = [1, 1, 2, 3, 3, 3]
     for (const [i, epoch] of epochs.entries()) {
@@ -211,7 +211,7 @@ describe('Cleaner', () => {
           if (!cold || segment.sealed === null) continue
           harness.store.diskReader.forget(segment.readKey)
           segment.sealed.close()
-          // Twice: a file that was read lately stays open the first time.
+          // Call twice, because the first call leaves a recently read file open.
           await segment.relax()
           await segment.relax()
         }
@@ -237,7 +237,7 @@ describe('Cleaner', () => {
     },
   )
 
-  test('gives way to retention that takes what it replaces, at whatever moment', async () => {
+  test('tolerates retention deleting its source segments at any step', async () => {
     for (let delay = 0; delay < 40; delay++) {
       const bed = await CompactedBed.fresh(compacted({ segmentBytes: 700 }))
       await fill(bed, 6)
@@ -302,7 +302,7 @@ describe('Cleaner', () => {
     }
   })
 
-  test('compacts nothing of transactions', async () => {
+  test('leaves transactional batches unchanged', async () => {
     const bed = await CompactedBed.fresh()
     bed.append([['a', '1']], {
       transactional: true,

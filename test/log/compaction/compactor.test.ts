@@ -1,5 +1,4 @@
-// A compactor at work on a store: when it compacts, what it tells, how it ends, and what it does
-// with a disk that fails.
+// Tests the Compactor against a LogStore: scheduling, telemetry, shutdown and disk failures.
 import { afterEach, describe, expect, test } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import type { Compactor } from '../../../src/log/compaction/compactor.ts'
@@ -46,7 +45,7 @@ const count = (bed: CompactedBed, event: string): number =>
   bed.harness.telemetry.events.filter((line) => line.endsWith(event)).length
 
 describe('Compactor', () => {
-  test('compacts what is due, once, and again when more is', async () => {
+  test('compacts a partition once each time it becomes due', async () => {
     const bed = await begin()
     await fill(bed, 4)
     start(bed)
@@ -175,7 +174,7 @@ describe('Compactor', () => {
     }
   })
 
-  test('lets a full disk pass, and tries again', async () => {
+  test('retries after a full disk', async () => {
     const bed = await begin()
     await fill(bed, 4)
     bed.disk.faults.failNth('write', 1, 'ENOSPC', '.cleaned')
@@ -190,7 +189,7 @@ describe('Compactor', () => {
     await bed.check()
   })
 
-  test('leaves a damaged partition alone, and all that can be read of it', async () => {
+  test('skips a damaged partition and preserves its readable data', async () => {
     const bed = await begin()
     await fill(bed, 4)
     bed.disk.rot('topics/00000000-0000-4000-8000-0000000000aa/0/00000000000000000003.seg', 100)
@@ -236,7 +235,7 @@ describe('Compactor', () => {
     expect(failed).toBeGreaterThan(0)
   })
 
-  test('holds itself back to its share of bytes', async () => {
+  test('throttles itself to its throughput limit', async () => {
     const bed = await begin(compacted({ segmentBytes: 4_000_000 }))
     for (let i = 0; i < 6; i++) {
       bed.append([[`k${i}`, 'x'.repeat(200_000)]])

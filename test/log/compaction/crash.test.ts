@@ -1,5 +1,5 @@
-// Power cuts while partitions are compacted. `STRATALOG_SEED` replays one life; the lane
-// `crash-images` lives many more.
+// Tests power cuts during compaction. `STRATALOG_SEED` replays one scenario. The `crash-images`
+// lane runs many more.
 import { expect, test } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { COMPACTED_SHAPE, liveCompacted, noCompactedCounts } from './life.ts'
@@ -23,8 +23,8 @@ test('A compacted log recovers from every legal crash state', async () => {
 }, 600_000)
 
 test.each([
-  // The log start lay inside a compacted segment, and one that it had replaced came back: the
-  // compacted one was taken for removed.
+  // The log start is inside a compacted segment, and a power cut restores one of its sources.
+  // Recovery must not mistake the compacted segment for a deleted one.
   121, 185,
 ])('Seed %i, which once lost a compacted segment, recovers', async (seed) => {
   await liveCompacted(new Prng(seed), COMPACTED_SHAPE, noCompactedCounts())

@@ -1,4 +1,4 @@
-// What is left of one batch, field by field.
+// Tests the records and header fields of filtered batches.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
@@ -46,7 +46,7 @@ const batch = (count: number, options: BatchOptions = {}, tombstones: number[] =
   )
 
 describe('filterBatch()', () => {
-  test('gives a batch that loses nothing as the same bytes', () => {
+  test('returns the same bytes if no record is removed', () => {
     const whole = batch(3)
     const left = filtered(whole)
     expect(left.removed).toBe(0)
@@ -54,7 +54,7 @@ describe('filterBatch()', () => {
     expect(bytesOf(left)).toEqual(whole)
   })
 
-  test.each(CODECS)('keeps all of the header but what must change, in %s', (codec) => {
+  test.each(CODECS)('preserves all unaffected header fields with %s', (codec) => {
     const producer = { producerId: 9, producerEpoch: 2, baseSequence: 40 }
     const whole = batch(6, { codec, ...producer })
     const left = filtered(whole, { newest: without(100, 103, 105) })
@@ -77,7 +77,7 @@ describe('filterBatch()', () => {
     expect(readAll(bytes)).toEqual(expected)
   })
 
-  test('keeps the time of a batch that the broker timed', () => {
+  test('keeps the timestamp of a LogAppendTime batch', () => {
     const whole = batch(3, { logAppendTimeMs: NOW + 77 })
     const bytes = bytesOf(filtered(whole, { newest: without(102) }))
     expect(header.maxTimestamp(bytes, 0)).toBe(NOW + 77)
@@ -104,7 +104,7 @@ describe('filterBatch()', () => {
     const first = bytesOf(filtered(whole, { newest: without(100) }))
     expect([horizonOf(first, 0), crcHolds(first)]).toEqual([NOW + 5_000, true])
     expect(readAll(first)).toEqual(readAll(whole).slice(1))
-    // It is set once.
+    // The horizon is set only once.
     expect(bytesOf(filtered(first, { nowMs: NOW + 4_999, horizonMs: NOW * 2 }))).toEqual(first)
     const later = filtered(first, { nowMs: NOW + 5_000 })
     expect(later.removed).toBe(1)
@@ -117,7 +117,7 @@ describe('filterBatch()', () => {
     expect(filtered(whole)).toEqual({ bytes: null, removed: 1 })
   })
 
-  test('touches nothing that the map does not reach', () => {
+  test('keeps records beyond the end of the map', () => {
     const whole = batch(4, {}, [103])
     const bytes = bytesOf(filtered(whole, { newest: without(100, 101, 102, 103), mapEnd: 102 }))
     expect(readAll(bytes).map(({ offset }) => offset)).toEqual([102, 103])
@@ -133,7 +133,7 @@ describe('filterBatch()', () => {
     },
   )
 
-  test('keeps every record but those that are to go, whatever they hold', () => {
+  test('keeps exactly the records that are not superseded, for any content', () => {
     const modes = fc.constantFrom(...CODECS)
     fc.assert(
       fc.property(anyRecords, modes, fc.boolean(), fc.nat(), (records, codec, append, drop) => {

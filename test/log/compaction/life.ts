@@ -1,6 +1,6 @@
-// A random life of a compacted partition with power cuts in it: records, keys and tombstones at
-// random, rounds that go on for a while or are cut off, and every disk that a power cut may leave.
-// Whatever was acknowledged must be there, or a later record of its key.
+// Random crash scenarios for a compacted partition. A scenario mixes appends, tombstones and
+// partial compaction rounds with power cuts, and recovers the resulting disk images. Each
+// acknowledged record must survive unless a later record has the same key.
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import type { Prng } from '../../../src/base/prng.ts'
@@ -15,7 +15,7 @@ import type { LifeShape } from '../crash-checks.ts'
 import type { Seen } from './bed.ts'
 import { CompactedBed, checkOutcome, compacted } from './bed.ts'
 
-/** What happened, so that a run can show that it was not idle. */
+/** Event counts, which show that a run exercised the code. */
 export interface CompactedCounts {
   images: number
   rounds: number
@@ -24,10 +24,10 @@ export interface CompactedCounts {
   leftovers: number
 }
 
-/** The lives that the test and the lane live. */
+/** The scenario size shared by the test and the lane. */
 export const COMPACTED_SHAPE: LifeShape = { lives: 3, acts: 90, images: 10 }
 
-/** Before the first life. */
+/** Returns zeroed counts. */
 export const noCompactedCounts = (): CompactedCounts => ({
   images: 0,
   rounds: 0,
@@ -35,8 +35,8 @@ export const noCompactedCounts = (): CompactedCounts => ({
   leftovers: 0,
 })
 
-/** What is known of a partition from outside. */
-interface Known {
+/** The expected state of a partition. */
+interface Expected {
   /** Everything appended, in order. */
   all: Seen[]
   acked: number
@@ -47,7 +47,7 @@ interface Known {
   logStartAsked: number
 }
 
-/** Lives one life; throws at the first broken promise. */
+/** Runs one scenario. Throws at the first violated invariant. */
 export async function liveCompacted(
   prng: Prng,
   shape: LifeShape,
@@ -59,7 +59,7 @@ export async function liveCompacted(
     { ackAfter, segmentBytes: 600 + prng.below(4_000), flushMs: 5 },
     { deleteRetentionMs: prng.below(40) },
   )
-  const known: Known = { all: [], acked: 0, cleanEnd: 0, logStart: 0, logStartAsked: 0 }
+  const known: Expected = { all: [], acked: 0, cleanEnd: 0, logStart: 0, logStartAsked: 0 }
   let disk = new SimDisk(scheduler, prng.fork(), { direct: prng.chance(0.5), garbage: true })
   for (let life = 0; life < shape.lives; life++) {
     const bed = await CompactedBed.on({ scheduler, disk }, given, known.all)
@@ -76,7 +76,7 @@ export async function liveCompacted(
     }
     disk = must(images[chosen], 'an image')
     const again = await checkImage({ scheduler, disk }, given, known, prng, counts, true)
-    // What was read back is now the truth.
+    // Continue from the recovered state.
     known.all = known.all.filter((record) => record.offset < again.nextOffset)
     known.acked = Math.min(known.acked, again.nextOffset)
     known.logStart = Math.max(known.logStart, again.logStart)
@@ -87,7 +87,7 @@ export async function liveCompacted(
 
 async function act(
   bed: CompactedBed,
-  known: Known,
+  known: Expected,
   prng: Prng,
   acts: number,
   counts: CompactedCounts,
@@ -99,14 +99,14 @@ async function act(
     if (job === null) {
       const plan = bed.plan()
       if (!plan.due) return
-      // Only what no crash can take is below the high watermark.
+      // Only durable records are below the high watermark.
       known.cleanEnd = Math.max(known.cleanEnd, plan.end)
       job = bed.job({ mapBytesMax: prng.chance(0.3) ? 24 * 16 : 1 << 20 })
     }
     try {
       if (await harness.run(job.step())) return
     } catch (error) {
-      // What it was reading was deleted.
+      // A source segment was deleted.
       if (!(error instanceof OperatingError) || error.kind !== 'closed') throw error
       await harness.run(job.abort())
     }
@@ -131,7 +131,7 @@ async function act(
     } else await step()
     if (harness.failures.length > 0) throw harness.failures[0] as Error
   }
-  // A step that a power cut ends in the middle.
+  // Start a step for the power cut to interrupt.
   const left = job as CompactionJob | null
   if (left !== null && prng.chance(0.7)) {
     left.step().catch(() => undefined)
@@ -151,7 +151,7 @@ function append(bed: CompactedBed, prng: Prng): void {
 async function checkImage(
   at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
   given: LogSettings,
-  known: Known,
+  known: Expected,
   prng: Prng,
   counts: CompactedCounts,
   quiet = false,
@@ -161,7 +161,7 @@ async function checkImage(
   if (given.ackAfter === 'fsync' && log.nextOffset < known.acked) {
     throw new Error(`It ends at ${log.nextOffset}, below ${known.acked}`)
   }
-  // What a plan would compact lies in sealed segments, which no power cut takes.
+  // Plans cover only sealed segments, which survive any power cut.
   if (log.nextOffset < known.cleanEnd) {
     throw new Error(`It ends at ${log.nextOffset}, in what was sealed up to ${known.cleanEnd}`)
   }
@@ -179,7 +179,7 @@ async function checkImage(
     if (name.endsWith('.seg') && !bases.has(name.slice(0, 20))) throw new Error(`${name} is left`)
   }
   if (!quiet && prng.chance(0.4)) {
-    // Life goes on: a round more, appends, a clean stop, and all of it again.
+    // The log must remain usable: compact, append, restart cleanly and check again.
     bed.harness.startEpoch(0)
     append(bed, prng)
     await bed.roll()

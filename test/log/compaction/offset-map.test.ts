@@ -1,4 +1,4 @@
-// The map of keys: what it finds, when it is full, how much memory it takes.
+// Tests the lookups, capacity and memory use of OffsetMap.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { OffsetMap, SLOT_BYTES } from '../../../src/log/compaction/offset-map.ts'
@@ -26,7 +26,7 @@ describe('OffsetMap', () => {
     )
   })
 
-  test('refuses a new key when it is full, and takes one that it knows', () => {
+  test('rejects new keys but updates existing ones when full', () => {
     const map = sized(1_000, 100 * SLOT_BYTES)
     expect(map.memoryBytes).toBe(100 * SLOT_BYTES)
     let offset = 0

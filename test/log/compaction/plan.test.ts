@@ -1,4 +1,4 @@
-// What is due, how far, and what goes together.
+// Tests when compaction is due, which range it covers and how it groups segments.
 import { describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
 import {
@@ -18,7 +18,7 @@ interface Shape {
   readonly offsets?: number
 }
 
-/** Segments of ten offsets each and an active one behind them. */
+/** Segments of ten offsets each, followed by an active segment. */
 function chain(...shapes: Shape[]): CompactionSegment[] {
   let base = 0
   const segments = shapes.map((shape): CompactionSegment => {
@@ -40,7 +40,7 @@ function chain(...shapes: Shape[]): CompactionSegment[] {
 const moment = { nowMs: 10_000, limit: offset(1_000) }
 
 describe('planCompaction()', () => {
-  test('counts as clean what leads and was compacted to its end', () => {
+  test('treats leading, fully compacted segments as clean', () => {
     expect(firstDirtyOf(chain({ clean: 10 }, { clean: 20 }, {}))).toBe(20)
     expect(firstDirtyOf(chain({ clean: 10 }, { clean: 14 }, {}))).toBe(14)
     expect(firstDirtyOf(chain({}, { clean: 20 }))).toBe(0)
@@ -54,7 +54,7 @@ describe('planCompaction()', () => {
     expect(planCompaction(segments, rules({ dirtyRatioMin: 0.25 }), moment).due).toBe(false)
   })
 
-  test('is due whatever the ratio when something dirty is too old', () => {
+  test('is due regardless of the ratio when a dirty record is overdue', () => {
     const segments = chain({ clean: 10, time: 1 }, { bytes: 1, time: 4_000 })
     const late = { dirtyRatioMin: 1, lagMaxMs: 5_999 }
     expect(planCompaction(segments, rules(late), moment)).toMatchObject({
@@ -65,7 +65,7 @@ describe('planCompaction()', () => {
     expect(planCompaction(segments, inTime, moment)).toMatchObject({ overdue: false, due: false })
   })
 
-  test('ends at the active segment, the high watermark and what is not sealed', () => {
+  test('stops at the active segment, the high watermark or an unsealed segment', () => {
     const end = (segments: CompactionSegment[], limit = 1_000): number =>
       planCompaction(segments, rules(), { ...moment, limit: offset(limit) }).end
     expect(end(chain({}, {}, {}))).toBe(30)
@@ -74,7 +74,7 @@ describe('planCompaction()', () => {
     expect(planCompaction(chain(), rules(), moment)).toMatchObject({ due: false, end: 0 })
   })
 
-  test('leaves what is young', () => {
+  test('excludes segments within the minimum lag', () => {
     const segments = chain({ time: 1_000 }, { time: 6_000 }, { time: 2_000 })
     expect(planCompaction(segments, rules({ lagMinMs: 4_001 }), moment).end).toBe(10)
     expect(planCompaction(segments, rules({ lagMinMs: 4_000 }), moment).end).toBe(30)
@@ -82,7 +82,7 @@ describe('planCompaction()', () => {
 })
 
 describe('mustRoll()', () => {
-  test('asks for it when the first record is too old', () => {
+  test('is true when the first record exceeds the maximum lag', () => {
     const settings = rules({ lagMaxMs: 100 })
     expect([-1, 900, 901].map((first) => mustRoll(first, settings, 1_000))).toEqual([
       false,
@@ -98,7 +98,7 @@ describe('groupSegments()', () => {
       group.map(({ base }) => base),
     )
 
-  test('puts small neighbours together, up to the size of a segment', () => {
+  test('groups small adjacent segments up to the segment size', () => {
     expect(groups(250, {}, {}, {}, {})).toEqual([
       [0, 10],
       [20, 30],
@@ -107,7 +107,7 @@ describe('groupSegments()', () => {
     expect(groups(250, { bytes: 900 }, { bytes: 0 }, {})).toEqual([[0], [10, 20]])
   })
 
-  test('puts together no more offsets than an index holds', () => {
+  test('limits a group to the offset range of an index', () => {
     const wide = { offsets: 2 ** 30 }
     expect(groups(1_000, wide, wide, wide)).toEqual([[0], [2 ** 30], [2 ** 31]])
   })

@@ -1,4 +1,4 @@
-// Which segments go: by time, size and log start, alone and together, and what never goes.
+// Tests the retention rules for time, size and log start, separately and combined.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
@@ -53,7 +53,7 @@ describe('planRetention()', () => {
     })
   })
 
-  test('drops a segment of which compaction has left nothing, with what is old behind it [D3]', () => {
+  test('drops a segment emptied by compaction along with later expired ones [D3]', () => {
     const [, old, young] = chain([0, -1], [100, NOW - 501], [100, NOW])
     const empty = { base: offset(0), end: offset(10), dataLength: 0, maxTimestamp: -1 }
     const segments = [empty, old as RetentionSegment, young as RetentionSegment]
@@ -61,7 +61,7 @@ describe('planRetention()', () => {
     expect(plan(segments, { ms: 502 })).toMatchObject({ count: 0 })
   })
 
-  test('stops at the first segment that is young, whatever comes behind it [D2]', () => {
+  test('stops at the first unexpired segment [D2]', () => {
     const segments = chain([100, NOW], [100, NOW - 9_999], [100, NOW - 9_999])
     expect(plan(segments, { ms: 500 })).toMatchObject({ count: 0, dropBelow: 0, roll: false })
   })
@@ -71,7 +71,7 @@ describe('planRetention()', () => {
     expect(plan(segments, { ms: -1, bytes: -1 })).toMatchObject({ count: 0, dropBelow: 0 })
   })
 
-  test('drops by size while the rest still holds as much as is asked for [D2]', () => {
+  test('drops by size while at least retention.bytes remain [D2]', () => {
     const segments = chain([100, NOW], [100, NOW], [100, NOW], [50, NOW])
     const counts = [350, 349, 251, 250, 249, 151, 150, 51, 50].map(
       (bytes) => plan(segments, { bytes }).count,
@@ -80,7 +80,7 @@ describe('planRetention()', () => {
     expect(plan(segments, { bytes: 150 }).reasons).toEqual({ start: 0, size: 2, time: 0 })
   })
 
-  test('rolls an active segment whose records have all expired, so that it goes [D2]', () => {
+  test('rolls and drops an active segment whose records have all expired [D2]', () => {
     const segments = chain([100, 1], [100, 1])
     expect(plan(segments, { ms: 500 })).toMatchObject({ count: 2, dropBelow: 20, roll: true })
     expect(plan(segments, { bytes: 0 })).toMatchObject({ count: 2, dropBelow: 20, roll: true })
@@ -102,7 +102,7 @@ describe('planRetention()', () => {
     expect(plan(segments, { bytes: 0, limit: 9 })).toMatchObject({ count: 0 })
   })
 
-  test('drops what lies below the log start, if compacted too, but not the active one', () => {
+  test('drops inactive segments below the log start, even in a compacted log', () => {
     const segments = chain([100, NOW], [100, NOW], [100, NOW])
     const expected = { count: 1, dropBelow: 15, roll: false }
     expect(plan(segments, { deletes: false, logStart: 15 })).toMatchObject(expected)
@@ -114,7 +114,7 @@ describe('planRetention()', () => {
     expect(plan(segments, { deletes: false, ms: 0, bytes: 0 }).count).toBe(0)
   })
 
-  test('takes the reasons one after the other: start, size, time', () => {
+  test('applies the reasons in the order start, size, time', () => {
     const segments = chain([100, 1], [100, 1], [100, 1], [100, NOW])
     expect(plan(segments, { logStart: 12, bytes: 200, ms: 10 })).toEqual({
       count: 3,
@@ -131,13 +131,13 @@ describe('planRetention()', () => {
     expect(plan(chain([1, -1], [1, -1]), { bytes: 1 }).count).toBe(1)
   })
 
-  test('does no more at once than it is allowed', () => {
+  test('drops at most countMax segments', () => {
     const segments = chain([1, 1], [1, 1], [1, 1])
     expect(plan(segments, { ms: 0, countMax: 2 })).toMatchObject({ count: 2, roll: false })
     expect(plan(segments, { ms: 0, countMax: 0 })).toMatchObject({ count: 0, dropBelow: 0 })
   })
 
-  test('holds its promises for any chain and any settings', () => {
+  test('keeps its invariants for any segments and settings', () => {
     const shape = fc.tuple(fc.integer({ min: 1, max: 1_000 }), fc.integer({ min: -1, max: NOW }))
     const settings = fc.record({
       ms: fc.integer({ min: -1, max: NOW }),
@@ -166,7 +166,7 @@ describe('planRetention()', () => {
         for (const { maxTimestamp } of segments.slice(reasons.start + reasons.size, count)) {
           expect(maxTimestamp).toBeLessThan(NOW - options.ms)
         }
-        // Doing it again in the state it leaves changes nothing more, if it was not held back.
+        // The plan is idempotent unless `countMax` limited it.
         if (count < options.countMax && left.length > 0) {
           const again = planRetention(
             left,

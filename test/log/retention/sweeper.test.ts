@@ -1,5 +1,5 @@
-// Retention and idle maintenance on real logs of a real store, over a disk in memory and virtual
-// time: what is gone from the disk, from the log and from memory, and when.
+// Tests the retention and idle sweepers against a real LogStore, with an in-memory disk and virtual
+// time. Checks when segments leave the disk, the log and memory.
 import { afterEach, describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
 import type { LogSettings } from '../../../src/log/store/log-host.ts'
@@ -50,7 +50,7 @@ class Bed {
   readonly moved: number[] = []
   store: LogStore | null = null
   limits = new Map<PartitionLog, number>()
-  /** Of partitions that have one. */
+  /** The archives of tiered partitions. */
   archives = new Map<PartitionLog, SweptArchive>()
 
   async open(): Promise<LogStore> {
@@ -186,7 +186,7 @@ describe('RetentionSweeper', () => {
     await sweeper.close()
   })
 
-  test('keeps what the write quorum does not hold', async () => {
+  test('keeps records above the high watermark', async () => {
     const at = bed()
     const log = await at.log(0)
     const sweeper = at.sweeper()
@@ -198,33 +198,33 @@ describe('RetentionSweeper', () => {
     await sweeper.close()
   })
 
-  test('of a tiered partition drops what is archived, and keeps what is not committed', async () => {
+  test('drops archived segments of a tiered partition and keeps uncommitted ones', async () => {
     const here = bed()
     const { scheduler } = here
     const archive = { localRetentionMs: -1, localRetentionBytes: 1, lagMaxMs: DAY_MS }
     const log = await here.log(0, { archive })
     for (let i = 0; i < 6; i++) here.segment(log, DAY_MS)
-    const says = { archivedEnd: offset(2), expired: 0 }
+    const archiveState = { archivedEnd: offset(2), expired: 0 }
     here.archives.set(log, {
       get archivedEnd() {
-        return says.archivedEnd
+        return archiveState.archivedEnd
       },
-      expiredTo: async () => offset(says.expired),
+      expiredTo: async () => offset(archiveState.expired),
     })
     const sweeper = here.sweeper()
     sweeper.start()
     await scheduler.advance(CHECK_MS + 100)
     expect([log.logStart, log.localStart, log.segments[0]?.base]).toEqual([0, 2, 2])
-    // Retention may take more than the archive has, but not what the write quorum does not hold.
-    says.expired = 5
+    // Retention may pass the end of the archive, but not the high watermark.
+    archiveState.expired = 5
     here.limits.set(log, 4)
     await scheduler.advance(CHECK_MS + 100)
     expect([log.logStart, log.localStart, log.segments[0]?.base]).toEqual([4, 4, 4])
     expect(here.moved).toEqual([4])
-    // The newest sealed segment stays, whatever is archived.
-    says.archivedEnd = offset(6)
+    // The newest sealed segment is kept even if it is archived.
+    archiveState.archivedEnd = offset(6)
     here.limits.set(log, 6)
-    says.expired = 4
+    archiveState.expired = 4
     await scheduler.advance(CHECK_MS + 100)
     expect([log.logStart, log.localStart, log.segments[0]?.base]).toEqual([4, 5, 5])
     await scheduler.settle(sweeper.close())
@@ -263,7 +263,7 @@ describe('RetentionSweeper', () => {
     await sweeper.close()
   })
 
-  test('deletes nothing because the wall clock jumped, and says so', async () => {
+  test('deletes nothing after a wall clock jump and reports the lag', async () => {
     const at = bed()
     const log = await at.log(0)
     at.segment(log, 2 * DAY_MS)
@@ -324,7 +324,7 @@ describe('RetentionSweeper', () => {
     await sweeper.close()
   })
 
-  test('believes no date that nothing proves, after a start with old data', async () => {
+  test('distrusts an unconfirmed date after starting with old data', async () => {
     const at = bed()
     const retentionMs = 2 * 3_600_000
     const log = await at.log(0, { retentionMs })
@@ -333,7 +333,7 @@ describe('RetentionSweeper', () => {
     sweeper.start()
     await at.scheduler.advance(2 * CHECK_MS)
     expect(log.logStart).toBe(0)
-    // New records agree with the clock: it counts once that has lasted as long as records are kept.
+    // New records confirm the clock. It is trusted after one retention period.
     at.segment(log, 0)
     await at.scheduler.advance(retentionMs - 4 * CHECK_MS)
     expect(log.logStart).toBe(0)
@@ -343,7 +343,7 @@ describe('RetentionSweeper', () => {
     await sweeper.close()
   })
 
-  test('forgets idle producers', async () => {
+  test('expires idle producers', async () => {
     const at = bed()
     const log = await at.log(0)
     const producer = { producerId: 5, producerEpoch: 0, sequence: 0 }
@@ -372,7 +372,7 @@ describe('RetentionSweeper', () => {
 })
 
 describe('persist() beside retention', () => {
-  test('passes over no segment when retention takes one from the front', async () => {
+  test('skips no segment when retention deletes the first one', async () => {
     const at = bed()
     const log = await at.log(0)
     for (let i = 0; i < 3; i++) at.segment(log, 9 * DAY_MS)
@@ -390,7 +390,7 @@ describe('persist() beside retention', () => {
 })
 
 describe('IdleSweeper', () => {
-  test('lets go of files and indexes of sealed segments that nobody reads', async () => {
+  test('releases the files and indexes of idle sealed segments', async () => {
     const at = bed()
     const log = await at.log(0)
     for (let i = 0; i < 5; i++) at.segment(log, 0)

@@ -1,4 +1,4 @@
-// The time that retention believes, when clocks do what clocks do.
+// Tests TrustedTime against wall clocks that jump, revert or start out wrong.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { TrustedTime } from '../../../src/log/retention/trusted-time.ts'
@@ -8,7 +8,7 @@ const HOUR = 3_600_000
 const DAY = 24 * HOUR
 const T = Date.UTC(2026, 0, 1)
 
-/** A time and a way to look at it, with the clocks in hours and for records kept `keptHours`. */
+/** A TrustedTime and a sampler for it. Times are in hours, and the retention is `keptHours`. */
 const clocks = (
   keptHours = 1,
 ): { at: (wall: number, mono: number, newest: number | null) => number; time: TrustedTime } => {
@@ -40,7 +40,7 @@ describe('TrustedTime', () => {
     expect(at(1, 1, -24 * 30)).toBe(1)
   })
 
-  test('goes on through an idle month', () => {
+  test('keeps advancing through an idle month', () => {
     const { at } = clocks()
     at(0, 0, 0)
     for (let day = 1; day <= 30; day++) at(day * 24, day * 24, 0)
@@ -53,18 +53,18 @@ describe('TrustedTime', () => {
     ['23 hours', 23],
     ['25 hours', 25],
     ['ten years', 10 * 365 * 24],
-  ])('does not follow a wall clock that leaps ahead by %s', (_name, leap) => {
+  ])('does not follow a wall clock that jumps ahead by %s', (_name, leap) => {
     const { at, time } = clocks(48)
     at(0, 0, 0)
     for (let hour = 1; hour <= 48; hour++) expect(at(hour + leap, hour, 0)).toBeCloseTo(hour, 6)
     expect(time.lagMs).toBeCloseTo(leap * HOUR, 0)
-    // Nor for good, as long as no record says the same.
+    // The jump is never trusted unless a record confirms it.
     expect(at(100 + leap, 100, 0)).toBeCloseTo(100, 6)
     expect(at(101, 101, 1)).toBeCloseTo(101, 6)
     expect(time.lagMs).toBe(0)
   })
 
-  test('does not believe a date at the start that no record proves', () => {
+  test('distrusts a startup date that no record confirms', () => {
     const { at } = clocks()
     expect(at(1, 0, 0)).toBe(0)
     expect(at(10 * 365 * 24, 30, 0)).toBe(30)
@@ -82,7 +82,7 @@ describe('TrustedTime', () => {
     },
   )
 
-  test('forgets a leap that was taken back', () => {
+  test('ignores a jump that was reverted', () => {
     const { at } = clocks()
     at(0, 0, 0)
     at(365 * 24, 1, 365 * 24)
@@ -90,7 +90,7 @@ describe('TrustedTime', () => {
     expect(at(365 * 24, 2, 365 * 24)).toBe(2)
   })
 
-  test('takes no hint from a clock that went back and came again, until that is long ago', () => {
+  test('stays conservative for a while after the clock goes back and returns', () => {
     const { at } = clocks()
     at(0, 0, 0)
     expect(at(-12, 1, 0)).toBe(-12)
@@ -106,7 +106,7 @@ describe('TrustedTime', () => {
     }
   })
 
-  test('believes fresh records of producers, not its own, when it is an hour ahead', () => {
+  test('trusts producer timestamps over its own when the clock is an hour ahead', () => {
     const time = new TrustedTime()
     const look = (minute: number, records: boolean): number => {
       const monotonicMs = minute * MINUTE
@@ -119,12 +119,12 @@ describe('TrustedTime', () => {
     for (let minute = 5; minute < 200; minute += 5) expect(look(minute, true)).toBe(0)
   })
 
-  test('never makes a record too old that came while the clock was right', () => {
+  test('never overstates the age of a record appended under a correct clock', () => {
     const step = fc.record({
       elapsedMs: fc.integer({ min: 1000, max: 3 * HOUR }),
-      // How wrong the clock is from now on; right again half of the time.
+      // The clock error from this step on. It is zero half of the time.
       errorMs: fc.oneof(fc.constant(0), fc.integer({ min: -3 * DAY, max: 400 * DAY })),
-      // Whether a record came just before this look, stamped by the right time or by the clock.
+      // Whether a record precedes this sample, stamped with the true time or by the clock.
       record: fc.constantFrom('none', 'right', 'clock'),
     })
     fc.assert(
@@ -159,7 +159,7 @@ describe('TrustedTime', () => {
     )
   })
 
-  test('remembers a bounded number of leaps, and errs late beyond it', () => {
+  test('tracks a bounded number of jumps and errs late beyond the bound', () => {
     const { at } = clocks(1e6)
     at(0, 0, 0)
     for (let i = 1; i < 2000; i++) at(i * 2, i, i * 2)
