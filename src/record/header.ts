@@ -16,6 +16,8 @@ import type { Codec } from '../ports/compression.ts'
 
 /** Size of the base offset and length fields, which the length excludes (Kafka's LOG_OVERHEAD). */
 export const PREFIX_BYTES = 12
+/** Size of the leading fields that the CRC excludes: base offset, length, epoch, magic and CRC. */
+export const CRC_EXCLUDED_BYTES = 21
 /** Size of the header. The records section, possibly compressed, follows it. */
 export const HEADER_BYTES = 61
 /** The only magic that is written, and the only one accepted from producers. */
@@ -76,6 +78,11 @@ export function isSafeInt64At(bytes: Uint8Array, at: number): boolean {
 /** The int64 at `at`. Throws FormatError if it is outside ±2^53. */
 export function int64At(bytes: Uint8Array, at: number): number {
   if (!isSafeInt64At(bytes, at)) throw new FormatError('An int64 lies outside ±2^53')
+  return uncheckedInt64At(bytes, at)
+}
+
+/** The int64 at `at`, rounded to the nearest double if it is outside ±2^53. */
+function uncheckedInt64At(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at) * 4294967296 + (int32At(bytes, at + 4) >>> 0)
 }
 
@@ -196,18 +203,43 @@ export function recordCount(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + Field.recordCount)
 }
 
-/** What the leader gives to a batch when it appends it. */
+/** Like `baseOffset`, but rounds an out-of-range value instead of throwing. */
+export function uncheckedBaseOffset(bytes: Uint8Array, at: number): Offset {
+  return uncheckedInt64At(bytes, at + Field.baseOffset) as Offset
+}
+
+/** Like `nextOffset`, but rounds an out-of-range value instead of throwing. */
+export function uncheckedNextOffset(bytes: Uint8Array, at: number): Offset {
+  return (uncheckedBaseOffset(bytes, at) + lastOffsetDelta(bytes, at) + 1) as Offset
+}
+
+/** Like `baseTimestamp`, but rounds an out-of-range value instead of throwing. */
+export function uncheckedBaseTimestamp(bytes: Uint8Array, at: number): number {
+  return uncheckedInt64At(bytes, at + Field.baseTimestamp)
+}
+
+/** Like `maxTimestamp`, but rounds an out-of-range value instead of throwing. */
+export function uncheckedMaxTimestamp(bytes: Uint8Array, at: number): number {
+  return uncheckedInt64At(bytes, at + Field.maxTimestamp)
+}
+
+/** Like `producerId`, but rounds an out-of-range value instead of throwing. */
+export function uncheckedProducerId(bytes: Uint8Array, at: number): number {
+  return uncheckedInt64At(bytes, at + Field.producerId)
+}
+
+/** The fields that the leader assigns to a batch on append. */
 export interface Stamp {
   readonly baseOffset: Offset
   readonly leaderEpoch: LeaderEpoch
 }
 
 /** Writes base offset and leader epoch in place; the checksum does not cover them. */
-export function stamp(bytes: Uint8Array, at: number, given: Stamp): void {
-  assert(given.baseOffset >= 0, 'A batch is stamped with a negative offset')
-  assert(given.leaderEpoch >= 0, 'A batch is stamped with a negative epoch')
-  putInt64(bytes, at + Field.baseOffset, given.baseOffset)
-  putInt32(bytes, at + Field.leaderEpoch, given.leaderEpoch)
+export function stamp(bytes: Uint8Array, at: number, fields: Stamp): void {
+  assert(fields.baseOffset >= 0, 'A batch is stamped with a negative offset')
+  assert(fields.leaderEpoch >= 0, 'A batch is stamped with a negative epoch')
+  putInt64(bytes, at + Field.baseOffset, fields.baseOffset)
+  putInt32(bytes, at + Field.leaderEpoch, fields.leaderEpoch)
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   startingAt,
   type ScanResult,
 } from '../../src/log/segment/batch-scan.ts'
-import { markerOf } from '../../src/log/segment/batch-view.ts'
+import { markerOf } from '../../src/log/state/marker.ts'
 import { crypto, filler, flipped, joined, makeBatch, makeMarker, MemoryFile } from './batches.ts'
 
 const log = (count: number, size = 200): Uint8Array[] =>

@@ -6,7 +6,7 @@ import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import { BATCH_BYTES_MAX, checkBatch } from '../../src/log/segment/batch-check.ts'
 import { scanBytes } from '../../src/log/segment/batch-scan.ts'
-import { baseOffsetOf, maxTimestampOf } from '../../src/log/segment/batch-view.ts'
+import * as header from '../../src/record/header.ts'
 import { IndexCache, SealedSegment, sealTrailer } from '../../src/log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../src/log/segment/segment-builder.ts'
 import {
@@ -63,17 +63,19 @@ describe('SealedSegment', () => {
       return batches
     }
     for (const batch of built.batches) {
-      const range = await segment.positionOf(baseOffsetOf(batch, 0))
-      expect(inside(range).map((one) => baseOffsetOf(one, 0))).toContain(baseOffsetOf(batch, 0))
+      const range = await segment.positionOf(header.uncheckedBaseOffset(batch, 0))
+      expect(inside(range).map((one) => header.uncheckedBaseOffset(one, 0))).toContain(
+        header.uncheckedBaseOffset(batch, 0),
+      )
       expect(range.to - range.from).toBeLessThan(4096 + 1_100)
     }
     for (let time = 9_999; time <= 10_100; time++) {
-      const first = built.batches.find((batch) => maxTimestampOf(batch, 0) >= time)
+      const first = built.batches.find((batch) => header.uncheckedMaxTimestamp(batch, 0) >= time)
       const range = await segment.positionOfTimestamp(time)
       if (first === undefined) expect(range).toBe(null)
       else {
         const hit = inside(range as { from: number; to: number }).find(
-          (batch) => maxTimestampOf(batch, 0) >= time,
+          (batch) => header.uncheckedMaxTimestamp(batch, 0) >= time,
         )
         expect(hit).toEqual(first)
       }

@@ -3,19 +3,14 @@
 // validated on arrival. All reads of a broker share one cursor.
 import { assert } from '../../base/assert.ts'
 import type { Chunk } from './arena.ts'
-import {
-  BATCH_HEADER_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  lastOffsetDeltaOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import type { SegmentBytes } from './segment-bytes.ts'
 
 /** Exposes the position, size and offsets of the current batch. */
 export class BatchCursor {
   #bytes: SegmentBytes | null = null
   #chunk: Chunk | null = null
-  readonly #scratch = new Uint8Array(BATCH_HEADER_BYTES)
+  readonly #scratch = new Uint8Array(header.HEADER_BYTES)
   /** Position of the batch in its segment, or the segment's length after the last batch. */
   position = 0
   /** Size of the batch in bytes, or 0 after the last batch. */
@@ -58,7 +53,7 @@ export class BatchCursor {
       this.#chunk = chunk
     }
     const at = this.position - chunk.position
-    if (at + BATCH_HEADER_BYTES <= chunk.fill) this.#read(chunk.bytes, at)
+    if (at + header.HEADER_BYTES <= chunk.fill) this.#read(chunk.bytes, at)
     else {
       bytes.copy(this.position, this.#scratch)
       this.#read(this.#scratch, 0)
@@ -67,9 +62,9 @@ export class BatchCursor {
   }
 
   #read(bytes: Uint8Array, at: number): void {
-    this.baseOffset = baseOffsetOf(bytes, at)
-    this.length = batchBytesOf(bytes, at)
-    this.endOffset = this.baseOffset + lastOffsetDeltaOf(bytes, at) + 1
-    assert(this.length >= BATCH_HEADER_BYTES, 'A cached batch is whole')
+    this.baseOffset = header.uncheckedBaseOffset(bytes, at)
+    this.length = header.batchLength(bytes, at)
+    this.endOffset = this.baseOffset + header.lastOffsetDelta(bytes, at) + 1
+    assert(this.length >= header.HEADER_BYTES, 'A cached batch is whole')
   }
 }

@@ -7,18 +7,11 @@
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
-import { MiB, alignDown, alignUp, offset } from '../../base/units.ts'
+import { MiB, alignDown, alignUp } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
-import {
-  BATCH_HEADER_BYTES,
-  BATCH_PREFIX_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  crcOf,
-  lastOffsetDeltaOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import type { LogRead, ReadLimits } from './log-read.ts'
 import type { Segment } from '../segment/segment.ts'
 
@@ -90,7 +83,7 @@ export class DiskReader {
       try {
         // Skip batches below the requested offset.
         span = this.#check(segment, window, at)
-        while (span > 0 && endOf(window.memory, at) <= from) {
+        while (span > 0 && header.uncheckedNextOffset(window.memory, at) <= from) {
           at += span
           span = this.#check(segment, window, at)
         }
@@ -130,10 +123,10 @@ export class DiskReader {
     for (;;) {
       const span = this.#spanOf(segment, window, end)
       // Serve the batches before a corrupt one. The read that starts at it gets the error.
-      if (!(span > 0) || baseOffsetOf(window.memory, end) >= limits.end) break
+      if (!(span > 0) || header.uncheckedBaseOffset(window.memory, end) >= limits.end) break
       const exceedsLimit = end + span - start > limits.maxBytes
       if (exceedsLimit && !(end === start && limits.atLeastOne)) break
-      nextOffset = offset(endOf(window.memory, end))
+      nextOffset = header.uncheckedNextOffset(window.memory, end)
       end += span
     }
     const endPosition = window.from + end
@@ -169,13 +162,13 @@ export class DiskReader {
    * length if the batch is incomplete, and NaN if it is corrupt.
    */
   #spanOf(segment: Segment, window: Window, at: number): number {
-    if (at + BATCH_HEADER_BYTES > window.filled)
-      return at >= window.filled ? 0 : -BATCH_HEADER_BYTES
-    const length = batchBytesOf(window.memory, at)
-    if (length < BATCH_HEADER_BYTES || length > segment.dataLength) return NaN
+    if (at + header.HEADER_BYTES > window.filled)
+      return at >= window.filled ? 0 : -header.HEADER_BYTES
+    const length = header.batchLength(window.memory, at)
+    if (length < header.HEADER_BYTES || length > segment.dataLength) return NaN
     if (at + length > window.filled) return -length
-    const body = window.memory.subarray(at + BATCH_PREFIX_BYTES, at + length)
-    return this.#crypto.crc32c(body) === crcOf(window.memory, at) ? length : NaN
+    const body = window.memory.subarray(at + header.CRC_EXCLUDED_BYTES, at + length)
+    return this.#crypto.crc32c(body) === header.crc(window.memory, at) ? length : NaN
   }
 
   async #window(segment: Segment, position: number, size: number, limit: number): Promise<Window> {
@@ -306,10 +299,6 @@ export class DiskReader {
     return this.#allocated * WINDOW_BYTES
   }
 }
-
-/** Exclusive end of the offsets of the batch at `at`. */
-const endOf = (bytes: Uint8Array, at: number): number =>
-  baseOffsetOf(bytes, at) + lastOffsetDeltaOf(bytes, at) + 1
 
 const corrupt = (segment: Segment, position: number): OperatingError =>
   new OperatingError('corrupt', `Cannot read ${segment.path}: the batch at ${position} is damaged`)

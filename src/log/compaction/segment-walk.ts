@@ -3,19 +3,13 @@
 // damaged batch throws `corrupt`. Skipping it would make compaction delete its records.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { KiB, alignDown, alignUp, leaderEpoch, offset } from '../../base/units.ts'
+import { KiB, alignDown, alignUp, leaderEpoch } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
 import type { Segment } from '../segment/segment.ts'
 import { BATCH_BYTES_MAX, BatchFault, batchFaultName, checkBatch } from '../segment/batch-check.ts'
 import type { Continuity } from '../segment/batch-check.ts'
-import {
-  BATCH_HEADER_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  lastOffsetDeltaOf,
-  leaderEpochOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 
 /** Size of one read, and the amount that compaction processes before it yields. */
 export const WINDOW_BYTES: number = 64 * KiB
@@ -82,8 +76,8 @@ export class SegmentWalk {
     this.at = at
     this.length = outcome
     const expect = this.#expect
-    expect.nextOffset = offset(baseOffsetOf(this.bytes, at) + lastOffsetDeltaOf(this.bytes, at) + 1)
-    expect.epoch = leaderEpochOf(this.bytes, at)
+    expect.nextOffset = header.uncheckedNextOffset(this.bytes, at)
+    expect.epoch = header.leaderEpoch(this.bytes, at)
     if (expect.nextOffset > expect.offsetLimit) throw this.#corrupt(BatchFault.offset)
     this.#next += outcome
     return true
@@ -118,8 +112,8 @@ export class SegmentWalk {
       const outcome = this.#check()
       if (outcome !== BatchFault.short) return outcome
       const at = this.#next - from
-      if (this.#filled - at < BATCH_HEADER_BYTES) return outcome
-      const needed = alignUp(at + batchBytesOf(bytes, at), DIRECT_ALIGNMENT)
+      if (this.#filled - at < header.HEADER_BYTES) return outcome
+      const needed = alignUp(at + header.batchLength(bytes, at), DIRECT_ALIGNMENT)
       if (needed <= size || needed > remaining) return outcome
       // Keep the larger size, because the batches of a segment tend to be similar.
       this.#size = needed

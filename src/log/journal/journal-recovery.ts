@@ -8,12 +8,7 @@ import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
-import {
-  BATCH_HEADER_BYTES,
-  BATCH_PREFIX_BYTES,
-  batchBytesOf,
-  crcOf,
-} from '../segment/batch-view.ts'
+import { HEADER_BYTES, CRC_EXCLUDED_BYTES, batchLength, crc } from '../../record/header.ts'
 import type { JournalStart } from './journal.ts'
 import { JOURNAL_DIRECTORY, JournalFile, journalPath } from './journal-file.ts'
 import type { FileHeader, Frame } from './journal-format.ts'
@@ -256,12 +251,12 @@ export function payloadIsValid(crypto: Crypto, frame: Frame, payload: Uint8Array
   let digest = 0
   let at = 0
   while (at < payload.length) {
-    if (payload.length - at < BATCH_HEADER_BYTES) return false
-    const length = batchBytesOf(payload, at)
-    if (length < BATCH_HEADER_BYTES || length > payload.length - at) return false
-    digest = crc32cRange(payload, at, at + BATCH_PREFIX_BYTES, digest)
-    const body = payload.subarray(at + BATCH_PREFIX_BYTES, at + length)
-    if (crypto.crc32c(body) !== crcOf(payload, at)) return false
+    if (payload.length - at < HEADER_BYTES) return false
+    const length = batchLength(payload, at)
+    if (length < HEADER_BYTES || length > payload.length - at) return false
+    digest = crc32cRange(payload, at, at + CRC_EXCLUDED_BYTES, digest)
+    const body = payload.subarray(at + CRC_EXCLUDED_BYTES, at + length)
+    if (crypto.crc32c(body) !== crc(payload, at)) return false
     at += length
   }
   return digest === frame.digest

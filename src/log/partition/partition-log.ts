@@ -8,13 +8,7 @@ import { assert, must } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
 import { KiB, leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
-import {
-  BATCH_PREFIX_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  lastOffsetDeltaOf,
-  maxTimestampOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { JournalOwner } from '../journal/journal-file.ts'
 import { FrameKind, uuidBytes } from '../journal/journal-format.ts'
@@ -189,12 +183,12 @@ export class PartitionLog implements JournalOwner, DirtyLog {
         continue
       this.#stagedTo = from
       this.#runDigest = 0
-      const prefix = new Uint8Array(BATCH_PREFIX_BYTES)
+      const prefix = new Uint8Array(header.CRC_EXCLUDED_BYTES)
       let more = this.host.cursor.seek(bytes, from)
       if (more) this.#runBase = this.host.cursor.baseOffset
       while (more) {
         bytes.copy(this.host.cursor.position, prefix)
-        this.#runDigest = crc32cRange(prefix, 0, BATCH_PREFIX_BYTES, this.#runDigest)
+        this.#runDigest = crc32cRange(prefix, 0, header.CRC_EXCLUDED_BYTES, this.#runDigest)
         more = this.host.cursor.next()
       }
       this.#settings = this.#pendingSettings
@@ -239,21 +233,21 @@ export class PartitionLog implements JournalOwner, DirtyLog {
    */
   append(batch: Uint8Array, nowMs: number): Offset {
     assert(!this.#closed, 'A closed log takes no appends')
-    assert(batchBytesOf(batch, 0) === batch.length, 'An append is one whole batch')
+    assert(header.batchLength(batch, 0) === batch.length, 'An append is one whole batch')
     if (this.#mustRoll(batch, nowMs)) this.roll()
     const active = this.active
     const base = this.#nextOffset
-    stampBatch(batch, base, this.#epoch)
+    header.stamp(batch, 0, { baseOffset: base, leaderEpoch: this.#epoch })
     const position = active.bytes.length
     active.bytes.append(batch)
     if (position === this.#stagedTo) {
       this.#runBase = base
       this.#runDigest = 0
     }
-    this.#runDigest = crc32cRange(batch, 0, BATCH_PREFIX_BYTES, this.#runDigest)
+    this.#runDigest = crc32cRange(batch, 0, header.CRC_EXCLUDED_BYTES, this.#runDigest)
     active.noteBatch(batch, nowMs)
     this.state.follow(batch, 0, batch.length, nowMs, active.aborted)
-    this.#nextOffset = offset(base + lastOffsetDeltaOf(batch, 0) + 1)
+    this.#nextOffset = offset(base + header.lastOffsetDelta(batch, 0) + 1)
     this.host.markDirty(this)
     return base
   }
@@ -325,10 +319,11 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     const length = active.bytes.length
     if (length === 0) return false
     if (length + batch.length > this.#settings.segmentBytes) return true
-    if (this.#nextOffset - active.base + lastOffsetDeltaOf(batch, 0) >= 0x7fffffff) return true
+    if (this.#nextOffset - active.base + header.lastOffsetDelta(batch, 0) >= 0x7fffffff) return true
     const first = active.firstAppendMs
     return (
-      first >= 0 && Math.max(nowMs, maxTimestampOf(batch, 0)) - first >= this.#settings.segmentMs
+      first >= 0 &&
+      Math.max(nowMs, header.uncheckedMaxTimestamp(batch, 0)) - first >= this.#settings.segmentMs
     )
   }
 
@@ -443,10 +438,11 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     const { bytes, base: segmentBase } = this.active
     const position = bytes.synced
     const payload = await bytes.copyFrom(position)
-    const baseOffset = payload.length > 0 ? baseOffsetOf(payload, 0) : this.#nextOffset
+    const baseOffset =
+      payload.length > 0 ? header.uncheckedBaseOffset(payload, 0) : this.#nextOffset
     let digest = 0
-    for (let at = 0; at < payload.length; at += batchBytesOf(payload, at)) {
-      digest = crc32cRange(payload, at, at + BATCH_PREFIX_BYTES, digest)
+    for (let at = 0; at < payload.length; at += header.batchLength(payload, at)) {
+      digest = crc32cRange(payload, at, at + header.CRC_EXCLUDED_BYTES, digest)
     }
     const { topicId, index: partition } = this.identity
     const common = { topicId, partition, segmentBase, position, durable: 0 }
@@ -493,21 +489,4 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     // This also waits for segment deletions in flight.
     await Promise.all([saved, this.#changing])
   }
-}
-
-/** Writes base offset and leader epoch into a batch: bytes [0, 8) and [12, 16). */
-export function stampBatch(batch: Uint8Array, base: Offset, epoch: LeaderEpoch): void {
-  const high = Math.floor(base / 4294967296)
-  batch[0] = high >>> 24
-  batch[1] = high >>> 16
-  batch[2] = high >>> 8
-  batch[3] = high
-  batch[4] = base >>> 24
-  batch[5] = base >>> 16
-  batch[6] = base >>> 8
-  batch[7] = base
-  batch[12] = epoch >>> 24
-  batch[13] = epoch >>> 16
-  batch[14] = epoch >>> 8
-  batch[15] = epoch
 }

@@ -10,7 +10,7 @@ import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
-import { batchBytesOf } from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import type { Frame } from '../journal/journal-format.ts'
 import { FrameKind } from '../journal/journal-format.ts'
 import { SET_ASIDE_NAME, readSetAside, removeSetAside } from '../journal/set-aside.ts'
@@ -214,7 +214,7 @@ export class PartitionOpening {
     const nowMs = this.#host.clock.wallMs()
     let at = 0
     while (at < payload.length) {
-      const length = batchBytesOf(payload, at)
+      const length = header.batchLength(payload, at)
       if (at >= presentBytes) {
         const batch = payload.subarray(at, at + length)
         segment.bytes.append(batch)

@@ -6,18 +6,7 @@
 // length or a fault as a single number.
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import {
-  BATCH_HEADER_BYTES,
-  BATCH_PREFIX_BYTES,
-  attributesOf,
-  baseOffsetOf,
-  batchBytesOf,
-  crcOf,
-  lastOffsetDeltaOf,
-  leaderEpochOf,
-  magicOf,
-  recordCountOf,
-} from './batch-view.ts'
+import * as header from '../../record/header.ts'
 
 /** Reasons why a stored batch is invalid. */
 export const BatchFault = {
@@ -67,10 +56,10 @@ export function checkBatch(
 ): number {
   const fault = checkHeader(bytes, at, end, expect, bytesMax)
   if (fault < 0) return fault
-  const length = batchBytesOf(bytes, at)
+  const length = header.batchLength(bytes, at)
   if (length > end - at) return BatchFault.short
-  const body = bytes.subarray(at + BATCH_PREFIX_BYTES, at + length)
-  return crypto.crc32c(body) === crcOf(bytes, at) ? length : BatchFault.crc
+  const body = bytes.subarray(at + header.CRC_EXCLUDED_BYTES, at + length)
+  return crypto.crc32c(body) === header.crc(bytes, at) ? length : BatchFault.crc
 }
 
 /** Returns 0 if the 61-byte header at `at` is plausible, or else a `BatchFault`. */
@@ -81,18 +70,18 @@ export function checkHeader(
   expect: Readonly<Continuity>,
   bytesMax: number,
 ): number {
-  if (end - at < BATCH_HEADER_BYTES) return BatchFault.short
-  if (magicOf(bytes, at) !== 2) return BatchFault.magic
-  const length = batchBytesOf(bytes, at)
-  if (length < BATCH_HEADER_BYTES || length > bytesMax) return BatchFault.length
-  const base = baseOffsetOf(bytes, at)
+  if (end - at < header.HEADER_BYTES) return BatchFault.short
+  if (header.magic(bytes, at) !== 2) return BatchFault.magic
+  const length = header.batchLength(bytes, at)
+  if (length < header.HEADER_BYTES || length > bytesMax) return BatchFault.length
+  const base = header.uncheckedBaseOffset(bytes, at)
   const follows = expect.gaps ? base >= expect.nextOffset : base === expect.nextOffset
   if (!follows || base >= expect.offsetLimit) return BatchFault.offset
-  if (leaderEpochOf(bytes, at) < expect.epoch) return BatchFault.epoch
-  const delta = lastOffsetDeltaOf(bytes, at)
-  const count = recordCountOf(bytes, at)
+  if (header.leaderEpoch(bytes, at) < expect.epoch) return BatchFault.epoch
+  const delta = header.lastOffsetDelta(bytes, at)
+  const count = header.recordCount(bytes, at)
   if (delta < 0 || count < 0 || count > delta + 1) return BatchFault.counts
-  const attributes = attributesOf(bytes, at)
+  const attributes = header.attributes(bytes, at)
   if ((attributes & ~0x7f) !== 0 || (attributes & 7) > 4) return BatchFault.attributes
   return 0
 }

@@ -25,13 +25,7 @@ import {
   checkHeader,
   type Continuity,
 } from './batch-check.ts'
-import {
-  BATCH_HEADER_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  lastOffsetDeltaOf,
-  leaderEpochOf,
-} from './batch-view.ts'
+import * as header from '../../record/header.ts'
 
 /** Size of one read. */
 const WINDOW_BYTES = 1 << 20
@@ -41,8 +35,6 @@ const RESYNC_BYTES_MAX = 2 ** 30
 const GAPS_MAX = 1_000
 /** Maximum offset jump accepted when searching for the next valid batch. */
 const RESYNC_OFFSETS_MAX = 2 ** 40
-/** Where the magic byte stands in a batch. */
-const MAGIC_POSITION = 16
 
 /** Called for every valid batch: `bytes[at, at + length)` is borrowed until it returns. */
 export type BatchVisitor = (
@@ -234,8 +226,8 @@ class Scan {
       if (request !== null) return request
       this.#fault = outcome as BatchFault
       this.#zeros = true
-      const claimed = end - at < BATCH_HEADER_BYTES ? 0 : batchBytesOf(bytes, at)
-      const isPlausible = claimed >= BATCH_HEADER_BYTES && claimed <= this.#limit - this.#position
+      const claimed = end - at < header.HEADER_BYTES ? 0 : header.batchLength(bytes, at)
+      const isPlausible = claimed >= header.HEADER_BYTES && claimed <= this.#limit - this.#position
       this.#stage = isPlausible ? 'probe' : 'search'
       this.#searchPosition = isPlausible ? this.#position + claimed : this.#position
       return 'continue'
@@ -245,8 +237,8 @@ class Scan {
 
   #accept(bytes: Uint8Array, at: number, length: number): void {
     this.#visit(bytes, at, length, this.#position)
-    this.#expect.nextOffset = offset(baseOffsetOf(bytes, at) + lastOffsetDeltaOf(bytes, at) + 1)
-    this.#expect.epoch = leaderEpochOf(bytes, at)
+    this.#expect.nextOffset = header.uncheckedNextOffset(bytes, at)
+    this.#expect.epoch = header.leaderEpoch(bytes, at)
     this.#position += length
     this.#end = this.#position
     this.#batches++
@@ -276,9 +268,9 @@ class Scan {
     while (this.#searchedBytes <= RESYNC_BYTES_MAX) {
       const at = this.#searchPosition - start
       // The magic is at byte 16 of a batch, so a candidate starts 16 bytes before every 2.
-      const magic = bytes.indexOf(2, at + MAGIC_POSITION)
+      const magic = bytes.indexOf(2, at + header.Field.magic)
       const found = magic >= 0 && magic < end
-      const next = found ? magic - MAGIC_POSITION : Math.max(end - MAGIC_POSITION, at)
+      const next = found ? magic - header.Field.magic : Math.max(end - header.Field.magic, at)
       if (this.#zeros) this.#zeros = allZero(bytes, at, found ? magic : end)
       this.#searchPosition = start + next
       if (!found) {
@@ -312,8 +304,8 @@ class Scan {
     end: number,
   ): ReadRequest | null {
     const at = position - start
-    const lacksHeader = end - at < BATCH_HEADER_BYTES
-    const least = lacksHeader ? BATCH_HEADER_BYTES : batchBytesOf(bytes, at)
+    const lacksHeader = end - at < header.HEADER_BYTES
+    const least = lacksHeader ? header.HEADER_BYTES : header.batchLength(bytes, at)
     return least <= this.#limit - position ? { from: position, least } : null
   }
 
@@ -325,19 +317,19 @@ class Scan {
     this.#afterFault.nextOffset = this.#expect.nextOffset
     const fault = checkHeader(bytes, at, end, this.#afterFault, this.#bytesMax)
     if (fault < 0) return fault
-    const ahead = baseOffsetOf(bytes, at) - this.#expect.nextOffset
+    const ahead = header.uncheckedBaseOffset(bytes, at) - this.#expect.nextOffset
     if (ahead > RESYNC_OFFSETS_MAX) return BatchFault.offset
-    this.#searchedBytes += batchBytesOf(bytes, at)
+    this.#searchedBytes += header.batchLength(bytes, at)
     return checkBatch(this.#crypto, bytes, at, end, this.#afterFault, this.#bytesMax)
   }
 
   /** Records the gap and resumes at the valid batch after it. */
   #resume(bytes: Uint8Array, at: number): 'continue' | null {
-    const next = baseOffsetOf(bytes, at)
+    const next = header.uncheckedBaseOffset(bytes, at)
     if (!this.#recordGap(this.#searchPosition, next)) return null
     this.#position = this.#searchPosition
     this.#expect.nextOffset = next
-    this.#expect.epoch = leaderEpochOf(bytes, at)
+    this.#expect.epoch = header.leaderEpoch(bytes, at)
     this.#fault = null
     this.#stage = 'walk'
     return 'continue'

@@ -5,15 +5,7 @@ import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import {
-  BATCH_PREFIX_BYTES,
-  baseOffsetOf,
-  baseTimestampOf,
-  lastOffsetDeltaOf,
-  leaderEpochOf,
-  maxTimestampOf,
-  recordCountOf,
-} from './batch-view.ts'
+import * as header from '../../record/header.ts'
 import { INDEX_INTERVAL_BYTES, NO_TIMESTAMP, SparseIndex } from './sparse-index.ts'
 
 /** Counts and bounds of a segment's data. */
@@ -54,7 +46,7 @@ export class SegmentBuilder implements SegmentState {
   maxTimestamp: number = NO_TIMESTAMP
   maxEpoch: LeaderEpoch = leaderEpoch(-1)
   readonly #crypto: Crypto
-  readonly #prefixes = new Uint8Array(PENDING_PREFIXES * BATCH_PREFIX_BYTES)
+  readonly #prefixes = new Uint8Array(PENDING_PREFIXES * header.CRC_EXCLUDED_BYTES)
   #pending = 0
   #intervalCrc = 0
   #intervalStart = 0
@@ -69,9 +61,9 @@ export class SegmentBuilder implements SegmentState {
 
   /** Adds the validated batch `bytes[at, at + length)` to the segment's metadata. */
   append(bytes: Uint8Array, at: number, length: number): void {
-    const base = baseOffsetOf(bytes, at)
+    const base = header.uncheckedBaseOffset(bytes, at)
     assert(base >= this.endOffset, 'A batch continues its segment')
-    assert(length >= BATCH_PREFIX_BYTES, 'A batch has a header')
+    assert(length >= header.CRC_EXCLUDED_BYTES, 'A batch has a header')
     const first = this.batchCount === 0
     if (first || this.dataLength - this.#intervalStart >= this.indexInterval) {
       if (!first) this.settle()
@@ -81,15 +73,15 @@ export class SegmentBuilder implements SegmentState {
       this.#intervalCrc = 0
     }
     this.#addPrefix(bytes, at)
-    const maxTimestamp = clampTimestamp(maxTimestampOf(bytes, at))
-    const minTimestamp = clampTimestamp(baseTimestampOf(bytes, at))
+    const maxTimestamp = clampTimestamp(header.uncheckedMaxTimestamp(bytes, at))
+    const minTimestamp = clampTimestamp(header.uncheckedBaseTimestamp(bytes, at))
     if (first || minTimestamp < this.minTimestamp) this.minTimestamp = minTimestamp
     if (first || maxTimestamp > this.maxTimestamp) this.maxTimestamp = maxTimestamp
     this.index.raise(maxTimestamp)
-    this.endOffset = offset(base + lastOffsetDeltaOf(bytes, at) + 1)
-    this.maxEpoch = leaderEpochOf(bytes, at)
+    this.endOffset = offset(base + header.lastOffsetDelta(bytes, at) + 1)
+    this.maxEpoch = header.leaderEpoch(bytes, at)
     this.batchCount++
-    this.recordCount += recordCountOf(bytes, at)
+    this.recordCount += header.recordCount(bytes, at)
     this.dataLength += length
   }
 
@@ -130,14 +122,15 @@ export class SegmentBuilder implements SegmentState {
   }
 
   #addPrefix(bytes: Uint8Array, at: number): void {
-    const to = this.#pending * BATCH_PREFIX_BYTES
-    for (let i = 0; i < BATCH_PREFIX_BYTES; i++) this.#prefixes[to + i] = bytes[at + i] as number
+    const to = this.#pending * header.CRC_EXCLUDED_BYTES
+    for (let i = 0; i < header.CRC_EXCLUDED_BYTES; i++)
+      this.#prefixes[to + i] = bytes[at + i] as number
     this.#pending++
     if (this.#pending === PENDING_PREFIXES) this.#flush()
   }
 
   #flush(): void {
-    const view = this.#prefixes.subarray(0, this.#pending * BATCH_PREFIX_BYTES)
+    const view = this.#prefixes.subarray(0, this.#pending * header.CRC_EXCLUDED_BYTES)
     this.#intervalCrc = this.#crypto.crc32c(view, this.#intervalCrc)
     this.#pending = 0
   }

@@ -6,15 +6,15 @@ import { alignDown } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import { DIRECT_ALIGNMENT, pageAlignedPiece } from '../../ports/disk.ts'
-import { baseOffsetOf, batchBytesOf, lastOffsetDeltaOf } from './batch-view.ts'
+import * as header from '../../record/header.ts'
 import type { SegmentFooter } from './segment-format.ts'
 import { decodeFooter, looksSealed } from './segment-format.ts'
 
 /** Returns the exclusive end offset of `payload`, which holds whole batches. */
 export function endOfBatches(payload: Uint8Array): number {
   let end = 0
-  for (let at = 0; at < payload.length; at += batchBytesOf(payload, at)) {
-    end = baseOffsetOf(payload, at) + lastOffsetDeltaOf(payload, at) + 1
+  for (let at = 0; at < payload.length; at += header.batchLength(payload, at)) {
+    end = header.uncheckedNextOffset(payload, at)
   }
   return end
 }

@@ -4,19 +4,8 @@
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import type { AbortedList } from './aborted.ts'
-import {
-  ATTRIBUTE_CONTROL,
-  ATTRIBUTE_TRANSACTIONAL,
-  attributesOf,
-  baseOffsetOf,
-  baseSequenceOf,
-  lastOffsetDeltaOf,
-  leaderEpochOf,
-  markerOf,
-  maxTimestampOf,
-  producerEpochOf,
-  producerIdOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
+import { markerOf } from './marker.ts'
 import { Lineage } from './lineage.ts'
 import type { ProducerBatch } from './producers.ts'
 import { Producers } from './producers.ts'
@@ -44,20 +33,20 @@ export class PartitionState {
 
   /** Applies the batch `bytes[at, at + length)`. An abort marker adds an entry to `aborted`. */
   follow(bytes: Uint8Array, at: number, length: number, nowMs: number, aborted: AbortedList): void {
-    const base = baseOffsetOf(bytes, at)
-    const epoch = leaderEpochOf(bytes, at)
+    const base = header.uncheckedBaseOffset(bytes, at)
+    const epoch = header.leaderEpoch(bytes, at)
     const latest = this.lineage.latestEpoch
     if (latest === null || epoch > latest) this.lineage.append(epoch, base)
-    const producerId = producerIdOf(bytes, at)
+    const producerId = header.uncheckedProducerId(bytes, at)
     if (producerId < 0) return
-    const attributes = attributesOf(bytes, at)
-    if ((attributes & ATTRIBUTE_CONTROL) !== 0) {
+    const attributes = header.attributes(bytes, at)
+    if ((attributes & header.Attribute.control) !== 0) {
       const marker = markerOf(bytes, at, at + length)
       if (marker === null) return
       const span = this.producers.complete(
-        { ...marker, producerId, producerEpoch: producerEpochOf(bytes, at) },
+        { ...marker, producerId, producerEpoch: header.producerEpoch(bytes, at) },
         base,
-        maxTimestampOf(bytes, at),
+        header.uncheckedMaxTimestamp(bytes, at),
         nowMs,
       )
       if (span !== null) aborted.push(span)
@@ -65,11 +54,11 @@ export class PartitionState {
     }
     const batch = this.#batch
     batch.producerId = producerId
-    batch.producerEpoch = producerEpochOf(bytes, at)
-    batch.baseSequence = baseSequenceOf(bytes, at)
-    batch.lastOffsetDelta = lastOffsetDeltaOf(bytes, at)
-    batch.transactional = (attributes & ATTRIBUTE_TRANSACTIONAL) !== 0
-    batch.maxTimestamp = maxTimestampOf(bytes, at)
+    batch.producerEpoch = header.producerEpoch(bytes, at)
+    batch.baseSequence = header.baseSequence(bytes, at)
+    batch.lastOffsetDelta = header.lastOffsetDelta(bytes, at)
+    batch.transactional = (attributes & header.Attribute.transactional) !== 0
+    batch.maxTimestamp = header.uncheckedMaxTimestamp(bytes, at)
     this.producers.update(batch, base, nowMs)
   }
 

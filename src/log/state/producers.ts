@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { AbortedSpan } from './aborted.ts'
-import type { MarkerValue } from '../segment/batch-view.ts'
+import type { MarkerValue } from './marker.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { NONE, ProducerEntry } from './producer-entry.ts'
 

@@ -3,12 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
-import {
-  BATCH_HEADER_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  lastOffsetDeltaOf,
-} from '../../log/segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 
 /** A cursor over the batches in consecutive blocks. */
@@ -17,7 +12,7 @@ export class BatchWalk {
   /** The blocks cover bytes [#from, #to) of the segment's data. */
   readonly #from: number
   readonly #to: number
-  readonly #header = new Uint8Array(BATCH_HEADER_BYTES)
+  readonly #header = new Uint8Array(header.HEADER_BYTES)
   /** Position of the current batch in the segment's data. */
   position = 0
   length = 0
@@ -33,21 +28,21 @@ export class BatchWalk {
 
   /** Moves to the batch at `position`. Returns false if it extends past the blocks. */
   seek(position: number): boolean {
-    if (position + BATCH_HEADER_BYTES > this.#to) return false
+    if (position + header.HEADER_BYTES > this.#to) return false
     const at = position - this.#from
     const block = must(this.#blocks[Math.floor(at / BLOCK_BYTES)], 'A block')
     let inBlock = at % BLOCK_BYTES
     let bytes = block
-    if (inBlock + BATCH_HEADER_BYTES > block.length) {
+    if (inBlock + header.HEADER_BYTES > block.length) {
       const firstPart = block.subarray(inBlock)
       const next = must(this.#blocks[Math.floor(at / BLOCK_BYTES) + 1], 'A next block')
       this.#header.set(firstPart)
-      this.#header.set(next.subarray(0, BATCH_HEADER_BYTES - firstPart.length), firstPart.length)
+      this.#header.set(next.subarray(0, header.HEADER_BYTES - firstPart.length), firstPart.length)
       bytes = this.#header
       inBlock = 0
     }
-    const length = batchBytesOf(bytes, inBlock)
-    if (length < BATCH_HEADER_BYTES) {
+    const length = header.batchLength(bytes, inBlock)
+    if (length < header.HEADER_BYTES) {
       throw new OperatingError(
         'corrupt',
         `An archived batch at byte ${position} has an invalid length`,
@@ -56,8 +51,8 @@ export class BatchWalk {
     if (position + length > this.#to) return false
     this.position = position
     this.length = length
-    this.baseOffset = baseOffsetOf(bytes, inBlock)
-    this.endOffset = offset(this.baseOffset + lastOffsetDeltaOf(bytes, inBlock) + 1)
+    this.baseOffset = header.uncheckedBaseOffset(bytes, inBlock)
+    this.endOffset = offset(this.baseOffset + header.lastOffsetDelta(bytes, inBlock) + 1)
     return true
   }
 

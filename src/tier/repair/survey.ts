@@ -4,7 +4,7 @@
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
-import { baseOffsetOf, lastOffsetDeltaOf } from '../../log/segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import {
   FOOTER_BYTES,
   SectionKind,
@@ -79,7 +79,7 @@ async function surveyData(
   let next = objectBase
   const newStream = (): BatchStream =>
     new BatchStream(crypto, (headerView) => {
-      next = offset(baseOffsetOf(headerView, 0) + lastOffsetDeltaOf(headerView, 0) + 1)
+      next = header.uncheckedNextOffset(headerView, 0)
     })
   let batches = newStream()
   const endRun = (): void => {

@@ -3,10 +3,7 @@
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import { BATCH_HEADER_BYTES, batchBytesOf, crcOf } from '../../log/segment/batch-view.ts'
-
-/** Where the bytes begin that a batch's CRC covers. */
-const CRC_FROM = 21
+import * as header from '../../record/header.ts'
 
 /** Receives the borrowed 61-byte header, the size and the position of each valid batch. */
 export type HeaderVisitor = (headerView: Uint8Array, length: number, position: number) => void
@@ -15,7 +12,7 @@ export type HeaderVisitor = (headerView: Uint8Array, length: number, position: n
 export class BatchStream {
   readonly #crypto: Crypto
   readonly #visit: HeaderVisitor
-  readonly #header = new Uint8Array(BATCH_HEADER_BYTES)
+  readonly #header = new Uint8Array(header.HEADER_BYTES)
   /** Bytes of the current batch consumed so far. */
   #consumed = 0
   #length = 0
@@ -36,15 +33,15 @@ export class BatchStream {
   push(bytes: Uint8Array): void {
     let at = 0
     while (at < bytes.length) {
-      if (this.#consumed < BATCH_HEADER_BYTES) {
-        const count = Math.min(BATCH_HEADER_BYTES - this.#consumed, bytes.length - at)
+      if (this.#consumed < header.HEADER_BYTES) {
+        const count = Math.min(header.HEADER_BYTES - this.#consumed, bytes.length - at)
         this.#header.set(bytes.subarray(at, at + count), this.#consumed)
         this.#consumed += count
         at += count
-        if (this.#consumed < BATCH_HEADER_BYTES) return
-        this.#length = batchBytesOf(this.#header, 0)
-        if (this.#length < BATCH_HEADER_BYTES) throw this.#corrupt('has an impossible length')
-        this.#crc = this.#crypto.crc32c(this.#header.subarray(CRC_FROM))
+        if (this.#consumed < header.HEADER_BYTES) return
+        this.#length = header.batchLength(this.#header, 0)
+        if (this.#length < header.HEADER_BYTES) throw this.#corrupt('has an impossible length')
+        this.#crc = this.#crypto.crc32c(this.#header.subarray(header.CRC_EXCLUDED_BYTES))
       }
       const count = Math.min(this.#length - this.#consumed, bytes.length - at)
       if (count > 0) this.#crc = this.#crypto.crc32c(bytes.subarray(at, at + count), this.#crc)
@@ -60,10 +57,10 @@ export class BatchStream {
   }
 
   #endBatch(): void {
-    if (this.#crc !== crcOf(this.#header, 0)) throw this.#corrupt('fails its CRC')
+    if (this.#crc !== header.crc(this.#header, 0)) throw this.#corrupt('fails its CRC')
     this.#visit(this.#header, this.#length, this.#position)
     this.#position += this.#length
-    assert(this.#length >= BATCH_HEADER_BYTES, 'A batch has a header')
+    assert(this.#length >= header.HEADER_BYTES, 'A batch has a header')
     this.#consumed = 0
   }
 

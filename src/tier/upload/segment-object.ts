@@ -16,7 +16,7 @@ import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
 import type { ObjectSource } from '../../ports/object-store.ts'
 import { AbortedList } from '../../log/state/aborted.ts'
 import { decodeProducers } from '../../log/state/producer-snapshot.ts'
-import { baseOffsetOf, maxTimestampOf } from '../../log/segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import { readFooter, readRange, type SegmentSource } from '../../log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
 import {
@@ -100,8 +100,8 @@ export class SegmentObject implements ObjectSource {
     this.#blocks = new BlockTableBuilder(footer.dataLength, footer.minTimestamp)
     this.#batches = new BatchStream(crypto, (headerView, length, position) => {
       this.#builder.append(headerView, 0, length)
-      const delta = baseOffsetOf(headerView, 0) - footer.baseOffset
-      this.#blocks.batch(position, delta, maxTimestampOf(headerView, 0))
+      const delta = header.uncheckedBaseOffset(headerView, 0) - footer.baseOffset
+      this.#blocks.batch(position, delta, header.uncheckedMaxTimestamp(headerView, 0))
     })
   }
 
