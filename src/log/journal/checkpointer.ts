@@ -5,8 +5,7 @@
 // runs early, which keeps the journal small and hot. With many it waits for more data per sync.
 import { eachAtOnce } from '../../flow/each.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Journal, JournalOptions } from './journal.ts'
-import type { JournalFile, JournalOwner } from './journal-file.ts'
+import type { Journal, JournalFile, JournalOptions, JournalOwner } from './journal.ts'
 import { MiB } from '../../base/units.ts'
 
 /** Maximum number of concurrent segment syncs. */

@@ -10,7 +10,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { HEADER_BYTES, CRC_EXCLUDED_BYTES, batchLength, crc } from '../../record/header.ts'
 import type { JournalStart } from './journal.ts'
-import { JOURNAL_DIRECTORY, JournalFile, journalPath } from './journal-file.ts'
+import { JOURNAL_DIRECTORY, JournalFile, journalPath } from './journal.ts'
 import type { FileHeader, Frame } from './journal-format.ts'
 import {
   FILE_HEADER_BYTES,

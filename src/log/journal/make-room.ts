@@ -3,7 +3,7 @@
 // journal files that recovery does not need. The journal recreates them when space is available.
 import type { Disk } from '../../ports/disk.ts'
 import { findFiles, sequenceOf } from './journal-recovery.ts'
-import { JOURNAL_DIRECTORY, journalPath } from './journal-file.ts'
+import { JOURNAL_DIRECTORY, journalPath } from './journal.ts'
 
 /**
  * Deletes journal files until `bytes` are free or no removable file is left, and returns the free

@@ -23,7 +23,7 @@ import { BatchCursor } from '../cache/batch-cursor.ts'
 import { DiskReader } from '../cache/disk-reader.ts'
 import { Checkpointer } from '../journal/checkpointer.ts'
 import { Directories } from './directories.ts'
-import { Journal } from '../journal/journal.ts'
+import { Journal, type JournalOptions } from '../journal/journal.ts'
 import { type LeftFrame, StopFile } from '../journal/stop-file.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from './log-host.ts'
 import { partitionDirectory } from './log-host.ts'
@@ -32,8 +32,6 @@ import { LazyFlush } from '../cache/lazy-flush.ts'
 import { OpenFiles } from '../cache/open-files.ts'
 import { SmallWrites } from '../cache/small-writes.ts'
 import { openPartition } from '../recovery/open-partition.ts'
-import { registerGauges } from './gauges.ts'
-import type { LogStoreDeps, LogStoreOptions } from './options.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import { Pressure } from './backpressure.ts'
 import type { LogRecovery } from '../recovery/recover-logs.ts'
@@ -48,6 +46,31 @@ import { chunkClassFor } from '../cache/segment-bytes.ts'
 const CLOSE_CONCURRENCY = 16
 /** Default of `LogStoreOptions.stopFileThreshold`. */
 const STOP_FILE_THRESHOLD = 256
+
+/** Sizes and limits of a log store. */
+export interface LogStoreOptions {
+  /** Memory of the write cache, in bytes. */
+  readonly cacheBytes: number
+  /** Memory for reads that miss the write cache, in bytes. */
+  readonly readCacheBytes: number
+  /** Memory for indexes of sealed segments, in bytes. */
+  readonly indexCacheBytes: number
+  /** Maximum number of open segment files. The default is unlimited. */
+  readonly openFilesMax?: number
+  /** With more open logs than this, shutdown uses the stop file. The default is 256. */
+  readonly closedAloneMax?: number
+  readonly journal: JournalOptions
+  /** Appends are rejected when free disk space falls below this. */
+  readonly diskReserveBytes: number
+}
+
+/** The ports that a log store depends on. */
+export interface LogStoreDeps {
+  readonly disk: Disk
+  readonly clock: Clock
+  readonly crypto: Crypto
+  readonly telemetry: Telemetry
+}
 
 /** The logs of one broker. */
 export class LogStore implements LogHost {
@@ -172,9 +195,31 @@ export class LogStore implements LogHost {
       },
       start,
     )
-    registerGauges(deps.telemetry, store)
+    store.#registerGauges()
     store.#space.start()
     return store
+  }
+
+  #registerGauges(): void {
+    const gauge = (name: string, help: string, read: () => number): void =>
+      this.#telemetry.gauge(name, help, read)
+    const { arena } = this
+    gauge('stratalog_cache_used_bytes', 'Write cache in use.', () => arena.usedBytes)
+    gauge('stratalog_cache_held_bytes', 'Unevictable write cache.', () => arena.heldBytes)
+    gauge(
+      'stratalog_journal_files_waiting',
+      'Journal files that wait for a checkpoint.',
+      () => this.journal.full.length,
+    )
+    gauge(
+      'stratalog_journal_written_bytes',
+      'Bytes written to the journal.',
+      () => this.journal.bytesWritten,
+    )
+    gauge('stratalog_log_partitions', 'Open partition logs.', () => this.openLogs)
+    gauge('stratalog_log_disk_full', '1 while the disk is too full for producers.', () =>
+      this.full ? 1 : 0,
+    )
   }
 
   get journal(): Journal {
