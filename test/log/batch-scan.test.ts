@@ -3,21 +3,19 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import { BatchFault } from '../../src/log/segment/batch-check.ts'
-import {
-  scanBytes,
-  scanFile,
-  startingAt,
-  type ScanResult,
-} from '../../src/log/segment/batch-scan.ts'
+import { scanBytes, scanFile, type ScanResult } from '../../src/log/segment/batch-scan.ts'
 import { markerOf } from '../../src/log/state/marker.ts'
 import { crypto, filler, flipped, joined, makeBatch, makeMarker, MemoryFile } from './batches.ts'
+
+/** The offset and epoch expected of a log's first batch. */
+const LOG_START = { nextOffset: offset(0), epoch: leaderEpoch(-1) }
 
 const log = (count: number, size = 200): Uint8Array[] =>
   Array.from({ length: count }, (_, i) => makeBatch({ base: i * 3, count: 3, size: size + i }))
 
 function scan(bytes: Uint8Array, gaps = false): ScanResult & { positions: number[] } {
   const positions: number[] = []
-  const range = { from: 0, to: bytes.length, ...startingAt(offset(0)), gaps }
+  const range = { from: 0, to: bytes.length, ...LOG_START, gaps }
   const result = scanBytes(crypto, bytes, range, (_bytes, _at, _length, position) => {
     positions.push(position)
   })
@@ -156,7 +154,7 @@ describe('scanFile()', () => {
         const bytes = bit === null ? big : flipped(big, bit)
         const expected = scan(bytes)
         const positions: number[] = []
-        const range = { from: 0, to: bytes.length, ...startingAt(offset(0)) }
+        const range = { from: 0, to: bytes.length, ...LOG_START }
         const file = new MemoryFile(joined([bytes, new Uint8Array(4096)]), direct)
         const result = await scanFile(crypto, file, range, (_b, _a, _l, position) => {
           positions.push(position)
@@ -168,7 +166,7 @@ describe('scanFile()', () => {
 
   it('reads a batch that is larger than its window', async () => {
     const bytes = joined([makeBatch({ base: 0, size: 3_000_000 }), makeBatch({ base: 1 })])
-    const range = { from: 0, to: Number.MAX_SAFE_INTEGER, ...startingAt(offset(0)) }
+    const range = { from: 0, to: Number.MAX_SAFE_INTEGER, ...LOG_START }
     const result = await scanFile(crypto, new MemoryFile(bytes), range, () => {})
     expect(result).toMatchObject({ outcome: 'clean', batches: 2 })
   })

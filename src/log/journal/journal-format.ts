@@ -58,7 +58,8 @@ function setInt64(view: DataView, at: number, value: number): void {
 
 function getInt64(view: DataView, at: number): number {
   const value = view.getInt32(at) * TWO32 + view.getUint32(at + 4)
-  if (!Number.isSafeInteger(value)) throw new FormatError('A journal field is outside ±2^53')
+  if (!Number.isSafeInteger(value))
+    throw new FormatError('A journal header holds an int64 outside ±2^53')
   return value
 }
 

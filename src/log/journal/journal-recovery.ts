@@ -6,6 +6,7 @@
 // that acknowledged data is corrupt. Startup then fails and leaves the journal unchanged.
 import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
+import { readFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { HEADER_BYTES, CRC_EXCLUDED_BYTES, batchLength, crc } from '../../record/header.ts'
@@ -170,15 +171,7 @@ class Replay {
   async file(disk: Disk, found: FoundFile): Promise<void> {
     const header = found.header
     if (header === null) return
-    const file = await disk.open(journalPath(found.slot), { mode: 'read' })
-    let bytes: Uint8Array
-    try {
-      bytes = new Uint8Array(found.size)
-      const bytesRead = await file.read(0, bytes)
-      bytes = bytes.subarray(0, bytesRead)
-    } finally {
-      await file.close()
-    }
+    const bytes = await readFile(disk, journalPath(found.slot))
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     if (this.#next >= 0 && this.#next !== header.basePosition && this.#brokenAt < 0) {
       this.#brokenAt = this.#next

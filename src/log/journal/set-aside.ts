@@ -28,7 +28,8 @@ export const SET_ASIDE_NAME = 'unapplied.wal'
 /** Size of the read buffer. */
 const WINDOW_BYTES = MiB
 
-interface Ports {
+/** Dependencies for reading and writing frame files. */
+export interface FrameFileDeps {
   readonly disk: Disk
   readonly crypto: Crypto
   readonly directories: Directories
@@ -58,11 +59,11 @@ export class SetAsideWriter {
 
   /** Starts writing the file `name` in `directory`. Creates the directory if needed. */
   static async begin(
-    ports: Ports,
+    deps: FrameFileDeps,
     directory: string,
     name: string = SET_ASIDE_NAME,
   ): Promise<SetAsideWriter> {
-    const { disk, crypto, directories } = ports
+    const { disk, crypto, directories } = deps
     await directories.make(directory)
     const path = `${directory}/${name}.new`
     await disk.remove(path)
@@ -99,13 +100,13 @@ export class SetAsideWriter {
  * payload. The file was synced as a whole, so any invalid frame throws `corrupt`.
  */
 export async function readSetAside(
-  ports: Pick<Ports, 'disk' | 'crypto'>,
+  deps: Pick<FrameFileDeps, 'disk' | 'crypto'>,
   directory: string,
   name: string,
   onFrame: (frame: Frame, payload: Uint8Array, at: number) => Promise<void> | null,
 ): Promise<void> {
   const path = `${directory}/${name}`
-  const file = await ports.disk.open(path, { mode: 'read' })
+  const file = await deps.disk.open(path, { mode: 'read' })
   try {
     const reader = new BufferedReader(file, await file.size())
     const header = decodeFileHeader(await reader.view(0, FILE_HEADER_BYTES))
@@ -118,7 +119,7 @@ export async function readSetAside(
       const frame = readFrameHeader(head, view, 0, location)
       if (frame === null) throw corruptionError(path, at)
       const payload = await reader.view(at + FRAME_HEADER_BYTES, frame.length)
-      if (!payloadIsValid(ports.crypto, frame, payload)) throw corruptionError(path, at)
+      if (!payloadIsValid(deps.crypto, frame, payload)) throw corruptionError(path, at)
       await onFrame(frame, payload, at + FRAME_HEADER_BYTES)
       at += FRAME_HEADER_BYTES + frame.length
     }

@@ -12,15 +12,13 @@
 // partition goes through crash recovery, even if a clean shutdown followed.
 import { must } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
-import type { Crypto } from '../../ports/crypto.ts'
-import type { Disk, DiskFile } from '../../ports/disk.ts'
-import type { Directories } from '../store/directories.ts'
+import type { DiskFile } from '../../ports/disk.ts'
 import type { LeftFrames, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { JOURNAL_DIRECTORY } from './journal.ts'
 import type { Frame } from './journal-format.ts'
 import { FrameKind } from './journal-format.ts'
-import { SetAsideWriter, readSetAside } from './set-aside.ts'
+import { SetAsideWriter, readSetAside, type FrameFileDeps } from './set-aside.ts'
 
 /** Name of the file in the journal's directory. */
 const STOP_FILE_NAME = 'stop.wal'
@@ -30,12 +28,6 @@ export const STOP_FILE_PATH: string = `${JOURNAL_DIRECTORY}/${STOP_FILE_NAME}`
 const CURRENT = 1
 /** Limit on payloads cached until their partitions open. The rest are reread from the file. */
 const MEMORY_BYTES_MAX = 16 * MiB
-
-interface Ports {
-  readonly disk: Disk
-  readonly crypto: Crypto
-  readonly directories: Directories
-}
 
 /** A frame and its payload, which is borrowed. */
 export interface LeftFrame {
@@ -60,16 +52,20 @@ interface PartitionFrames {
 
 /** Serves the frames of the previous shutdown and writes those of the next. */
 export class StopFile implements LeftFrames {
-  readonly #ports: Ports
+  readonly #deps: FrameFileDeps
   /** Null when there is no file. */
   #file: DiskFile | null
   /** Frames of partitions that have not been opened yet, keyed by partition directory. */
   readonly #pending: Map<string, PartitionFrames>
   #exists: boolean
 
-  private constructor(ports: Ports, file: DiskFile | null, pending: Map<string, PartitionFrames>) {
+  private constructor(
+    deps: FrameFileDeps,
+    file: DiskFile | null,
+    pending: Map<string, PartitionFrames>,
+  ) {
     this.#exists = file !== null
-    this.#ports = ports
+    this.#deps = deps
     this.#file = file
     this.#pending = pending
   }
@@ -78,12 +74,12 @@ export class StopFile implements LeftFrames {
    * Reads and verifies the stop file, if any. `clean` means that the broker has not run since the
    * file was written. Throws `corrupt` if the file is damaged.
    */
-  static async open(ports: Ports, clean: boolean): Promise<StopFile> {
+  static async open(deps: FrameFileDeps, clean: boolean): Promise<StopFile> {
     const pending = new Map<string, PartitionFrames>()
-    const names = await ports.disk.list(JOURNAL_DIRECTORY)
-    if (!names.includes(STOP_FILE_NAME)) return new StopFile(ports, null, pending)
+    const names = await deps.disk.list(JOURNAL_DIRECTORY)
+    if (!names.includes(STOP_FILE_NAME)) return new StopFile(deps, null, pending)
     let memoryBytes = 0
-    await readSetAside(ports, JOURNAL_DIRECTORY, STOP_FILE_NAME, (frame, payload, at) => {
+    await readSetAside(deps, JOURNAL_DIRECTORY, STOP_FILE_NAME, (frame, payload, at) => {
       const identity = { topicId: frame.topicId, index: frame.partition }
       const key = partitionDirectory(identity)
       let entry = pending.get(key)
@@ -96,8 +92,8 @@ export class StopFile implements LeftFrames {
       entry.frames.push({ frame, at, payload: isCached ? Uint8Array.from(payload) : null })
       return null
     })
-    const file = await ports.disk.open(STOP_FILE_PATH, { mode: 'read' })
-    return new StopFile(ports, file, pending)
+    const file = await deps.disk.open(STOP_FILE_PATH, { mode: 'read' })
+    return new StopFile(deps, file, pending)
   }
 
   /** Whether a stop file exists on disk. */
@@ -142,7 +138,7 @@ export class StopFile implements LeftFrames {
     const writers: SetAsideWriter[] = []
     const add = async (frame: Frame, payload: Uint8Array, isCurrent: boolean): Promise<void> => {
       const writer =
-        writers[0] ?? (await SetAsideWriter.begin(this.#ports, JOURNAL_DIRECTORY, STOP_FILE_NAME))
+        writers[0] ?? (await SetAsideWriter.begin(this.#deps, JOURNAL_DIRECTORY, STOP_FILE_NAME))
       writers[0] = writer
       writer.add({ ...frame, durable: isCurrent ? CURRENT : 0 }, payload)
     }
@@ -168,8 +164,8 @@ export class StopFile implements LeftFrames {
   async #remove(): Promise<void> {
     if (this.#file === null) return
     await this.close()
-    await this.#ports.disk.remove(STOP_FILE_PATH)
-    await this.#ports.disk.syncDirectory(JOURNAL_DIRECTORY)
+    await this.#deps.disk.remove(STOP_FILE_PATH)
+    await this.#deps.disk.syncDirectory(JOURNAL_DIRECTORY)
   }
 
   /** Closes the file. */

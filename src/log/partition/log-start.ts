@@ -9,6 +9,7 @@ import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
+import { replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
 
 const MAGIC = 0x534c5331 // "SLS1": log start equals local start
@@ -37,13 +38,7 @@ export async function saveLogStart(
   to.int64(starts.log)
   if (archived) to.int64(starts.local)
   to.uint32(crc32c(to.bytes()))
-  await disk.remove(`${directory}/${NAME}.new`)
-  const file = await disk.open(`${directory}/${NAME}.new`, { mode: 'create' })
-  await file.writeBehind(0, to.bytes())
-  await file.sync()
-  await file.close()
-  await disk.rename(`${directory}/${NAME}.new`, `${directory}/${NAME}`)
-  await disk.syncDirectory(directory)
+  await replaceFile(disk, `${directory}/${NAME}`, to.bytes(), { durable: true })
 }
 
 /** Reads the start offsets, which are 0 without a file. Throws `corrupt` if it is damaged. */

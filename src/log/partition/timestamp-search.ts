@@ -2,6 +2,7 @@
 // running maximum. The first interval whose maximum reaches the target is the first that can
 // contain a match. The search scans batch by batch from there.
 import { must } from '../../base/assert.ts'
+import { concatBytes } from '../../base/bytes.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { MiB, offset } from '../../base/units.ts'
 import * as header from '../../record/header.ts'
@@ -115,7 +116,7 @@ export async function scan(
     const read = await reader.read(from, { end, maxBytes: MiB, atLeastOne: true })
     try {
       if (read.bytes === 0) return null
-      const bytes = read.parts.length === 1 ? must(read.parts[0], 'part') : join(read.parts)
+      const bytes = read.parts.length === 1 ? must(read.parts[0], 'part') : concatBytes(read.parts)
       for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
         const hit = match(bytes, at)
         if (hit !== null) return { ...hit, leaderEpoch: header.leaderEpoch(bytes, at) }
@@ -126,14 +127,4 @@ export async function scan(
     }
   }
   return null
-}
-
-function join(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    bytes.set(part, at)
-    at += part.length
-  }
-  return bytes
 }

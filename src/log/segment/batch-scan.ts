@@ -350,9 +350,3 @@ function allZero(bytes: Uint8Array, from: number, to: number): boolean {
   for (let i = from; i < to; i++) if (bytes[i] !== 0) return false
   return true
 }
-
-/** The continuity of a log's very first batch at `base`. */
-export const startingAt = (base: Offset): Pick<ScanRange, 'nextOffset' | 'epoch'> => ({
-  nextOffset: base,
-  epoch: leaderEpoch(-1),
-})

@@ -16,7 +16,7 @@ import { AbortedList } from '../state/aborted.ts'
 import { BatchFault, batchFaultName } from './batch-check.ts'
 import { scanFile, type ScanResult } from './batch-scan.ts'
 import { Lineage } from '../state/lineage.ts'
-import { decodeProducers } from '../state/producer-snapshot.ts'
+import { UNLIMITED_PRODUCERS, decodeProducers } from '../state/producer-snapshot.ts'
 import { FOOTER_READ_BYTES, readFooter, readRange } from './sealed-segment.ts'
 import { SegmentBuilder } from './segment-builder.ts'
 import {
@@ -37,9 +37,6 @@ export interface SegmentFinding {
   readonly to: number
   readonly text: string
 }
-
-/** A segment is checked with all its producers, however many a partition may now remember. */
-const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
 /** Returns all defects of a sealed segment file. The list is empty if the file is intact. */
 export async function verifySegment(crypto: Crypto, file: DiskFile): Promise<SegmentFinding[]> {
@@ -213,7 +210,7 @@ function decodeSection(
   }
   if (location.kind === SectionKind.aborted) new AbortedList().decode(from)
   else if (location.kind === SectionKind.lineage) Lineage.decode(from)
-  else if (location.kind === SectionKind.producers) decodeProducers(from, ANY_PRODUCERS)
+  else if (location.kind === SectionKind.producers) decodeProducers(from, UNLIMITED_PRODUCERS)
   else if (location.kind === SectionKind.hashes) decodeHashes(from, footer.dataLength)
   else return null
   if (from.left > 0 && location.kind !== SectionKind.hashes) {

@@ -15,6 +15,12 @@ const VERSION = 1
 const PRODUCER_BYTES_MIN = 31
 const TRANSACTION_BYTES = 24
 
+/** Limits for inspecting a snapshot with all its producers, regardless of current settings. */
+export const UNLIMITED_PRODUCERS: ProducerLimits = {
+  producersMax: Number.MAX_SAFE_INTEGER,
+  expirationMs: 1,
+}
+
 /** Encodes a snapshot of `producers` into `to`. */
 export function encodeProducers(producers: Producers, to: Writer): void {
   const { entries, count, open } = producers.parts

@@ -15,7 +15,7 @@ import {
 import type { ByteRange } from '../../log/segment/sealed-segment.ts'
 import { AbortedList } from '../../log/state/aborted.ts'
 import { Lineage } from '../../log/state/lineage.ts'
-import { decodeProducers } from '../../log/state/producer-snapshot.ts'
+import { UNLIMITED_PRODUCERS, decodeProducers } from '../../log/state/producer-snapshot.ts'
 import type { Producers } from '../../log/state/producers.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
@@ -50,8 +50,6 @@ export interface Survey {
   /** Null if the trailer is damaged. */
   readonly trailer: TrailerParts | null
 }
-
-const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
 /** Reads and verifies the whole segment at `location`. Propagates object store errors. */
 export async function surveySegment(crypto: Crypto, location: SegmentPlace): Promise<Survey> {
@@ -138,7 +136,7 @@ export async function readTrailer(
       footer,
       aborted,
       lineage: Lineage.decode(section(SectionKind.lineage)),
-      producers: decodeProducers(section(SectionKind.producers), ANY_PRODUCERS),
+      producers: decodeProducers(section(SectionKind.producers), UNLIMITED_PRODUCERS),
     }
   } catch (error) {
     if (error instanceof FormatError) return null

@@ -15,7 +15,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT } from '../../ports/disk.ts'
 import type { ObjectSource } from '../../ports/object-store.ts'
 import { AbortedList } from '../../log/state/aborted.ts'
-import { decodeProducers } from '../../log/state/producer-snapshot.ts'
+import { UNLIMITED_PRODUCERS, decodeProducers } from '../../log/state/producer-snapshot.ts'
 import * as header from '../../record/header.ts'
 import { readFooter, readRange, type SegmentSource } from '../../log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
@@ -33,9 +33,6 @@ import { BLOCK_BYTES, BlockTableBuilder } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { BatchStream } from './batch-stream.ts'
 import { PartMemory } from './part-memory.ts'
-
-/** However many producers a partition may remember now. */
-const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
 /** Identifies one upload of a segment. */
 export interface ArchiveName {
@@ -311,7 +308,7 @@ export class SegmentObject implements ObjectSource {
     const section = this.#sections.find(({ kind }) => kind === SectionKind.producers)
     const { baseOffset, endOffset } = this.#footer
     if (section === undefined) return baseOffset
-    const producers = decodeProducers(new Reader(section.bytes), ANY_PRODUCERS)
+    const producers = decodeProducers(new Reader(section.bytes), UNLIMITED_PRODUCERS)
     return producers.parts.open.firstUndecided() ?? endOffset
   }
 
