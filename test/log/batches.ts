@@ -2,6 +2,7 @@
 // payload, which the log does not parse. Transaction markers contain a real record.
 import { crc32c } from '@node-rs/crc32'
 import { createHash } from 'node:crypto'
+import { concatBytes } from '../../src/base/bytes.ts'
 import { Writer } from '../../src/base/writer.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { DiskFile } from '../../src/ports/disk.ts'
@@ -88,15 +89,7 @@ export function filler(size: number, seed: number): Uint8Array {
 }
 
 /** Concatenates `parts`. */
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    bytes.set(part, at)
-    at += part.length
-  }
-  return bytes
-}
+export const joined: (parts: readonly Uint8Array[]) => Uint8Array = concatBytes
 
 /** Returns a copy of `bytes` with bit number `bit` flipped. */
 export function flipped(bytes: Uint8Array, bit: number): Uint8Array {

@@ -26,7 +26,7 @@ test.each([1, 2, 3, 4, 5, 6])(
 )
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  'LogStore lives through life %i while archived segments are dropped',
+  'LogStore survives crash scenario %i while archived segments are dropped',
   async (seed) => {
     const counts = noCounts()
     await live(new Prng(seed), { ...SHAPE, acts: 200, archives: true }, counts)

@@ -40,7 +40,7 @@ describe('LogStore', () => {
   })
 
   it.each(MODES)(
-    'lives through journals and caches far smaller than its data (%s)',
+    'works with a journal and a cache far smaller than its data (%s)',
     async (mode) => {
       const small = { ackAfter: mode, segmentBytes: 300 * KIB, flushBytes: 16 * KIB }
       const harness = await Harness.fresh({ settings: [small, small, small] })
@@ -243,7 +243,7 @@ describe('LogStore', () => {
     }
   })
 
-  it('removes a partition that has rolled in this turn before its memory is used again', async () => {
+  it('removes a partition rolled in this turn before its memory is reused', async () => {
     const harness = await Harness.fresh({ settings: [{}, { segmentBytes: 4096 * KIB }] })
     harness.append(0, { size: 6_000 })
     harness.at(0).roll()

@@ -130,7 +130,7 @@ describe('The stop file', () => {
   const P = 0
   const SEGMENT = 'topics/00000000-0000-4000-8000-0000000000aa/0/00000000000000000000.seg'
   /** Every stop writes the file. */
-  const EACH = { ...TINY, closedAloneMax: 0 }
+  const EACH = { ...TINY, stopFileThreshold: 0 }
 
   const fresh = (): Promise<SimHarness> => Harness.fresh({ settings: [{}, {}], options: EACH })
 

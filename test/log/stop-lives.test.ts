@@ -17,7 +17,7 @@ const RUNS = 8
 /** Every stop writes a stop file. A journal file is checkpointed as soon as it is full. */
 const OPTIONS: LogStoreOptions = {
   ...TINY,
-  closedAloneMax: 0,
+  stopFileThreshold: 0,
   journal: { fileBytes: 8 * 1024, filesTarget: 2, filesMax: 3 },
 }
 const OWNER = { nodeId: 1, clusterId: null, newClusterId: () => 'AAAAAAAAAAAAAAAAAAAAAA' }

@@ -58,7 +58,7 @@ export interface LogStoreOptions {
   /** Maximum number of open segment files. The default is unlimited. */
   readonly openFilesMax?: number
   /** With more open logs than this, shutdown uses the stop file. The default is 256. */
-  readonly closedAloneMax?: number
+  readonly stopFileThreshold?: number
   readonly journal: JournalOptions
   /** Appends are rejected when free disk space falls below this. */
   readonly diskReserveBytes: number
@@ -506,7 +506,7 @@ export class LogStore implements LogHost {
    */
   async #closeLogs(): Promise<void> {
     const logs = [...this.#logs.values()]
-    const useStopFile = logs.length > (this.#options.closedAloneMax ?? STOP_FILE_THRESHOLD)
+    const useStopFile = logs.length > (this.#options.stopFileThreshold ?? STOP_FILE_THRESHOLD)
     const deferred = logs.filter((log) => useStopFile && log.mayLeave)
     const toSync = logs.filter((log) => !useStopFile || !log.mayLeave)
     await eachAtOnce(toSync, CLOSE_CONCURRENCY, async (log) => {

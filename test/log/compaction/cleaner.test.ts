@@ -68,7 +68,7 @@ describe('Cleaner', () => {
     expect(bed.log.sizeBytes).toBeLessThan(100)
   })
 
-  test('brings readers to the end of the offsets when the last records are gone [F12]', async () => {
+  test('advances readers to the end offset past removed records [F12]', async () => {
     const bed = await CompactedBed.fresh()
     bed.append([['a', '1']])
     bed.append([
@@ -191,7 +191,7 @@ describe('Cleaner', () => {
   })
 
   test.each([true, false])(
-    'lets whoever reads an old file go on, and serves nothing of it for the new (cold %s)',
+    'completes reads of a replaced file and serves no stale data afterwards (cold %s)',
     async (cold) => {
       const bed = await CompactedBed.fresh(compacted({ segmentBytes: 1_500 }))
       await fill(bed, 12)

@@ -71,7 +71,7 @@ describe('TrustedTime', () => {
   })
 
   test.each([1, 24, 168])(
-    'believes producers who agree with a leap once it has lasted as long as records: %i h',
+    'trusts a jump confirmed by producers after one retention period: %i h',
     (kept) => {
       const { at } = clocks(kept)
       at(0, 0, 0)
