@@ -8,14 +8,7 @@
 // a repair instead of data loss.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
-import {
-  alignDown,
-  alignUp,
-  leaderEpoch,
-  offset,
-  type LeaderEpoch,
-  type Offset,
-} from '../../base/units.ts'
+import { alignDown, alignUp, leaderEpoch, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { DIRECT_ALIGNMENT, pageAlignedPiece, type DiskFile } from '../../ports/disk.ts'
 import {
