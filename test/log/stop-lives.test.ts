@@ -23,36 +23,39 @@ const OPTIONS: LogStoreOptions = {
 const OWNER = { nodeId: 1, clusterId: null, newClusterId: () => 'AAAAAAAAAAAAAAAAAAAAAA' }
 
 /** A partition model with the offsets that the next startup must recover. */
-class DurabilityModel extends Model {
+type DurabilityModel = Model & {
   /** Offsets below this must survive a kill. */
-  kept = 0
+  kept: number
   /** Offsets below this must survive a power cut. */
-  durable = 0
+  durable: number
+}
 
-  /** Raises the guaranteed offsets to cover the acknowledged appends. */
-  promise(): void {
-    const { ackAfter } = this.settings
-    if (ackAfter !== 'memory') this.kept = Math.max(this.kept, this.acked)
-    if (ackAfter === 'fsync') this.durable = Math.max(this.durable, this.acked)
-  }
+const newModel = (...args: ConstructorParameters<typeof Model>): DurabilityModel =>
+  Object.assign(new Model(...args), { kept: 0, durable: 0 })
 
-  /** Checks the open log against the guarantees, then adopts its state. */
-  async check(harness: Harness): Promise<void> {
-    const log = harness.at(this.index)
-    const end = log.nextOffset
-    const name = `partition ${this.index} (${this.settings.ackAfter})`
-    if (end < this.kept) throw new Error(`${name} ends at ${end} instead of ${this.kept}`)
-    if (end > Math.max(this.end, log.logStart)) throw new Error(`${name} has invented records`)
-    if (log.logStart < this.logStart || log.logStart > Math.max(this.logStartAsked, this.logStart))
-      throw new Error(`${name} starts at ${log.logStart} instead of ${this.logStart}`)
-    this.cutTo(end)
-    const expected = this.batches.filter((batch) => batch.end > log.logStart)
-    const got = await harness.readAll(this.index, log.logStart)
-    if (Buffer.compare(joined(expected.map(({ bytes }) => bytes)), got) !== 0)
-      throw new Error(`${name} reads back other bytes than were appended`)
-    this.logStart = log.logStart
-    this.kept = this.durable = end
-  }
+/** Raises the guaranteed offsets to cover the acknowledged appends. */
+function raiseGuarantees(model: DurabilityModel): void {
+  const { ackAfter } = model.settings
+  if (ackAfter !== 'memory') model.kept = Math.max(model.kept, model.acked)
+  if (ackAfter === 'fsync') model.durable = Math.max(model.durable, model.acked)
+}
+
+/** Checks the open log against the guarantees, then adopts its state. */
+async function check(harness: Harness, model: DurabilityModel): Promise<void> {
+  const log = harness.at(model.index)
+  const end = log.nextOffset
+  const name = `partition ${model.index} (${model.settings.ackAfter})`
+  if (end < model.kept) throw new Error(`${name} ends at ${end} instead of ${model.kept}`)
+  if (end > Math.max(model.end, log.logStart)) throw new Error(`${name} has invented records`)
+  if (log.logStart < model.logStart || log.logStart > Math.max(model.logStartAsked, model.logStart))
+    throw new Error(`${name} starts at ${log.logStart} instead of ${model.logStart}`)
+  model.cutTo(end)
+  const expected = model.batches.filter((batch) => batch.end > log.logStart)
+  const got = await harness.readAll(model.index, log.logStart)
+  if (Buffer.compare(joined(expected.map(({ bytes }) => bytes)), got) !== 0)
+    throw new Error(`${name} reads back other bytes than were appended`)
+  model.logStart = log.logStart
+  model.kept = model.durable = end
 }
 
 /** One run of the broker: from the start to a stop, a kill or a power cut. */
@@ -73,7 +76,7 @@ async function run(
   const use = async (model: DurabilityModel): Promise<void> => {
     if (open.has(model)) return
     await harness.log(model)
-    await model.check(harness)
+    await check(harness, model)
     harness.startEpoch(model.index)
     open.add(model)
   }
@@ -139,7 +142,7 @@ async function end(
   // Let started operations reach the disk, so that nothing runs after the kill.
   await harness.scheduler.advance(0)
   for (const model of open) {
-    model.promise()
+    raiseGuarantees(model)
     if (stopped) model.kept = model.durable = model.end
   }
   harness.clock.kill()
@@ -156,9 +159,8 @@ test('LogStore keeps acknowledged records across any sequence of restarts', asyn
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, prng.fork(), { garbage: true })
     const modes = ['fsync', 'fsync', 'write', 'memory'] as const
-    const models = modes.map(
-      (ackAfter, i) =>
-        new DurabilityModel(i, settings({ ackAfter, segmentBytes: 20_000, flushMs: 5 })),
+    const models = modes.map((ackAfter, i) =>
+      newModel(i, settings({ ackAfter, segmentBytes: 20_000, flushMs: 5 })),
     )
     try {
       for (let i = 0; i < RUNS; i++) await run({ scheduler, disk }, models, prng)
