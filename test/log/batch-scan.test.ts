@@ -1,22 +1,21 @@
+// Tests that batch scans distinguish clean ends, torn tails and corruption.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import { BatchFault } from '../../src/log/segment/batch-check.ts'
-import {
-  scanBytes,
-  scanFile,
-  startingAt,
-  type ScanResult,
-} from '../../src/log/segment/batch-scan.ts'
-import { markerOf } from '../../src/log/segment/batch-view.ts'
+import { scanBytes, scanFile, type ScanResult } from '../../src/log/segment/batch-scan.ts'
+import { markerOf } from '../../src/log/state/marker.ts'
 import { crypto, filler, flipped, joined, makeBatch, makeMarker, MemoryFile } from './batches.ts'
+
+/** The offset and epoch expected of a log's first batch. */
+const LOG_START = { nextOffset: offset(0), epoch: leaderEpoch(-1) }
 
 const log = (count: number, size = 200): Uint8Array[] =>
   Array.from({ length: count }, (_, i) => makeBatch({ base: i * 3, count: 3, size: size + i }))
 
 function scan(bytes: Uint8Array, gaps = false): ScanResult & { positions: number[] } {
   const positions: number[] = []
-  const range = { from: 0, to: bytes.length, ...startingAt(offset(0)), gaps }
+  const range = { from: 0, to: bytes.length, ...LOG_START, gaps }
   const result = scanBytes(crypto, bytes, range, (_bytes, _at, _length, position) => {
     positions.push(position)
   })
@@ -38,7 +37,7 @@ describe('scanBytes()', () => {
     expect(result).toMatchObject({ outcome: 'clean', end: data.length, batches: 3 })
   })
 
-  it('calls every cut inside a batch a torn tail at the end of the batch before', () => {
+  it('reports any truncation inside a batch as a torn tail', () => {
     const parts = log(3, 30)
     const bytes = joined(parts)
     const whole = parts[0] as Uint8Array
@@ -74,7 +73,7 @@ describe('scanBytes()', () => {
     }
   })
 
-  it('refuses an epoch that falls', () => {
+  it('rejects a decreasing epoch', () => {
     const bytes = joined([
       makeBatch({ base: 0, epoch: 5 }),
       makeBatch({ base: 1, epoch: 4 }),
@@ -100,12 +99,12 @@ describe('scanBytes()', () => {
     }
   })
 
-  it('calls a whole last batch in the wrong place torn', () => {
+  it('reports an intact but misplaced last batch as torn', () => {
     const bytes = joined([makeBatch({ base: 0 }), makeBatch({ base: 5 })])
     expect(scan(bytes)).toMatchObject({ outcome: 'torn', end: 101, fault: BatchFault.offset })
   })
 
-  it('lists several gaps and goes on behind each', () => {
+  it('lists several gaps and resumes after each', () => {
     const parts = log(30)
     const damaged = parts.map((part, i) => (i % 10 === 4 ? flipped(part, 700) : part))
     const result = scan(joined(damaged))
@@ -113,14 +112,14 @@ describe('scanBytes()', () => {
     expect(result.batches).toBe(27)
   })
 
-  it('takes gaps of offsets only where compaction may have made them', () => {
+  it('accepts offset gaps only in compacted segments', () => {
     const bytes = joined([makeBatch({ base: 0 }), makeBatch({ base: 7 }), makeBatch({ base: 9 })])
     expect(scan(bytes, true)).toMatchObject({ outcome: 'clean', nextOffset: 10 })
-    // Whose base offset is wrong cannot be told, so the stray batch counts as missing itself.
+    // Either base offset could be the wrong one, so the stray batch counts as missing.
     expect(scan(bytes).gaps[0]).toMatchObject({ fromOffset: 1, toOffset: 9 })
   })
 
-  it('does not take batches inside a damaged batch for the log', () => {
+  it('ignores batches embedded in a damaged batch', () => {
     const inner = makeBatch({ base: 1, count: 1 })
     const parts = [
       makeBatch({ base: 0 }),
@@ -132,7 +131,7 @@ describe('scanBytes()', () => {
     expect(result.gaps).toEqual([expect.objectContaining({ fromOffset: 1, toOffset: 2 })])
   })
 
-  it('never throws, and trusts nothing it should not, on hostile bytes', () => {
+  it('neither throws nor accepts invalid batches on hostile bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.nat(3), (noise, keep) => {
         const good = joined(log(keep, 20))
@@ -155,7 +154,7 @@ describe('scanFile()', () => {
         const bytes = bit === null ? big : flipped(big, bit)
         const expected = scan(bytes)
         const positions: number[] = []
-        const range = { from: 0, to: bytes.length, ...startingAt(offset(0)) }
+        const range = { from: 0, to: bytes.length, ...LOG_START }
         const file = new MemoryFile(joined([bytes, new Uint8Array(4096)]), direct)
         const result = await scanFile(crypto, file, range, (_b, _a, _l, position) => {
           positions.push(position)
@@ -167,7 +166,7 @@ describe('scanFile()', () => {
 
   it('reads a batch that is larger than its window', async () => {
     const bytes = joined([makeBatch({ base: 0, size: 3_000_000 }), makeBatch({ base: 1 })])
-    const range = { from: 0, to: Number.MAX_SAFE_INTEGER, ...startingAt(offset(0)) }
+    const range = { from: 0, to: Number.MAX_SAFE_INTEGER, ...LOG_START }
     const result = await scanFile(crypto, new MemoryFile(bytes), range, () => {})
     expect(result).toMatchObject({ outcome: 'clean', batches: 2 })
   })
@@ -195,7 +194,7 @@ describe('markerOf()', () => {
     expect(markerOf(bytes, 0, bytes.length)).toEqual({ commit, coordinatorEpoch: 77 })
   })
 
-  it('is null for what is no marker, whatever the bytes', () => {
+  it('returns null for bytes that are not a marker', () => {
     expect(markerOf(makeBatch({ base: 0, count: 0, delta: 0 }), 0, 101)).toBe(null)
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (payload) => {

@@ -1,11 +1,11 @@
-// Random lives of a data directory whose stops write a stop file: appends, checkpoints, retention,
-// clean stops, kills and power cuts, also in the middle of a stop, and starts after which only some
-// partitions are opened. After each start no acknowledged record may be missing.
+// Random restart scenarios for the stop file. They mix appends, checkpoints and retention with
+// clean shutdowns, kills and power cuts, some during a shutdown. Some runs open only a subset of
+// the partitions. Every startup must recover all acknowledged records.
 import { expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
 import { DataDirectory } from '../../src/broker/data-directory.ts'
-import type { LogStoreOptions } from '../../src/log/store/options.ts'
+import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
@@ -17,48 +17,51 @@ const RUNS = 8
 /** Every stop writes a stop file. A journal file is checkpointed as soon as it is full. */
 const OPTIONS: LogStoreOptions = {
   ...TINY,
-  closedAloneMax: 0,
+  stopFileThreshold: 0,
   journal: { fileBytes: 8 * 1024, filesTarget: 2, filesMax: 3 },
 }
 const OWNER = { nodeId: 1, clusterId: null, newClusterId: () => 'AAAAAAAAAAAAAAAAAAAAAA' }
 
-/** A partition and what the next start must find of it. */
-class Known extends Model {
-  /** Exclusive end of what outlives a kill. */
-  kept = 0
-  /** Exclusive end of what outlives a power cut. */
-  durable = 0
+/** A partition model with the offsets that the next startup must recover. */
+type DurabilityModel = Model & {
+  /** Offsets below this must survive a kill. */
+  kept: number
+  /** Offsets below this must survive a power cut. */
+  durable: number
+}
 
-  /** Takes over what was acknowledged. */
-  promise(): void {
-    const { ackAfter } = this.settings
-    if (ackAfter !== 'memory') this.kept = Math.max(this.kept, this.acked)
-    if (ackAfter === 'fsync') this.durable = Math.max(this.durable, this.acked)
-  }
+const newModel = (...args: ConstructorParameters<typeof Model>): DurabilityModel =>
+  Object.assign(new Model(...args), { kept: 0, durable: 0 })
 
-  /** Compares the open log with what was promised, and goes on from what it has. */
-  async check(harness: Harness): Promise<void> {
-    const log = harness.at(this.index)
-    const end = log.nextOffset
-    const name = `partition ${this.index} (${this.settings.ackAfter})`
-    if (end < this.kept) throw new Error(`${name} ends at ${end} instead of ${this.kept}`)
-    if (end > Math.max(this.end, log.logStart)) throw new Error(`${name} has invented records`)
-    if (log.logStart < this.logStart || log.logStart > Math.max(this.logStartAsked, this.logStart))
-      throw new Error(`${name} starts at ${log.logStart} instead of ${this.logStart}`)
-    this.cutTo(end)
-    const expected = this.batches.filter((batch) => batch.end > log.logStart)
-    const got = await harness.readAll(this.index, log.logStart)
-    if (Buffer.compare(joined(expected.map(({ bytes }) => bytes)), got) !== 0)
-      throw new Error(`${name} reads back other bytes than were appended`)
-    this.logStart = log.logStart
-    this.kept = this.durable = end
-  }
+/** Raises the guaranteed offsets to cover the acknowledged appends. */
+function raiseGuarantees(model: DurabilityModel): void {
+  const { ackAfter } = model.settings
+  if (ackAfter !== 'memory') model.kept = Math.max(model.kept, model.acked)
+  if (ackAfter === 'fsync') model.durable = Math.max(model.durable, model.acked)
+}
+
+/** Checks the open log against the guarantees, then adopts its state. */
+async function check(harness: Harness, model: DurabilityModel): Promise<void> {
+  const log = harness.at(model.index)
+  const end = log.nextOffset
+  const name = `partition ${model.index} (${model.settings.ackAfter})`
+  if (end < model.kept) throw new Error(`${name} ends at ${end} instead of ${model.kept}`)
+  if (end > Math.max(model.end, log.logStart)) throw new Error(`${name} has invented records`)
+  if (log.logStart < model.logStart || log.logStart > Math.max(model.logStartAsked, model.logStart))
+    throw new Error(`${name} starts at ${log.logStart} instead of ${model.logStart}`)
+  model.cutTo(end)
+  const expected = model.batches.filter((batch) => batch.end > log.logStart)
+  const got = await harness.readAll(model.index, log.logStart)
+  if (Buffer.compare(joined(expected.map(({ bytes }) => bytes)), got) !== 0)
+    throw new Error(`${name} reads back other bytes than were appended`)
+  model.logStart = log.logStart
+  model.kept = model.durable = end
 }
 
 /** One run of the broker: from the start to a stop, a kill or a power cut. */
 async function run(
   at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
-  models: Known[],
+  models: DurabilityModel[],
   prng: Prng,
 ): Promise<void> {
   const { scheduler, disk } = at
@@ -67,26 +70,26 @@ async function run(
   const left = models.filter(() => !prng.chance(share)).map(({ index }) => index)
   const harness = await Harness.open(at, models, OPTIONS, directory.wasClean, left)
   expect(harness.telemetry.events).not.toContain('error partition set aside')
-  // The start has made durable what only a kill would have spared.
+  // Startup has synced the data that was only in the page cache.
   for (const model of models) model.durable = model.kept
-  const open = new Set<Known>()
-  const use = async (model: Known): Promise<void> => {
+  const open = new Set<DurabilityModel>()
+  const use = async (model: DurabilityModel): Promise<void> => {
     if (open.has(model)) return
     await harness.log(model)
-    await model.check(harness)
+    await check(harness, model)
     harness.startEpoch(model.index)
     open.add(model)
   }
   for (const model of models) if (harness.store.get(partition(model.index))) await use(model)
   for (let acts = prng.below(4) * prng.below(12); acts > 0; acts--) {
-    const model = models[prng.below(models.length)] as Known
+    const model = models[prng.below(models.length)] as DurabilityModel
     await use(model)
     await act(harness, model, prng)
   }
   await end(harness, directory, { models, open, prng, disk })
 }
 
-async function act(harness: Harness, model: Known, prng: Prng): Promise<void> {
+async function act(harness: Harness, model: DurabilityModel, prng: Prng): Promise<void> {
   const log = harness.at(model.index)
   const choice = prng.below(20)
   if (choice < 9) {
@@ -94,12 +97,12 @@ async function act(harness: Harness, model: Known, prng: Prng): Promise<void> {
     harness.append(model.index, { size: prng.below(prng.chance(0.2) ? 9000 : 300) })
   } else if (choice < 12) await harness.scheduler.advance(prng.below(20))
   else if (choice < 15) {
-    // A checkpoint: nothing of what was appended stays in the journal.
+    // Force a checkpoint, so that the journal holds none of the appends.
     harness.store.journal.seal()
     await harness.settle()
   } else if (choice < 16) log.roll()
   else {
-    // Retention: of what was acknowledged, all or some.
+    // Delete some or all of the acknowledged records.
     await harness.settle()
     const ends = model.batches.map((batch) => batch.end).filter((to) => to > model.logStart)
     const to = prng.chance(0.5) ? ends.at(-1) : ends[prng.below(ends.length)]
@@ -118,8 +121,8 @@ async function end(
   harness: Harness,
   directory: DataDirectory,
   life: {
-    readonly models: readonly Known[]
-    readonly open: ReadonlySet<Known>
+    readonly models: readonly DurabilityModel[]
+    readonly open: ReadonlySet<DurabilityModel>
     readonly prng: Prng
     readonly disk: SimDisk
   },
@@ -136,10 +139,10 @@ async function end(
     if (prng.chance(0.7)) await harness.run(stopping)
     else await harness.scheduler.advance(prng.float() * 15)
   }
-  // What has begun waits for the disk now: a dead process does nothing more.
+  // Let started operations reach the disk, so that nothing runs after the kill.
   await harness.scheduler.advance(0)
   for (const model of open) {
-    model.promise()
+    raiseGuarantees(model)
     if (stopped) model.kept = model.durable = model.end
   }
   harness.clock.kill()
@@ -150,14 +153,14 @@ async function end(
   expect(harness.failures).toEqual([])
 }
 
-test('LogStore keeps what was acknowledged, whatever stops and starts follow each other', async () => {
+test('LogStore keeps acknowledged records across any sequence of restarts', async () => {
   for (let seed = FIRST; seed < FIRST + LIVES; seed++) {
     const prng = new Prng(seed)
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, prng.fork(), { garbage: true })
     const modes = ['fsync', 'fsync', 'write', 'memory'] as const
-    const models = modes.map(
-      (ackAfter, i) => new Known(i, settings({ ackAfter, segmentBytes: 20_000, flushMs: 5 })),
+    const models = modes.map((ackAfter, i) =>
+      newModel(i, settings({ ackAfter, segmentBytes: 20_000, flushMs: 5 })),
     )
     try {
       for (let i = 0; i < RUNS; i++) await run({ scheduler, disk }, models, prng)

@@ -1,30 +1,25 @@
-// Steps from batch to batch through the cached bytes of a segment, reading only headers. A header
-// may straddle two chunks; then it is copied to a scratch buffer first. It trusts what it reads:
-// cached bytes were validated when they arrived. One cursor is reused by all reads of a broker.
+// Iterates over the batch headers in a segment's cached bytes. A header that spans two chunks is
+// first copied to a scratch buffer. The cursor validates nothing, because cached batches were
+// validated on arrival. All reads of a broker share one cursor.
 import { assert } from '../../base/assert.ts'
 import type { Chunk } from './arena.ts'
-import {
-  BATCH_HEADER_BYTES,
-  baseOffsetOf,
-  batchBytesOf,
-  lastOffsetDeltaOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
 import type { SegmentBytes } from './segment-bytes.ts'
 
-/** Position, size and offsets of one batch after another. */
+/** Exposes the position, size and offsets of the current batch. */
 export class BatchCursor {
   #bytes: SegmentBytes | null = null
   #chunk: Chunk | null = null
-  readonly #scratch = new Uint8Array(BATCH_HEADER_BYTES)
-  /** Position of the batch in its segment; the segment's length when there is none. */
+  readonly #scratch = new Uint8Array(header.HEADER_BYTES)
+  /** Position of the batch in its segment, or the segment's length after the last batch. */
   position = 0
-  /** Bytes of the batch; 0 when there is none. */
+  /** Size of the batch in bytes, or 0 after the last batch. */
   length = 0
   baseOffset = 0
   /** Exclusive end of the batch's offsets. */
   endOffset = 0
 
-  /** Goes to the batch that begins at `position`; false when that is the end of the segment. */
+  /** Moves to the batch at `position`. Returns false at the end of the segment. */
   seek(bytes: SegmentBytes, position: number): boolean {
     this.#bytes = bytes
     this.#chunk = null
@@ -32,13 +27,13 @@ export class BatchCursor {
     return this.#load()
   }
 
-  /** Goes to the next batch; false at the end of the segment. */
+  /** Moves to the next batch. Returns false at the end of the segment. */
   next(): boolean {
     this.position += this.length
     return this.#load()
   }
 
-  /** Forgets the segment, so that a closed one is not kept alive. */
+  /** Drops the reference to the segment, so that it can be garbage collected. */
   clear(): void {
     this.#bytes = null
     this.#chunk = null
@@ -58,7 +53,7 @@ export class BatchCursor {
       this.#chunk = chunk
     }
     const at = this.position - chunk.position
-    if (at + BATCH_HEADER_BYTES <= chunk.fill) this.#read(chunk.bytes, at)
+    if (at + header.HEADER_BYTES <= chunk.fill) this.#read(chunk.bytes, at)
     else {
       bytes.copy(this.position, this.#scratch)
       this.#read(this.#scratch, 0)
@@ -67,9 +62,9 @@ export class BatchCursor {
   }
 
   #read(bytes: Uint8Array, at: number): void {
-    this.baseOffset = baseOffsetOf(bytes, at)
-    this.length = batchBytesOf(bytes, at)
-    this.endOffset = this.baseOffset + lastOffsetDeltaOf(bytes, at) + 1
-    assert(this.length >= BATCH_HEADER_BYTES, 'A cached batch is whole')
+    this.baseOffset = header.uncheckedBaseOffset(bytes, at)
+    this.length = header.batchLength(bytes, at)
+    this.endOffset = this.baseOffset + header.lastOffsetDelta(bytes, at) + 1
+    assert(this.length >= header.HEADER_BYTES, 'A cached batch is whole')
   }
 }

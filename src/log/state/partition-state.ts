@@ -1,27 +1,16 @@
-// What a partition remembers besides bytes: its producers with their open transactions, and the
-// lineage of leader epochs. It follows the batches of the log and nothing else, so that the leader,
-// a replica and recovery come to the same state. It refuses nothing: what is in the log is decided.
+// The state derived from a partition's log: producers, open transactions and leader epochs. The
+// leader, replicas and recovery apply the same batches and therefore reach the same state. Batches
+// are never rejected here, because they are already in the log.
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import type { AbortedList } from './aborted.ts'
-import {
-  ATTRIBUTE_CONTROL,
-  ATTRIBUTE_TRANSACTIONAL,
-  attributesOf,
-  baseOffsetOf,
-  baseSequenceOf,
-  lastOffsetDeltaOf,
-  leaderEpochOf,
-  markerOf,
-  maxTimestampOf,
-  producerEpochOf,
-  producerIdOf,
-} from '../segment/batch-view.ts'
+import * as header from '../../record/header.ts'
+import { markerOf } from './marker.ts'
 import { Lineage } from './lineage.ts'
 import type { ProducerBatch } from './producers.ts'
 import { Producers } from './producers.ts'
 
-/** Producers remembered per partition; the longest idle go first. */
+/** Maximum number of producers tracked per partition. Idle producers are evicted first. */
 export const PRODUCERS_MAX = 10_000
 
 /** State derived from one partition's batches. */
@@ -42,22 +31,22 @@ export class PartitionState {
     this.lineage = new Lineage()
   }
 
-  /** Follows the stored batch `bytes[at, at + length)`, noting an aborted transaction it ends. */
+  /** Applies the batch `bytes[at, at + length)`. An abort marker adds an entry to `aborted`. */
   follow(bytes: Uint8Array, at: number, length: number, nowMs: number, aborted: AbortedList): void {
-    const base = baseOffsetOf(bytes, at)
-    const epoch = leaderEpochOf(bytes, at)
+    const base = header.uncheckedBaseOffset(bytes, at)
+    const epoch = header.leaderEpoch(bytes, at)
     const latest = this.lineage.latestEpoch
     if (latest === null || epoch > latest) this.lineage.append(epoch, base)
-    const producerId = producerIdOf(bytes, at)
+    const producerId = header.uncheckedProducerId(bytes, at)
     if (producerId < 0) return
-    const attributes = attributesOf(bytes, at)
-    if ((attributes & ATTRIBUTE_CONTROL) !== 0) {
+    const attributes = header.attributes(bytes, at)
+    if ((attributes & header.Attribute.control) !== 0) {
       const marker = markerOf(bytes, at, at + length)
       if (marker === null) return
       const span = this.producers.complete(
-        { ...marker, producerId, producerEpoch: producerEpochOf(bytes, at) },
+        { ...marker, producerId, producerEpoch: header.producerEpoch(bytes, at) },
         base,
-        maxTimestampOf(bytes, at),
+        header.uncheckedMaxTimestamp(bytes, at),
         nowMs,
       )
       if (span !== null) aborted.push(span)
@@ -65,20 +54,20 @@ export class PartitionState {
     }
     const batch = this.#batch
     batch.producerId = producerId
-    batch.producerEpoch = producerEpochOf(bytes, at)
-    batch.baseSequence = baseSequenceOf(bytes, at)
-    batch.lastOffsetDelta = lastOffsetDeltaOf(bytes, at)
-    batch.transactional = (attributes & ATTRIBUTE_TRANSACTIONAL) !== 0
-    batch.maxTimestamp = maxTimestampOf(bytes, at)
+    batch.producerEpoch = header.producerEpoch(bytes, at)
+    batch.baseSequence = header.baseSequence(bytes, at)
+    batch.lastOffsetDelta = header.lastOffsetDelta(bytes, at)
+    batch.transactional = (attributes & header.Attribute.transactional) !== 0
+    batch.maxTimestamp = header.uncheckedMaxTimestamp(bytes, at)
     this.producers.update(batch, base, nowMs)
   }
 
-  /** Forgets what only explains offsets below `start`. */
+  /** Drops the leader epochs below the new log start offset. */
   truncateFront(start: Offset): void {
     this.lineage.truncateFromStart(start)
   }
 
-  /** End (exclusive) of what is decided, given the high watermark. */
+  /** Returns the last stable offset for the given high watermark. */
   lastStable(highWatermark: Offset): Offset {
     const unstable = this.producers.firstUnstable(highWatermark)
     return unstable === null ? highWatermark : offset(Math.min(unstable, highWatermark))
