@@ -1,5 +1,6 @@
-// One partition in one store: its manifest there, what waits to be removed, what nobody names, and
-// how it all is looked over. A partition has one site for each store that it uses.
+// An archive replica is one partition's archive in one object store. It bundles the manifest, the
+// queue of objects awaiting deletion, orphan collection and the scrubber's audits. A partition has
+// one replica per store that it uses.
 import type { Offset } from '../base/units.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import { auditObject } from './audit/audit-object.ts'
@@ -15,34 +16,34 @@ import type { SiteParts, TierStore } from './tier-parts.ts'
 import { Garbage } from './upload/garbage.ts'
 import { PartitionArchive, readHead, type ArchiveOwner } from './upload/partition-archive.ts'
 
-/** An upload that was begun longer ago is given up: clocks may differ, but not by days. */
+/** Age at which an incomplete multipart upload is aborted. Far above any plausible clock skew. */
 const UPLOAD_MS_MAX = 2 * 86_400_000
 
-/** One partition in one store. */
+/** One partition's archive in one store. */
 export class Site implements ScrubbedArchive {
   readonly at: TierStore
   readonly owner: ArchiveOwner
   readonly store: ObjectStore
   readonly archive: PartitionArchive
   readonly garbage: Garbage
-  readonly #parts: SiteParts
+  readonly #context: SiteParts
   readonly #orphans: Orphans
 
-  /** `isPending` tells whether this process is about to name an object in this store. */
+  /** `isPending` returns true for objects that this process is about to add to the manifest. */
   constructor(
-    parts: SiteParts,
-    at: TierStore,
+    context: SiteParts,
+    tierStore: TierStore,
     owner: ArchiveOwner,
     isPending: (key: string) => boolean,
   ) {
-    const { clock, crypto, pages, graceMs } = parts
-    const store = at.storeOf(owner.topicId)
-    this.at = at
+    const { clock, crypto, pages, graceMs } = context
+    const store = tierStore.storeOf(owner.topicId)
+    this.at = tierStore
     this.owner = owner
     this.store = store
-    this.#parts = parts
+    this.#context = context
     this.archive = new PartitionArchive(
-      { store, crypto, pages, generation: () => parts.generation() },
+      { store, crypto, pages, generation: () => context.generation() },
       owner,
     )
     this.garbage = new Garbage({ store, pages, clock }, owner, graceMs)
@@ -55,48 +56,48 @@ export class Site implements ScrubbedArchive {
     return `${topicName}-${partition} in ${this.store.traits.url}`
   }
 
-  /** The manifest as it is now, read past everything that is known; null when there is none. */
+  /** Reads the manifest from the store, bypassing cached state. Returns null if there is none. */
   async peek(): Promise<Manifest | null> {
     const key = headKey(this.owner)
     const found = await this.store.get(key)
-    return found === null ? null : readHead(this.#parts.crypto, key, this.owner, found.bytes)
+    return found === null ? null : readHead(this.#context.crypto, key, this.owner, found.bytes)
   }
 
   placeOf(entry: SegmentEntry): SegmentPlace {
     return { store: this.store, identity: this.owner, entry }
   }
 
-  readonly loadPage: LoadPage = (ref) => this.#parts.pages.load(this.store, this.owner, ref)
+  readonly loadPage: LoadPage = (ref) => this.#context.pages.load(this.store, this.owner, ref)
 
-  /** Everything that is wrong with the archive by names and sizes. */
+  /** Checks that every referenced object exists with the right size, and reports orphans. */
   async *audit(
     segment: (entry: SegmentEntry) => void,
   ): AsyncGenerator<AuditFinding, void, undefined> {
     const { store } = this
-    const { crypto } = this.#parts
+    const { crypto } = this.#context
     const manifest = await this.archive.refresh()
     yield* auditPartition({ crypto, store }, manifest, { depth: 'names', segment })
   }
 
-  /** What is wrong with the bytes of the segment that holds `at`; null when there is none. */
+  /** Verifies every byte of the segment that contains `at`. Returns null if there is none. */
   async auditBytes(at: Offset): Promise<AuditedBytes | null> {
     const manifest = await this.archive.load()
     if (at >= archiveEnd(manifest)) return null
     const entry = await locateOffset(manifest, at, this.loadPage)
     if (entry === null) return null
     const place = this.placeOf(entry)
-    const text = await auditObject(this.#parts.crypto, place)
+    const text = await auditObject(this.#context.crypto, place)
     const key = placeKey(place)
     const finding = text === null ? null : ({ fault: 'mismatched', key, text } as const)
     return { finding, bytes: entry.objectBytes, next: entry.end }
   }
 
   /**
-   * Takes objects that no manifest names, and removes those that have been so for long; gives up
-   * uploads that somebody began and never ended. Returns how many objects were removed.
+   * Records `keys` as orphans and deletes those whose grace period has expired. Also aborts stale
+   * multipart uploads. Returns the number of deleted objects.
    */
   async orphans(keys: readonly string[]): Promise<number> {
-    const beforeMs = this.#parts.clock.wallMs() - UPLOAD_MS_MAX
+    const beforeMs = this.#context.clock.wallMs() - UPLOAD_MS_MAX
     await this.store.dropUploads?.(partitionPrefix(this.owner), beforeMs)
     return this.#orphans.found(keys)
   }

@@ -1,30 +1,30 @@
-// Where things lie in a bucket. Names of topics never appear in keys, only ids and numbers; what
-// two writers could race for has the writer's epoch and a nonce in its key, so that nothing is ever
-// overwritten. Two hex digits of the topic's id come first, to spread load over a store's ranges.
+// The key layout of a bucket. Keys contain topic ids, never topic names. Segment keys include the
+// writer's epoch and a nonce, so racing writers cannot overwrite each other. A partition's keys
+// start with two hex digits of the topic id to spread load over the store's key ranges.
 //
-//   cluster.json                                      who the bucket belongs to
-//   meta/<sequence>-<nonce>.snap                      metadata snapshots, the newest wins
-//   gone/<topicId>                                    the topic was deleted, its objects go
-//   intake/ receipts/ rejected/                       what gateways took, see intake/intake-keys.ts
-//   <xx>/<topicId>/<partition>/head                   manifest, the only object that is replaced
+//   cluster.json                                      the cluster that owns the bucket
+//   meta/<sequence>-<nonce>.snap                      metadata snapshots; the newest wins
+//   gone/<topicId>                                    deletion marker of a topic
+//   intake/ receipts/ rejected/                       see intake/intake-keys.ts
+//   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg
 //
-// Offsets have 20 digits, so that keys sort as they do.
+// Offsets are padded to 20 digits so that keys sort in offset order.
 import { offset, type Offset } from '../base/units.ts'
 
-/** Key of the object that says whose bucket it is. */
+/** Key of the object that identifies the bucket's owner. */
 export const CLUSTER_KEY = 'cluster.json'
-/** What all metadata snapshots begin with. */
+/** Key prefix of metadata snapshots. */
 export const META_PREFIX = 'meta/'
 
-/** What the markers of deleted topics begin with. */
+/** Key prefix of topic deletion markers. */
 export const GONE_PREFIX = 'gone/'
 
-/** Key of the marker that says that a topic was deleted. */
+/** Key of a topic's deletion marker. */
 export const goneKey = (topicId: string): string => `${GONE_PREFIX}${topicId}`
 
-/** Which partition's objects are meant. */
+/** Identifies a partition within a bucket. */
 export interface ArchiveIdentity {
   /** UUID text. */
   readonly topicId: string
@@ -33,17 +33,17 @@ export interface ArchiveIdentity {
 
 const padded = (value: number): string => String(value).padStart(20, '0')
 
-/** What the keys of all objects of a topic begin with. */
+/** Key prefix of all objects of a topic. */
 export const topicPrefix = (topicId: string): string => `${topicId.substring(0, 2)}/${topicId}/`
 
-/** What the keys of all objects of a partition begin with. */
+/** Key prefix of all objects of a partition. */
 export const partitionPrefix = ({ topicId, partition }: ArchiveIdentity): string =>
   `${topicPrefix(topicId)}${partition}/`
 
 /** Key of a partition's manifest. */
 export const headKey = (identity: ArchiveIdentity): string => `${partitionPrefix(identity)}head`
 
-/** What names a spilled page: it holds the segments of `[base, end)`. */
+/** The key fields of a manifest page that lists the segments of `[base, end)`. */
 export interface PageName {
   readonly base: Offset
   readonly end: Offset
@@ -59,12 +59,12 @@ export const pageKey = (identity: ArchiveIdentity, page: PageName): string =>
   `${partitionPrefix(identity)}page/${padded(page.base)}-${padded(page.end)}` +
   `-${Math.max(page.minTimestamp, 0)}-${Math.max(page.maxTimestamp, 0)}-${page.hash}`
 
-/** What names a segment object. */
+/** The key fields of a segment object. */
 export interface SegmentName {
   readonly base: Offset
-  /** Of the leader that wrote the object. */
+  /** Epoch of the leader that wrote the object. */
   readonly epoch: number
-  /** 16 hex digits, drawn anew for every object. */
+  /** 16 random hex digits, unique per object. */
   readonly nonce: string
 }
 
@@ -72,7 +72,7 @@ export interface SegmentName {
 export const segmentKey = (identity: ArchiveIdentity, name: SegmentName): string =>
   `${partitionPrefix(identity)}seg/${padded(name.base)}-${name.epoch}-${name.nonce}.seg`
 
-/** What a key below a partition's prefix stands for; null when it is none of ours. */
+/** The parsed key of a partition's object. */
 export type ParsedKey =
   | { readonly kind: 'head'; readonly identity: ArchiveIdentity }
   | { readonly kind: 'page'; readonly identity: ArchiveIdentity }
@@ -82,7 +82,7 @@ const UUID = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}'
 const KEY = new RegExp(`^[0-9a-f]{2}/(${UUID})/(\\d{1,10})/(head|page/.+|seg/.+)$`)
 const SEGMENT = /^seg\/(\d{20})-(\d{1,10})-([0-9a-f]{16})\.seg$/
 
-/** Reads a key. */
+/** Parses the key of a head, page or segment. Returns null for any other key. */
 export function parseKey(key: string): ParsedKey | null {
   const match = KEY.exec(key)
   if (match === null) return null

@@ -1,24 +1,24 @@
-// The frame of small objects in the bucket: what they are, in which format, and one checksum.
+// The envelope of snapshots and intake objects. It adds a type, a format version and a checksum.
 //
-//   magic u32 · version u16 · 0 u16 · length of all u32 · the content · crc u32
+//   magic u32 · version u16 · 0 u16 · total length u32 · content · crc u32
 import { FormatError, OperatingError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
 import type { Crypto } from '../ports/crypto.ts'
 
-/** What a frame says of its content. */
+/** Identifies the content of an envelope. */
 export interface SealedFormat {
-  /** For messages, as `an intake`. */
+  /** Name used in error messages, such as `an intake`. */
   readonly name: string
   readonly magic: number
-  /** The newest that this version knows, and the one that it writes. */
+  /** The version that this code writes, and the newest that it reads. */
   readonly version: number
 }
 
 const LENGTH_AT = 8
 const CRC_BYTES = 4
 
-/** The bytes of an object with the content that `write` gives, of about `size` bytes. */
+/** Wraps the output of `write` in an envelope. `size` estimates the content's size in bytes. */
 export function seal(
   crypto: Pick<Crypto, 'crc32c'>,
   { magic, version }: SealedFormat,
@@ -37,25 +37,25 @@ export function seal(
 }
 
 /**
- * The content of an object, to be read. Throws FormatError when it is damaged or something else,
- * `refused` when a newer version wrote it.
+ * Validates an envelope and returns a reader over its content. Throws FormatError if the object is
+ * corrupt or has another type, and `refused` if its version is too new.
  */
 export function unseal(
   crypto: Pick<Crypto, 'crc32c'>,
-  { name, magic, version: known }: SealedFormat,
+  { name, magic, version: supported }: SealedFormat,
   bytes: Uint8Array,
 ): Reader {
   const head = new Reader(bytes)
   if (head.uint32() !== magic) throw new FormatError(`The magic is not that of ${name}`)
   const version = head.uint16()
-  if (version > known) {
+  if (version > supported) {
     throw new OperatingError(
       'refused',
-      `Cannot read ${name} of format ${version}: this version knows up to ${known}; use the ` +
+      `Cannot read ${name} of format ${version}: this version reads up to ${supported}; use the ` +
         'newer Stratalog that wrote it',
     )
   }
-  if (head.uint16() !== 0) throw new FormatError(`There are stray bits in ${name}`)
+  if (head.uint16() !== 0) throw new FormatError(`Reserved bits are set in ${name}`)
   if (head.uint32() !== bytes.length) throw new FormatError(`The end of ${name} is missing`)
   const end = bytes.length - CRC_BYTES
   if (crypto.crc32c(bytes.subarray(0, end)) !== new Reader(bytes, end).uint32()) {

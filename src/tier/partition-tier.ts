@@ -1,8 +1,9 @@
-// The archive of one partition as its leader uses it: uploads what may go, reads what is not on
-// disk any more, and tells retention how far the archives reach. A copy of the manifest lies
-// beside the segments, so that a broker that starts while the store is away still knows what it may
-// ask for; it is for reading only. Local bytes are let go on the word of the store itself, heard by
-// this process.
+// The leader's interface to one partition's archive. It uploads sealed segments, serves reads below
+// the local log start, and reports to retention how much is archived.
+//
+// The manifest is cached on local disk so that a broker that starts during a store outage knows
+// which offsets exist. That copy serves only reads. Local segments may be deleted only after this
+// process has loaded the manifest from the store.
 import type { Offset } from '../base/units.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
@@ -30,99 +31,99 @@ import { Uploader, endOf, type Uploaded } from './upload/uploader.ts'
 import type { TierParts, TierStore } from './tier-parts.ts'
 import { allInTurn, type Troubled } from './troubles.ts'
 
-/** Work on one store of a partition that is done, and fails, apart from that on the others. */
+/** Background work for one partition in one store. Tasks run and fail independently. */
 export interface Chore extends Troubled {
   readonly tier: PartitionTier
-  /** Where it works. */
+  /** The store that the task writes to. */
   readonly at: TierStore
-  /** Whether nothing there would tell yet that the bucket has become another's. */
+  /** Whether the store has no manifest yet that could fence this broker after a restore. */
   readonly isUnwritten: boolean
-  /** Whether it is the store with the original. */
+  /** Whether the store is the partition's primary. */
   readonly isOriginal: boolean
-  /** Whether one such chore runs at a time in each store, for one partition after the other. */
+  /** Whether tasks of this kind run one at a time per store. */
   readonly takesTurns: boolean
-  /** Whether its step has something to do; `limit` bounds what may be archived. */
+  /** Whether `step` has work. Only offsets below `limit` may be archived. */
   hasWork(limit: Offset): boolean
   step(limit: Offset): Promise<Uploaded>
 }
 
-/** From one look at the manifest because of a damaged object to the next. */
-const LOOK_AGAIN_MS = 1_000
+/** Minimum interval between manifest reloads triggered by damaged objects. */
+const RELOAD_INTERVAL_MS = 1_000
 
 const NOTHING: Uploaded = { segments: 0, bytes: 0 }
 
-/** The archive of a partition that is led here. */
+/** The archive of a partition that this broker leads. */
 export class PartitionTier {
   readonly log: PartitionLog
   readonly owner: ArchiveOwner
-  readonly #parts: TierParts
-  readonly #sites: Sites
+  readonly #context: TierParts
+  readonly #replicas: Sites
   readonly #reader: ColdReader
   readonly #aborted: AbortedLists
-  /** What is done in the store with the original: uploads first. */
-  readonly #main: readonly Chore[]
-  readonly #chores = new Map<Mirror | Sweep, Chore>()
-  /** Archives to `#home`. */
+  /** The upload, cleanup and merge tasks, in that order. */
+  readonly #primaryTasks: readonly Chore[]
+  readonly #mirrorTasks = new Map<Mirror | Sweep, Chore>()
+  /** Uploads to `#primary`. */
   #uploader: Uploader
-  #home: Site
-  /** What this disk remembers of the manifest, or a store that only follows has told of it. */
-  #recalled: Manifest | null = null
-  /** Monotonic time at which the manifest was read again because of a damaged object. */
-  #lookedMs = -Infinity
-  /** The store has told the manifest to this process, or taken it from it. */
-  #heard = false
-  /** Nonce of the manifest of which a copy lies beside the segments. */
-  #saved: string | null = null
+  #primary: Site
+  /** Read-only fallback manifest, from local disk or from a mirror. */
+  #fallbackManifest: Manifest | null = null
+  /** Monotonic time of the last manifest reload triggered by a damaged object. */
+  #lastReloadMs = -Infinity
+  /** Whether this process has loaded the manifest from the primary. */
+  #isLoaded = false
+  /** Nonce of the manifest that is cached on local disk. */
+  #savedNonce: string | null = null
 
-  private constructor(parts: TierParts, owner: ArchiveOwner, log: PartitionLog) {
+  private constructor(context: TierParts, owner: ArchiveOwner, log: PartitionLog) {
     this.log = log
     this.owner = owner
-    this.#parts = parts
-    this.#sites = new Sites(parts, owner, log)
-    this.#home = this.#sites.home
-    this.#uploader = this.#uploaderTo(this.#home)
-    this.#sites.isUploading = (key) => this.#uploader.isPending(key)
+    this.#context = context
+    this.#replicas = new Sites(context, owner, log)
+    this.#primary = this.#replicas.home
+    this.#uploader = this.#uploaderTo(this.#primary)
+    this.#replicas.isUploading = (key) => this.#uploader.isPending(key)
     this.#reader = new ColdReader(
       {
-        store: this.#sites.reading,
-        blocks: parts.blocks,
-        pages: parts.pages,
-        ...(parts.pace === undefined ? {} : { pace: parts.pace }),
+        store: this.#replicas.reading,
+        blocks: context.blocks,
+        pages: context.pages,
+        ...(context.pace === undefined ? {} : { pace: context.pace }),
         manifest: () => this.#manifest(),
         refresh: () => this.#refresh(),
       },
       owner,
     )
-    this.#aborted = new AbortedLists(parts.crypto, this.#reader)
+    this.#aborted = new AbortedLists(context.crypto, this.#reader)
     const done = (work: Promise<void>): Promise<Uploaded> => work.then(() => NOTHING)
-    this.#main = [
-      this.#choreAtHome({
+    this.#primaryTasks = [
+      this.#primaryTask({
         takesTurns: false,
         hasWork: (limit) => this.hasWork(limit),
         step: (limit) => this.step(limit),
       }),
-      this.#choreAtHome({
+      this.#primaryTask({
         takesTurns: false,
-        hasWork: () => this.#isUntidy,
+        hasWork: () => this.#needsCleanup,
         step: () => done(this.tidy()),
       }),
-      this.#choreAtHome({
+      this.#primaryTask({
         takesTurns: true,
-        hasWork: () => this.#isOurs && this.#uploader.mergeable,
+        hasWork: () => this.#isWritable && this.#uploader.mergeable,
         step: () => done(this.#merge()),
       }),
     ]
   }
 
-  #choreAtHome(work: Pick<Chore, 'takesTurns' | 'hasWork' | 'step'>): Chore {
+  #primaryTask(work: Pick<Chore, 'takesTurns' | 'hasWork' | 'step'>): Chore {
     const { log } = this
-    const home = (): Site => this.#home
+    const primary = (): Site => this.#primary
     const manifest = (): Manifest | null => this.manifest
     return {
       ...work,
       tier: this,
       get at(): TierStore {
-        return home().at
+        return primary().at
       },
       get isGone(): boolean {
         return log.closed
@@ -134,101 +135,108 @@ export class PartitionTier {
     }
   }
 
-  /** The archive of `owner`, with what this disk remembers of it. Asks nothing of the store. */
+  /** Opens the archive with the locally cached manifest. Sends no request to the store. */
   static async open(
-    parts: TierParts,
+    context: TierParts,
     owner: ArchiveOwner,
     log: PartitionLog,
   ): Promise<PartitionTier> {
-    const tier = new PartitionTier(parts, owner, log)
-    tier.#recalled = await readCopy(parts, owner)
-    tier.#saved = tier.#recalled?.nonce ?? null
+    const tier = new PartitionTier(context, owner, log)
+    tier.#fallbackManifest = await readCopy(context, owner)
+    tier.#savedNonce = tier.#fallbackManifest?.nonce ?? null
     return tier
   }
 
-  /** The archive in the store that has the original. */
+  /** The archive in the primary store. */
   get archive(): PartitionArchive {
-    return this.#home.archive
+    return this.#primary.archive
   }
 
   /**
-   * Exclusive end of what as many stores have for sure as `tier.ack.stores` asks for, by their own
-   * word; else null.
+   * Exclusive end of the offsets that at least `tier.ack.stores` stores have confirmed. Null if too
+   * few stores have confirmed any.
    */
   get archivedEnd(): Offset | null {
     const { manifest, isOvertaken } = this.archive
-    if (!this.#heard || manifest === null || isOvertaken) return null
-    const { listed } = this.#sites
-    const wanted = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
+    if (!this.#isLoaded || manifest === null || isOvertaken) return null
+    const { listed } = this.#replicas
+    const required = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
     const ends = [endOf(manifest)]
-    for (const { site } of wanted > 1 ? this.#sites.mirrors() : []) {
-      const copy = site.archive.manifest
+    for (const { site: replica } of required > 1 ? this.#replicas.mirrors() : []) {
+      const copy = replica.archive.manifest
       ends.push(copy === null ? null : endOf(copy))
     }
     const known = ends.filter((end) => end !== null).sort((a, b) => b - a)
-    return known[wanted - 1] ?? null
+    return known[required - 1] ?? null
   }
 
-  /** The manifest as far as it is known; null before it was ever read. */
+  /** The last known manifest, or null if none has been read. */
   get manifest(): Manifest | null {
-    return this.archive.manifest ?? this.#recalled
+    return this.archive.manifest ?? this.#fallbackManifest
   }
 
-  /** Everything that is to be done for the archive, by store. */
+  /** All tasks of this partition, for the primary, the mirrors and the stores being emptied. */
   chores(): Chore[] {
-    const all = [...this.#main]
-    for (const mirror of this.#sites.mirrors()) {
+    const all = [...this.#primaryTasks]
+    for (const mirror of this.#replicas.mirrors()) {
       all.push(
-        this.#choreOf(
+        this.#mirrorTask(
           mirror,
           () => mirror.hasWork(),
           () => mirror.step(),
         ),
       )
     }
-    for (const sweep of this.#sites.sweeps()) {
+    for (const sweep of this.#replicas.sweeps()) {
       const step = async (): Promise<Uploaded> => {
         await sweep.step()
         return NOTHING
       }
-      all.push(this.#choreOf(sweep, () => sweep.hasWork(), step))
+      all.push(this.#mirrorTask(sweep, () => sweep.hasWork(), step))
     }
     return all
   }
 
-  /** How many segments each store that follows has not yet, by its name. */
+  /** Yields each mirror's store name and lag in segments. */
   *lags(): Generator<readonly [string, number]> {
     const { manifest } = this.archive
-    for (const { site } of this.#sites.mirrors()) {
-      const copy = site.archive.manifest
+    for (const { site: replica } of this.#replicas.mirrors()) {
+      const copy = replica.archive.manifest
       const all = manifest === null ? 0 : archiveSize(manifest).segments
-      const has = copy === null ? 0 : archiveSize(copy).segments
-      yield [site.at.name, Math.max(all - has, 0)]
+      const mirrored = copy === null ? 0 : archiveSize(copy).segments
+      yield [replica.at.name, Math.max(all - mirrored, 0)]
     }
   }
 
-  /** The manifests that name objects, and in which stores, as far as they are known. */
+  /** Yields the last known manifest of each store. */
   *named(): Generator<{ readonly store: string; readonly manifest: Manifest }> {
     const { manifest } = this
-    if (manifest !== null) yield { store: this.#home.at.name, manifest }
-    for (const { site } of this.#sites.mirrors()) {
-      const copy = site.archive.manifest
-      if (copy !== null) yield { store: site.at.name, manifest: copy }
+    if (manifest !== null) yield { store: this.#primary.at.name, manifest }
+    for (const { site: replica } of this.#replicas.mirrors()) {
+      const copy = replica.archive.manifest
+      if (copy !== null) yield { store: replica.at.name, manifest: copy }
     }
   }
 
-  /** What there is to be looked over: the original and its copies. */
+  /** The replicas to scrub: the primary and the mirrors whose buckets are claimed. */
   get scrubbed(): readonly ScrubbedArchive[] {
-    const original = this.#home.at.claimed ? [this] : []
-    return [...original, ...this.#sites.mirrors().filter(({ site }) => site.at.claimed)]
+    const primary = this.#primary.at.claimed ? [this] : []
+    return [
+      ...primary,
+      ...this.#replicas.mirrors().filter(({ site: replica }) => replica.at.claimed),
+    ]
   }
 
-  #choreOf(of: Mirror | Sweep, hasWork: Chore['hasWork'], step: () => Promise<Uploaded>): Chore {
-    const known = this.#chores.get(of)
+  #mirrorTask(
+    worker: Mirror | Sweep,
+    hasWork: Chore['hasWork'],
+    step: () => Promise<Uploaded>,
+  ): Chore {
+    const known = this.#mirrorTasks.get(worker)
     if (known !== undefined) return known
-    const { at, archive } = of.site
+    const { at, archive } = worker.site
     const { log } = this
-    const chore = {
+    const task = {
       tier: this,
       at,
       get isGone(): boolean {
@@ -242,76 +250,79 @@ export class PartitionTier {
       hasWork,
       step,
     }
-    this.#chores.set(of, chore)
-    return chore
+    this.#mirrorTasks.set(worker, task)
+    return task
   }
 
   #uploaderTo({ store, archive }: Site): Uploader {
-    return new Uploader({ ...this.#parts, store }, this.log, archive)
+    return new Uploader({ ...this.#context, store }, this.log, archive)
   }
 
   /** Whether `step` has something to do. */
   hasWork(limit: Offset): boolean {
-    if (this.archive.fenced !== null || !this.#home.at.claimed) return false
+    if (this.archive.fenced !== null || !this.#primary.at.claimed) return false
     if (this.archive.isOvertaken) return true
-    if (!this.#heard || this.#startFor(limit) > this.log.logStart) return true
-    return this.#sites.canMove || this.#uploader.hasWork(limit)
+    if (!this.#isLoaded || this.#startFor(limit) > this.log.logStart) return true
+    return this.#replicas.canMove || this.#uploader.hasWork(limit)
   }
 
-  /** Whether the archive may be changed here, as far as is known. */
-  get #isOurs(): boolean {
+  /** Whether this leader may change the archive, according to the last known manifest. */
+  get #isWritable(): boolean {
     const { fenced, isOvertaken } = this.archive
-    return this.#heard && fenced === null && !isOvertaken && this.#home.at.claimed
+    return this.#isLoaded && fenced === null && !isOvertaken && this.#primary.at.claimed
   }
 
-  /** Whether `tidy` has something to do. */
-  get #isUntidy(): boolean {
-    if (!this.#isOurs) return false
-    const isDue = this.#sites.repair.isDue || this.#home.garbage.isDue()
+  /** Whether `cleanUp` has work. */
+  get #needsCleanup(): boolean {
+    if (!this.#isWritable) return false
+    const isDue = this.#replicas.repair.isDue || this.#primary.garbage.isDue()
     return isDue || this.#isTrimmable || this.#isUnsaved
   }
 
-  /** Whether the copy beside the segments is older than the manifest. */
+  /** Whether the manifest cached on local disk is out of date. */
   get #isUnsaved(): boolean {
     const { manifest } = this.archive
-    return manifest !== null && manifest.sequence > 0 && manifest.nonce !== this.#saved
+    return manifest !== null && manifest.sequence > 0 && manifest.nonce !== this.#savedNonce
   }
 
-  /** Where the log is to start: a leader before this one may have let go of more than it knew. */
+  /** The archive's log start, capped at `limit`. A previous leader may have advanced it. */
   #startFor(limit: Offset): Offset {
     const start = this.manifest?.logStart ?? this.log.logStart
     return start < limit ? start : limit
   }
 
-  /** Whether the log start has passed an object. */
+  /** Whether the oldest page or segment is entirely below the log start. */
   get #isTrimmable(): boolean {
     const oldest = this.manifest?.pages[0] ?? this.manifest?.entries[0]
     return oldest !== undefined && oldest.end <= this.log.logStart
   }
 
-  /** Archives what may go below `limit`. Nothing else is done here that could hold that up. */
+  /** Uploads segments below `limit`. Cleanup and merging run separately and cannot delay it. */
   async step(limit: Offset): Promise<Uploaded> {
-    await this.#settle()
-    const { archive, garbage } = this.#home
-    // Whoever has been overtaken hears of it here, whether there is anything to archive or not.
+    await this.#loadPrimary()
+    const { archive, garbage } = this.#primary
+    // A deposed leader must get the `fenced` error even if it has nothing to upload.
     if (archive.isOvertaken) await archive.confirm()
     await this.log.advanceLogStart(this.#startFor(limit))
-    // A store that still lacks much is filled by its own chore.
-    const { canMove } = this.#sites
+    // Move the primary only if the target is current. Until then its mirror task catches it up.
+    const { canMove } = this.#replicas
     const uploader = this.#uploader
     const uploaded = await uploader.step(limit)
-    for (const gone of uploader.takeTrimmed()) await garbage.addTrimmed(gone)
-    if (canMove) await this.#sites.move()
-    this.#settled()
+    for (const trimmed of uploader.takeTrimmed()) await garbage.addTrimmed(trimmed)
+    if (canMove) await this.#replicas.move()
+    this.#updatePrimary()
     return uploaded
   }
 
-  /** Mends what is damaged, removes what nobody needs any more, and remembers the manifest. */
+  /** Repairs objects, trims the manifest, caches it on disk and deletes expired garbage. */
   async tidy(): Promise<void> {
-    const { archive, garbage } = this.#home
-    const sites = [this.#home, ...this.#sites.mirrors().map(({ site }) => site)]
+    const { archive, garbage } = this.#primary
+    const replicas = [
+      this.#primary,
+      ...this.#replicas.mirrors().map(({ site: replica }) => replica),
+    ]
     await allInTurn([
-      () => this.#sites.repair.run(sites),
+      () => this.#replicas.repair.run(replicas),
       () => garbage.trim(archive, this.log.logStart),
       () => this.#save(),
       () => garbage.collect(archive),
@@ -320,72 +331,72 @@ export class PartitionTier {
 
   async #save(): Promise<void> {
     const { manifest } = this.archive
-    // A log that was closed meanwhile may be that of a deleted topic, whose files are going.
+    // A closed log may belong to a deleted topic whose directory is being removed.
     if (manifest === null || !this.#isUnsaved || this.log.closed) return
-    await saveCopy(this.#parts, manifest)
-    this.#saved = manifest.nonce
+    await saveCopy(this.#context, manifest)
+    this.#savedNonce = manifest.nonce
   }
 
   async #merge(): Promise<void> {
-    const { garbage } = this.#home
+    const { garbage } = this.#primary
     garbage.addEntries(await this.#uploader.mergeOnce())
   }
 
-  /** The manifest of the original, wherever that is. */
-  async #settle(): Promise<Manifest> {
-    await this.#sites.settle(this.#recalled !== null)
-    this.#settled()
-    const { archive } = this.#home
-    if (this.#recalled !== null) archive.recall(this.#recalled)
+  /** Finds the primary store and loads its manifest. */
+  async #loadPrimary(): Promise<Manifest> {
+    await this.#replicas.settle(this.#fallbackManifest !== null)
+    this.#updatePrimary()
+    const { archive } = this.#primary
+    if (this.#fallbackManifest !== null) archive.recall(this.#fallbackManifest)
     const manifest = await archive.load()
     if (manifest.isCopy) {
       throw new OperatingError(
         'refused',
         `Cannot archive ${this.owner.topicName}-${this.owner.partition} to ` +
-          `${this.#home.store.traits.url}: it has a copy alone; give --store the one with the ` +
-          'original too, or restore from the copy',
+          `${this.#primary.store.traits.url}: it holds only a mirror; also configure the primary ` +
+          'store with --store, or restore from the mirror',
       )
     }
-    this.#heard = true
+    this.#isLoaded = true
     return manifest
   }
 
-  #settled(): void {
-    const { home } = this.#sites
-    if (home === this.#home) return
-    this.#home = home
-    this.#uploader = this.#uploaderTo(home)
+  #updatePrimary(): void {
+    const { home: primary } = this.#replicas
+    if (primary === this.#primary) return
+    this.#primary = primary
+    this.#uploader = this.#uploaderTo(primary)
   }
 
-  /** Of which topic and partition it is, for the log. */
+  /** Topic, partition and store, for log messages. */
   get name(): string {
-    return this.#home.name
+    return this.#primary.name
   }
 
-  /** Everything that is wrong with the archive by names and sizes. */
+  /** Checks that every referenced object exists with the right size, and reports orphans. */
   async *audit(
     segment: (entry: SegmentEntry) => void,
   ): AsyncGenerator<AuditFinding, void, undefined> {
-    await this.#settle()
-    yield* this.#home.audit(segment)
+    await this.#loadPrimary()
+    yield* this.#primary.audit(segment)
   }
 
-  /** What is wrong with the bytes of the segment that holds `at`; null when there is none. */
+  /** Verifies every byte of the segment that contains `at`. Returns null if there is none. */
   auditBytes(at: Offset): Promise<AuditedBytes | null> {
-    return this.#home.auditBytes(at)
+    return this.#primary.auditBytes(at)
   }
 
-  /** Takes unnamed objects; see Site.orphans(). */
+  /** Collects orphans in the primary. See ArchiveReplica.collectOrphans(). */
   orphans(keys: readonly string[]): Promise<number> {
-    return this.#home.orphans(keys)
+    return this.#primary.orphans(keys)
   }
 
-  /** Remembers that an object is not as it should be, to be put again from where it is. */
+  /** Queues a damaged object for repair from a mirror. */
   damaged(key: string): void {
-    if (this.#sites.mirrors().length > 0) this.#sites.repair.add(key)
+    if (this.#replicas.mirrors().length > 0) this.#replicas.repair.add(key)
   }
 
-  /** Whether a record may be archived at or behind `from`: not where only a gap is. */
+  /** Whether the archive may contain records at or after `from`. Offset gaps do not count. */
   hasRecords(from: Offset): boolean {
     const { pages = [], entries = [] } = this.manifest ?? {}
     const last = entries.findLast(({ end, recordCount }) => end <= from || recordCount > 0)
@@ -393,27 +404,27 @@ export class PartitionTier {
     return this.manifest === null || pages.some(({ end }) => end > from)
   }
 
-  /** Whole archived batches from the one that holds `from` on; see ColdReader. */
+  /** Reads whole batches, starting with the one that contains `from`. See ColdReader.read(). */
   async read(from: Offset, limits: ColdLimits): Promise<LogRead> {
     try {
       return await this.#reader.read(from, limits)
     } catch (error) {
-      if (!(await this.#isNamedAnew(error))) throw error
+      if (!(await this.#reloadAfterDamage(error))) throw error
       return this.#reader.read(from, limits)
     }
   }
 
   /**
-   * Whether the manifest names other objects since an object was found missing or damaged: an
-   * operator may have mended the archive.
+   * Reloads the manifest if `error` reports a missing or corrupt object, because an operator may
+   * have repaired the archive. Returns whether the manifest changed.
    */
-  async #isNamedAnew(error: unknown): Promise<boolean> {
+  async #reloadAfterDamage(error: unknown): Promise<boolean> {
     const isDamage =
       error instanceof OperatingError && (error.kind === 'corrupt' || error.kind === 'absent')
-    const nowMs = this.#parts.clock.monotonicMs()
-    // Readers try again and again; the store is asked for all of them together.
-    if (!isDamage || nowMs - this.#lookedMs < LOOK_AGAIN_MS) return false
-    this.#lookedMs = nowMs
+    const nowMs = this.#context.clock.monotonicMs()
+    // Consumers retry constantly, so reloads are rate-limited per partition.
+    if (!isDamage || nowMs - this.#lastReloadMs < RELOAD_INTERVAL_MS) return false
+    this.#lastReloadMs = nowMs
     const before = this.manifest?.nonce
     const after = await this.#refresh().catch(() => null)
     return after !== null && after.nonce !== before
@@ -422,28 +433,28 @@ export class PartitionTier {
   /** Aborted transactions among the archived batches of `[from, to)`. */
   async aborted(from: Offset, to: Offset): Promise<AbortedSpan[]> {
     const manifest = await this.#manifest()
-    // What is archived was decided, and may have been so by a marker that is only here.
-    const here: AbortedSpan[] = []
+    // Archived transactions are complete, but their abort markers may still be only on local disk.
+    const local: AbortedSpan[] = []
     const end = archiveEnd(manifest)
     for (const segment of this.log.segments) {
-      if (segment.end > end && segment.aborted.collect(end, to, here)) break
+      if (segment.end > end && segment.aborted.collect(end, to, local)) break
     }
-    return [...(await this.#aborted.collect(manifest, from, to)), ...here]
+    return [...(await this.#aborted.collect(manifest, from, to)), ...local]
   }
 
-  /** The first archived record at or after `timestampMs`; null when none is. */
+  /** Finds the first archived record at or after `timestampMs`, or returns null. */
   async findTimestamp(tools: RecordTools, timestampMs: number): Promise<FoundRecord | null> {
     const range = { from: this.log.logStart, to: this.log.localStart }
     return findArchivedTime(this.#reader, await this.#manifest(), tools, timestampMs, range)
   }
 
-  /** The first archived record that has the largest timestamp of those; null when none has one. */
+  /** Finds the first archived record with the largest timestamp. Null if none has a timestamp. */
   async findMaxTimestamp(tools: RecordTools): Promise<FoundRecord | null> {
     const newest = newestArchivedMs(await this.#manifest(), this.log.logStart)
     return newest < 0 ? null : this.findTimestamp(tools, newest)
   }
 
-  /** The epochs of archived and local offsets together. */
+  /** The combined leader epoch history of the archive and the local log. */
   lineage(): Lineage {
     const archived = this.manifest?.lineage ?? []
     const all = new Lineage()
@@ -453,7 +464,7 @@ export class PartitionTier {
     return all
   }
 
-  /** Where the log is to start by total retention; where it starts when the store cannot say. */
+  /** The log start that total retention requires. Unchanged if the manifest is unavailable. */
   async expiredTo(nowMs: number): Promise<Offset> {
     const { log } = this
     const { manifest } = this
@@ -462,31 +473,31 @@ export class PartitionTier {
     try {
       return await expiredTo(manifest, log.segments, log.settings, nowMs, log.logStart, loadPage)
     } catch (error) {
-      // A page cannot be read: what is too old stays until it can.
+      // A page is unreadable. Keep expired segments until it can be read.
       if (error instanceof OperatingError) return log.logStart
       throw error
     }
   }
 
-  /** What is not on this disk is archived: a copy that does not reach so far is an old one. */
+  /** Returns the manifest. One that ends before the local log starts is stale and is reloaded. */
   async #manifest(): Promise<Manifest> {
     const { manifest } = this
     const { logStart, localStart } = this.log
     if (manifest === null) return this.#refresh()
-    const isOld = logStart < localStart && archiveEnd(manifest) < localStart
-    return isOld ? this.#refresh() : manifest
+    const isStale = logStart < localStart && archiveEnd(manifest) < localStart
+    return isStale ? this.#refresh() : manifest
   }
 
   async #refresh(): Promise<Manifest> {
     try {
-      await this.#settle()
+      await this.#loadPrimary()
       return await this.archive.refresh()
     } catch (error) {
       if (!(error instanceof OperatingError) || error.kind === 'closed') throw error
-      // Where one store is away another tells what to read; nothing is let go on its word.
-      const other = this.#parts.stores.length > 1 ? await this.#sites.anyManifest() : null
+      // Fall back to another store's manifest. It serves reads but never allows local deletion.
+      const other = this.#context.stores.length > 1 ? await this.#replicas.anyManifest() : null
       if (other === null || archiveEnd(other) < this.log.localStart) throw error
-      this.#recalled ??= other
+      this.#fallbackManifest ??= other
       return other
     }
   }

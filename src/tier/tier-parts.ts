@@ -1,5 +1,5 @@
-// What the archives of all partitions of a broker share: the stores, the lanes that bound how much
-// is on its way, and the memory for what was read.
+// The resources that all partition archives of a broker share: object stores, concurrency limits,
+// buffer pools and caches.
 import type { Pace } from '../flow/pace.ts'
 import type { Semaphore } from '../flow/semaphore.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -14,55 +14,53 @@ import type { StoreHealth } from './store/failover.ts'
 
 /** One of the stores of a broker. */
 export interface TierStore {
-  /** As topics name it. */
+  /** The name used in `tier.stores`. */
   readonly name: string
   readonly health: StoreHealth
-  /** Whether the bucket is known to be ours. */
+  /** Whether this cluster has claimed the bucket. */
   readonly claimed: boolean
-  /** Whether the bucket is still ours, by asking it. */
+  /** Checks with the store that this cluster still owns the bucket. */
   confirm(): Promise<boolean>
-  /** The store as it is used for one topic. */
+  /** A view of the store whose requests are metered under the topic. */
   storeOf(topicId: string): ObjectStore
 }
 
-/** What is counted of mirrors. */
+/** Counters for mirroring and repair. */
 export interface MirrorMetrics {
   readonly segments: Counter
   readonly bytes: Counter
   readonly repaired: Counter
 }
 
-/** What one partition in one store works with. */
+/** Shared resources that an archive replica needs. */
 export interface SiteParts {
   readonly crypto: Crypto
   readonly clock: Clock
   readonly pages: PageCache
-  /** How long an object stays that no manifest names any more, in ms. */
+  /** Delay in ms before an unreferenced object is deleted. */
   readonly graceMs: number
-  /** How often the cluster has been restored; null before that is known. */
+  /** The number of times the cluster has been restored, or null if not yet known. */
   generation(): number | null
 }
 
-/** What goes from one store to another works with. */
+/** Shared resources needed to copy between stores. */
 export interface MirrorParts extends SiteParts {
-  /** Bounds the objects that are uploaded at the same time. */
+  /** Limits concurrent uploads. */
   readonly slots: Semaphore
-  /** Holds up what can wait while producers do; absent where nobody produces. */
+  /** Throttles background work while producers wait. Absent outside a broker. */
   readonly pace?: Pace
-  /** For segments on their way to a store. */
+  /** Buffer pool for uploads. */
   readonly memory: PartMemory
-  /** Counts what goes from one store to another. */
   readonly mirrored: MirrorMetrics
-  /** Says what has happened to an archive. */
   log(level: 'info' | 'warn', event: string, fields: Readonly<Record<string, unknown>>): void
 }
 
-/** Shared parts of a broker's tier. */
+/** All shared resources of a broker's tier. */
 export interface TierParts extends MirrorParts {
-  /** For objects that are read to be merged; made anew, if absent. */
+  /** Buffer pool for merge inputs. Without it each read allocates. */
   readonly readMemory?: ObjectMemory
   readonly disk: Disk
   readonly blocks: Blocks
-  /** The stores of the broker; a topic that names none begins in the first. */
+  /** The broker's stores. The first is the default for topics that list none. */
   readonly stores: readonly TierStore[]
 }

@@ -1,8 +1,8 @@
-// One of the stores of a broker, as its tier uses it: with counting and repeating before it, known
-// to answer or not, and ours or not yet. Nothing is written to a bucket before it is known to be
-// ours; that is tried again and again, and the log says once what is wrong.
+// Wraps one of the broker's object stores with metering, retries, health tracking and an ownership
+// claim. The tier writes to a bucket only after claiming it. A failed claim is logged once and
+// retried with backoff.
 //
-//   unclaimed ──claim──▶ ours ──restored elsewhere, or given to another cluster──▶ unclaimed
+//   unclaimed ──claim──▶ claimed ──restored elsewhere, or taken by another cluster──▶ unclaimed
 import { OperatingError, asError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
@@ -14,13 +14,13 @@ import { layered, type LayeredStore } from './store/layers.ts'
 import type { MeteredStore } from './store/metered.ts'
 import type { StoreMetrics } from './store/store-metrics.ts'
 
-/** A store and the name that topics know it by. */
+/** An object store and its name in `tier.stores`. */
 export interface NamedStore {
   readonly name: string
   readonly store: ObjectStore
 }
 
-/** A store that is known to be ours, and used as it is. */
+/** Wraps a store as already claimed, without metering or retries. */
 export const ownStore = (name: string, store: ObjectStore): TierStore => ({
   name,
   health: new StoreHealth(),
@@ -29,24 +29,21 @@ export const ownStore = (name: string, store: ObjectStore): TierStore => ({
   storeOf: () => store,
 })
 
-/** What a store is used through. */
+/** Dependencies of ClaimedStore. */
 export interface ClaimedStoreDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly metrics: StoreMetrics
   readonly troubles: Troubles
   random(): number
-  /**
-   * Makes a bucket ours before anything is written to it; called again after a failure. Throws
-   * `refused` with a sentence when it is not.
-   */
+  /** Claims the bucket. Throws `refused` if it has another owner. Retried after a failure. */
   claim(store: ObjectStore, name: string): Promise<void>
-  /** Throws `refused` with a sentence when a bucket that was claimed is not ours any more. */
+  /** Throws `refused` if this cluster no longer owns the bucket. */
   confirm(store: ObjectStore): Promise<void>
   background(name: string, work: Promise<void>): void
 }
 
-/** A store that has to be ours before it is written to. */
+/** A store that must be claimed before it is written to. */
 export class ClaimedStore implements TierStore, Troubled {
   readonly isGone = false
   readonly name: string
@@ -63,17 +60,17 @@ export class ClaimedStore implements TierStore, Troubled {
     this.#layers = layered(store, { clock, telemetry, metrics, name, random: () => deps.random() })
   }
 
-  /** Whether the bucket is known to be ours. */
+  /** Whether this cluster has claimed the bucket. */
   get claimed(): boolean {
     return this.#claimed
   }
 
-  /** The store, for what belongs to no topic. */
+  /** The store for objects that belong to no topic. */
   get store(): ObjectStore {
     return this.#layers.store
   }
 
-  /** Every request that was really made, by topic. */
+  /** Counts requests by topic, including retries. */
   get meter(): MeteredStore {
     return this.#layers.meter
   }
@@ -82,28 +79,28 @@ export class ClaimedStore implements TierStore, Troubled {
     return this.#layers.storeOf(topicId)
   }
 
-  /** Makes sure of the bucket unless that is done, under way, or has failed a moment ago. */
+  /** Starts a claim, unless one has succeeded, is in flight or is backing off. */
   claim(): void {
-    const { troubles } = this.#deps
-    if (this.#claimed || this.#claiming !== null || troubles.isResting(this)) return
+    const { troubles: backoff } = this.#deps
+    if (this.#claimed || this.#claiming !== null || backoff.isResting(this)) return
     this.#claiming = this.#deps.claim(this.store, this.name).then(
       () => {
         this.#claiming = null
         this.#claimed = true
-        troubles.end(this)
+        backoff.end(this)
       },
       (error: unknown) => {
         this.#claiming = null
-        troubles.add(this, asError(error), { store: this.name })
+        backoff.add(this, asError(error), { store: this.name })
       },
     )
     this.#deps.background('claim the object store', this.#claiming)
   }
 
   /**
-   * Whether the bucket is still ours; to be asked before anything that another life of the cluster
-   * would suffer from. If it is not, nothing more is archived there and the log has said why; it is
-   * claimed again with growing pauses. Throws what the store says when that cannot be told.
+   * Checks that this cluster still owns the bucket. Call it before any action that could harm a
+   * newer incarnation. If ownership is lost, archiving to this store stops, the reason is logged
+   * and the claim is retried with backoff. Other store errors propagate.
    */
   async confirm(): Promise<boolean> {
     if (!this.#claimed) return false
@@ -117,7 +114,7 @@ export class ClaimedStore implements TierStore, Troubled {
     return this.#claimed
   }
 
-  /** Closes the store; resolves when nothing runs any more. */
+  /** Closes the store and waits for a claim in flight. */
   async close(): Promise<void> {
     await this.store.close()
     await this.#claiming

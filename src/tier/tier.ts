@@ -1,7 +1,9 @@
-// The tier of one broker: the shared parts, and the round that looks again and again at every
-// partition with something to archive. Partitions, and the stores of one, are worked on side by
-// side, one step each, and what fails is left alone for a while, longer each time. Trouble with a
-// store never reaches producers: they go on, local bytes stay, and the log says once what is wrong.
+// The scheduler of a broker's tiered storage. It owns the shared resources and polls every
+// partition for background tasks. Tasks of different partitions and stores run concurrently, and a
+// failed task is retried with exponential backoff.
+//
+// Store failures never affect producers. Segments stay on local disk, and each cause is logged
+// once.
 import { OperatingError, asError } from '../base/errors.ts'
 import { MiB, type Offset } from '../base/units.ts'
 import { Complaints } from '../flow/complaints.ts'
@@ -26,81 +28,78 @@ import { Troubles } from './troubles.ts'
 import { PartMemory } from './upload/part-memory.ts'
 import type { ArchiveOwner } from './upload/partition-archive.ts'
 
-/** What a tier acts through. */
+/** Dependencies of Tier. */
 export interface TierDeps {
-  /** One or more; a topic that names none is archived in the first. */
+  /** At least one store. The first is the default for topics that list none. */
   readonly stores: readonly NamedStore[]
   readonly disk: Disk
   readonly clock: Clock
   readonly crypto: Crypto
   readonly telemetry: Telemetry
   readonly cache: BlockCache | null
-  /** What is read comes to lie in; made here, if absent. */
+  /** Buffer pool for reads. By default the tier creates its own. */
   readonly readMemory?: ObjectMemory
-  /**
-   * Makes a bucket ours before anything is written to it; called again after a failure. Throws
-   * `refused` with a sentence when it is not.
-   */
+  /** Claims the bucket. Throws `refused` if it has another owner. Retried after a failure. */
   claim(store: ObjectStore, name: string): Promise<void>
-  /** Throws `refused` with a sentence when a bucket that was claimed is not ours any more. */
+  /** Throws `refused` if this cluster no longer owns the bucket. */
   confirm(store: ObjectStore): Promise<void>
-  /** How often the cluster has been restored; null before that is known. */
+  /** The number of times the cluster has been restored, or null if not yet known. */
   generation(): number | null
-  /** Whether producers wait for this broker: what can wait goes slower then. */
+  /** Whether producers are waiting. Background work is throttled while they are. */
   isBusy(): boolean
-  /** Watches over work that nobody waits for. */
+  /** Hands a promise to the supervisor. */
   background(name: string, work: Promise<void>): void
 }
 
-/** The limits of a tier. Milliseconds and bytes. */
+/** Intervals and limits of a tier. */
 export interface TierOptions {
-  /** From one look at all partitions to the next. */
+  /** Interval between polls of all partitions. */
   readonly checkMs: number
-  /** How long an object stays that no manifest names any more. */
+  /** Delay before an unreferenced object is deleted. */
   readonly graceMs: number
-  /** Objects that are uploaded at the same time. */
+  /** Maximum number of concurrent uploads. */
   readonly uploadsMax: number
-  /** Memory for what is on its way from the store, and again for what was read ahead. */
+  /** Memory limit for reads in flight. Read-ahead has a separate budget of the same size. */
   readonly readBytesMax: number
 }
 
-/** A partition that is archived, as its leader shows it. */
+/** A tiered partition that this broker leads. */
 export interface TieredPartition {
   readonly tier: PartitionTier
-  /** Exclusive end of what may be archived: below high watermark and last stable offset. */
+  /** Exclusive upload limit: the lower of high watermark and last stable offset. */
   limit(): Offset
 }
 
-/** A chore that waits for others in the same store. */
-interface Turn {
+/** A serial task that waits for its store. */
+interface QueuedTask {
   readonly chore: Chore
   readonly partition: TieredPartition
 }
 
-/** Memory of uploads that is kept for the next ones: as much as is on its way at the same time. */
-const UPLOAD_MEMORY_KEPT: number = 64 * MiB
-/** Memory of reads that is kept for the next ones, of what may be on its way. */
-const READ_KEPT = 0.6
+/** Size of the upload buffer pool. It matches the bytes in flight at full load. */
+const UPLOAD_POOL_BYTES: number = 64 * MiB
+/** Size of the read buffer pool, as a fraction of `readBytesMax`. */
+const READ_POOL_FRACTION = 0.6
 const PAGES_BYTES_MAX: number = 16 * MiB
 const READERS_WAITING_MAX = 10_000
 const UPLOADS_WAITING_MAX = 100_000
 
-// What threads share has room for all that may be on its way, and again for what was read ahead.
+// The shared arena must hold both the reads in flight and the read-ahead.
 const readMemory = (bytesMax: number, shared: boolean): ObjectMemory =>
-  shared ? new SharedReadMemory(2 * bytesMax) : new ReadMemory(READ_KEPT * bytesMax)
+  shared ? new SharedReadMemory(2 * bytesMax) : new ReadMemory(READ_POOL_FRACTION * bytesMax)
 
-/** Archives and reads the archives of the partitions of one broker. */
+/** Runs the archives of all partitions of one broker. */
 export class Tier {
   readonly #deps: TierDeps
   readonly #options: TierOptions
-  readonly #parts: TierParts
+  readonly #context: TierParts
   readonly #stores: readonly ClaimedStore[]
-  readonly #troubles: Troubles
-  /** What is wrong, for whoever else works on the buckets as well. */
+  readonly #backoff: Troubles
+  /** Logs each failure once. Other components that use the buckets share it. */
   readonly complaints: Complaints
-  readonly #working = new Map<Chore, Promise<void>>()
-  /** Stores in which chores that take turns are under way. */
-  readonly #inTurn = new Set<TierStore>()
+  readonly #running = new Map<Chore, Promise<void>>()
+  /** Stores that are currently running serial tasks. */
+  readonly #busyStores = new Set<TierStore>()
   readonly #uploadedSegments: Counter
   readonly #uploadedBytes: Counter
   #partitions: () => Iterable<TieredPartition> = () => []
@@ -119,22 +118,22 @@ export class Tier {
       over: 'archiving goes on',
     })
     const { complaints } = this
-    this.#troubles = new Troubles({ clock, telemetry, complaints, random })
+    this.#backoff = new Troubles({ clock, telemetry, complaints, random })
     const { background } = deps
     const claim = (store: ObjectStore, name: string): Promise<void> => deps.claim(store, name)
     const confirm = (store: ObjectStore): Promise<void> => deps.confirm(store)
-    const storeDeps = { clock, telemetry, metrics, troubles: this.#troubles, random }
+    const storeDeps = { clock, telemetry, metrics, troubles: this.#backoff, random }
     this.#stores = deps.stores.map(
-      (one) => new ClaimedStore({ ...storeDeps, claim, confirm, background }, one),
+      (named) => new ClaimedStore({ ...storeDeps, claim, confirm, background }, named),
     )
-    const lane = new Semaphore({
+    const inFlightBytes = new Semaphore({
       unitsMax: readBytesMax,
       waitersMax: READERS_WAITING_MAX,
     })
     const shared = deps.stores.some(({ store }) => store.traits.wantsShared === true)
     const pace = new Pace({ clock, isBusy: () => deps.isBusy() })
     const memory = deps.readMemory ?? readMemory(readBytesMax, shared)
-    this.#parts = {
+    this.#context = {
       disk,
       clock,
       crypto,
@@ -145,14 +144,14 @@ export class Tier {
           crypto,
           memory,
           cache,
-          lane,
+          lane: inFlightBytes,
           pace,
         },
         { aheadBytesMax: readBytesMax },
       ),
       slots: new Semaphore({ unitsMax: options.uploadsMax, waitersMax: UPLOADS_WAITING_MAX }),
       readMemory: memory,
-      memory: new PartMemory(UPLOAD_MEMORY_KEPT, { shared }),
+      memory: new PartMemory(UPLOAD_POOL_BYTES, { shared }),
       graceMs: options.graceMs,
       stores: this.#stores,
       generation: () => deps.generation(),
@@ -167,147 +166,150 @@ export class Tier {
       'stratalog_tier_uploaded_bytes_total',
       'Bytes of batches that were archived.',
     )
-    const { blocks } = this.#parts
+    const { blocks } = this.#context
     telemetry.gauge(
       'stratalog_tier_read_ahead_bytes',
-      'Bytes of archived segments that were read ahead and wait, or are on their way to.',
+      'Bytes of archive read-ahead, buffered or in flight.',
       () => blocks.aheadBytes,
     )
     telemetry.gauge(
       'stratalog_tier_troubled_partitions',
-      'Partitions that could not be archived when it was last tried.',
-      () => this.#troubledPartitions(),
+      'Partitions whose last archiving attempt failed.',
+      () => this.#countFailingPartitions(),
     )
     telemetry.gauge(
       'stratalog_tier_mirror_lag_segments',
-      'Segments that a store is to have and has not yet, by store.',
+      'Segments not yet copied to a mirror, by store.',
       () => this.#mirrorLags(),
     )
   }
 
-  /** The stores, the first one for what belongs to no topic. */
+  /** The stores. The first also holds the objects that belong to no topic. */
   get stores(): readonly ClaimedStore[] {
     return this.#stores
   }
 
-  /** The archive of a partition. */
+  /** Opens the archive of a partition. */
   open(owner: ArchiveOwner, log: PartitionLog): Promise<PartitionTier> {
-    return PartitionTier.open(this.#parts, owner, log)
+    return PartitionTier.open(this.#context, owner, log)
   }
 
-  /** Begins to archive what `partitions` gives, which is asked at every look. */
+  /** Starts polling. `partitions` is called on every poll. */
   start(partitions: () => Iterable<TieredPartition>): void {
     this.#partitions = partitions
-    this.#look()
+    this.#poll()
   }
 
-  /** Why a partition is not archived at present; null when nothing is wrong. */
+  /** The error that currently blocks archiving of the partition, or null. */
   troubleOf(tier: PartitionTier): string | null {
-    const troubles = [...this.#stores, ...tier.chores()].map((one) => this.#troubles.messageOf(one))
-    return troubles.find((message) => message !== null) ?? null
+    const messages = [...this.#stores, ...tier.chores()].map((subject) =>
+      this.#backoff.messageOf(subject),
+    )
+    return messages.find((message) => message !== null) ?? null
   }
 
-  /** Begins nothing more and waits for what runs. */
+  /** Stops polling, closes the stores and the cache, and waits for running tasks. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancel()
-    this.#troubles.close()
+    this.#backoff.close()
     await Promise.all(this.#stores.map((store) => store.close()))
     await this.#deps.cache?.close()
-    await Promise.allSettled(this.#working.values())
+    await Promise.allSettled(this.#running.values())
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#closed) return
     const { clock } = this.#deps
     for (const store of this.#stores) store.claim()
-    if (this.#stores.some(({ claimed }) => claimed)) this.#lookAtAll(clock.wallMs())
-    if (this.#working.size === 0) this.#parts.memory.clear()
-    this.#cancel = clock.after(this.#options.checkMs, () => this.#look())
+    if (this.#stores.some(({ claimed }) => claimed)) this.#scheduleTasks(clock.wallMs())
+    if (this.#running.size === 0) this.#context.memory.clear()
+    this.#cancel = clock.after(this.#options.checkMs, () => this.#poll())
   }
 
-  #lookAtAll(wallMs: number): void {
-    this.#troubles.endGone()
-    const waiting = new Map<TierStore, Turn[]>()
+  #scheduleTasks(wallMs: number): void {
+    this.#backoff.endGone()
+    const waiting = new Map<TierStore, QueuedTask[]>()
     for (const partition of this.#partitions()) {
       const { tier } = partition
-      rollQuiet(tier.log, wallMs)
+      rollIfOverdue(tier.log, wallMs)
       const limit = partition.limit()
-      for (const chore of tier.chores()) {
-        if (this.#working.has(chore) || this.#troubles.isResting(chore)) continue
-        if (!chore.hasWork(limit)) continue
-        if (!chore.takesTurns) {
-          void this.#work(chore, partition)
+      for (const task of tier.chores()) {
+        if (this.#running.has(task) || this.#backoff.isResting(task)) continue
+        if (!task.hasWork(limit)) continue
+        if (!task.takesTurns) {
+          void this.#run(task, partition)
           continue
         }
-        const turns = waiting.get(chore.at) ?? []
-        turns.push({ chore, partition })
-        waiting.set(chore.at, turns)
+        const queue = waiting.get(task.at) ?? []
+        queue.push({ chore: task, partition })
+        waiting.set(task.at, queue)
       }
     }
-    for (const [store, turns] of waiting) {
-      // Those who come while others have their turns are found again by a later look.
-      if (!this.#inTurn.has(store)) this.#deps.background('merge', this.#takeTurns(store, turns))
+    for (const [store, queue] of waiting) {
+      // If the store is still busy, a later poll finds these tasks again.
+      if (!this.#busyStores.has(store))
+        this.#deps.background('merge', this.#runSerially(store, queue))
     }
   }
 
-  /** Gives one step to each of `turns`. A store that hangs holds up only its own. */
-  async #takeTurns(store: TierStore, turns: readonly Turn[]): Promise<void> {
-    this.#inTurn.add(store)
+  /** Runs one step of each task in order. A hung store blocks only its own tasks. */
+  async #runSerially(store: TierStore, queue: readonly QueuedTask[]): Promise<void> {
+    this.#busyStores.add(store)
     try {
-      for (const { chore, partition } of turns) {
+      for (const { chore: task, partition } of queue) {
         if (this.#closed) return
-        if (chore.isGone || this.#working.has(chore) || !chore.hasWork(partition.limit())) continue
-        await this.#work(chore, partition)
+        if (task.isGone || this.#running.has(task) || !task.hasWork(partition.limit())) continue
+        await this.#run(task, partition)
       }
     } finally {
-      this.#inTurn.delete(store)
+      this.#busyStores.delete(store)
     }
   }
 
-  #work(chore: Chore, partition: TieredPartition): Promise<void> {
-    const work = this.#steps(chore, partition)
-      .catch((error: unknown) => this.#ended(chore, asError(error)))
-      .finally(() => this.#working.delete(chore))
-    this.#working.set(chore, work)
+  #run(task: Chore, partition: TieredPartition): Promise<void> {
+    const work = this.#runSteps(task, partition)
+      .catch((error: unknown) => this.#handleError(task, asError(error)))
+      .finally(() => this.#running.delete(task))
+    this.#running.set(task, work)
     this.#deps.background('archive', work)
     return work
   }
 
-  async #steps(chore: Chore, { limit }: TieredPartition): Promise<void> {
-    const { tier } = chore
-    // Nothing in the bucket would tell of a new life before the first manifest of a partition.
-    if (chore.isUnwritten && !(await chore.at.confirm())) return
+  async #runSteps(task: Chore, { limit }: TieredPartition): Promise<void> {
+    const { tier } = task
+    // Without a manifest, only the bucket's owner object can reveal a restore elsewhere.
+    if (task.isUnwritten && !(await task.at.confirm())) return
     do {
       const before = tier.manifest
-      const { segments, bytes } = await chore.step(limit())
-      if (chore.isOriginal) {
+      const { segments, bytes } = await task.step(limit())
+      if (task.isOriginal) {
         this.#uploadedSegments.value += segments
         this.#uploadedBytes.value += bytes
       }
-      this.#troubles.end(chore)
-      // What a step has not changed the next one would not either: it is for the next look.
-      if (chore.takesTurns || (segments === 0 && tier.manifest === before)) return
-    } while (!this.#closed && !tier.log.closed && chore.hasWork(limit()))
+      this.#backoff.end(task)
+      // Repeating a step that made no progress would spin, so wait for the next poll.
+      if (task.takesTurns || (segments === 0 && tier.manifest === before)) return
+    } while (!this.#closed && !tier.log.closed && task.hasWork(limit()))
   }
 
-  /** A newer leader is one of this cluster, or of one that was restored from the bucket. */
-  async #ended(chore: Chore, error: Error): Promise<void> {
+  /** Handles a failure. `fenced` may mean a restore elsewhere, so it rechecks bucket ownership. */
+  async #handleError(task: Chore, error: Error): Promise<void> {
     const isFenced = error instanceof OperatingError && error.kind === 'fenced'
-    const isOurs = !isFenced || (await chore.at.confirm().catch(() => true))
-    if (isOurs) this.#failed(chore, error)
+    const ownsBucket = !isFenced || (await task.at.confirm().catch(() => true))
+    if (ownsBucket) this.#recordFailure(task, error)
   }
 
-  #failed(chore: Chore, error: Error): void {
-    if (this.#closed || chore.isGone) return
-    this.#troubles.add(chore, error, choreFields(chore))
+  #recordFailure(task: Chore, error: Error): void {
+    if (this.#closed || task.isGone) return
+    this.#backoff.add(task, error, logFields(task))
   }
 
-  #troubledPartitions(): number {
-    const troubled = new Set<unknown>(this.#troubles.of())
+  #countFailingPartitions(): number {
+    const failing = new Set<unknown>(this.#backoff.of())
     let count = 0
     for (const { tier } of this.#partitions()) {
-      if (tier.chores().some((chore) => troubled.has(chore))) count++
+      if (tier.chores().some((task) => failing.has(task))) count++
     }
     return count
   }
@@ -321,10 +323,10 @@ export class Tier {
   }
 }
 
-const choreFields = ({ tier: { owner }, at }: Chore): Record<string, unknown> => ({
+const logFields = ({ tier: { owner }, at: tierStore }: Chore): Record<string, unknown> => ({
   topic: owner.topicName,
   partition: owner.partition,
-  store: at.name,
+  store: tierStore.name,
 })
 
 function mirrorMetrics(telemetry: Telemetry): MirrorMetrics {
@@ -339,13 +341,13 @@ function mirrorMetrics(telemetry: Telemetry): MirrorMetrics {
     ),
     repaired: telemetry.counter(
       'stratalog_tier_repaired_objects_total',
-      'Damaged or missing objects that were put again from another store.',
+      'Damaged or missing objects that were restored from another store.',
     ),
   }
 }
 
-/** Ends the active segment when the bucket would else lag behind by more than the topic allows. */
-function rollQuiet(log: PartitionLog, wallMs: number): void {
+/** Rolls the active segment once its first batch is `tier.upload.max.lag.ms` old. */
+function rollIfOverdue(log: PartitionLog, wallMs: number): void {
   const { archive } = log.settings
   const { firstAppendMs } = log.active
   if (archive === null || log.closed || firstAppendMs < 0) return

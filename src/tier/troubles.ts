@@ -1,5 +1,4 @@
-// What has failed lately and is left alone for a while, longer each time. What is wrong the log
-// hears of once.
+// Exponential backoff for failed tier tasks and bucket claims. Each cause is logged once.
 import { asError } from '../base/errors.ts'
 import { backoffMs } from '../flow/backoff.ts'
 import type { Complaints } from '../flow/complaints.ts'
@@ -8,20 +7,20 @@ import type { Counter, Telemetry } from '../ports/telemetry.ts'
 
 const BACKOFF = { firstMs: 1_000, waitMsMax: 60_000 }
 
-/** Who may have troubles. */
+/** A task or claim that is retried after a failure. */
 export interface Troubled {
-  /** Whether it is never tried again. */
+  /** Whether it is obsolete and will never be retried. */
   readonly isGone: boolean
 }
 
-/** Something that has failed lately. */
-interface Trouble {
+/** The state of a subject whose last attempt failed. */
+interface BackoffState {
   readonly failures: number
   readonly untilMs: number
   readonly message: string
 }
 
-/** What troubles are told through. */
+/** Dependencies of FailureBackoff. */
 export interface TroublesDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
@@ -29,10 +28,10 @@ export interface TroublesDeps {
   random(): number
 }
 
-/** The troubles of a tier, by what has them. */
+/** Tracks consecutive failures and the next retry time per subject. */
 export class Troubles {
   readonly #deps: TroublesDeps
-  readonly #troubles = new Map<Troubled, Trouble>()
+  readonly #states = new Map<Troubled, BackoffState>()
   readonly #failures: Counter
   #closed = false
 
@@ -40,58 +39,55 @@ export class Troubles {
     this.#deps = deps
     this.#failures = deps.telemetry.counter(
       'stratalog_tier_failures_total',
-      'Steps of archiving that failed and are tried again.',
+      'Archiving steps that failed and will be retried.',
     )
   }
 
-  /** What has failed and has not succeeded since. */
+  /** The subjects whose last attempt failed. */
   of(): IterableIterator<Troubled> {
-    return this.#troubles.keys()
+    return this.#states.keys()
   }
 
-  /** Forgets those that are gone. */
+  /** Drops the state of obsolete subjects. */
   endGone(): void {
-    for (const who of this.#troubles.keys()) if (who.isGone) this.end(who)
+    for (const subject of this.#states.keys()) if (subject.isGone) this.end(subject)
   }
 
-  /** Whether `who` has failed a moment ago and is to be left alone. */
-  isResting(who: Troubled): boolean {
-    return (this.#troubles.get(who)?.untilMs ?? -Infinity) > this.#deps.clock.monotonicMs()
+  /** Whether `subject` must still wait before its next attempt. */
+  isResting(subject: Troubled): boolean {
+    return (this.#states.get(subject)?.untilMs ?? -Infinity) > this.#deps.clock.monotonicMs()
   }
 
-  /** Counts a failure, says what is wrong, and how long to leave it alone. */
-  add(who: Troubled, error: Error, fields: Readonly<Record<string, unknown>>): void {
+  /** Counts and reports a failure, and sets the next retry time. */
+  add(subject: Troubled, error: Error, fields: Readonly<Record<string, unknown>>): void {
     if (this.#closed) return
     const { clock, complaints } = this.#deps
     this.#failures.value++
-    const failures = (this.#troubles.get(who)?.failures ?? 0) + 1
+    const failures = (this.#states.get(subject)?.failures ?? 0) + 1
     const waitMs = BACKOFF.firstMs + backoffMs(failures, BACKOFF, () => this.#deps.random())
-    complaints.of(who, error, fields)
+    complaints.of(subject, error, fields)
     const { message } = error
-    this.#troubles.set(who, { failures, untilMs: clock.monotonicMs() + waitMs, message })
+    this.#states.set(subject, { failures, untilMs: clock.monotonicMs() + waitMs, message })
   }
 
-  /** What is wrong with `who`; null when nothing is. */
-  messageOf(who: Troubled): string | null {
-    return this.#troubles.get(who)?.message ?? null
+  /** The last error message of `subject`, or null if it is not failing. */
+  messageOf(subject: Troubled): string | null {
+    return this.#states.get(subject)?.message ?? null
   }
 
-  /** `who` has succeeded, or is gone. */
-  end(who: Troubled): void {
-    this.#troubles.delete(who)
-    this.#deps.complaints.over(who)
+  /** Resets the backoff of a subject that succeeded or became obsolete. */
+  end(subject: Troubled): void {
+    this.#states.delete(subject)
+    this.#deps.complaints.over(subject)
   }
 
-  /** Hears of nothing more. */
+  /** Ignores all later failures. */
   close(): void {
     this.#closed = true
   }
 }
 
-/**
- * Runs all of `tasks`, one after the other, also behind one that fails. Throws the first failure
- * when all have run.
- */
+/** Runs all tasks in order, even if some fail, and then throws the first error. */
 export async function allInTurn(tasks: readonly (() => Promise<void>)[]): Promise<void> {
   const failures: Error[] = []
   for (const task of tasks) {

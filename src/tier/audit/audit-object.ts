@@ -1,7 +1,6 @@
-// Every byte of an archived segment against the manifest and against itself: its batches by their
-// CRCs, its index by building it anew, its blocks by their hashes, its trailer by making it again
-// from all that. What an upload does to a local segment is done to the object; there is one way to
-// check a segment, wherever it lies.
+// Verifies every byte of an archived segment. It checks batch CRCs and block hashes, rebuilds the
+// index and trailer, and compares the result with the object and the manifest. Uploads validate
+// local segments with the same code.
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -10,7 +9,7 @@ import { placeKey, type SegmentPlace } from '../read/blocks.ts'
 import { ObjectFile } from '../read/object-file.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
 
-/** What is wrong with the object of `place`, as a sentence; null when every byte is as it was. */
+/** Returns a description of the object's first defect, or null if it is intact. */
 export async function auditObject(crypto: Crypto, place: SegmentPlace): Promise<string | null> {
   const { entry } = place
   try {
@@ -23,7 +22,7 @@ export async function auditObject(crypto: Crypto, place: SegmentPlace): Promise<
     await object.complete()
     const trailer = new Uint8Array(size - entry.dataLength)
     await source.read(entry.dataLength, trailer)
-    if (!equalBytes(trailer, object.trailer)) return 'its trailer is not what its batches say'
+    if (!equalBytes(trailer, object.trailer)) return 'its trailer does not match its batches'
     return difference(object, entry)
   } catch (error) {
     if (error instanceof FormatError) return error.message
@@ -33,12 +32,12 @@ export async function auditObject(crypto: Crypto, place: SegmentPlace): Promise<
   }
 }
 
-/** In what a complete object is not what `entry` tells of; null when it is. */
+/** Describes how a fully read object differs from `entry`. Returns null if they match. */
 export function difference(object: SegmentObject, entry: SegmentEntry): string | null {
   const found = object.entry(entry)
-  if (!equalBytes(found.root, entry.root)) return 'its hashes are not those of the manifest'
+  if (!equalBytes(found.root, entry.root)) return 'its hashes do not match the manifest'
   if (!equalBytes(found.blocks.bytes, entry.blocks.bytes)) {
-    return 'its blocks are not those of the manifest'
+    return 'its blocks do not match the manifest'
   }
   const same =
     found.recordCount === entry.recordCount &&
@@ -47,5 +46,5 @@ export function difference(object: SegmentObject, entry: SegmentEntry): string |
     found.hasAborted === entry.hasAborted &&
     found.stable === entry.stable &&
     found.end === entry.end
-  return same ? null : 'its counts or times are not those of the manifest'
+  return same ? null : 'its counts or times do not match the manifest'
 }

@@ -1,7 +1,9 @@
-// One partition of a bucket against its manifest: every object that is named is there and has its
-// size, and on request its bytes; what is there and not named is an orphan; segments follow each
-// other without a gap or an overlap. Both lists come in order of the offsets and are compared as
-// they pass, so that a million segments take no more memory than ten.
+// Audits one partition's objects against its manifest. Every referenced object must exist with the
+// right size and, optionally, the right bytes. Segments must be contiguous. Unreferenced objects
+// are reported as orphans.
+//
+// The manifest and the listing are both in offset order and are compared as streams, so memory use
+// does not grow with the number of segments.
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
@@ -14,31 +16,31 @@ import { readHead } from '../upload/partition-archive.ts'
 import { auditObject } from './audit-object.ts'
 import { listAll } from './listing.ts'
 
-/** What is wrong with an object. */
+/** The kind of an audit finding. */
 export type AuditFault = 'missing' | 'mismatched' | 'orphaned' | 'overlapping'
 
-/** One thing that is not as it should be. */
+/** One problem with one object. */
 export interface AuditFinding {
   readonly fault: AuditFault
   readonly key: string
   readonly text: string
 }
 
-/** How far an audit goes. */
+/** Options of `auditPartition`. */
 export interface AuditOptions {
   /** `names`: existence and sizes. `bytes`: also every byte. */
   readonly depth: 'names' | 'bytes'
-  /** Called for every segment that was looked at. */
+  /** Called for every audited segment. */
   segment?(entry: SegmentEntry): void
 }
 
-/** What an audit works through. */
+/** Dependencies of an audit. */
 export interface AuditPorts {
   readonly store: ObjectStore
   readonly crypto: Crypto
 }
 
-/** The manifest of a partition; what is wrong with it when it cannot be used; null without one. */
+/** Returns the partition's manifest, a finding if it is unusable, or null if it does not exist. */
 export async function auditHead(
   { store, crypto }: AuditPorts,
   identity: ArchiveIdentity,
@@ -54,40 +56,41 @@ export async function auditHead(
   }
 }
 
-/** Everything that is wrong with a partition's archive. */
+/** Yields every problem in a partition's archive. */
 export async function* auditPartition(
   ports: AuditPorts,
   manifest: Manifest,
   options: AuditOptions,
 ): AsyncGenerator<AuditFinding, void, undefined> {
   const { store } = ports
-  const segments = new Listed(store, `${partitionPrefix(manifest)}seg/`)
+  const segments = new ListingCursor(store, `${partitionPrefix(manifest)}seg/`)
   let end: number | null = null
-  for await (const one of named(ports, manifest)) {
-    if ('fault' in one) {
-      yield one
-      // What the page tells of is not known: neither are its objects orphans nor its end a gap.
+  for await (const entry of referencedSegments(ports, manifest)) {
+    if ('fault' in entry) {
+      yield entry
+      // The page's segments are unknown, so report neither orphans nor a gap for its range.
       end = null
-      if (one.to !== undefined) await segments.skipTo(one.to)
+      if (entry.to !== undefined) await segments.skipTo(entry.to)
       continue
     }
-    const key = placeKey({ store, identity: manifest, entry: one })
-    if (end !== null && one.base !== end) {
-      const text = `offsets ${end} to ${one.base} are ${one.base > end ? 'missing' : 'there twice'}`
-      yield { fault: one.base > end ? 'missing' : 'overlapping', key, text }
+    const key = placeKey({ store, identity: manifest, entry })
+    if (end !== null && entry.base !== end) {
+      const isGap = entry.base > end
+      const text = `offsets ${end} to ${entry.base} are ${isGap ? 'missing' : 'there twice'}`
+      yield { fault: isGap ? 'missing' : 'overlapping', key, text }
     }
-    end = one.end
-    yield* segments.orphansBelow(one.objectBase)
-    const listed = await segments.take(one.objectBase, key)
+    end = entry.end
+    yield* segments.orphansBelow(entry.objectBase)
+    const listed = await segments.take(entry.objectBase, key)
     if (listed === null) yield { fault: 'missing', key, text: 'the manifest names it' }
-    else if (listed.size !== one.objectBytes) {
-      const text = `it has ${listed.size} bytes, the manifest says ${one.objectBytes}`
+    else if (listed.size !== entry.objectBytes) {
+      const text = `it has ${listed.size} bytes, the manifest says ${entry.objectBytes}`
       yield { fault: 'mismatched', key, text }
     } else if (options.depth === 'bytes') {
-      const text = await auditObject(ports.crypto, { store, identity: manifest, entry: one })
+      const text = await auditObject(ports.crypto, { store, identity: manifest, entry })
       if (text !== null) yield { fault: 'mismatched', key, text }
     }
-    options.segment?.(one)
+    options.segment?.(entry)
   }
   yield* segments.orphansBelow(Infinity)
   yield* orphanPages(store, manifest)
@@ -97,13 +100,13 @@ export async function* auditPartition(
   }
 }
 
-/** A page that cannot be used, and up to which offset it would tell. */
+/** An unusable page. `to` is the exclusive end of its offsets. */
 interface BadPage extends AuditFinding {
   readonly to?: number
 }
 
-/** Every segment that a manifest names, in order; in place of a page's what is wrong with it. */
-async function* named(
+/** Yields the manifest's segments in order, with a finding in place of each unusable page. */
+async function* referencedSegments(
   { store, crypto }: AuditPorts,
   manifest: Manifest,
 ): AsyncGenerator<SegmentEntry | BadPage, void, undefined> {
@@ -140,14 +143,14 @@ const orphan = (key: string): AuditFinding => ({
   text: 'no manifest names it',
 })
 
-/** The segment objects of a partition as a listing has them, passed in order of their bases. */
-class Listed {
+/** A cursor over the listing of a partition's segment objects, in base offset order. */
+class ListingCursor {
   readonly #objects: AsyncGenerator<ListedObject, void, undefined>
-  /** The next that is not below what was asked for last. */
+  /** The next unconsumed object. */
   #next: ListedObject | null = null
   #nextBase = -1
   #started = false
-  /** Those of one base that nobody has taken yet. */
+  /** Objects with base `#groupBase` that no entry has matched yet. */
   readonly #group = new Map<string, ListedObject>()
   #groupBase = -1
 
@@ -155,7 +158,7 @@ class Listed {
     this.#objects = listAll(store, prefix)
   }
 
-  /** Takes the object `key` with that base; null when it is not there. Bases never fall. */
+  /** Consumes the object `key`, or returns null if it is not listed. `base` must not decrease. */
   async take(base: number, key: string): Promise<ListedObject | null> {
     if (this.#groupBase !== base) {
       this.#groupBase = base
@@ -170,7 +173,7 @@ class Listed {
     return found
   }
 
-  /** Those with a base below that nobody has taken. */
+  /** Reports the unmatched objects below `base` as orphans. */
   async *orphansBelow(base: number): AsyncGenerator<AuditFinding, void, undefined> {
     if (!this.#started) await this.#advance()
     if (this.#groupBase < base) {
@@ -183,7 +186,7 @@ class Listed {
     }
   }
 
-  /** Passes over those with a base below. */
+  /** Skips the objects below `base`. */
   async skipTo(base: number): Promise<void> {
     this.#group.clear()
     if (!this.#started) await this.#advance()
@@ -195,7 +198,7 @@ class Listed {
     const next = await this.#objects.next()
     this.#next = next.done === true ? null : next.value
     const parsed = this.#next === null ? null : parseKey(this.#next.key)
-    // What has no base of ours is below all others: an orphan as soon as it passes.
+    // An unrecognised key gets the lowest base, so it is reported as an orphan at once.
     this.#nextBase = parsed?.kind === 'segment' ? parsed.name.base : -1
   }
 }

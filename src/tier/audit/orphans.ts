@@ -1,9 +1,10 @@
-// Objects that no manifest names: what an upload left that was cut short, what a merge or retention
-// had not yet removed when its process ended. One of them goes when two looks, a grace apart, have
-// found it unnamed, and only by the leader of the partition. Before the first look counts, and
-// before anything goes, the manifest is replaced by itself: a leader before us, or a replacement of
-// ours that was given up and is still on its way, might name the object, and can then no longer.
-// Objects of newer leaders are not ours to judge.
+// Deletes orphans, which are objects that no manifest references. Interrupted uploads, merges and
+// retention leave them behind. Only the partition's leader deletes an orphan, and only after two
+// scans a grace period apart have found it. Segments of newer leaders are ignored.
+//
+// The leader rewrites the manifest unchanged before the first scan counts and again before
+// deleting. This invalidates conditional writes still in flight, its own or a previous leader's,
+// that could add a reference to the object.
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { parseKey } from '../keys.ts'
@@ -11,29 +12,29 @@ import type { Manifest } from '../manifest/manifest.ts'
 import { isNamed, type LoadPage } from '../read/locate.ts'
 import { unlessDamaged } from '../read/pages.ts'
 import type { PartitionArchive } from '../upload/partition-archive.ts'
+import { deleteKeys } from './listing.ts'
 
-/** What orphans are removed through. */
+/** Dependencies of OrphanCollector. */
 export interface OrphanDeps {
   readonly store: ObjectStore
   readonly clock: Clock
   readonly archive: PartitionArchive
   readonly loadPage: LoadPage
-  /** Whether this process is about to name the object. */
+  /** Whether this process is about to add the object to the manifest. */
   isPending(key: string): boolean
 }
 
-/** Most orphans that are remembered; the others are found again. */
+/** Maximum number of tracked orphans. Later scans find the rest. */
 const SEEN_MAX = 100_000
-const KEYS_AT_ONCE = 1_000
 
-/** The orphans of one partition. */
+/** Tracks and deletes the orphans of one partition. */
 export class Orphans {
   readonly #deps: OrphanDeps
   readonly #graceMs: number
-  /** When each was first found unnamed. */
-  #seen = new Map<string, number>()
-  /** Whether a replacement of ours stands in the way of everybody before us. */
-  #leads = false
+  /** Monotonic time at which each orphan was first seen. */
+  #firstSeenMs = new Map<string, number>()
+  /** Whether a manifest write has fenced all previous leaders. */
+  #hasFenced = false
 
   constructor(deps: OrphanDeps, graceMs: number) {
     this.#deps = deps
@@ -41,53 +42,52 @@ export class Orphans {
   }
 
   /**
-   * Takes what a look has found unnamed, and removes what has been so for long; returns how many.
+   * Records a scan's orphans and deletes those past the grace period. Returns the count deleted.
    */
   async found(keys: readonly string[]): Promise<number> {
     const { archive, clock, store } = this.#deps
-    const ours = keys.filter((key) => this.#isOurs(key, archive.owner.epoch))
-    if (ours.length > 0 && !this.#leads) {
-      await archive.change((now) => now)
-      this.#leads = true
+    const candidates = keys.filter((key) => this.#isCandidate(key, archive.owner.epoch))
+    if (candidates.length > 0 && !this.#hasFenced) {
+      await archive.change((current) => current)
+      this.#hasFenced = true
     }
     const nowMs = clock.monotonicMs()
     const seen = new Map<string, number>()
     const due: string[] = []
-    for (const key of ours) {
-      const since = this.#seen.get(key)
-      // It may have been named while the look went on, and its grace begins when that ends.
-      if (since === undefined && (await this.#isNamedNow(key))) continue
+    for (const key of candidates) {
+      const since = this.#firstSeenMs.get(key)
+      // The object may have been committed during the scan. Its grace period must not start yet.
+      if (since === undefined && (await this.#isReferencedNow(key))) continue
       if (since !== undefined && nowMs - since >= this.#graceMs) due.push(key)
       if (seen.size < SEEN_MAX) seen.set(key, since ?? clock.monotonicMs())
     }
-    this.#seen = seen
+    this.#firstSeenMs = seen
     if (due.length === 0) return 0
-    const manifest = await archive.change((now) => now)
-    const gone: string[] = []
+    const manifest = await archive.change((current) => current)
+    const deletable: string[] = []
     for (const key of due) {
-      if (!this.#deps.isPending(key) && !(await this.#isNamed(manifest, key))) gone.push(key)
+      if (!this.#deps.isPending(key) && !(await this.#isReferenced(manifest, key)))
+        deletable.push(key)
     }
-    for (let at = 0; at < gone.length; at += KEYS_AT_ONCE) {
-      await store.delete(gone.filter((_, i) => i >= at && i < at + KEYS_AT_ONCE))
-    }
-    for (const key of gone) this.#seen.delete(key)
-    return gone.length
+    await deleteKeys(store, deletable)
+    for (const key of deletable) this.#firstSeenMs.delete(key)
+    return deletable.length
   }
 
-  #isOurs(key: string, epoch: number): boolean {
+  #isCandidate(key: string, epoch: number): boolean {
     const parsed = parseKey(key)
     if (parsed === null || parsed.kind === 'head' || this.#deps.isPending(key)) return false
-    // A page of a newer leader is named by the very next replacement, or never.
+    // Page keys carry no epoch. A newer leader references its page in its next write or never.
     return parsed.kind === 'page' || parsed.name.epoch <= epoch
   }
 
-  #isNamedNow(key: string): Promise<boolean> {
+  #isReferencedNow(key: string): Promise<boolean> {
     const { manifest } = this.#deps.archive
-    return manifest === null ? Promise.resolve(false) : this.#isNamed(manifest, key)
+    return manifest === null ? Promise.resolve(false) : this.#isReferenced(manifest, key)
   }
 
-  /** A damaged page may name anything. */
-  #isNamed(manifest: Manifest, key: string): Promise<boolean> {
+  /** Returns true if a damaged page prevents the check. */
+  #isReferenced(manifest: Manifest, key: string): Promise<boolean> {
     return unlessDamaged(isNamed(manifest, key, this.#deps.loadPage), true)
   }
 }

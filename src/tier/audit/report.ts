@@ -1,15 +1,14 @@
-// What an audit has found, for people: each fault with its topic, partition and offset, because
-// nobody knows an object by its key, and in one line all that is harmless. Objects that no manifest
-// names are that: merges, retention and uploads that were cut short leave them, and a leader
-// removes them after a while.
+// Formats audit findings for operators. Each fault shows its topic, partition and offset, because
+// keys are hard to read. Orphans are harmless and are summarised in one line. Merges, retention and
+// interrupted uploads create them, and the leader eventually deletes them.
 import { headKey, parseKey } from '../keys.ts'
 import type { AuditFault, AuditFinding } from './audit-partition.ts'
 
 /** Whether records may be lost or damaged. */
 export const isHarm = ({ fault }: { readonly fault: AuditFault }): boolean => fault !== 'orphaned'
 
-/** Where an object belongs, as `orders-0 from offset 17 on`; its key where that does not tell. */
-export function placeOf(key: string, topicName: (topicId: string) => string | undefined): string {
+/** Describes an object, such as `orders-0 from offset 17 on`. Falls back to the key. */
+function describeKey(key: string, topicName: (topicId: string) => string | undefined): string {
   const parsed = parseKey(key)
   if (parsed === null) return key
   const { topicId, partition } = parsed.identity
@@ -18,19 +17,18 @@ export function placeOf(key: string, topicName: (topicId: string) => string | un
   return key === headKey(parsed.identity) ? `the manifest of ${name}` : `a page of ${name}`
 }
 
-/** Lines for findings: what is wrong first, and a sum of the rest. */
+/** Returns one line per harmful finding, followed by a count of orphans. */
 export function reportOf(
   findings: readonly AuditFinding[],
   topicName: (topicId: string) => string | undefined,
 ): string[] {
   const lines = findings
     .filter(isHarm)
-    .map(({ fault, key, text }) => `${fault} ${placeOf(key, topicName)}: ${text} (${key})`)
+    .map(({ fault, key, text }) => `${fault} ${describeKey(key, topicName)}: ${text} (${key})`)
   const harmless = findings.length - lines.length
   if (harmless > 0) lines.push(supersededText(harmless))
   return lines
 }
 
-/** The sum of what is harmless. */
-export const supersededText = (count: number): string =>
+const supersededText = (count: number): string =>
   `${count} superseded ${count === 1 ? 'object waits' : 'objects wait'} to be removed by a broker`

@@ -1,7 +1,6 @@
-// Looks at everything that is archived, again and again and slowly: that each object is there with
-// its size, and byte by byte that it is what was archived. Findings are counted by fault for
-// whoever watches; orphans are removed in the end. A store that cannot be reached ends a round
-// early, and says nothing of what it has.
+// The scrubber verifies all archives periodically at a limited rate. It checks that every object
+// exists with the right size and content, exports findings as metrics and deletes orphans. An
+// unreachable store ends the round early and does not count as damage.
 import { OperatingError } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -12,53 +11,53 @@ import type { SegmentEntry } from '../manifest/entry.ts'
 import type { AuditFault, AuditFinding } from './audit-partition.ts'
 import { isHarm } from './report.ts'
 
-/** What a look at the bytes of one segment has found. */
+/** The result of verifying one segment's bytes. */
 export interface AuditedBytes {
   readonly finding: AuditFinding | null
   readonly bytes: number
   readonly next: Offset
 }
 
-/** A partition's archive as the scrubber sees it. */
+/** The operations that the scrubber needs from an archive. */
 export interface ScrubbedArchive {
-  /** For the log. */
+  /** Name used in log messages. */
   readonly name: string
-  /** Everything that is wrong by names and sizes. */
+  /** Checks that every referenced object exists with the right size, and reports orphans. */
   audit(segment: (entry: SegmentEntry) => void): AsyncIterable<AuditFinding>
   /**
-   * Looks at the bytes of the segment that holds `at`: what is wrong with them, how many they are
-   * and where the next segment begins. Null when there is no such segment.
+   * Verifies the segment that contains `at`. Returns any finding, the object's size and the next
+   * segment's base offset, or null if there is no such segment.
    */
   auditBytes(at: Offset): Promise<AuditedBytes | null>
-  /** Takes unnamed objects; returns how many were removed. */
+  /** Records orphans and deletes those past the grace period. Returns the count deleted. */
   orphans(keys: readonly string[]): Promise<number>
-  /** Takes an object that is missing or not what was archived: it may be elsewhere. */
+  /** Queues a missing or corrupt object for repair from another store. */
   damaged?(key: string): void
 }
 
-/** What a scrubber acts through. */
+/** Dependencies of Scrubber. */
 export interface ScrubberDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  /** Archives of this broker; asked once a round. */
+  /** The broker's archives. Called once per round. */
   archives(): Iterable<ScrubbedArchive>
   background(name: string, work: Promise<void>): void
-  /** Whether the log has been told of the same trouble. */
+  /** Whether the same failure has already been logged. */
   isKnown(error: OperatingError): boolean
 }
 
-/** How fast a scrubber goes. */
+/** The scrubber's rate limits. */
 export interface ScrubberOptions {
-  /** From the end of a round to the beginning of the next, in ms. */
+  /** Pause between rounds in ms. */
   readonly intervalMs: number
-  /** Bytes of segments that are read in a second; 0 reads none. */
+  /** Read rate for content verification. 0 disables it. */
   readonly bytesPerSecond: number
 }
 
 const FAULTS: readonly AuditFault[] = ['missing', 'mismatched', 'orphaned', 'overlapping']
-/** Faults that are remembered as told; what is beyond makes it forget the others. */
-const TOLD_MAX = 10_000
-/** Segments of one partition whose bytes are looked at in one round; the next goes on behind. */
+/** Maximum size of the set of logged faults. The set is cleared when full. */
+const LOGGED_MAX = 10_000
+/** Maximum segments read per partition and round. The next round continues from there. */
 const SEGMENTS_PER_ROUND = 10_000
 
 /** Scrubs the archives of one broker. */
@@ -69,13 +68,13 @@ export class Scrubber {
   readonly #bytes: Counter
   readonly #removed: Counter
   readonly #rounds: Counter
-  #found = new Map<AuditFault, number>()
-  /** Faults that the log knows of, by object: each round meets them again. */
-  readonly #told = new Set<string>()
-  /** Superseded objects when the log heard of them last. */
-  #toldSuperseded = 0
-  /** Where the last look at bytes has ended, by archive. */
-  readonly #reached = new Map<string, Offset>()
+  #faultCounts = new Map<AuditFault, number>()
+  /** Faults already logged, so that later rounds do not repeat them. */
+  readonly #logged = new Set<string>()
+  /** The orphan count of the previous round. */
+  #lastOrphanCount = 0
+  /** The offset at which content verification resumes, by archive name. */
+  readonly #resumeOffsets = new Map<string, Offset>()
   #cancel: Cancel = () => undefined
   #running: Promise<void> | null = null
   #closed = false
@@ -94,25 +93,25 @@ export class Scrubber {
     )
     this.#removed = telemetry.counter(
       'stratalog_tier_orphans_removed_total',
-      'Objects that no manifest named and that were removed.',
+      'Orphaned objects deleted.',
     )
     this.#rounds = telemetry.counter(
       'stratalog_tier_scrub_rounds_total',
-      'Times that all archives of this broker were looked at.',
+      'Completed scrub rounds over all archives of this broker.',
     )
     telemetry.gauge(
       'stratalog_tier_scrub_findings',
-      'Objects that were not as they should be in the last round, by fault.',
-      () => FAULTS.map((fault) => [{ fault }, this.#found.get(fault) ?? 0] as const),
+      'Findings of the last scrub round, by fault.',
+      () => FAULTS.map((fault) => [{ fault }, this.#faultCounts.get(fault) ?? 0] as const),
     )
   }
 
-  /** Plans the first round. */
+  /** Schedules the first round. */
   start(): void {
-    this.#plan()
+    this.#schedule()
   }
 
-  /** Ends soon; resolves when nothing runs any more. */
+  /** Stops the scrubber and waits for the current round to exit. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancel()
@@ -121,15 +120,15 @@ export class Scrubber {
 
   /** One round over all archives. */
   async round(): Promise<void> {
-    const found = new Map<AuditFault, number>()
+    const faultCounts = new Map<AuditFault, number>()
     for (const archive of this.#deps.archives()) {
       if (this.#closed) return
       try {
-        await this.#scrub(archive, found)
+        await this.#scrub(archive, faultCounts)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
         if (!this.#deps.isKnown(error)) {
-          // That a store is gone for a while is for those to say who need it now.
+          // Uploads and reads already warn about transient outages.
           const level = error.kind === 'retry' ? 'info' : 'warn'
           this.#deps.telemetry.log(level, 'cannot scrub', {
             archive: archive.name,
@@ -139,34 +138,34 @@ export class Scrubber {
         if (error.kind === 'retry') return
       }
     }
-    this.#found = found
+    this.#faultCounts = faultCounts
     this.#rounds.value++
-    this.#sumUp(found)
+    this.#logSummary(faultCounts)
   }
 
-  /** What is harmless is told as a number, when that has changed; and that damages have gone. */
-  #sumUp(found: ReadonlyMap<AuditFault, number>): void {
+  /** Logs a changed orphan count, and logs when all earlier damage has disappeared. */
+  #logSummary(faultCounts: ReadonlyMap<AuditFault, number>): void {
     const { telemetry } = this.#deps
-    const objects = found.get('orphaned') ?? 0
-    if (objects > 0 && objects !== this.#toldSuperseded) {
+    const objects = faultCounts.get('orphaned') ?? 0
+    if (objects > 0 && objects !== this.#lastOrphanCount) {
       telemetry.log('info', 'superseded objects wait to be removed', { objects })
     }
-    this.#toldSuperseded = objects
-    const harmed = [...found.keys()].some((fault) => isHarm({ fault }))
-    if (harmed || this.#told.size === 0) return
-    telemetry.log('info', 'found no damage any more', { damagedBefore: this.#told.size })
-    this.#told.clear()
+    this.#lastOrphanCount = objects
+    const hasDamage = [...faultCounts.keys()].some((fault) => isHarm({ fault }))
+    if (hasDamage || this.#logged.size === 0) return
+    telemetry.log('info', 'found no damage any more', { damagedBefore: this.#logged.size })
+    this.#logged.clear()
   }
 
-  #plan(): void {
+  #schedule(): void {
     if (this.#closed) return
     this.#cancel = this.#deps.clock.after(this.#options.intervalMs, () => {
-      this.#running = this.round().finally(() => this.#plan())
+      this.#running = this.round().finally(() => this.#schedule())
       this.#deps.background('scrub archives', this.#running)
     })
   }
 
-  async #scrub(archive: ScrubbedArchive, found: Map<AuditFault, number>): Promise<void> {
+  async #scrub(archive: ScrubbedArchive, faultCounts: Map<AuditFault, number>): Promise<void> {
     const orphans: string[] = []
     let first: Offset | null = null
     const audit = archive.audit((entry) => {
@@ -174,47 +173,51 @@ export class Scrubber {
     })
     for await (const finding of audit) {
       if (finding.fault === 'orphaned') orphans.push(finding.key)
-      this.#tell(archive, finding, found)
+      this.#report(archive, finding, faultCounts)
     }
     this.#removed.value += await archive.orphans(orphans)
     if (first !== null && this.#options.bytesPerSecond > 0) {
-      await this.#scrubBytes(archive, first, found)
+      await this.#scrubBytes(archive, first, faultCounts)
     }
   }
 
-  /** Goes on where the last round ended, from the front again once it is through. */
+  /** Verifies segment contents from where the last round stopped. Starts over after the end. */
   async #scrubBytes(
     archive: ScrubbedArchive,
     first: Offset,
-    found: Map<AuditFault, number>,
+    faultCounts: Map<AuditFault, number>,
   ): Promise<void> {
     const { clock } = this.#deps
-    let at = offset(Math.max(this.#reached.get(archive.name) ?? 0, first))
+    let at = offset(Math.max(this.#resumeOffsets.get(archive.name) ?? 0, first))
     for (let count = 0; count < SEGMENTS_PER_ROUND && !this.#closed; count++) {
       const beganMs = clock.monotonicMs()
       const audited = await archive.auditBytes(at)
       if (audited === null) {
-        this.#reached.delete(archive.name)
+        this.#resumeOffsets.delete(archive.name)
         return
       }
       const { finding, bytes, next } = audited
-      if (finding !== null) this.#tell(archive, finding, found)
+      if (finding !== null) this.#report(archive, finding, faultCounts)
       this.#segments.value++
       this.#bytes.value += bytes
       at = next
-      this.#reached.set(archive.name, at)
+      this.#resumeOffsets.set(archive.name, at)
       await this.#pauseUntil(beganMs + (bytes / this.#options.bytesPerSecond) * 1000)
     }
   }
 
-  #tell(archive: ScrubbedArchive, finding: AuditFinding, found: Map<AuditFault, number>): void {
-    found.set(finding.fault, (found.get(finding.fault) ?? 0) + 1)
+  #report(
+    archive: ScrubbedArchive,
+    finding: AuditFinding,
+    faultCounts: Map<AuditFault, number>,
+  ): void {
+    faultCounts.set(finding.fault, (faultCounts.get(finding.fault) ?? 0) + 1)
     const isDamage = finding.fault === 'missing' || finding.fault === 'mismatched'
     if (isDamage) archive.damaged?.(finding.key)
     const { fault, key, text } = finding
-    if (!isHarm(finding) || this.#told.has(`${fault} ${key}`)) return
-    if (this.#told.size >= TOLD_MAX) this.#told.clear()
-    this.#told.add(`${fault} ${key}`)
+    if (!isHarm(finding) || this.#logged.has(`${fault} ${key}`)) return
+    if (this.#logged.size >= LOGGED_MAX) this.#logged.clear()
+    this.#logged.add(`${fault} ${key}`)
     const parsed = parseKey(key)
     this.#deps.telemetry.log('error', 'archive is not as it should be', {
       archive: archive.name,

@@ -1,11 +1,13 @@
-// The gap that a restored partition declares. Behind its archive records may have been acknowledged
-// that were only on the disk that was lost; their offsets named them, and must name nothing else.
-// The log says so by the protocol's own means: one batch without records, as compaction leaves them
-// for a range that is empty, which reaches to a round offset far behind what can have been given
-// out. It is a segment like any other: archived, read, mirrored, verified and restored as they are.
+// The offset gap that a restore appends to each partition. The lost disk may have held acknowledged
+// records beyond the archive's end, and their offsets must never be reused.
+//
+// The gap is one empty batch, like those that compaction leaves, so Kafka clients skip it. It ends
+// at a round offset far beyond those already assigned. Its segment is archived, read, mirrored,
+// verified and restored like any other.
 //
 //   archived records │ empty batch, 1 to 2 billion offsets │ new records from n · 10⁹ on
 import { assert } from '../../base/assert.ts'
+import { concatBytes } from '../../base/bytes.ts'
 import { offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import { sealTrailer } from '../../log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
@@ -18,40 +20,40 @@ import { buildBatch } from '../../record/builder.ts'
 import type { RecordTools } from '../../record/section.ts'
 
 /**
- * Fewest offsets of a gap: records that one partition may have taken without having archived them.
- * Twice as many still fit the 31 bits in which a batch counts its offsets.
+ * Minimum gap size, and so the most unarchived records per partition that a gap covers. Twice this
+ * value still fits in a batch's 31-bit offset delta.
  */
 const GAP_OFFSETS_MIN = 1_000_000_000
 
-/** What the segment of a gap is made with. */
+/** Dependencies for building a gap segment. */
 export interface GapTools extends RecordTools {
   readonly crypto: Crypto
 }
 
-/** Offsets that have no record, and get none. */
+/** A range of offsets that will never hold records. */
 export class OffsetGap {
-  /** First offset of the gap: the end of what is archived. */
+  /** First offset of the gap, equal to the archive's end. */
   readonly base: Offset
 
   constructor(base: Offset) {
     this.base = base
   }
 
-  /** Where records go on: a round offset, so that people see it. */
+  /** The offset of the next record. It is a round number so that operators recognise it. */
   get end(): Offset {
     return offset((Math.ceil(this.base / GAP_OFFSETS_MIN) + 1) * GAP_OFFSETS_MIN)
   }
 
   /**
-   * The sealed segment that holds the gap and nothing else. `epoch` is that of the restore;
-   * `producers` are those that the log knows at its end: a repeat is still known for one.
+   * Builds the gap's sealed segment. `epoch` is the restore's leader epoch. `producers` is the
+   * state at the archive's end, carried over so that duplicates are still detected.
    */
   segment(tools: GapTools, epoch: LeaderEpoch, producers: Producers): Uint8Array {
     return gapSegment(tools, { from: this.base, to: this.end }, epoch, producers)
   }
 }
 
-/** A sealed segment that says of offsets `[from, to)`, at most 2³¹ − 1, that none has a record. */
+/** Builds a sealed segment with one empty batch for `[from, to)`, at most 2³¹ − 1 offsets. */
 export function gapSegment(
   tools: GapTools,
   { from, to }: { readonly from: Offset; readonly to: Offset },
@@ -68,8 +70,5 @@ export function gapSegment(
   lineage.append(epoch, from)
   const aborted = new AbortedList()
   const trailer = sealTrailer(tools.crypto, { builder, aborted, lineage, producers })
-  const bytes = new Uint8Array(batch.length + trailer.length)
-  bytes.set(batch)
-  bytes.set(trailer, batch.length)
-  return bytes
+  return concatBytes([batch, trailer])
 }

@@ -1,33 +1,31 @@
-// Topics that were deleted, and whose objects have to go. A marker in the bucket says so before the
-// first object is removed, so that a removal that is cut short is taken up by the next start, and
-// the marker goes last: once two looks, a grace apart, have found nothing of the topic any more,
-// because an upload that was on its way may still arrive.
+// Deletes the objects of deleted topics. A marker is written to the bucket first, so an interrupted
+// deletion resumes after a restart. An upload in flight may still land late. The marker is
+// therefore deleted only after two listings, one grace period apart, are both empty.
 import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { listAll } from '../audit/listing.ts'
+import { deletePrefix, listAll } from '../audit/listing.ts'
 import { GONE_PREFIX, goneKey, topicPrefix } from '../keys.ts'
 
-/** What removals act through. */
+/** Dependencies of RemovedTopics. */
 export interface RemovedTopicsDeps {
   readonly store: ObjectStore
   readonly clock: Clock
   readonly telemetry: Pick<Telemetry, 'log'>
   background(name: string, work: Promise<void>): void
-  /** Whether the bucket is still ours: in another life of the cluster the topic may be there. */
+  /** Whether this cluster still owns the bucket. A newer incarnation may still use the topic. */
   isOurs(): Promise<boolean>
 }
 
-const KEYS_AT_ONCE = 1_000
-/** Longest pause after rounds that failed. */
+/** Maximum backoff after failed rounds. */
 const PAUSE_MS_MAX = 60_000
 
-/** A topic whose objects go. */
+/** The progress of one topic's deletion. */
 interface Removal {
-  /** Monotonic time of the next look. */
+  /** Monotonic time of the next listing. */
   readonly dueMs: number
-  /** The last look has found nothing. */
+  /** Whether the last listing was empty. */
   readonly wasEmpty: boolean
   /** The marker is in the bucket. */
   readonly isMarked: boolean
@@ -42,7 +40,7 @@ export class RemovedTopics {
   #cancel: Cancel = () => undefined
   #resumed = false
   #closed = false
-  /** Rounds that failed since one that did not. */
+  /** Number of consecutive failed rounds. */
   #failures = 0
 
   constructor(deps: RemovedTopicsDeps, graceMs: number) {
@@ -50,27 +48,24 @@ export class RemovedTopics {
     this.#graceMs = graceMs
   }
 
-  /** Topics whose objects are still to go. */
+  /** Number of topics whose deletion is incomplete. */
   get size(): number {
     return this.#removals.size
   }
 
-  /** A topic was deleted. */
+  /** Schedules the deletion of a topic's objects. */
   add(topicId: string): void {
     const dueMs = this.#deps.clock.monotonicMs()
     this.#removals.set(topicId, { dueMs, wasEmpty: false, isMarked: false })
   }
 
-  /**
-   * Looks again and again for what is to be done, every `checkMs` and more rarely while it fails;
-   * the bucket has to be ours.
-   */
+  /** Runs a round every `checkMs`, with backoff after failures. The bucket must be claimed. */
   start(checkMs: number): void {
     const pauseMs = Math.min(checkMs * 2 ** Math.min(this.#failures, 30), PAUSE_MS_MAX)
     this.#cancel = this.#deps.clock.after(Math.max(checkMs, pauseMs), () => {
       this.#running = this.#round()
-        .then(() => this.#wentWell())
-        .catch((error: unknown) => this.#failed(error))
+        .then(() => this.#onSuccess())
+        .catch((error: unknown) => this.#onFailure(error))
         .finally(() => {
           if (!this.#closed) this.start(checkMs)
         })
@@ -78,20 +73,20 @@ export class RemovedTopics {
     })
   }
 
-  #wentWell(): void {
+  #onSuccess(): void {
     if (this.#failures > 0) this.#deps.telemetry.log('info', 'archives of deleted topics go again')
     this.#failures = 0
   }
 
-  /** The marker stays: it is tried again. What stands in the way is told once. */
-  #failed(error: unknown): void {
+  /** Logs the first of consecutive failures. The marker stays, so the next round retries. */
+  #onFailure(error: unknown): void {
     if (!(error instanceof OperatingError)) throw error
     if (this.#closed || this.#failures++ > 0) return
     const reason = error.message
     this.#deps.telemetry.log('warn', 'cannot remove archives of deleted topics', { reason })
   }
 
-  /** Begins nothing more and waits for what runs. */
+  /** Stops scheduling and waits for the current round. */
   async close(): Promise<void> {
     this.#closed = true
     this.#cancel()
@@ -99,7 +94,7 @@ export class RemovedTopics {
   }
 
   async #round(): Promise<void> {
-    const { store, clock, isOurs } = this.#deps
+    const { store, clock, isOurs: ownsBucket } = this.#deps
     if (!this.#resumed) {
       for await (const { key } of listAll(store, GONE_PREFIX)) {
         const topicId = key.substring(GONE_PREFIX.length)
@@ -109,7 +104,7 @@ export class RemovedTopics {
       this.#resumed = true
     }
     const due = [...this.#removals].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
-    if (due.length === 0 || !(await isOurs())) return
+    if (due.length === 0 || !(await ownsBucket())) return
     for (const [topicId, removal] of due) {
       if (this.#closed) return
       await this.#remove(topicId, removal)
@@ -123,16 +118,7 @@ export class RemovedTopics {
       await store.put(marker, new Uint8Array(0))
       this.#removals.set(topicId, { dueMs: 0, wasEmpty, isMarked: true })
     }
-    let keys: string[] = []
-    let count = 0
-    for await (const { key } of listAll(store, topicPrefix(topicId))) {
-      keys.push(key)
-      count++
-      if (keys.length < KEYS_AT_ONCE) continue
-      await store.delete(keys)
-      keys = []
-    }
-    if (keys.length > 0) await store.delete(keys)
+    const count = await deletePrefix(store, topicPrefix(topicId))
     if (count === 0 && wasEmpty) {
       await store.delete([marker])
       this.#removals.delete(topicId)

@@ -1,9 +1,8 @@
-// Brings one partition back from its archive: its leader's next epoch is written into the manifest,
-// which shuts out whoever led it before; what may have been acknowledged behind the archive is
-// declared as a gap, in the archive and on this disk; and where the log starts, here and there, is
-// written down as a running log would have. The records themselves are read from the bucket.
+// Restores one partition from its archive. The records themselves stay in the bucket.
 //
-//   gap in the store ──▶ manifest of the next epoch that names it ──▶ gap and starts on disk
+// 1. Upload an offset gap that covers records acknowledged but never archived.
+// 2. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
+// 3. Write the gap segment and the start offsets to local disk, as a running log would.
 import { hex } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -38,33 +37,33 @@ import { SegmentObject } from '../upload/segment-object.ts'
 import { saveCopy } from './manifest-copy.ts'
 import { OffsetGap, type GapTools } from './offset-gap.ts'
 
-/** What a partition is restored through. */
+/** Dependencies of a partition restore. */
 export interface RestorePartitionPorts extends GapTools {
   readonly disk: Disk
   readonly store: ObjectStore
-  /** How often the cluster has been restored, this time included. */
+  /** The cluster's restore count, including this restore. */
   readonly generation: number
 }
 
-/** What was brought back. */
+/** The result of a partition restore. */
 export interface RestoredPartition {
-  /** The epoch in which the partition goes on, or one before it. */
+  /** The epoch written to the manifest. The partition continues in this epoch or a later one. */
   readonly epoch: LeaderEpoch
-  /** Archived records. */
+  /** Number of archived records. */
   readonly records: number
   /** Exclusive end of the offsets that may have a record. */
   readonly archivedEnd: Offset
-  /** Where new records begin. */
+  /** Offset of the first new record. */
   readonly nextOffset: Offset
 }
 
 const PAGES_BYTES = 1 << 24
-/** Races against a leader of the old life that a restore may lose. */
-const RACES_MAX = 8
-/** However many producers a partition may remember now, and for however long. */
+/** Attempts before a restore gives up racing a leader of the old incarnation. */
+const ATTEMPTS_MAX = 8
+/** Limits that accept every stored producer, whatever the current settings. */
 const ANY_PRODUCERS: ProducerLimits = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
-/** Restores a partition; null when the bucket has nothing of it. */
+/** Restores a partition. Returns null if it has no manifest. */
 export async function restorePartition(
   ports: RestorePartitionPorts,
   owner: ArchiveOwner,
@@ -78,9 +77,9 @@ export async function restorePartition(
 }
 
 /**
- * Begins a partition of which the bucket had nothing: an empty manifest shuts out whoever led it
- * before and had not archived anything yet, and would else archive records of another history under
- * the same offsets. What has been archived at the last moment is restored.
+ * Initialises a partition that had no manifest. Writing one fences the previous leader, which could
+ * otherwise archive different records at the same offsets. If a manifest has appeared in the
+ * meantime, the partition is restored from it.
  */
 export async function beginPartition(
   ports: RestorePartitionPorts,
@@ -91,10 +90,7 @@ export async function beginPartition(
   )
 }
 
-/**
- * Replaces the manifest once, by one of the next epoch that ends with the gap: there is no moment
- * in which its archive goes on without.
- */
+/** Raises the epoch and appends the gap in one write, so the new epoch never lacks the gap. */
 async function takeOver(
   ports: RestorePartitionPorts,
   owner: ArchiveOwner,
@@ -104,34 +100,34 @@ async function takeOver(
   const pages = new PageCache(crypto, PAGES_BYTES)
   const deps = { store, crypto, pages, generation: () => generation }
   const archive = new PartitionArchive(deps, { ...owner, epoch })
-  for (let race = 0; race < RACES_MAX; race++) {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const before = await archive.load()
     const gap = new OffsetGap(archiveEnd(before))
     const { base: archivedEnd, end: nextOffset } = gap
     const producers = await producersAt(store, crypto, before, pages)
     const segment = gap.segment(ports, epoch, producers)
     const entry = await putGap(ports, { ...owner, epoch }, segment)
-    const manifest = await archive.change((now) => {
-      const isOurs = now.sequence === 0 || now.writerEpoch < epoch
-      if (!isOurs || archiveEnd(now) !== archivedEnd) return null
+    const manifest = await archive.change((current) => {
+      const canTakeOver = current.sequence === 0 || current.writerEpoch < epoch
+      if (!canTakeOver || archiveEnd(current) !== archivedEnd) return null
       const lineage = [{ epoch, start: archivedEnd }]
-      // What followed an archive in another store goes on by itself.
-      return { ...withLineage(withSegments(now, [entry]), lineage), isCopy: false }
+      // Restoring from a mirror promotes it to primary.
+      return { ...withLineage(withSegments(current, [entry]), lineage), isCopy: false }
     })
     if (manifest.entries.at(-1)?.nonce === entry.nonce) {
-      await bringHome(ports, manifest, archivedEnd, segment)
+      await writeLocalFiles(ports, manifest, archivedEnd, segment)
       return { epoch, records: archiveSize(manifest).records, archivedEnd, nextOffset }
     }
     if (manifest.writerEpoch >= epoch) break
   }
   throw new OperatingError(
     'retry',
-    `Cannot restore ${owner.topicName}-${owner.partition}: a leader of the old life has ` +
-      'archived at this moment; stop it, or try again',
+    `Cannot restore ${owner.topicName}-${owner.partition}: a broker of the old cluster is ` +
+      'still archiving; stop it, or try again',
   )
 }
 
-/** Puts the segment of a gap like any other; what a manifest may say of it. */
+/** Uploads a gap segment and returns its manifest entry. */
 async function putGap(
   { store, crypto }: RestorePartitionPorts,
   owner: ArchiveOwner,
@@ -149,8 +145,8 @@ async function putGap(
   return object.entry({ epoch, nonce, base })
 }
 
-/** Leaves on this disk what a log opens with: the gap, which is all that lies here, and starts. */
-async function bringHome(
+/** Writes the files that the log needs to open: gap segment, start offsets and manifest copy. */
+async function writeLocalFiles(
   { disk, crypto }: RestorePartitionPorts,
   manifest: Manifest,
   base: Offset,
@@ -171,7 +167,7 @@ async function bringHome(
   await saveCopy({ disk, crypto }, manifest)
 }
 
-/** The producers of the archive's last batches, which the newest segment's trailer knows. */
+/** Reads the producer state from the trailer of the last archived segment. */
 async function producersAt(
   store: ObjectStore,
   crypto: Crypto,
@@ -181,34 +177,34 @@ async function producersAt(
   if (manifest.pages.length + manifest.entries.length === 0) return new Producers(ANY_PRODUCERS)
   const last = offset(archiveEnd(manifest) - 1)
   const entry = await locateOffset(manifest, last, (ref) => pages.load(store, manifest, ref))
-  if (entry === null) throw new FormatError('An archive has its last offset')
+  if (entry === null) throw new FormatError('No segment contains the last archived offset')
   const key = placeKey({ store, identity: manifest, entry })
   const range = { from: entry.dataLength, to: entry.objectBytes }
   const trailer = (await store.get(key, { range }))?.bytes
   try {
-    if (trailer?.length !== range.to - range.from) throw new FormatError('It is cut short')
+    if (trailer?.length !== range.to - range.from) throw new FormatError('Trailer is truncated')
     return decodeTrailer(crypto, trailer, entry)
   } catch (error) {
     if (!(error instanceof FormatError)) throw error
-    const what = `Cannot restore ${key}: its trailer is not what was archived`
-    throw new OperatingError('corrupt', what, error)
+    const message = `Cannot restore ${key}: its trailer is not what was archived`
+    throw new OperatingError('corrupt', message, error)
   }
 }
 
-/** The producers in a trailer. Throws FormatError unless every byte of it is as it was written. */
+/** Decodes the producer state. Throws FormatError if any part of the trailer is corrupt. */
 function decodeTrailer(
   crypto: Crypto,
   trailer: Uint8Array,
   { objectBase, end, dataLength, objectBytes }: SegmentEntry,
 ): Producers {
   const footer = decodeFooter(crypto, trailer, objectBytes)
-  const isOurs =
+  const matches =
     footer.baseOffset === objectBase &&
     footer.endOffset === end &&
     footer.dataLength === dataLength &&
     footer.trailerCrc === crypto.crc32c(trailer.subarray(0, trailer.length - FOOTER_BYTES))
   const place = sectionOf(footer, SectionKind.producers)
-  if (!isOurs || place === null) throw new FormatError('It is not that of the segment')
+  if (!matches || place === null) throw new FormatError('Trailer does not match the segment')
   const at = place.position - dataLength
   return decodeProducers(new Reader(trailer.subarray(at, at + place.length)), ANY_PRODUCERS)
 }

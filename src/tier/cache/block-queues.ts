@@ -1,35 +1,35 @@
-// Which blocks to keep: S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction",
-// 2023). New blocks stand in a short queue and leave it unless somebody comes back for them; those
-// that are come back for stand in a long one and get another round for each time. Keys of what left
-// the short queue are remembered for a while. So a backfill, which reads everything once, passes
-// through the short queue and washes nothing out. It keeps keys and sizes only, not the blocks.
+// The S3-FIFO eviction policy (Yang et al., "FIFO queues are all you need for cache eviction",
+// 2023). New blocks enter the small queue and are evicted unless they are reused. Reused blocks
+// move to the main queue, where each hit earns another pass. The ghost queue remembers keys evicted
+// from the small queue. A backfill reads each block once, so it cannot flush the main queue. This
+// file tracks only keys and sizes.
 //
-//   (nobody) ─▶ new ──came back──▶ kept ──┐ another round for each time it was used
-//                └──▶ remembered ──▲  ▲───┘
+//   admit ─▶ small ───reused───▶ main ──┐ one more pass per hit
+//              └──▶ ghost ──admit──▲ ▲──┘
 import { assert } from '../../base/assert.ts'
 
-/** Share of the room that new blocks may take while there are others. */
-const NEW_SHARE = 1 / 5
-/** Most times that a use is remembered, and most entries of either kind. */
+/** The small queue's share of the capacity while the main queue is not empty. */
+const SMALL_SHARE = 1 / 5
+/** Caps on the hit counter and on the number of cached or ghost entries. */
 const USES_MAX = 3
 const ENTRIES_MAX = 65_536
 
 interface Entry {
   readonly size: number
   uses: number
-  /** `#admittedBytes` when it was last counted as used. */
+  /** The value of `#admittedBytes` at the last counted hit. */
   seenAt: number
 }
 
 /** The queues of one cache. */
 export class BlockQueues {
   #bytesMax: number
-  readonly #new = new Map<string, Entry>()
-  readonly #kept = new Map<string, Entry>()
-  readonly #remembered = new Map<string, number>()
-  #newBytes = 0
-  #keptBytes = 0
-  #rememberedBytes = 0
+  readonly #small = new Map<string, Entry>()
+  readonly #main = new Map<string, Entry>()
+  readonly #ghost = new Map<string, number>()
+  #smallBytes = 0
+  #mainBytes = 0
+  #ghostBytes = 0
   #admittedBytes = 0
 
   constructor(bytesMax: number) {
@@ -37,142 +37,142 @@ export class BlockQueues {
     this.#bytesMax = bytesMax
   }
 
-  /** Bytes of all blocks that are in. */
+  /** Total size of the cached blocks. */
   get bytes(): number {
-    return this.#newBytes + this.#keptBytes
+    return this.#smallBytes + this.#mainBytes
   }
 
-  /** Number of blocks that are in. */
+  /** Number of cached blocks. */
   get count(): number {
-    return this.#new.size + this.#kept.size
+    return this.#small.size + this.#main.size
   }
 
-  /** Takes a block in that is not in; returns the keys of those that have to go for it. */
+  /** Adds a block that is not cached yet. Returns the evicted keys. */
   admit(key: string, size: number): string[] {
     assert(size <= this.#bytesMax, 'A block fits into its cache')
-    assert(!this.#new.has(key) && !this.#kept.has(key), 'A block is taken in once')
-    const gone = this.makeRoom(size)
+    assert(!this.#small.has(key) && !this.#main.has(key), 'A block is admitted once')
+    const evicted = this.makeRoom(size)
     const entry: Entry = { size, uses: 0, seenAt: this.#admittedBytes }
     this.#admittedBytes += size
-    const remembered = this.#remembered.get(key)
-    if (remembered === undefined) this.#enter('new', key, entry)
+    const ghostSize = this.#ghost.get(key)
+    if (ghostSize === undefined) this.#enter('small', key, entry)
     else {
-      this.#remembered.delete(key)
-      this.#rememberedBytes -= remembered
-      this.#enter('kept', key, entry)
+      this.#ghost.delete(key)
+      this.#ghostBytes -= ghostSize
+      this.#enter('main', key, entry)
     }
-    return gone
+    return evicted
   }
 
-  /** Lets blocks go until `size` bytes more have room; returns their keys. */
+  /** Evicts blocks until `size` more bytes fit. Returns the evicted keys. */
   makeRoom(size: number): string[] {
-    const gone: string[] = []
+    const evicted: string[] = []
     while (this.bytes + size > this.#bytesMax || this.count >= ENTRIES_MAX) {
-      assert(this.count > 0, 'Who is too full has something')
+      assert(this.count > 0, 'A full cache has a block to evict')
       const key =
-        this.#newBytes > this.#bytesMax * NEW_SHARE || this.#kept.size === 0
-          ? this.#passNew()
-          : this.#passKept()
-      if (key !== null) gone.push(key)
+        this.#smallBytes > this.#bytesMax * SMALL_SHARE || this.#main.size === 0
+          ? this.#advanceSmall()
+          : this.#advanceMain()
+      if (key !== null) evicted.push(key)
     }
-    return gone
+    return evicted
   }
 
   /** Puts a block into the queue that it was in before a restart. */
   restore(key: string, size: number, kept: boolean): void {
-    assert(this.bytes + size <= this.#bytesMax, 'What is restored has room')
-    this.#enter(kept ? 'kept' : 'new', key, { size, uses: 0, seenAt: this.#admittedBytes })
+    assert(this.bytes + size <= this.#bytesMax, 'A restored block fits')
+    this.#enter(kept ? 'main' : 'small', key, { size, uses: 0, seenAt: this.#admittedBytes })
   }
 
   /**
-   * Notes that a block was used. A reader who takes a block in several pieces uses it once: what
-   * follows closely on the last use is not counted.
+   * Records a hit. Hits in quick succession count once, because a reader often consumes one block
+   * in several fetches.
    */
   touch(key: string): void {
-    const entry = this.#new.get(key) ?? this.#kept.get(key)
+    const entry = this.#small.get(key) ?? this.#main.get(key)
     if (entry === undefined) return
-    if (this.#admittedBytes - entry.seenAt < (this.#bytesMax * NEW_SHARE) / 2) return
+    if (this.#admittedBytes - entry.seenAt < (this.#bytesMax * SMALL_SHARE) / 2) return
     entry.seenAt = this.#admittedBytes
     entry.uses = Math.min(entry.uses + 1, USES_MAX)
   }
 
-  /** Takes a block out, if it is in. */
+  /** Removes a block if it is present. */
   remove(key: string): void {
-    const young = this.#new.get(key)
-    if (young !== undefined) this.#leave('new', key, young)
-    const kept = this.#kept.get(key)
-    if (kept !== undefined) this.#leave('kept', key, kept)
+    const small = this.#small.get(key)
+    if (small !== undefined) this.#leave('small', key, small)
+    const main = this.#main.get(key)
+    if (main !== undefined) this.#leave('main', key, main)
   }
 
-  /** Has less room from now on; returns the keys of those that have to go. */
+  /** Reduces the capacity. Returns the evicted keys. */
   shrink(bytesMax: number): string[] {
     assert(bytesMax > 0, 'A cache has room')
     this.#bytesMax = Math.min(bytesMax, this.#bytesMax)
     return this.makeRoom(0)
   }
 
-  /** Everything that is in, the oldest of each queue first. */
+  /** Yields all cached keys, oldest first within each queue. `kept` marks the main queue. */
   *entries(): Generator<{ readonly key: string; readonly kept: boolean }> {
-    for (const key of this.#new.keys()) yield { key, kept: false }
-    for (const key of this.#kept.keys()) yield { key, kept: true }
+    for (const key of this.#small.keys()) yield { key, kept: false }
+    for (const key of this.#main.keys()) yield { key, kept: true }
   }
 
-  /** Forgets everything. */
+  /** Empties all queues. */
   clear(): void {
-    this.#new.clear()
-    this.#kept.clear()
-    this.#remembered.clear()
-    this.#newBytes = 0
-    this.#keptBytes = 0
-    this.#rememberedBytes = 0
+    this.#small.clear()
+    this.#main.clear()
+    this.#ghost.clear()
+    this.#smallBytes = 0
+    this.#mainBytes = 0
+    this.#ghostBytes = 0
   }
 
-  /** Moves the oldest new block on, or out: then it returns its key. */
-  #passNew(): string | null {
-    for (const [key, entry] of this.#new) {
-      this.#leave('new', key, entry)
+  /** Promotes or evicts the oldest block of the small queue. Returns its key if evicted. */
+  #advanceSmall(): string | null {
+    for (const [key, entry] of this.#small) {
+      this.#leave('small', key, entry)
       if (entry.uses > 0) {
         entry.uses = 0
-        this.#enter('kept', key, entry)
+        this.#enter('main', key, entry)
         return null
       }
-      this.#remember(key, entry.size)
+      this.#addGhost(key, entry.size)
       return key
     }
     return null
   }
 
-  #passKept(): string | null {
-    for (const [key, entry] of this.#kept) {
-      this.#leave('kept', key, entry)
+  #advanceMain(): string | null {
+    for (const [key, entry] of this.#main) {
+      this.#leave('main', key, entry)
       if (entry.uses === 0) return key
       entry.uses--
-      this.#enter('kept', key, entry)
+      this.#enter('main', key, entry)
       return null
     }
     return null
   }
 
-  #remember(key: string, size: number): void {
-    this.#remembered.set(key, size)
-    this.#rememberedBytes += size
-    for (const [oldest, bytes] of this.#remembered) {
-      const few = this.#remembered.size <= ENTRIES_MAX
-      if (few && this.#rememberedBytes <= this.#bytesMax) return
-      this.#remembered.delete(oldest)
-      this.#rememberedBytes -= bytes
+  #addGhost(key: string, size: number): void {
+    this.#ghost.set(key, size)
+    this.#ghostBytes += size
+    for (const [oldest, bytes] of this.#ghost) {
+      const isWithinCount = this.#ghost.size <= ENTRIES_MAX
+      if (isWithinCount && this.#ghostBytes <= this.#bytesMax) return
+      this.#ghost.delete(oldest)
+      this.#ghostBytes -= bytes
     }
   }
 
-  #enter(queue: 'new' | 'kept', key: string, entry: Entry): void {
-    if (queue === 'new') this.#newBytes += entry.size
-    else this.#keptBytes += entry.size
-    ;(queue === 'new' ? this.#new : this.#kept).set(key, entry)
+  #enter(queue: 'small' | 'main', key: string, entry: Entry): void {
+    if (queue === 'small') this.#smallBytes += entry.size
+    else this.#mainBytes += entry.size
+    ;(queue === 'small' ? this.#small : this.#main).set(key, entry)
   }
 
-  #leave(queue: 'new' | 'kept', key: string, entry: Entry): void {
-    if (queue === 'new') this.#newBytes -= entry.size
-    else this.#keptBytes -= entry.size
-    ;(queue === 'new' ? this.#new : this.#kept).delete(key)
+  #leave(queue: 'small' | 'main', key: string, entry: Entry): void {
+    if (queue === 'small') this.#smallBytes -= entry.size
+    else this.#mainBytes -= entry.size
+    ;(queue === 'small' ? this.#small : this.#main).delete(key)
   }
 }

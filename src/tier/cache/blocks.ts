@@ -1,7 +1,6 @@
-// Where blocks of objects are kept that were read from a store: in memory, on a disk. A cache may
-// forget any block at any time and refuse any new one; it never fails. What it returns is what was
-// put, as far as it can tell; whoever has the block's hash checks that, and drops what does not
-// match.
+// The interface of the memory and disk caches for archived blocks. A cache may evict or reject any
+// block at any time, and it never fails. Its integrity checks are best effort, so callers verify
+// hits against the manifest's hash.
 import { MiB } from '../../base/units.ts'
 
 /** The largest block, in bytes. */
@@ -10,22 +9,23 @@ export const BLOCK_BYTES_MAX: number = MiB
 /** The key of block `index` (from 0) of an object. */
 export const blockKey = (objectKey: string, index: number): string => `${objectKey}#${index}`
 
-/** Blocks by their keys, in ASCII. After `close` it is empty for ever. */
+/** A cache of blocks with ASCII keys. It stays empty after `close`. */
 export interface BlockCache {
-  /** A block, or null. The bytes are shared: nobody changes them, and they may be kept. */
+  /** Returns a block or null. The caller may keep the bytes but must not modify them. */
   get(key: string): Uint8Array | null | Promise<Uint8Array | null>
   /**
-   * As `put`, for a block that its reader will not want again: kept only where that is cheap.
-   * Nothing happens if absent.
+   * Like `put`, for a block that is unlikely to be read again. The cache keeps it only if that is
+   * cheap.
    */
   putPassing?(key: string, bytes: Uint8Array, done?: () => void): void
   /**
-   * Keeps a block of 1 to `BLOCK_BYTES_MAX` bytes, if it sees fit, in place of one with that key.
-   * The bytes must not change any more; with `done`, until that is called, which it is once.
+   * Offers a block of 1 to `BLOCK_BYTES_MAX` bytes, replacing any block with the same key. The
+   * cache calls `done` exactly once, and the bytes must not change before that. Without `done` they
+   * must never change.
    */
   put(key: string, bytes: Uint8Array, done?: () => void): void
-  /** Forgets all blocks whose key begins like this; none of them is returned any more. */
+  /** Removes all blocks whose key starts with `keyPrefix`. */
   drop(keyPrefix: string): void
-  /** Ends what runs and lets go of everything. Idempotent. */
+  /** Stops background work and releases all resources. Idempotent. */
   close(): Promise<void>
 }

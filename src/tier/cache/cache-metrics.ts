@@ -1,18 +1,19 @@
-// The metrics of all block caches of a program. One per program, because a gauge has one reader.
+// Metrics of the block caches. All caches of a process share one instance, because a gauge can have
+// only one callback.
 import { assert } from '../../base/assert.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 
-/** What one cache counts. */
+/** The counters of one cache. */
 export interface CacheCounts {
   readonly hits: Counter
   readonly misses: Counter
-  /** Bytes of the blocks that were found. */
+  /** Bytes served from the cache. */
   readonly hitBytes: Counter
-  /** Blocks that went for others. */
+  /** Blocks evicted to make room. */
   readonly evictions: Counter
-  /** Blocks that were not taken in, because the disk has enough to do. */
+  /** Blocks rejected because the disk write queue was full. */
   readonly refused: Counter
-  /** Blocks that were not on the disk what they should be. */
+  /** Blocks that failed their checksum when read from disk. */
   readonly torn: Counter
 }
 
@@ -28,9 +29,9 @@ export class CacheMetrics {
     )
   }
 
-  /** The counters of the cache called `cache`; `usedBytes` tells what it holds. */
+  /** Registers the cache named `cache` and returns its counters. `usedBytes` feeds the gauge. */
   of(cache: string, usedBytes: () => number): CacheCounts {
-    assert(!this.#used.has(cache), 'A cache has a name of its own')
+    assert(!this.#used.has(cache), 'Cache names are unique')
     this.#used.set(cache, usedBytes)
     const labels = { cache }
     const counter = (name: string, help: string): Counter =>
@@ -39,14 +40,14 @@ export class CacheMetrics {
       hits: counter('stratalog_block_cache_hits_total', 'Blocks that were found.'),
       misses: counter('stratalog_block_cache_misses_total', 'Blocks that were not found.'),
       hitBytes: counter('stratalog_block_cache_hit_bytes_total', 'Bytes of blocks found.'),
-      evictions: counter('stratalog_block_cache_evictions_total', 'Blocks that went for others.'),
+      evictions: counter('stratalog_block_cache_evictions_total', 'Blocks evicted to make room.'),
       refused: counter(
         'stratalog_block_cache_refused_total',
-        'Blocks that were not cached because the disk had enough to do.',
+        'Blocks that were not cached because the disk write queue was full.',
       ),
       torn: counter(
         'stratalog_block_cache_torn_total',
-        'Blocks that were not on the disk what they should be.',
+        'Cached blocks that failed their checksum when read from disk.',
       ),
     }
   }

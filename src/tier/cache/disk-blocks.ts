@@ -1,14 +1,17 @@
-// Blocks on a local disk, bounded in bytes: slots in one file, the index in memory. Blocks wait in
-// a short queue and are written one at a time; what comes while it is full is not cached, so that a
-// backfill leaves the disk to the log. Every hit is checked against the block's CRC: a slot that is
-// stale, torn or rotten is a miss. An error of the disk turns the cache off until the next start,
-// with one warning; a disk that is short of room only keeps it from growing. Neither fails a read.
+// A size-bounded block cache on local disk. Blocks occupy slots in one file, and the index is in
+// memory. Writes go through a short queue, one at a time. Blocks that arrive while the queue is
+// full are not cached, so a backfill cannot starve the log of disk bandwidth.
 //
-//   open ──error of the disk──▶ off ──close()──▶ closed
-//     └──────────close()─────────────────────────▲
+// Every hit is checked against its CRC, and a stale or corrupt slot counts as a miss. A disk error
+// logs one warning and disables the cache until restart. Low disk space only stops the cache from
+// growing. Neither fails a read.
+//
+//   open ──disk error──▶ off ──close()──▶ closed
+//     └──────────close()──────────────────▲
 import { assert } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
+import { replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -20,78 +23,78 @@ import { SlotFile } from './slot-file.ts'
 import { decodeIndex, encodeIndex, INDEX_BYTES_MAX } from './slot-index.ts'
 import type { SlotEntry } from './slot-index.ts'
 
-/** What a cache on a disk is made of. */
+/** Options and dependencies of the disk cache. */
 export interface DiskBlocksOptions {
   readonly disk: Disk
-  /** Directory for its files: `cache`. */
+  /** Directory of the cache files, such as `cache`. */
   readonly directory: string
-  /** Bytes that its slots may take; rounded down to whole MiB, at least one. */
+  /** Capacity, rounded down to whole MiB. The minimum is 1 MiB. */
   readonly bytesMax: number
-  /** Free bytes of the file system that it leaves to others. */
+  /** Minimum free disk space. */
   readonly reserveBytes: number
-  /** Blocks that may wait to be written, the one being written included. */
+  /** Length of the write queue, including the block being written. */
   readonly queueMax: number
-  /** Blocks that are written between two writes of the index, which a clean stop writes too. */
+  /** The index is saved after this many block writes, and on close. */
   readonly indexEvery: number
   readonly crypto: Pick<Crypto, 'crc32c'>
   readonly metrics: CacheMetrics
-  /** Its name in metrics. */
+  /** Value of the `cache` metric label. */
   readonly name: string
   readonly telemetry: Telemetry
-  /** Watches the task that writes. */
+  /** Supervises the writer task. */
   readonly supervisor: Supervisor
 }
 
 type Slot = Omit<SlotEntry, 'key' | 'kept'>
 
-/** A block that is to be written. */
-interface Waiting {
+/** A block in the write queue. */
+interface PendingWrite {
   readonly bytes: Uint8Array
-  /** To be called when nobody looks at the bytes any more, if they are lent. */
+  /** Returns borrowed bytes to their owner. */
   readonly done: (() => void) | undefined
 }
 
-/** Opens the cache with what it still has; one that is off if the disk does not let it. */
+/** Opens the cache with its previous contents. After a disk error it opens disabled. */
 export async function openDiskBlocks(options: DiskBlocksOptions): Promise<DiskBlocks> {
   const blocks = new DiskBlocks(options)
   await blocks.open()
   return blocks
 }
 
-/** A BlockCache on a disk. `openDiskBlocks` makes one. */
+/** A BlockCache on disk. Create it with `openDiskCache`. */
 export class DiskBlocks implements BlockCache {
   readonly #options: DiskBlocksOptions
   readonly #counts: CacheCounts
   readonly #queues: BlockQueues
   readonly #slots = new Map<string, Slot>()
-  /** Blocks that wait to be written, in order; the first is being written. */
-  readonly #waiting = new Map<string, Waiting>()
-  /** The one that is being written. */
-  #current: Waiting | null = null
+  /** The write queue, in arrival order. */
+  readonly #writeQueue = new Map<string, PendingWrite>()
+  /** The block being written. */
+  #current: PendingWrite | null = null
   readonly #freeSlots: number[] = []
   #file: SlotFile | null = null
   #state: 'open' | 'off' | 'closed' = 'open'
-  /** Slots that the file has room for, and may come to have. */
-  #slotsMade = 0
+  /** The current and maximum number of slots in the file. */
+  #slotCount = 0
   #slotsMax: number
   #writing: Promise<void> = Promise.resolve()
   #isWriting = false
   #writtenBlocks = 0
 
   constructor(options: DiskBlocksOptions) {
-    assert(options.queueMax >= 1, 'A block may wait')
+    assert(options.queueMax >= 1, 'The write queue holds at least one block')
     this.#options = options
     this.#slotsMax = Math.max(1, Math.floor(options.bytesMax / BLOCK_BYTES_MAX))
     this.#queues = new BlockQueues(this.#slotsMax * BLOCK_BYTES_MAX)
     this.#counts = options.metrics.of(options.name, () => this.#queues.bytes)
   }
 
-  /** What the cache did so far. */
+  /** The cache's counters. */
   get counts(): CacheCounts {
     return this.#counts
   }
 
-  /** Whether it caches: no error has turned it off. */
+  /** Whether the cache is open and no disk error has disabled it. */
   get isOn(): boolean {
     return this.#state === 'open'
   }
@@ -108,7 +111,7 @@ export class DiskBlocks implements BlockCache {
     await this.#guarded(async () => {
       const { file, slots } = await SlotFile.open(disk, `${directory}/blocks`, this.#slotsMax)
       this.#file = file
-      this.#slotsMade = slots
+      this.#slotCount = slots
       const entries = await this.#readIndex(slots)
       const taken = new Set(entries.map(({ slot }) => slot))
       for (const { key, slot, length, crc, kept } of entries) {
@@ -122,8 +125,8 @@ export class DiskBlocks implements BlockCache {
   }
 
   async get(key: string): Promise<Uint8Array | null> {
-    const waiting = this.#waiting.get(key)
-    const found = waiting === undefined ? await this.#read(key) : Uint8Array.from(waiting.bytes)
+    const pending = this.#writeQueue.get(key)
+    const found = pending === undefined ? await this.#read(key) : Uint8Array.from(pending.bytes)
     if (found === null) {
       this.#counts.misses.value++
       return null
@@ -136,43 +139,43 @@ export class DiskBlocks implements BlockCache {
   put(key: string, bytes: Uint8Array, done?: () => void): void {
     assert(bytes.length > 0, 'A block has bytes')
     assert(bytes.length <= BLOCK_BYTES_MAX, 'A block is at most 1 MiB')
-    if (!this.#isWanted(key, bytes)) {
+    if (!this.#shouldWrite(key, bytes)) {
       done?.()
       return
     }
-    this.#unwait(key)
-    this.#waiting.set(key, { bytes, done })
+    this.#dequeue(key)
+    this.#writeQueue.set(key, { bytes, done })
     if (this.#isWriting) return
     this.#isWriting = true
     this.#writing = this.#writeAll()
     this.#options.supervisor.watch('block cache writer', this.#writing)
   }
 
-  #isWanted(key: string, bytes: Uint8Array): boolean {
+  #shouldWrite(key: string, bytes: Uint8Array): boolean {
     if (this.#state !== 'open') return false
-    const known = this.#slots.get(key)
-    if (known?.length === bytes.length && known.crc === this.#options.crypto.crc32c(bytes)) {
+    const existing = this.#slots.get(key)
+    if (existing?.length === bytes.length && existing.crc === this.#options.crypto.crc32c(bytes)) {
       return false
     }
-    this.#forget(key)
-    const hasRoom = this.#waiting.size < this.#options.queueMax || this.#waiting.has(key)
+    this.#remove(key)
+    const hasRoom = this.#writeQueue.size < this.#options.queueMax || this.#writeQueue.has(key)
     if (!hasRoom) this.#counts.refused.value++
     return hasRoom
   }
 
-  /** Has a block wait no longer; one that is being written is let go when that has ended. */
-  #unwait(key: string): void {
-    const waiting = this.#waiting.get(key)
-    this.#waiting.delete(key)
-    if (waiting !== undefined && waiting !== this.#current) waiting.done?.()
+  /** Dequeues and releases a block. The block being written is released after its write. */
+  #dequeue(key: string): void {
+    const pending = this.#writeQueue.get(key)
+    this.#writeQueue.delete(key)
+    if (pending !== undefined && pending !== this.#current) pending.done?.()
   }
 
   drop(keyPrefix: string): void {
-    for (const key of this.#waiting.keys()) if (key.startsWith(keyPrefix)) this.#unwait(key)
-    for (const key of this.#slots.keys()) if (key.startsWith(keyPrefix)) this.#forget(key)
+    for (const key of this.#writeQueue.keys()) if (key.startsWith(keyPrefix)) this.#dequeue(key)
+    for (const key of this.#slots.keys()) if (key.startsWith(keyPrefix)) this.#remove(key)
   }
 
-  /** Resolves once nothing waits to be written. */
+  /** Resolves once the write queue is empty. */
   async idle(): Promise<void> {
     while (this.#isWriting) await this.#writing
   }
@@ -181,7 +184,7 @@ export class DiskBlocks implements BlockCache {
     if (this.#state === 'closed') return
     const wasOn = this.#state === 'open'
     this.#state = 'closed'
-    for (const key of this.#waiting.keys()) this.#unwait(key)
+    for (const key of this.#writeQueue.keys()) this.#dequeue(key)
     await this.#writing
     await this.#orWarn(async () => (wasOn ? this.#writeIndex() : undefined))
     await this.#orWarn(async () => this.#file?.close())
@@ -194,38 +197,38 @@ export class DiskBlocks implements BlockCache {
     const file = this.#file
     if (slot === undefined || file === null || this.#state !== 'open') return null
     const bytes = await this.#guarded(() => file.read(slot.slot, slot.length))
-    // Meanwhile the block may have gone, and its slot may hold another.
+    // The block may have been evicted and its slot reused during the read.
     if (bytes === null || this.#slots.get(key) !== slot) return null
-    const sound = bytes.length === slot.length
-    if (!sound || this.#options.crypto.crc32c(bytes) !== slot.crc) {
+    const hasFullLength = bytes.length === slot.length
+    if (!hasFullLength || this.#options.crypto.crc32c(bytes) !== slot.crc) {
       this.#counts.torn.value++
-      this.#forget(key)
+      this.#remove(key)
       return null
     }
     this.#queues.touch(key)
     return bytes
   }
 
-  /** Writes what waits until nothing does. */
+  /** Drains the write queue. */
   async #writeAll(): Promise<void> {
     for (;;) {
-      const next = this.#waiting.entries().next()
+      const next = this.#writeQueue.entries().next()
       if (next.done === true || this.#state !== 'open') {
         this.#isWriting = false
         return
       }
-      const [key, waiting] = next.value
-      this.#current = waiting
-      await this.#guarded(() => this.#writeBlock(key, waiting))
+      const [key, pending] = next.value
+      this.#current = pending
+      await this.#guarded(() => this.#writeBlock(key, pending))
       this.#current = null
-      // A block of that key may have been dropped, or replaced by another.
-      if (this.#waiting.get(key) === waiting) this.#waiting.delete(key)
-      waiting.done?.()
+      // The key may have been dropped or replaced during the write.
+      if (this.#writeQueue.get(key) === pending) this.#writeQueue.delete(key)
+      pending.done?.()
     }
   }
 
-  async #writeBlock(key: string, waiting: Waiting): Promise<void> {
-    const { bytes } = waiting
+  async #writeBlock(key: string, pending: PendingWrite): Promise<void> {
+    const { bytes } = pending
     const file = this.#file
     if (file === null) return
     const slot = await this.#takeSlot()
@@ -233,50 +236,50 @@ export class DiskBlocks implements BlockCache {
     const crc = this.#options.crypto.crc32c(bytes)
     await file.write(slot, bytes)
     if (this.#state !== 'open') return
-    if (this.#waiting.get(key) !== waiting) {
+    if (this.#writeQueue.get(key) !== pending) {
       this.#freeSlots.push(slot)
       return
     }
-    // Room was made when the slot was taken; a drop meanwhile has made more.
-    for (const gone of this.#queues.admit(key, BLOCK_BYTES_MAX)) this.#evict(gone)
+    // `#takeSlot` already made room, and a concurrent drop only adds more.
+    for (const evicted of this.#queues.admit(key, BLOCK_BYTES_MAX)) this.#evict(evicted)
     this.#slots.set(key, { slot, length: bytes.length, crc })
-    assert(this.#slots.size === this.#queues.count, 'Every block stands in a queue')
+    assert(this.#slots.size === this.#queues.count, 'Every block is in a queue')
     this.#writtenBlocks++
     if (this.#writtenBlocks % this.#options.indexEvery === 0) await this.#writeIndex()
   }
 
-  /** A slot that nobody uses; null when there is none to be had. */
+  /** Returns a free slot, growing the file or evicting if needed. Null if there is none. */
   async #takeSlot(): Promise<number | null> {
     const free = this.#freeSlots.pop()
     if (free !== undefined) return free
-    if (this.#slotsMade < this.#slotsMax) {
+    if (this.#slotCount < this.#slotsMax) {
       const left = (await this.#options.disk.freeBytes()) - this.#options.reserveBytes
-      if (left >= BLOCK_BYTES_MAX) return this.#slotsMade++
+      if (left >= BLOCK_BYTES_MAX) return this.#slotCount++
       this.#stopGrowing()
     }
     if (this.#slotsMax === 0) return null
-    for (const gone of this.#queues.makeRoom(BLOCK_BYTES_MAX)) this.#evict(gone)
+    for (const evicted of this.#queues.makeRoom(BLOCK_BYTES_MAX)) this.#evict(evicted)
     return this.#freeSlots.pop() ?? null
   }
 
-  /** The disk is short of room: what the cache has must do until the next start. */
+  /** Caps the cache at its current size until restart, because disk space is low. */
   #stopGrowing(): void {
-    this.#slotsMax = this.#slotsMade
-    const usedBytes = this.#slotsMade * BLOCK_BYTES_MAX
+    this.#slotsMax = this.#slotCount
+    const usedBytes = this.#slotCount * BLOCK_BYTES_MAX
     this.#options.telemetry.log('info', 'block cache stops growing', { usedBytes })
     if (usedBytes === 0) return
-    for (const gone of this.#queues.shrink(usedBytes)) this.#evict(gone)
+    for (const evicted of this.#queues.shrink(usedBytes)) this.#evict(evicted)
   }
 
   #evict(key: string): void {
     this.#counts.evictions.value++
     const slot = this.#slots.get(key)
-    assert(slot !== undefined, 'What is evicted was there')
+    assert(slot !== undefined, 'An evicted block has a slot')
     this.#slots.delete(key)
     this.#freeSlots.push(slot.slot)
   }
 
-  #forget(key: string): void {
+  #remove(key: string): void {
     const slot = this.#slots.get(key)
     if (slot === undefined) return
     this.#slots.delete(key)
@@ -305,39 +308,32 @@ export class DiskBlocks implements BlockCache {
   async #writeIndex(): Promise<void> {
     const { disk, directory, crypto } = this.#options
     const bytes = encodeIndex(this.#entries(), crypto)
-    await disk.remove(`${directory}/index.new`)
-    const file = await disk.open(`${directory}/index.new`, { mode: 'create' })
-    try {
-      await file.writeBehind(0, bytes)
-    } finally {
-      await file.close()
-    }
-    await disk.rename(`${directory}/index.new`, `${directory}/index`)
+    await replaceFile(disk, `${directory}/index`, bytes, { durable: false })
   }
 
   *#entries(): Generator<SlotEntry> {
     for (const { key, kept } of this.#queues.entries()) {
       const slot = this.#slots.get(key)
-      assert(slot !== undefined, 'What stands in a queue has a slot')
+      assert(slot !== undefined, 'A cached block has a slot')
       yield { key, kept, ...slot }
     }
   }
 
-  /** Does something with the disk; null when that failed, which turns the cache off. */
-  async #guarded<T>(act: () => Promise<T>): Promise<T | null> {
+  /** Runs a disk operation. On failure it disables the cache and returns null. */
+  async #guarded<T>(operation: () => Promise<T>): Promise<T | null> {
     try {
-      return await act()
+      return await operation()
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
-      // Too many reads wait: a miss, no fault of the disk.
+      // `retry` means that the read queue is full. That is a miss, not a disk fault.
       if (error.kind !== 'retry') this.#turnOff(error)
       return null
     }
   }
 
-  async #orWarn(act: () => Promise<void>): Promise<void> {
+  async #orWarn(operation: () => Promise<void>): Promise<void> {
     try {
-      await act()
+      await operation()
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
       this.#options.telemetry.log('warn', 'block cache was not closed cleanly', { error })
@@ -347,7 +343,7 @@ export class DiskBlocks implements BlockCache {
   #turnOff(error: OperatingError): void {
     if (this.#state !== 'open') return
     this.#state = 'off'
-    this.#waiting.clear()
+    this.#writeQueue.clear()
     this.#slots.clear()
     this.#queues.clear()
     this.#options.telemetry.log('warn', 'block cache is off', { error })

@@ -1,7 +1,8 @@
-// Memory before the disk: what is found below is brought up, what is put goes to both.
+// Layers the memory cache over the disk cache. Puts go to both, and disk hits are promoted to
+// memory.
 import type { BlockCache } from './blocks.ts'
 
-/** Several caches as one, the quickest first. */
+/** A two-level cache. `upper` is the faster level. */
 export class LayeredBlocks implements BlockCache {
   readonly #upper: BlockCache
   readonly #lower: BlockCache
@@ -34,15 +35,15 @@ export class LayeredBlocks implements BlockCache {
       this.#lower.put(key, bytes)
       return
     }
-    let users = 2
-    const one = (): void => {
-      if (--users === 0) done()
+    let references = 2
+    const release = (): void => {
+      if (--references === 0) done()
     }
-    this.#upper.put(key, bytes, one)
-    this.#lower.put(key, bytes, one)
+    this.#upper.put(key, bytes, release)
+    this.#lower.put(key, bytes, release)
   }
 
-  /** What is read through once does not push out what others have in memory. */
+  /** Skips the upper level, so that a scan does not evict hot blocks from memory. */
   putPassing(key: string, bytes: Uint8Array, done?: () => void): void {
     this.#lower.put(key, bytes, done)
   }

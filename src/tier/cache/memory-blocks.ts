@@ -1,5 +1,5 @@
-// Blocks in memory, bounded in bytes. A block that is a small part of a larger buffer is copied, so
-// that what is counted is what is held; so is one whose memory is only lent.
+// A size-bounded block cache in memory. It copies borrowed blocks. It also copies views of larger
+// buffers, which would pin more memory than the cache accounts for.
 import { assert } from '../../base/assert.ts'
 import { KiB } from '../../base/units.ts'
 import { BlockQueues } from './block-queues.ts'
@@ -7,19 +7,19 @@ import { BLOCK_BYTES_MAX } from './blocks.ts'
 import type { BlockCache } from './blocks.ts'
 import type { CacheCounts, CacheMetrics } from './cache-metrics.ts'
 
-/** What a cache in memory is made of. */
+/** Options of the memory cache. */
 export interface MemoryBlocksOptions {
-  /** Bytes of all blocks together; what keys and tables take comes on top. */
+  /** Capacity in block bytes, excluding keys and bookkeeping. */
   readonly bytesMax: number
   readonly metrics: CacheMetrics
-  /** Its name in metrics. */
+  /** Value of the `cache` metric label. */
   readonly name: string
 }
 
-/** How much larger a block's buffer may be than the block. */
+/** A block is copied if its buffer exceeds it by more than this. */
 const SPARE_BYTES = 4 * KiB
 
-/** A BlockCache that answers at once. */
+/** A synchronous in-memory BlockCache. */
 export class MemoryBlocks implements BlockCache {
   readonly #bytesMax: number
   readonly #queues: BlockQueues
@@ -33,12 +33,12 @@ export class MemoryBlocks implements BlockCache {
     this.#counts = options.metrics.of(options.name, () => this.#queues.bytes)
   }
 
-  /** What the cache did so far. */
+  /** The cache's counters. */
   get counts(): CacheCounts {
     return this.#counts
   }
 
-  /** Bytes of the blocks that are in. */
+  /** Total size of the cached blocks. */
   get usedBytes(): number {
     return this.#queues.bytes
   }
@@ -55,7 +55,7 @@ export class MemoryBlocks implements BlockCache {
     return block
   }
 
-  /** What is read through once would only push out what others come back for. */
+  /** Ignores the block, because a scan would only evict hot blocks. */
   putPassing(_key: string, _bytes: Uint8Array, done?: () => void): void {
     done?.()
   }
@@ -63,20 +63,20 @@ export class MemoryBlocks implements BlockCache {
   put(key: string, bytes: Uint8Array, done?: () => void): void {
     assert(bytes.length > 0, 'A block has bytes')
     assert(bytes.length <= BLOCK_BYTES_MAX, 'A block is at most 1 MiB')
-    this.#keep(key, bytes, done !== undefined)
+    this.#insert(key, bytes, done !== undefined)
     done?.()
   }
 
-  #keep(key: string, bytes: Uint8Array, isBorrowed: boolean): void {
+  #insert(key: string, bytes: Uint8Array, isBorrowed: boolean): void {
     if (this.#closed || bytes.length > this.#bytesMax) return
     if (this.#blocks.has(key)) this.#queues.remove(key)
-    for (const gone of this.#queues.admit(key, bytes.length)) {
-      this.#blocks.delete(gone)
+    for (const evicted of this.#queues.admit(key, bytes.length)) {
+      this.#blocks.delete(evicted)
       this.#counts.evictions.value++
     }
-    const shared = isBorrowed || bytes.buffer.byteLength > bytes.length + SPARE_BYTES
-    this.#blocks.set(key, shared ? Uint8Array.from(bytes) : bytes)
-    assert(this.#blocks.size === this.#queues.count, 'Every block stands in a queue')
+    const mustCopy = isBorrowed || bytes.buffer.byteLength > bytes.length + SPARE_BYTES
+    this.#blocks.set(key, mustCopy ? Uint8Array.from(bytes) : bytes)
+    assert(this.#blocks.size === this.#queues.count, 'Every block is in a queue')
   }
 
   drop(keyPrefix: string): void {

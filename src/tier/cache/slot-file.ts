@@ -1,14 +1,15 @@
-// One file of slots of 1 MiB, each of which holds a block. Where the file bypasses the page cache,
-// blocks go through a few buffers of aligned memory, which also bounds how many reads run at once.
-// Nothing is synced: whoever reads a slot checks what it finds.
+// The disk cache's data file, an array of 1 MiB slots with one block each. With direct I/O, blocks
+// pass through a few aligned buffers, which also limits concurrent reads. The file is never synced,
+// so callers must verify the bytes they read.
 import { assert } from '../../base/assert.ts'
 import { alignUp } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
+import { parentDirectory } from '../../flow/whole-file.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { BLOCK_BYTES_MAX } from './blocks.ts'
 
-/** Reads that run at once on a file that bypasses the page cache, and that wait for it. */
+/** Limits on concurrent and queued reads with direct I/O. */
 const READS_MAX = 4
 const READS_WAITING_MAX = 256
 
@@ -16,29 +17,26 @@ const READS_WAITING_MAX = 256
 export class SlotFile {
   readonly #file: DiskFile
   readonly #reads = new Semaphore({ unitsMax: READS_MAX, waitersMax: READS_WAITING_MAX })
-  /** Aligned memory for reads, made when first needed; as much as there may be reads. */
+  /** Aligned read buffers, allocated lazily, at most one per concurrent read. */
   readonly #readBuffers: Uint8Array[] = []
   #writeBuffer: Uint8Array | null = null
   #running = 0
-  #whenQuiet: (() => void) | null = null
+  #onIdle: (() => void) | null = null
 
   private constructor(file: DiskFile) {
     this.#file = file
   }
 
-  /**
-   * Opens the file, or makes it, and cuts what it has beyond `slotsMax`. Returns it with the
-   * number of slots that it has room for already.
-   */
+  /** Opens or creates the file, truncated to `slotsMax`. Also returns its current slot count. */
   static async open(
     disk: Disk,
     path: string,
     slotsMax: number,
   ): Promise<{ readonly file: SlotFile; readonly slots: number }> {
-    const directory = path.slice(0, path.lastIndexOf('/'))
+    const directory = parentDirectory(path)
     await disk.makeDirectory(directory)
-    const there = (await disk.list(directory)).includes(path.slice(directory.length + 1))
-    const file = await disk.open(path, { mode: there ? 'write' : 'create', direct: true })
+    const exists = (await disk.list(directory)).includes(path.slice(directory.length + 1))
+    const file = await disk.open(path, { mode: exists ? 'write' : 'create', direct: true })
     try {
       const size = await file.size()
       if (size > slotsMax * BLOCK_BYTES_MAX) await file.truncate(slotsMax * BLOCK_BYTES_MAX)
@@ -69,8 +67,8 @@ export class SlotFile {
   }
 
   /**
-   * The first `length` bytes of a slot, in memory of their own; fewer if the file ends before.
-   * Throws `retry` when too many reads wait.
+   * Reads the first `length` bytes of a slot into a new buffer, or fewer at the end of the file.
+   * Throws `retry` if the read queue is full.
    */
   read(slot: number, length: number): Promise<Uint8Array> {
     return this.#run(async () => {
@@ -92,12 +90,12 @@ export class SlotFile {
     })
   }
 
-  /** Closes the file once nothing runs on it any more. Once. */
+  /** Waits for operations in flight and closes the file. Call it only once. */
   async close(): Promise<void> {
-    assert(this.#whenQuiet === null, 'A slot file is closed once')
+    assert(this.#onIdle === null, 'A slot file is closed once')
     if (this.#running > 0) {
       await new Promise<void>((resolve) => {
-        this.#whenQuiet = resolve
+        this.#onIdle = resolve
       })
     }
     await this.#file.close()
@@ -109,7 +107,7 @@ export class SlotFile {
       return await operation()
     } finally {
       this.#running--
-      if (this.#running === 0) this.#whenQuiet?.()
+      if (this.#running === 0) this.#onIdle?.()
     }
   }
 }

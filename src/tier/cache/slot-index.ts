@@ -1,9 +1,8 @@
-// The file that lets a disk cache outlive its process: which block lies in which slot, under one
-// CRC. It is a hint. Nothing orders its writes with those of the slots, so what it says of a slot
-// is believed only once the bytes there have the block's own CRC; a file that is torn, cut or not
-// ours stands for an empty cache.
+// The index file maps blocks to slots so that the disk cache survives a restart. It is only a hint.
+// Index and slot writes are not ordered, so an entry is trusted only if the slot matches the
+// entry's CRC. A corrupt or unrecognised index means an empty cache.
 //
-//   magic u32 | version u8 | count u32 | count × entry | crc32c of all before u32
+//   magic u32 | version u8 | count u32 | count × entry | crc32c of all preceding bytes u32
 //   entry: key length u16 | key | slot u32 | length u32 | crc32c of the block u32 | kept u8
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
@@ -12,7 +11,7 @@ import { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { BLOCK_BYTES_MAX } from './blocks.ts'
 
-/** A block that lies on the disk. */
+/** The index entry of one cached block. */
 export interface SlotEntry {
   readonly key: string
   /** Slot `n` is bytes [n, n + 1) MiB of the file. */
@@ -21,16 +20,16 @@ export interface SlotEntry {
   readonly length: number
   /** CRC-32C of these bytes. */
   readonly crc: number
-  /** Whether it has been come back for. */
+  /** Whether the block is in the main S3-FIFO queue. */
   readonly kept: boolean
 }
 
 const MAGIC = 0x53_4c_42_43
 const VERSION = 1
-/** No larger file is read. */
+/** Larger index files are ignored. */
 export const INDEX_BYTES_MAX: number = 32 * 1024 * 1024
 
-/** The file's bytes. */
+/** Encodes the index file. */
 export function encodeIndex(
   entries: Iterable<SlotEntry>,
   crypto: Pick<Crypto, 'crc32c'>,
@@ -56,8 +55,8 @@ export function encodeIndex(
 }
 
 /**
- * Entries of the file, for a cache of `slots` slots; those beyond are left out. Throws FormatError
- * when it is not one, is damaged, or contradicts itself.
+ * Decodes the index file, omitting entries beyond the first `slots` slots. Throws FormatError if
+ * the file is unrecognised, corrupt or inconsistent.
  */
 export function decodeIndex(
   bytes: Uint8Array,
@@ -70,7 +69,7 @@ export function decodeIndex(
   if (crypto.crc32c(bytes.subarray(0, end)) !== crc) throw new FormatError('A slot index is torn')
   const from = new Reader(bytes, 0, end)
   if (from.uint32() !== MAGIC || from.uint8() !== VERSION) {
-    throw new FormatError('A slot index is of another format')
+    throw new FormatError('A slot index has an unknown format')
   }
   const count = from.uint32()
   const entries: SlotEntry[] = []
@@ -87,6 +86,6 @@ export function decodeIndex(
     taken.add(slot)
     if (slot < slots) entries.push({ ...entry, kept })
   }
-  if (from.left !== 0) throw new FormatError('A slot index has bytes to spare')
+  if (from.left !== 0) throw new FormatError('A slot index has trailing bytes')
   return entries
 }

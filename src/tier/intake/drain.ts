@@ -1,10 +1,12 @@
-// Brings to the log what gateways have taken while no broker answered. Each object is appended, its
-// receipt is written, and only then is it removed; whoever is interrupted begins again, and what
-// was appended already is known by its producer and appended no second time. Objects of one topic
-// go in waves, in the order in which the store got them, so that what one sender sent stays in its
-// order. One that a broker refuses for good is kept aside; one that has to wait keeps its place.
+// Drains the intake, which holds records that gateways accepted while no broker was reachable. The
+// drain appends an object's batches, writes its receipt and only then deletes it. After an
+// interruption it starts again, and producer sequences prevent duplicates.
 //
-//   waiting ──appended──▶ told ──▶ gone        waiting ──refused──▶ kept aside ▶ told ▶ gone
+// A topic's objects are appended in waves, in order of arrival, which preserves each sender's
+// order. A permanently rejected object is quarantined. A deferred object keeps its position.
+//
+//   pending ──appended──▶ receipt written ──▶ deleted
+//   pending ──rejected──▶ quarantined ──▶ receipt written ──▶ deleted
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { eachAtOnce } from '../../flow/each.ts'
@@ -26,34 +28,34 @@ import { Removal } from './removal.ts'
 import { encodeReceipts, type CommittedRange, type Receipt } from './receipt.ts'
 import { toldOf, wavesOf, type ReadIntake, type Waiting } from './waves.ts'
 
-/** What a drain acts through. */
+/** Dependencies of Drain. */
 export interface DrainDeps {
   readonly store: ObjectStore
   readonly clock: Pick<Clock, 'wallMs'>
   readonly crypto: Pick<Crypto, 'crc32c'>
-  /** Whether the bucket is still ours: another life of the cluster may be the one to take it in. */
+  /** Whether this cluster still owns the bucket. If not, a newer incarnation drains it. */
   isOurs(): Promise<boolean>
-  /** Appends a batch to the topic of that id, as an Upstream does. */
+  /** Appends a batch to a topic, with the semantics of an Upstream. */
   append(topicId: string, batch: IntakeBatch): Promise<Appended>
 }
 
-/** What a round has done. */
+/** The result of a round. */
 export interface Drained {
-  /** Requests. */
+  /** Numbers of committed and rejected requests. */
   readonly committed: number
   readonly rejected: number
-  /** Objects that wait for a later round. */
+  /** Number of objects left for a later round. */
   readonly left: number
 }
 
-/** Objects that are looked at in one round; the rest is for the next. */
+/** Maximum number of objects per round. */
 const ROUND_MAX = 10_000
-const TOPICS_AT_ONCE = 4
-/** How long records wait for those of the same producer that should come before them. */
-const GAP_PATIENCE_MS = 600_000
+const TOPIC_CONCURRENCY = 4
+/** How long an out-of-order batch waits for its producer's earlier batches. */
+const SEQUENCE_GAP_TIMEOUT_MS = 600_000
 
-/** What a broker says that will be otherwise in a while. */
-const PASSING: ReadonlySet<number> = new Set([
+/** Transient error codes. A later round retries the request. */
+const TRANSIENT_CODES: ReadonlySet<number> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.REQUEST_TIMED_OUT,
@@ -65,47 +67,50 @@ const PASSING: ReadonlySet<number> = new Set([
 ])
 
 /**
- * What became of a request. `later`: records wait that its producer sent before; `stopped`: the
- * topic takes nothing now.
+ * The outcome of a request. `later` means that earlier batches of its producer are missing.
+ * `stopped` means that the topic is temporarily unavailable.
  */
 type Outcome = Receipt | 'later' | 'stopped'
 
-/** What became of an object. */
-interface Settled {
+/** The outcome of an object. */
+interface ObjectOutcome {
   readonly committed: number
   readonly rejected: number
   readonly next: 'remove' | 'wait' | 'stop'
 }
 
-/** Producers of whom something is missing, and the sequence of their first records that wait. */
-type Held = Map<number, number>
+/** Maps each producer with a sequence gap to its first deferred sequence. */
+type Deferred = Map<number, number>
 
-const isHeld = (held: Held, { bytes }: IntakeBatch): boolean =>
-  header.baseSequence(bytes, 0) > (held.get(header.producerId(bytes, 0)) ?? Infinity)
+const isDeferred = (deferred: Deferred, { bytes }: IntakeBatch): boolean =>
+  header.baseSequence(bytes, 0) > (deferred.get(header.producerId(bytes, 0)) ?? Infinity)
 
-function hold(held: Held, { bytes }: IntakeBatch): void {
+function defer(deferred: Deferred, { bytes }: IntakeBatch): void {
   const producer = header.producerId(bytes, 0)
-  held.set(producer, Math.min(held.get(producer) ?? Infinity, header.baseSequence(bytes, 0)))
+  deferred.set(
+    producer,
+    Math.min(deferred.get(producer) ?? Infinity, header.baseSequence(bytes, 0)),
+  )
 }
 
-/** Drains the intake of one bucket. One runs at a time. */
+/** Drains the intake of one bucket. Rounds must not overlap. */
 export class Drain {
   readonly #deps: DrainDeps
-  /** Least id of the topics of the next round: one that takes nothing must not hold up others. */
-  #first = ''
+  /** The lowest topic id of the next round. It rotates so that a stuck topic starves no others. */
+  #firstTopicId = ''
 
   constructor(deps: DrainDeps) {
     this.#deps = deps
   }
 
-  /** Takes everything in that can be taken in now. Throws what the store throws. */
+  /** Drains the objects that can be appended now. Store errors propagate. */
   async round(): Promise<Drained> {
-    const waiting = await this.#waiting()
+    const waiting = await this.#listPending()
     const total = { committed: 0, rejected: 0, left: 0 }
     if (waiting.length === 0 || !(await this.#deps.isOurs())) return total
     const byTopic = Map.groupBy(waiting, ({ name }) => name.topicId)
-    await eachAtOnce([...byTopic.values()], TOPICS_AT_ONCE, async (waiting) => {
-      const done = await this.#topic(waiting)
+    await eachAtOnce([...byTopic.values()], TOPIC_CONCURRENCY, async (waiting) => {
+      const done = await this.#drainTopic(waiting)
       total.committed += done.committed
       total.rejected += done.rejected
       total.left += done.left
@@ -113,7 +118,7 @@ export class Drain {
     return total
   }
 
-  /** Forgets receipts that were written before `beforeMs` by the store's clock; how many. */
+  /** Deletes receipts written before `beforeMs` by the store's clock. Returns their number. */
   async forget(beforeMs: number): Promise<number> {
     const { store } = this.#deps
     let count = 0
@@ -125,79 +130,92 @@ export class Drain {
     return count
   }
 
-  async #waiting(): Promise<Waiting[]> {
+  async #listPending(): Promise<Waiting[]> {
     const waiting: Waiting[] = []
-    const first = this.#first
-    this.#first = ''
+    const first = this.#firstTopicId
+    this.#firstTopicId = ''
     for await (const { key, modifiedMs, size } of listAll(this.#deps.store, INTAKE_PREFIX)) {
       const name = parseIntakeKey(key)
       if (name === null || name.topicId < first) continue
       if (waiting.length === ROUND_MAX) {
-        const isAlone = waiting[0]?.name.topicId === name.topicId
-        this.#first = isAlone ? `${name.topicId}~` : name.topicId
+        const fillsRound = waiting[0]?.name.topicId === name.topicId
+        this.#firstTopicId = fillsRound ? `${name.topicId}~` : name.topicId
         break
       }
       waiting.push({ key, name, modifiedMs, size })
     }
-    return waiting.length === 0 && first !== '' ? this.#waiting() : waiting.sort(byArrival)
+    return waiting.length === 0 && first !== '' ? this.#listPending() : waiting.sort(byArrival)
   }
 
-  /** Takes in one wave after the other, until the topic takes nothing. */
-  async #topic(waiting: readonly Waiting[]): Promise<Drained> {
+  /** Drains one topic wave by wave. Stops early if the topic becomes unavailable. */
+  async #drainTopic(waiting: readonly Waiting[]): Promise<Drained> {
     const done = { committed: 0, rejected: 0, left: waiting.length }
-    const held: Held = new Map()
-    const removal = new Removal(this.#deps.store)
+    const deferred: Deferred = new Map()
+    const deleter = new Removal(this.#deps.store)
     for await (const wave of wavesOf(this.#deps, waiting)) {
-      const settled = await Promise.allSettled(wave.map((one) => this.#settle(one, held)))
-      const of = settled.map((one) => (one.status === 'fulfilled' ? one.value : null))
-      const gone = wave.filter((_, i) => of[i]?.next === 'remove').map(({ key }) => key)
-      removal.add(gone)
-      done.left -= gone.length
-      for (const one of of) {
-        done.committed += one?.committed ?? 0
-        done.rejected += one?.rejected ?? 0
+      const settled = await Promise.allSettled(
+        wave.map((object) => this.#drainObject(object, deferred)),
+      )
+      const outcomes = settled.map((result) =>
+        result.status === 'fulfilled' ? result.value : null,
+      )
+      const finished = wave.filter((_, i) => outcomes[i]?.next === 'remove').map(({ key }) => key)
+      deleter.add(finished)
+      done.left -= finished.length
+      for (const result of outcomes) {
+        done.committed += result?.committed ?? 0
+        done.rejected += result?.rejected ?? 0
       }
-      for (const one of settled) if (one.status === 'rejected') throw one.reason
-      if (of.some((one) => one?.next === 'stop')) break
+      for (const result of settled) if (result.status === 'rejected') throw result.reason
+      if (outcomes.some((result) => result?.next === 'stop')) break
     }
-    await removal.end()
+    await deleter.end()
     return done
   }
 
-  /** Appends what one object has and writes down what became of it. */
-  async #settle(one: ReadIntake, held: Held): Promise<Settled> {
-    const { bytes, requests, name, told } = one
+  /** Appends one object's requests and writes its receipts. */
+  async #drainObject(object: ReadIntake, deferred: Deferred): Promise<ObjectOutcome> {
+    const { bytes, requests, name, storedReceipts } = object
     if (bytes === null) return { committed: 0, rejected: 0, next: 'remove' }
-    const outcomes = requests === null ? [damaged(one)] : await this.#appendAll(one, requests, held)
-    const receipts = outcomes.map((one) => (typeof one === 'string' ? PENDING : one))
-    const news = receipts.filter(({ state }, i) => state !== (told[i] ?? PENDING).state)
-    const rejected = news.filter(({ state }) => state === 'rejected').length
+    const outcomes =
+      requests === null
+        ? [corruptReceipt(object)]
+        : await this.#appendAll(object, requests, deferred)
+    const receipts = outcomes.map((outcome) => (typeof outcome === 'string' ? PENDING : outcome))
+    const changed = receipts.filter(
+      ({ state }, i) => state !== (storedReceipts[i] ?? PENDING).state,
+    )
+    const rejected = changed.filter(({ state }) => state === 'rejected').length
     const { store } = this.#deps
-    // What nobody takes is kept as it came: its sender was told that it is safe.
+    // Quarantine the object unchanged, because its records were acknowledged as durable.
     if (rejected > 0) await store.put(rejectedKey(name), bytes)
-    if (news.length > 0) await store.put(receiptKey(name), encodeReceipts(receipts))
-    const committed = news.length - rejected
+    if (changed.length > 0) await store.put(receiptKey(name), encodeReceipts(receipts))
+    const committed = changed.length - rejected
     if (outcomes.includes('stopped')) return { committed, rejected, next: 'stop' }
     return { committed, rejected, next: outcomes.includes('later') ? 'wait' : 'remove' }
   }
 
-  /** Appends the requests of an object of which nothing is told yet. All begin in this turn. */
-  #appendAll(one: ReadIntake, requests: readonly IntakeRequest[], held: Held): Promise<Outcome[]> {
+  /** Appends the object's pending requests. All appends start in the same turn. */
+  #appendAll(
+    object: ReadIntake,
+    requests: readonly IntakeRequest[],
+    deferred: Deferred,
+  ): Promise<Outcome[]> {
     const outcomes = requests.map(async (request, index): Promise<Outcome> => {
-      const told = one.told[index] ?? PENDING
-      return told.state === 'pending' ? this.#append(one, index, request, held) : told
+      const receipt = object.storedReceipts[index] ?? PENDING
+      return receipt.state === 'pending' ? this.#append(object, index, request, deferred) : receipt
     })
     return Promise.all(outcomes)
   }
 
-  /** Appends a request, unless records wait that its producer sent before. */
+  /** Appends a request, unless earlier batches of its producer are deferred. */
   async #append(
     { name, madeMs }: ReadIntake,
     index: number,
     request: IntakeRequest,
-    held: Held,
+    deferred: Deferred,
   ): Promise<Outcome> {
-    if (request.some((batch) => isHeld(held, batch))) return 'later'
+    if (request.some((batch) => isDeferred(deferred, batch))) return 'later'
     const partitions: CommittedRange[] = []
     const byPartition = [...Map.groupBy(request, ({ partition }) => partition).values()]
     const settled = await Promise.allSettled(
@@ -208,8 +226,8 @@ export class Drain {
         }
       }),
     )
-    const errors = settled.flatMap((one) =>
-      one.status === 'rejected' ? [one.reason as unknown] : [],
+    const errors = settled.flatMap((result) =>
+      result.status === 'rejected' ? [result.reason as unknown] : [],
     )
     if (errors.length === 0) {
       return {
@@ -217,38 +235,39 @@ export class Drain {
         partitions: partitions.sort((a, b) => a.partition - b.partition),
       }
     }
-    // What may still be appended is settled first: then the receipt tells all of it.
-    for (const error of errors) if (!isPassing(error) && !isRefusal(error)) throw error
-    if (errors.some(isPassing)) return 'stopped'
-    const [refusal] = errors.filter(isRefusal) as [KafkaError]
-    // What was appended long before an interruption has its receipt, and only has to go.
-    const told = (await toldOf(this.#deps.store, name))[index] ?? PENDING
-    if (told.state !== 'pending') return told
-    const isEarly = this.#deps.clock.wallMs() - madeMs < GAP_PATIENCE_MS
-    if (refusal.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && isEarly) {
-      for (const batch of request) hold(held, batch)
+    // Transient errors take precedence over rejections, so the final receipt covers every batch.
+    for (const error of errors) if (!isTransient(error) && !isRejection(error)) throw error
+    if (errors.some(isTransient)) return 'stopped'
+    const [rejection] = errors.filter(isRejection) as [KafkaError]
+    // A request appended long before an interruption is rejected now, but already has a receipt.
+    const receipt = (await toldOf(this.#deps.store, name))[index] ?? PENDING
+    if (receipt.state !== 'pending') return receipt
+    const isEarly = this.#deps.clock.wallMs() - madeMs < SEQUENCE_GAP_TIMEOUT_MS
+    if (rejection.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && isEarly) {
+      for (const batch of request) defer(deferred, batch)
       return 'later'
     }
-    const count = partitions.reduce((sum, one) => sum + one.endOffset - one.baseOffset, 0)
+    const count = partitions.reduce((sum, range) => sum + range.endOffset - range.baseOffset, 0)
     const others = count === 0 ? '' : `; ${count} other records of the request were appended`
-    return { state: 'rejected', why: refusal.message + others, code: refusal.code }
+    return { state: 'rejected', why: rejection.message + others, code: rejection.code }
   }
 }
 
 const PENDING: Receipt = { state: 'pending' }
 
-const damaged = ({ fault }: ReadIntake): Receipt => {
+const corruptReceipt = ({ fault }: ReadIntake): Receipt => {
   return { state: 'rejected', why: fault, code: ErrorCode.CORRUPT_MESSAGE }
 }
 
-const isRefusal = (error: unknown): error is KafkaError => error instanceof KafkaError
+const isRejection = (error: unknown): error is KafkaError => error instanceof KafkaError
 
-const isPassing = (error: unknown): boolean =>
-  error instanceof OperatingError || (error instanceof KafkaError && PASSING.has(error.code))
+const isTransient = (error: unknown): boolean =>
+  error instanceof OperatingError ||
+  (error instanceof KafkaError && TRANSIENT_CODES.has(error.code))
 
 /**
- * By the store's clock, to the second, because gateways' clocks differ; within a second as they
- * were named, because stores tell no more than that.
+ * Orders objects by the store's timestamp, because gateway clocks differ. Stores report only whole
+ * seconds, so the key breaks ties.
  */
 function byArrival(a: Waiting, b: Waiting): number {
   const seconds = Math.floor(a.modifiedMs / 1000) - Math.floor(b.modifiedMs / 1000)

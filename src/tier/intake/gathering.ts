@@ -1,8 +1,9 @@
-// Requests for a topic that come while an object is on its way to the bucket share the next one, so
-// that a thousand of them cost a few objects, and the brokers read as few. Whoever comes first does
-// not wait, and nobody waits long for an object that is stuck.
+// Batches intake requests per topic. Requests that arrive during an upload share the next object,
+// so a thousand requests cost only a few writes and reads. The first request is sent at once, and a
+// timer limits the wait behind a stuck upload.
 //
-//   first ──▶ on its way       next ones ──▶ gathered ──landed, full or late──▶ on their way
+//   first request ──▶ in flight
+//   later requests ──▶ grouped ──previous upload done, group full or timer──▶ in flight
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -12,10 +13,10 @@ import { ProducerCounts } from './producer-counts.ts'
 
 const OBJECT_BYTES_MAX: number = 4 * MiB
 const REQUESTS_MAX = 1_000
-/** How long requests wait for the object before theirs. */
-const GATHER_MS = 50
-/** Bytes of requests that may be on their way; beyond it they are told to come back. */
-const UNDER_WAY_BYTES_MAX: number = 256 * MiB
+/** Maximum time that a group waits for the previous upload. */
+const LINGER_MS = 50
+/** Maximum bytes queued or in flight. Further requests fail with `retry`. */
+const IN_FLIGHT_BYTES_MAX: number = 256 * MiB
 
 interface Group {
   readonly requests: IntakeRequest[]
@@ -26,18 +27,18 @@ interface Group {
   readonly cancel: Cancel
 }
 
-interface Lane {
-  /** Objects on their way. */
-  underWay: number
-  /** Requests that wait for one of them. */
+interface TopicQueue {
+  /** Number of uploads in flight. */
+  inFlight: number
+  /** The requests that wait for the next upload. */
   group: Group | null
 }
 
-/** Puts requests into few objects, by `put`. */
+/** Groups requests into objects and uploads them with `put`. */
 export class Gathering {
   readonly #clock: Pick<Clock, 'after'>
   readonly #put: (topicId: string, requests: readonly IntakeRequest[]) => Promise<IntakeName>
-  readonly #lanes = new Map<string, Lane>()
+  readonly #queues = new Map<string, TopicQueue>()
   #bytes = 0
 
   constructor(
@@ -48,50 +49,50 @@ export class Gathering {
     this.#put = put
   }
 
-  /** Resolves when the request is durable. Throws what `put` throws; `retry`: too much waits. */
+  /** Resolves once the request is durable. Throws `retry` if overloaded, or the error of `put`. */
   async add(topicId: string, request: IntakeRequest): Promise<IntakePlace> {
     const bytes = bytesOf(request)
-    if (this.#bytes + bytes > UNDER_WAY_BYTES_MAX) {
-      throw new OperatingError('retry', 'Too many records are on their way to the store: try again')
+    if (this.#bytes + bytes > IN_FLIGHT_BYTES_MAX) {
+      throw new OperatingError('retry', 'Too many records are in flight to the store: try again')
     }
     this.#bytes += bytes
     try {
-      const lane = this.#lanes.get(topicId) ?? { underWay: 0, group: null }
-      this.#lanes.set(topicId, lane)
-      // Its batches have to follow each other, which brokers see to for a whole object only.
+      const queue = this.#queues.get(topicId) ?? { inFlight: 0, group: null }
+      this.#queues.set(topicId, queue)
+      // The drain orders batches of one partition only per object, so this request needs its own.
       const isSplit = isInParts(request)
-      if (lane.group !== null && (isSplit || !hasRoom(lane.group, request, bytes)))
-        lane.group.send()
-      const group = lane.group ?? this.#open(topicId, lane)
+      if (queue.group !== null && (isSplit || !hasRoom(queue.group, request, bytes)))
+        queue.group.send()
+      const group = queue.group ?? this.#open(topicId, queue)
       const index = group.requests.push(request) - 1
       group.producers.add([request])
       group.bytes += bytes
-      if (isSplit || lane.underWay === 0) group.send()
+      if (isSplit || queue.inFlight === 0) group.send()
       return { name: await group.sent, index }
     } finally {
       this.#bytes -= bytes
     }
   }
 
-  #open(topicId: string, lane: Lane): Group {
+  #open(topicId: string, queue: TopicQueue): Group {
     const { promise, resolve } = Promise.withResolvers<void>()
     const requests: IntakeRequest[] = []
     const send = (): void => {
-      lane.group = null
-      lane.underWay++
+      queue.group = null
+      queue.inFlight++
       group.cancel()
       resolve()
     }
     const sent = promise
       .then(() => this.#put(topicId, requests))
       .finally(() => {
-        lane.underWay--
-        if (lane.group !== null) lane.group.send()
-        else if (lane.underWay === 0) this.#lanes.delete(topicId)
+        queue.inFlight--
+        if (queue.group !== null) queue.group.send()
+        else if (queue.inFlight === 0) this.#queues.delete(topicId)
       })
-    const cancel = this.#clock.after(GATHER_MS, send)
+    const cancel = this.#clock.after(LINGER_MS, send)
     const group = { requests, producers: new ProducerCounts(), bytes: 0, sent, send, cancel }
-    lane.group = group
+    queue.group = group
     return group
   }
 }

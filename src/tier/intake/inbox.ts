@@ -1,5 +1,5 @@
-// The intake as a gateway has it: puts records into the bucket while no broker answers, in objects
-// that are created and never changed, and tells what became of them.
+// The gateway's side of the intake. While no broker is reachable, it writes records to the bucket
+// as immutable objects. It also looks up their receipts.
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -17,72 +17,72 @@ import {
 import { encodeIntake, type IntakeRequest } from './intake-object.ts'
 import { decodeReceipts, receiptAt, type Receipt } from './receipt.ts'
 
-/** What an inbox acts through. */
+/** Dependencies of Inbox. */
 export interface InboxDeps {
   readonly store: ObjectStore
   readonly clock: Pick<Clock, 'wallMs' | 'after'>
   readonly crypto: Pick<Crypto, 'crc32c' | 'randomBytes'>
-  /** Requests cannot wait for one another: each gets an object of its own. */
+  /** Writes one object per request, for runtimes in which requests cannot await each other. */
   readonly isolated?: boolean
 }
 
 const NONCE_BYTES = 16
 
-/** Records that wait for a broker. */
+/** Stores records until a broker drains them. */
 export class Inbox {
   readonly #deps: InboxDeps
-  readonly #gathering: Gathering
-  /** Names rise even when the clock is set back. */
-  #last = 0
+  readonly #batcher: Gathering
+  /** The last timestamp used. It keeps names ascending if the clock steps back. */
+  #lastMs = 0
   #count = 0
 
   constructor(deps: InboxDeps) {
     this.#deps = deps
-    this.#gathering = new Gathering(deps.clock, (topicId, requests) => this.#put(topicId, requests))
+    this.#batcher = new Gathering(deps.clock, (topicId, requests) => this.#put(topicId, requests))
   }
 
   /**
-   * Keeps batches for a topic until a broker takes them, in this order; returns the receipt. They
-   * are durable when it resolves. Every batch needs a producer id: by it a broker knows them again.
-   * Throws `fenced` when the store may have them, `refused` when it refuses them, and `retry` when
-   * too many are on their way.
+   * Durably stores a request's batches in order and returns the receipt id. Every batch needs a
+   * producer id for deduplication. Throws `fenced` if the outcome is unknown, `refused` if the
+   * store rejects the write, and `retry` if too many bytes are in flight.
    */
   async put(topicId: string, request: IntakeRequest): Promise<string> {
-    if (this.#deps.isolated !== true) return receiptOf(await this.#gathering.add(topicId, request))
+    if (this.#deps.isolated !== true) return receiptOf(await this.#batcher.add(topicId, request))
     return receiptOf({ name: await this.#put(topicId, [request]), index: 0 })
   }
 
-  /** Whether records of a topic wait here for a broker. Throws what the store throws. */
+  /** Whether the topic has undrained records. Store errors propagate. */
   async isWaiting(topicId: string): Promise<boolean> {
     const prefix = `${INTAKE_PREFIX}${topicId}/`
     return (await this.#deps.store.list({ prefix, limit: 1 })).objects.length > 0
   }
 
-  /** What became of the records of a receipt; null when nobody knows of it, or no longer. */
+  /** Looks up a receipt. Returns null if it is unknown or has expired. */
   async look(receipt: string): Promise<Receipt | null> {
     const place = parseReceipt(receipt)
     if (place === null) return null
     const { name, index } = place
     const { store } = this.#deps
-    const told = async (): Promise<Receipt | null> => {
+    const readReceipt = async (): Promise<Receipt | null> => {
       const found = await store.get(receiptKey(name))
       return found === null ? null : receiptAt(decodeReceipts(found.bytes), index)
     }
-    // Told first, removed afterwards: who finds neither looks once more at what is told.
-    const early = await told()
-    if (early !== null) return early
+    // The drain writes the receipt before deleting the object. If both seem absent, it may have run
+    // between the two reads, so read the receipt again.
+    const stored = await readReceipt()
+    if (stored !== null) return stored
     if ((await store.head(intakeKey(name))) !== null) return { state: 'pending' }
-    return told()
+    return readReceipt()
   }
 
   async #put(topicId: string, requests: readonly IntakeRequest[]): Promise<IntakeName> {
     const { store, crypto } = this.#deps
-    const name = this.#name(topicId)
+    const name = this.#nextName(topicId)
     const body = encodeIntake(crypto, { topicId, madeMs: name.madeMs, requests })
     const put = (): Promise<unknown> =>
       store.put(intakeKey(name), body, { condition: { kind: 'absent' } })
-    // A put without an answer may have happened. Names are unique, so its repeat settles that: the
-    // object is stored if the repeat creates it, and if it finds it there.
+    // A put without a response may have succeeded. Keys are unique, so one retry settles it. The
+    // object is stored whether the retry creates it or finds it.
     await put().catch((error: unknown) => {
       if (!(error instanceof OperatingError) || error.kind === 'refused') throw error
       return put().catch((cause: unknown) => {
@@ -93,10 +93,10 @@ export class Inbox {
     return name
   }
 
-  #name(topicId: string): IntakeName {
+  #nextName(topicId: string): IntakeName {
     const { clock, crypto } = this.#deps
-    const madeMs = Math.max(clock.wallMs(), this.#last)
-    this.#last = madeMs
+    const madeMs = Math.max(clock.wallMs(), this.#lastMs)
+    this.#lastMs = madeMs
     if (madeMs >= 1e13) throw new OperatingError('refused', 'The clock is centuries off; set it')
     return { topicId, madeMs, count: this.#count++, nonce: hex(crypto.randomBytes(NONCE_BYTES)) }
   }

@@ -1,24 +1,23 @@
-// Where records lie that were taken while no broker answered, and what became of them. A receipt is
-// the name of the object and the place of the request in it, so any gateway can look it up, and the
-// nonce keeps others from guessing it.
+// The key layout of the intake. A receipt id consists of the object's name and the request's index
+// in it, so any gateway can look it up. The nonce makes the id unguessable.
 //
-//   intake/<topicId>/<ms since 1970>-<count>-<nonce>     records that wait for a broker
-//   receipts/<topicId>/<the same name>                   what became of them
-//   rejected/<topicId>/<the same name>                   records that a broker refused for good
+//   intake/<topicId>/<ms since 1970>-<count>-<nonce>     records awaiting a broker
+//   receipts/<topicId>/<the same name>                   their outcome
+//   rejected/<topicId>/<the same name>                   permanently rejected records
 
-/** What the keys of everything that waits begin with. */
+/** Key prefix of undrained objects. */
 export const INTAKE_PREFIX = 'intake/'
-/** What the keys of everything that was told begin with. */
+/** Key prefix of receipts. */
 export const RECEIPTS_PREFIX = 'receipts/'
 const REJECTED_PREFIX = 'rejected/'
 
-/** What names one object of the intake. Names of one gateway sort as they were made. */
+/** The key fields of an intake object. One gateway's names sort in creation order. */
 export interface IntakeName {
   /** UUID text. */
   readonly topicId: string
   /** Wall time of the gateway. */
   readonly madeMs: number
-  /** Rises within a gateway. */
+  /** A per-gateway counter. */
   readonly count: number
   /** 32 hex digits. */
   readonly nonce: string
@@ -27,13 +26,13 @@ export interface IntakeName {
 const pathOf = ({ topicId, madeMs, count, nonce }: IntakeName): string =>
   `${topicId}/${String(madeMs).padStart(13, '0')}-${String(count).padStart(10, '0')}-${nonce}`
 
-/** Key of the records. */
+/** Key of an intake object. */
 export const intakeKey = (name: IntakeName): string => INTAKE_PREFIX + pathOf(name)
 
-/** Key of what became of them. */
+/** Key of an intake object's receipts. */
 export const receiptKey = (name: IntakeName): string => RECEIPTS_PREFIX + pathOf(name)
 
-/** Key under which records are kept that a broker refused. */
+/** Key under which a rejected intake object is quarantined. */
 export const rejectedKey = (name: IntakeName): string => REJECTED_PREFIX + pathOf(name)
 
 const UUID = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}'
@@ -41,9 +40,9 @@ const NAME = '(\\d{13})-(\\d{10})-([0-9a-f]{32})'
 const PATH = new RegExp(`^(${UUID})/${NAME}$`)
 const RECEIPT = new RegExp(`^(${UUID}\\.${NAME})-(0|[1-9]\\d{0,3})$`)
 
-/** Reads a key of the intake or of a receipt; null when it is none. */
+/** Parses an intake or receipt key. Returns null for any other key. */
 export function parseIntakeKey(key: string): IntakeName | null {
-  const prefix = [INTAKE_PREFIX, RECEIPTS_PREFIX].find((one) => key.startsWith(one))
+  const prefix = [INTAKE_PREFIX, RECEIPTS_PREFIX].find((candidate) => key.startsWith(candidate))
   return prefix === undefined ? null : parsePath(key.slice(prefix.length))
 }
 
@@ -53,18 +52,18 @@ function parsePath(path: string): IntakeName | null {
   return { topicId, madeMs: Number(madeMs), count: Number(count), nonce }
 }
 
-/** Which request of which object. */
+/** Identifies one request within an intake object. */
 export interface IntakePlace {
   readonly name: IntakeName
-  /** From 0. */
+  /** Zero-based. */
   readonly index: number
 }
 
-/** A place as clients are told it: one word that fits into a URL. */
+/** Formats the URL-safe receipt id that clients receive. */
 export const receiptOf = ({ name, index }: IntakePlace): string =>
   `${pathOf(name).replace('/', '.')}-${String(index)}`
 
-/** Reads what a client was told; null when it is no receipt. */
+/** Parses a receipt id. Returns null if it is malformed. */
 export function parseReceipt(receipt: string): IntakePlace | null {
   const found = RECEIPT.exec(receipt)
   const name = parsePath(found?.[1]?.replace('.', '/') ?? '')

@@ -1,9 +1,8 @@
-// Records on their way to a broker, as they lie in the bucket: what one or several requests have
-// left, whole batches with the partitions that they are for, under one checksum. Each batch carries
-// the producer id, epoch and sequence with which it is appended, so that it is appended once,
-// however often somebody tries.
+// The format of an intake object. It holds the record batches of one or more requests, with their
+// target partitions, under one checksum. Each batch carries a producer id, epoch and sequence, so
+// repeated drains append it only once.
 //
-//   In the frame of sealed.ts: made at i64 ms · topic id 16
+//   Inside the envelope of object-envelope.ts: creation time i64 ms · topic id 16
 //   · requests { batches { partition · length · bytes }… }…     Counts and lengths are uvarints.
 import { FormatError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -19,7 +18,7 @@ export interface IntakeBatch {
 /** The batches of one request, in the order in which they are appended. */
 export type IntakeRequest = readonly IntakeBatch[]
 
-/** What requests have left. */
+/** The content of an intake object. */
 export interface Intake {
   /** UUID text. */
   readonly topicId: string
@@ -30,13 +29,13 @@ export interface Intake {
 
 const FORMAT: SealedFormat = { name: 'an intake', magic: 0x53544949, version: 1 } // "STII"
 const HEAD_BYTES = 64
-/** Bytes that counts and lengths take at most for each request and batch. */
+/** Maximum framing overhead per request and per batch. */
 const FRAME_BYTES = 10
 
-/** The bytes of an intake. */
+/** Encodes an intake object. */
 export function encodeIntake(crypto: Pick<Crypto, 'crc32c'>, intake: Intake): Uint8Array {
   const { requests } = intake
-  const size = requests.reduce((sum, one) => sum + bytesOf(one) + FRAME_BYTES, HEAD_BYTES)
+  const size = requests.reduce((sum, request) => sum + bytesOf(request) + FRAME_BYTES, HEAD_BYTES)
   return seal(crypto, FORMAT, size, (to) => {
     to.int64(intake.madeMs)
     to.uuid(intake.topicId)
@@ -52,7 +51,7 @@ export function encodeIntake(crypto: Pick<Crypto, 'crc32c'>, intake: Intake): Ui
   })
 }
 
-/** Bytes that a request takes, or a little less. */
+/** The approximate encoded size of a request. */
 export const bytesOf = (request: IntakeRequest): number =>
   request.reduce((sum, { bytes }) => sum + bytes.length + FRAME_BYTES, 0)
 
@@ -64,13 +63,13 @@ export function decodeIntake(crypto: Pick<Crypto, 'crc32c'>, bytes: Uint8Array):
   const from = unseal(crypto, FORMAT, bytes)
   const madeMs = from.int64()
   const topicId = from.uuid()
-  const several = <T>(bytesMin: number, one: () => T): T[] => {
+  const readList = <T>(bytesMin: number, readItem: () => T): T[] => {
     const count = from.uvarint()
     if (count * bytesMin > from.left) throw new FormatError('An intake has an impossible count')
-    return Array.from({ length: count }, one)
+    return Array.from({ length: count }, readItem)
   }
-  const requests = several(1, () =>
-    several(2, (): IntakeBatch => {
+  const requests = readList(1, () =>
+    readList(2, (): IntakeBatch => {
       const partition = from.uvarint()
       return { partition, bytes: from.raw(from.uvarint()) }
     }),

@@ -1,18 +1,19 @@
-// How many batches of each producer are under way together. A log knows the last five batches of a
-// producer again: no more may be appended before there is a receipt, or an interruption loses it.
+// Limits how many batches of one producer are drained together. The log deduplicates only a
+// producer's last five batches. If more were appended before their receipt is written, a drain
+// could not recover their offsets after an interruption.
 import * as header from '../../record/header.ts'
 import type { IntakeRequest } from './intake-object.ts'
 
-const OF_PRODUCER_MAX = 4
+const BATCHES_PER_PRODUCER_MAX = 4
 
-/** Counts the batches of producers, on each partition by itself, as the log does. */
+/** Counts batches per producer and partition, which is the scope of deduplication. */
 export class ProducerCounts {
   readonly #counts = new Map<string, number>()
 
-  /** Whether `requests` may join those that were counted. */
+  /** Whether every producer in `requests` is still below the limit. */
   hasRoom(requests: readonly IntakeRequest[]): boolean {
     return requests.every((batches) =>
-      batches.every((batch) => (this.#counts.get(keyOf(batch)) ?? 0) < OF_PRODUCER_MAX),
+      batches.every((batch) => (this.#counts.get(keyOf(batch)) ?? 0) < BATCHES_PER_PRODUCER_MAX),
     )
   }
 

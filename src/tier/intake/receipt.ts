@@ -1,9 +1,9 @@
-// What became of records that were taken while no broker answered: JSON, because people will look
-// at it in the bucket too. One object tells it of all requests that came in one.
+// A receipt records the outcome of an intake request. One object holds the receipts for all
+// requests of an intake object. The format is JSON so that operators can read it in the bucket.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 
-/** Where the records of one partition are. */
+/** The offsets assigned in one partition. */
 export interface CommittedRange {
   readonly partition: number
   /** Offsets `[baseOffset, endOffset)`. */
@@ -11,15 +11,15 @@ export interface CommittedRange {
   readonly endOffset: number
 }
 
-/** What a receipt tells. */
+/** The outcome of one request. */
 export type Receipt =
-  /** They wait for a broker. */
+  /** Not drained yet. */
   | { readonly state: 'pending' }
   | { readonly state: 'committed'; readonly partitions: readonly CommittedRange[] }
-  /** A broker has refused them for good; `why` is a sentence, `code` Kafka's error code. */
+  /** Permanently rejected. `why` is the message and `code` is the Kafka error code. */
   | { readonly state: 'rejected'; readonly why: string; readonly code: number }
 
-/** Receipts of the requests of one object, in their order, as they lie in the bucket. */
+/** Encodes the receipts of one intake object, in request order. */
 export const encodeReceipts = (requests: readonly Receipt[]): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ requests }))
 
@@ -34,8 +34,8 @@ function isRange(value: unknown): value is CommittedRange {
 }
 
 /**
- * That of one request; null when there was none. Nobody knows how many there were in an object that
- * is damaged: a single receipt tells it to all.
+ * Returns the receipt of request `index`, or null if there is none. A corrupt intake object has an
+ * unknown number of requests, so its single receipt applies to every index.
  */
 export function receiptAt(receipts: readonly Receipt[], index: number): Receipt | null {
   const [first] = receipts
@@ -49,19 +49,19 @@ export function decodeReceipts(bytes: Uint8Array): Receipt[] {
   try {
     value = JSON.parse(new TextDecoder().decode(bytes))
   } catch {
-    throw new FormatError('Receipts are no JSON')
+    throw new FormatError('Receipts are not valid JSON')
   }
   const { requests } = fieldsOf(value)
-  if (!Array.isArray(requests)) throw new FormatError('Receipts have another form')
-  return requests.map(receiptIn)
+  if (!Array.isArray(requests)) throw new FormatError('Receipts are malformed')
+  return requests.map(toReceipt)
 }
 
-function receiptIn(value: unknown): Receipt {
+function toReceipt(value: unknown): Receipt {
   const { state, partitions, why, code } = fieldsOf(value)
   if (state === 'pending') return { state }
   if (state === 'committed' && Array.isArray(partitions) && partitions.every(isRange)) {
     return { state, partitions }
   }
   if (state === 'rejected' && typeof why === 'string' && isCount(code)) return { state, why, code }
-  throw new FormatError('A receipt has another form')
+  throw new FormatError('A receipt is malformed')
 }

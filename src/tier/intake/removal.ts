@@ -1,8 +1,8 @@
-// Removes objects while others are worked on, as many at once as have gathered meanwhile: nobody
-// waits for a store that is slow to forget.
+// Deletes drained objects in the background, so that slow deletes do not stall the drain. Keys that
+// arrive during one request are batched into the next.
 import type { ObjectStore } from '../../ports/object-store.ts'
 
-/** One removal after the other, from one store. */
+/** A delete queue with at most one request in flight. */
 export class Removal {
   readonly #store: Pick<ObjectStore, 'delete'>
   #keys: string[] = []
@@ -12,7 +12,7 @@ export class Removal {
     this.#store = store
   }
 
-  /** Removes these soon. */
+  /** Queues `keys` for deletion. */
   add(keys: readonly string[]): void {
     this.#keys.push(...keys)
     if (this.#running !== null || this.#keys.length === 0) return
@@ -20,7 +20,7 @@ export class Removal {
     this.#running.catch(() => undefined)
   }
 
-  /** Resolves when all have gone. Throws what the store throws. */
+  /** Resolves once all queued keys are deleted. Store errors propagate. */
   async end(): Promise<void> {
     await this.#running
   }

@@ -1,5 +1,5 @@
-// Objects of the intake as a drain appends them: read ahead in their order, checked, and in waves
-// of those that may be appended at the same time.
+// Prefetches and validates intake objects for the drain, and groups them into waves. A wave is a
+// run of consecutive objects that can safely be appended concurrently.
 import { FormatError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -11,7 +11,7 @@ import { decodeIntake, type IntakeBatch, type IntakeRequest } from './intake-obj
 import { ProducerCounts } from './producer-counts.ts'
 import { decodeReceipts, type Receipt } from './receipt.ts'
 
-/** An object that waits. */
+/** A listed intake object. */
 export interface Waiting {
   readonly key: string
   readonly name: IntakeName
@@ -20,32 +20,32 @@ export interface Waiting {
   readonly size: number
 }
 
-/** An object that was read. */
+/** A downloaded intake object. */
 export interface ReadIntake extends Waiting {
-  /** Null when it has gone. */
+  /** Null if the object no longer exists. */
   readonly bytes: Uint8Array | null
   readonly madeMs: number
-  /** Null when it has a fault. */
+  /** Null if the object is missing or corrupt. `fault` describes the corruption. */
   readonly requests: readonly IntakeRequest[] | null
   readonly fault: string
-  /** What has become of its requests so far. */
-  readonly told: readonly Receipt[]
+  /** The receipts that earlier rounds wrote for its requests. */
+  readonly storedReceipts: readonly Receipt[]
 }
 
-/** What reading acts through. */
+/** Dependencies of `wavesOf`. */
 export interface WavesDeps {
   readonly store: Pick<ObjectStore, 'get'>
   readonly crypto: Pick<Crypto, 'crc32c'>
 }
 
-/** Objects of a topic that are appended and told of at the same time, and their bytes. */
+/** Limits on the objects and bytes of one wave. */
 const WAVE_MAX = 32
 const WAVE_BYTES_MAX: number = 16 * MiB
-/** Objects of a topic that are read ahead, and their bytes. */
+/** Limits on the objects and bytes prefetched per topic. */
 const AHEAD_MAX: number = 2 * WAVE_MAX
 const AHEAD_BYTES_MAX: number = 16 * MiB
 
-/** What may be appended at the same time, in the order of `waiting`. */
+/** Yields the objects of `waiting` in order, grouped into waves. */
 export async function* wavesOf(
   deps: WavesDeps,
   waiting: readonly Waiting[],
@@ -53,68 +53,68 @@ export async function* wavesOf(
   let wave: ReadIntake[] = []
   let producers = new ProducerCounts()
   let bytes = 0
-  let isWhole = false
-  for await (const one of read(deps, waiting)) {
-    const requests = one.requests ?? []
-    // Batches for one partition go one after the other, and what comes behind waits for them.
-    const isAlone = requests.some(isInParts)
-    isWhole ||= isAlone || wave.length === WAVE_MAX || bytes + one.size > WAVE_BYTES_MAX
-    isWhole ||= !producers.hasRoom(requests)
-    if (isWhole && wave.length > 0) {
+  let isFull = false
+  for await (const object of read(deps, waiting)) {
+    const requests = object.requests ?? []
+    // A request's batches for one partition are appended sequentially, so it needs its own wave.
+    const needsOwnWave = requests.some(isInParts)
+    isFull ||= needsOwnWave || wave.length === WAVE_MAX || bytes + object.size > WAVE_BYTES_MAX
+    isFull ||= !producers.hasRoom(requests)
+    if (isFull && wave.length > 0) {
       yield wave
       wave = []
       producers = new ProducerCounts()
       bytes = 0
     }
-    wave.push(one)
-    bytes += one.size
+    wave.push(object)
+    bytes += object.size
     producers.add(requests)
-    isWhole = isAlone
+    isFull = needsOwnWave
   }
   if (wave.length > 0) yield wave
 }
 
-/** Objects in their order, some of them read ahead. */
+/** Downloads the objects with prefetching and yields them in order. */
 async function* read(
   deps: WavesDeps,
   waiting: readonly Waiting[],
 ): AsyncGenerator<ReadIntake, void, undefined> {
-  const coming: Promise<ReadIntake>[] = []
+  const inFlight: Promise<ReadIntake>[] = []
   let next = 0
   let ahead = 0
-  while (coming.length > 0 || next < waiting.length) {
-    for (; next < waiting.length && coming.length < AHEAD_MAX; next++) {
-      const one = waiting[next] as Waiting
-      if (coming.length > 0 && ahead + one.size > AHEAD_BYTES_MAX) break
-      ahead += one.size
-      const read = get(deps, one)
+  while (inFlight.length > 0 || next < waiting.length) {
+    for (; next < waiting.length && inFlight.length < AHEAD_MAX; next++) {
+      const object = waiting[next] as Waiting
+      if (inFlight.length > 0 && ahead + object.size > AHEAD_BYTES_MAX) break
+      ahead += object.size
+      const read = download(deps, object)
       read.catch(() => undefined)
-      coming.push(read)
+      inFlight.push(read)
     }
-    const read = await (coming.shift() as (typeof coming)[number])
+    const read = await (inFlight.shift() as (typeof inFlight)[number])
     ahead -= read.size
     yield read
   }
 }
 
-async function get({ store, crypto }: WavesDeps, one: Waiting): Promise<ReadIntake> {
-  const bytes = (await store.get(one.key))?.bytes ?? null
-  const nothing = { ...one, bytes, madeMs: 0, requests: null, fault: '', told: [] }
-  if (bytes === null) return nothing
+async function download({ store, crypto }: WavesDeps, object: Waiting): Promise<ReadIntake> {
+  const bytes = (await store.get(object.key))?.bytes ?? null
+  const empty = { ...object, bytes, madeMs: 0, requests: null, fault: '', storedReceipts: [] }
+  if (bytes === null) return empty
   try {
     const { topicId, madeMs, requests } = decodeIntake(crypto, bytes)
-    if (topicId !== one.name.topicId) throw new FormatError('It is for another topic')
+    if (topicId !== object.name.topicId) throw new FormatError('The intake is for another topic')
     for (const batch of requests.flat()) checkBatch(batch)
-    // Of several some may have been settled while others had to wait.
-    const told = requests.length > 1 ? await toldOf(store, one.name) : []
-    return { ...nothing, madeMs, requests, told }
+    // An earlier round may have completed some requests and deferred others.
+    const storedReceipts = requests.length > 1 ? await toldOf(store, object.name) : []
+    return { ...empty, madeMs, requests, storedReceipts }
   } catch (error) {
     if (!(error instanceof FormatError)) throw error
-    return { ...nothing, fault: error.message }
+    return { ...empty, fault: error.message }
   }
 }
 
-/** What is told of the requests of an object; nothing when none is settled. */
+/** Reads an object's receipts. Returns an empty list if none were written. */
 export async function toldOf(
   store: Pick<ObjectStore, 'get'>,
   name: IntakeName,
@@ -123,10 +123,10 @@ export async function toldOf(
   return found === null ? [] : decodeReceipts(found.bytes)
 }
 
-/** What is appended again after an interruption has to be known again. */
+/** Requires one complete batch with a producer id, so that a repeated append is deduplicated. */
 function checkBatch({ bytes }: IntakeBatch): void {
-  const isWhole =
+  const isComplete =
     bytes.length >= header.HEADER_BYTES && header.batchLength(bytes, 0) === bytes.length
-  if (!isWhole) throw new FormatError('An intake has something that is no batch')
+  if (!isComplete) throw new FormatError('An intake has a malformed batch')
   if (header.producerId(bytes, 0) < 0) throw new FormatError('A batch of an intake has no producer')
 }

@@ -1,20 +1,20 @@
-// Where the batches of an archived segment lie and what its bytes must hash to, for every block of
-// 1 MiB of its data. One row a block, of fixed size, the same in memory and in the manifest, so
-// that a look-up is a binary search in bytes that nobody has to decode, and a reader can verify any
-// block of an object by what the manifest says alone.
+// The block table indexes an archived segment with one fixed-size row per 1 MiB of data. It lets a
+// reader locate and verify any block from the manifest alone. Rows have the same layout in memory
+// and in the manifest, so a lookup is a binary search without decoding.
 //
-//   row, 29 bytes: first 16 bytes of the block's SHA-256 · position in the block of the first batch
-//   that begins there u24 (0xffffff: none does) · its offset, counted from the segment's base, u32
-//   (of a block in which none begins: as in the row before) · largest timestamp of a batch that
-//   begins in this block or before it, counted from the segment's smallest, u48
+//   hash      16   first 16 bytes of the block's SHA-256
+//   position  u24  position in the block of the first batch that starts there; 0xffffff if none
+//   delta     u32  that batch's offset minus the segment's base; the previous row's value if none
+//   time      u48  largest timestamp of the batches that start in or before this block, minus
+//                  the segment's smallest timestamp
 import { assert } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { HASH_BLOCK_BYTES } from '../../log/segment/segment-hash.ts'
 
-/** Bytes of data that one row stands for; the last block may be shorter. */
+/** Size of a block. A segment's last block may be shorter. */
 export const BLOCK_BYTES: number = HASH_BLOCK_BYTES
-/** Bytes of a block's hash that are kept. */
+/** Length of the truncated block hash. */
 export const BLOCK_HASH_BYTES = 16
 /** Bytes of one row. */
 export const BLOCK_ROW_BYTES = 29
@@ -38,14 +38,14 @@ export class BlockTable {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   }
 
-  /** How many blocks there are. */
+  /** Number of blocks. */
   get length(): number {
     return this.bytes.length / BLOCK_ROW_BYTES
   }
 
   /**
-   * Throws FormatError unless its rows may be those of `dataLength` bytes of batches: readers go by
-   * them before they see a byte of the data.
+   * Throws FormatError unless the rows are plausible for `dataLength` bytes of batches. Readers
+   * rely on the rows before they see any data.
    */
   check(dataLength: number): void {
     let delta = 0
@@ -66,33 +66,33 @@ export class BlockTable {
 
   /** First bytes of the SHA-256 of block `i`: a borrowed view. */
   hashAt(i: number): Uint8Array {
-    const at = this.#at(i)
+    const at = this.#rowPosition(i)
     return this.bytes.subarray(at, at + BLOCK_HASH_BYTES)
   }
 
-  /** Whether `sha256` is that of block `i`, as far as its bytes are kept. */
+  /** Whether `sha256` matches the truncated hash of block `i`. */
   isHash(i: number, sha256: Uint8Array): boolean {
     return equalBytes(this.hashAt(i), sha256.subarray(0, BLOCK_HASH_BYTES))
   }
 
   /** Position in the data of the first batch that begins in block `i`; -1 when none does. */
   startAt(i: number): number {
-    const at = this.#at(i)
+    const at = this.#rowPosition(i)
     const inBlock = this.#view.getUint16(at + POSITION) * 256 + this.#view.getUint8(at + 18)
     return inBlock === NO_BATCH ? -1 : i * BLOCK_BYTES + inBlock
   }
 
-  /** Offset of that batch, counted from the segment's base. */
+  /** Offset of the first batch that starts in block `i`, relative to the segment's base. */
   deltaAt(i: number): number {
-    return this.#view.getUint32(this.#at(i) + DELTA)
+    return this.#view.getUint32(this.#rowPosition(i) + DELTA)
   }
 
   /**
-   * Largest timestamp in blocks 0 to `i`, counted from the segment's smallest, in ms; Infinity when
-   * it is too large to tell.
+   * Largest timestamp in blocks 0 to `i`, in ms after the segment's smallest. Returns Infinity if
+   * the value overflowed the field.
    */
   timeAt(i: number): number {
-    const at = this.#at(i) + TIME
+    const at = this.#rowPosition(i) + TIME
     const delta = this.#view.getUint16(at) * 4294967296 + this.#view.getUint32(at + 2)
     return delta === TIME_MAX ? Infinity : delta
   }
@@ -111,7 +111,7 @@ export class BlockTable {
     return i
   }
 
-  /** The first block with a batch that reaches `time` (as in `timeAt`); -1 when none does. */
+  /** The first block whose `timeAt` is at least `time`, or -1. */
   firstReaching(time: number): number {
     let low = 0
     let high = this.length
@@ -123,7 +123,7 @@ export class BlockTable {
     return low === this.length ? -1 : low
   }
 
-  /** Position of the first batch that begins behind block `i`; `dataLength` when none does. */
+  /** Position of the first batch that starts after block `i`, or `dataLength` if none does. */
   startBehind(i: number, dataLength: number): number {
     for (let next = i + 1; next < this.length; next++) {
       const start = this.startAt(next)
@@ -132,14 +132,14 @@ export class BlockTable {
     return dataLength
   }
 
-  #at(i: number): number {
+  #rowPosition(i: number): number {
     assert(i >= 0, 'A block table has no negative row')
     assert(i < this.length, 'A block table has that row')
     return i * BLOCK_ROW_BYTES
   }
 }
 
-/** Makes the table of a segment whose batches are told in order, and whose hashes come as known. */
+/** Builds a block table. Batches must be added in order. Hashes may arrive in any order. */
 export class BlockTableBuilder {
   readonly #bytes: Uint8Array
   readonly #view: DataView
@@ -155,12 +155,12 @@ export class BlockTableBuilder {
     this.#minTimestamp = minTimestamp
   }
 
-  /** Notes a batch at `position` of the data; positions rise. */
+  /** Adds the batch at byte `position` of the data. Positions must increase. */
   batch(position: number, delta: number, maxTimestamp: number): void {
     const block = Math.floor(position / BLOCK_BYTES)
-    assert(block >= this.#next - 1, 'Batches are told in order')
+    assert(block >= this.#next - 1, 'Batches are added in order')
     if (block >= this.#next) {
-      this.#close(block)
+      this.#fillUpTo(block)
       this.#setStart(block, position - block * BLOCK_BYTES)
       this.#delta = delta
       this.#view.setUint32(block * BLOCK_ROW_BYTES + DELTA, delta)
@@ -171,19 +171,19 @@ export class BlockTableBuilder {
     this.#setTime(block)
   }
 
-  /** Sets the hash of block `i`, of which the first bytes are kept. */
+  /** Stores the truncated hash of block `i`. */
   hash(i: number, sha256: Uint8Array): void {
     this.#bytes.set(sha256.subarray(0, BLOCK_HASH_BYTES), i * BLOCK_ROW_BYTES)
   }
 
-  /** The table, once every batch and every hash is told. */
+  /** Returns the table. Call it after adding all batches and hashes. */
   finish(): BlockTable {
-    this.#close(this.#bytes.length / BLOCK_ROW_BYTES)
+    this.#fillUpTo(this.#bytes.length / BLOCK_ROW_BYTES)
     return new BlockTable(this.#bytes)
   }
 
   /** Fills in blocks before `block` in which no batch begins. */
-  #close(block: number): void {
+  #fillUpTo(block: number): void {
     for (; this.#next < block; this.#next++) {
       this.#setStart(this.#next, NO_BATCH)
       this.#view.setUint32(this.#next * BLOCK_ROW_BYTES + DELTA, this.#delta)

@@ -1,6 +1,5 @@
-// Changes of a manifest: each takes one and gives the next, and touches nothing. What has grown too
-// large for the head is spilled into pages; pages that have become too many are joined into larger
-// ones, so that the head stays small however long the history is.
+// Pure functions that derive a new manifest from an old one. The head stays small for any length of
+// history: old entries spill into pages, and pages are joined when there are too many.
 import { assert, must } from '../../base/assert.ts'
 import { KiB, type Offset } from '../../base/units.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
@@ -8,17 +7,17 @@ import { entryBytesMax, type SegmentEntry } from './entry.ts'
 import { archiveEnd, type Manifest } from './manifest.ts'
 import type { PageRef } from './page.ts'
 
-/** Entries above these stay in the head no longer. */
+/** The head spills when its entries exceed either limit. */
 const ENTRY_BYTES_HIGH: number = 128 * KiB
 const ENTRIES_HIGH = 1_000
-/** What is left of them in the head when they are spilled. */
+/** A spill reduces the head's entries to these limits. */
 const ENTRY_BYTES_LOW: number = 32 * KiB
 const ENTRIES_LOW = 250
-/** Pages above this many are joined. */
+/** Pages are joined when there are more than this. */
 const PAGES_MAX = 1_000
 /** How many neighbours are joined into one. */
-const JOINED = 8
-/** Epochs that a manifest remembers; the oldest are forgotten. */
+const PAGES_PER_JOIN = 8
+/** Maximum number of epochs in a manifest. The oldest are dropped. */
 const LINEAGE_MAX = 4_096
 
 /** Adds segments that continue the archive. */
@@ -32,7 +31,7 @@ export function withSegments(manifest: Manifest, added: readonly SegmentEntry[])
   return { ...manifest, entries: [...manifest.entries, ...added] }
 }
 
-/** Replaces the newer entries of `[base, end)` by one that holds the same offsets. */
+/** Replaces the head entries that cover the offsets of `merged` with `merged`. */
 export function withMerged(manifest: Manifest, merged: SegmentEntry): Manifest {
   const { entries } = manifest
   const from = entries.findIndex((entry) => entry.base === merged.base)
@@ -42,14 +41,14 @@ export function withMerged(manifest: Manifest, merged: SegmentEntry): Manifest {
   return { ...manifest, entries: [...entries.slice(0, from), merged, ...entries.slice(to + 1)] }
 }
 
-/** Takes over what is known of epochs at and above the archive's start. */
+/** Merges the epochs in `known` into the manifest's lineage. */
 export function withLineage(manifest: Manifest, known: readonly EpochStart[]): Manifest {
   return { ...manifest, lineage: lineageOf(manifest.lineage, known).slice(-LINEAGE_MAX) }
 }
 
 /**
- * The epochs of a history of which `archived` tells the older part and `known` the newer. What is
- * known says of its first epoch only where it begins to know of it: the archive may know better.
+ * Joins the older epochs in `archived` with the newer ones in `known`. The first epoch in `known`
+ * may have a truncated start offset, so the archived start of that epoch takes precedence.
  */
 export function lineageOf(
   archived: readonly EpochStart[],
@@ -57,11 +56,11 @@ export function lineageOf(
 ): EpochStart[] {
   const first = known[0]
   if (first === undefined) return [...archived]
-  const older = archived.filter((one) => one.epoch <= first.epoch && one.start <= first.start)
+  const older = archived.filter((item) => item.epoch <= first.epoch && item.start <= first.start)
   return [...older, ...known.slice(older.at(-1)?.epoch === first.epoch ? 1 : 0)]
 }
 
-/** A manifest after retention, and what it names no longer. */
+/** A trimmed manifest, with the pages and entries that were removed from it. */
 export interface Trimmed {
   readonly manifest: Manifest
   readonly pages: readonly PageRef[]
@@ -69,17 +68,17 @@ export interface Trimmed {
 }
 
 /**
- * Moves the log start up to `to`, never down, and lets go of what lies wholly below where it then
- * is. Segments of the pages that are let go are told by those pages alone.
+ * Raises the log start to `to` and removes pages and entries entirely below it. The log start never
+ * decreases. The returned `entries` exclude the segments listed in removed pages.
  */
 export function trimmed(manifest: Manifest, to: Offset): Trimmed {
   const logStart = to > manifest.logStart ? to : manifest.logStart
-  const gone = <T extends { readonly end: Offset }>(list: readonly T[]): number => {
-    const kept = list.findIndex((one) => one.end > logStart)
+  const countExpired = <T extends { readonly end: Offset }>(list: readonly T[]): number => {
+    const kept = list.findIndex((item) => item.end > logStart)
     return kept < 0 ? list.length : kept
   }
-  const pages = gone(manifest.pages)
-  const entries = pages < manifest.pages.length ? 0 : gone(manifest.entries)
+  const pages = countExpired(manifest.pages)
+  const entries = pages < manifest.pages.length ? 0 : countExpired(manifest.entries)
   if (logStart === manifest.logStart && pages + entries === 0) {
     return { manifest, pages: [], entries: [] }
   }
@@ -95,7 +94,7 @@ export function trimmed(manifest: Manifest, to: Offset): Trimmed {
   }
 }
 
-/** How many of the oldest entries have to go to a page; 0 when all have room. */
+/** The number of oldest entries to spill into a page, or 0 if all fit in the head. */
 export function entriesToSpill(manifest: Manifest): number {
   const { entries } = manifest
   const sizes = entries.map(entryBytesMax)
@@ -112,7 +111,7 @@ export function entriesToSpill(manifest: Manifest): number {
   return count
 }
 
-/** The manifest once its first `count` entries are in `page`. */
+/** Replaces the first `count` entries with a reference to `page`. */
 export function withSpilled(manifest: Manifest, count: number, page: PageRef): Manifest {
   assert(count > 0, 'A page takes some entries')
   assert(page.base === manifest.entries[0]?.base, 'A page begins with the oldest entry')
@@ -125,31 +124,31 @@ export function withSpilled(manifest: Manifest, count: number, page: PageRef): M
 }
 
 /**
- * Neighbouring pages `[from, to)` to be joined into one; null when there are few enough. Those of
- * the smallest sizes first and among them the oldest, so that a page is rewritten once for every
- * eightfold growth of the history.
+ * Selects adjacent pages `[from, to)` to join, or returns null if there are few enough. It prefers
+ * the smallest run and then the oldest, so a page is rewritten once per eightfold growth of the
+ * history.
  */
 export function pagesToJoin(
   manifest: Manifest,
   pagesMax: number = PAGES_MAX,
 ): { readonly from: number; readonly to: number } | null {
   const { pages } = manifest
-  assert(pagesMax >= JOINED, 'There are enough pages to be joined')
+  assert(pagesMax >= PAGES_PER_JOIN, 'There are enough pages to be joined')
   if (pages.length <= pagesMax) return null
   let best = 0
   let least = Infinity
-  for (let from = 0; from + JOINED <= pages.length; from++) {
+  for (let from = 0; from + PAGES_PER_JOIN <= pages.length; from++) {
     let bytes = 0
-    for (let i = from; i < from + JOINED; i++) bytes += must(pages[i], 'A page').pageBytes
+    for (let i = from; i < from + PAGES_PER_JOIN; i++) bytes += must(pages[i], 'A page').pageBytes
     if (bytes < least * 0.9) {
       least = bytes
       best = from
     }
   }
-  return { from: best, to: best + JOINED }
+  return { from: best, to: best + PAGES_PER_JOIN }
 }
 
-/** The manifest once its pages `[from, to)` are joined in `page`. */
+/** Replaces pages `[from, to)` with `page`. */
 export function withJoined(
   manifest: Manifest,
   { from, to }: { readonly from: number; readonly to: number },

@@ -1,5 +1,5 @@
-// One archived segment as a manifest tells of it: enough to find, read and verify any of its
-// batches with one ranged request and nothing else. Entries are varints and the block table's rows.
+// The manifest entry of one archived segment. It holds enough to locate, read and verify any batch
+// with one range request. An entry is encoded as varints followed by the block table.
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
@@ -14,8 +14,8 @@ export interface SegmentEntry {
   readonly base: Offset
   readonly end: Offset
   /**
-   * First offset that the object has: part of its key. Below `base` where a new leader's segments
-   * have other borders than those that are archived already.
+   * First offset in the object, and part of its key. It is below `base` if a new leader's segment
+   * overlaps offsets that were already archived.
    */
   readonly objectBase: Offset
   /** Epoch of the leader that wrote the object: part of its key. */
@@ -24,7 +24,7 @@ export interface SegmentEntry {
   readonly nonce: string
   /** Size of the object. */
   readonly objectBytes: number
-  /** Bytes of batches, which stand from byte 0 on. */
+  /** Size of the batch data, which starts at byte 0. */
   readonly dataLength: number
   readonly recordCount: number
   /** Span of the batches' timestamps in ms; both -1 when there is none. */
@@ -33,8 +33,8 @@ export interface SegmentEntry {
   /** Whether its trailer lists aborted transactions. */
   readonly hasAborted: boolean
   /**
-   * Every transaction that began below was decided by the end of the segment: `end` unless one was
-   * still open then. No abort marker behind it reaches back below.
+   * Last stable offset at the end of the segment. It equals `end` unless a transaction was open. No
+   * later abort marker affects offsets below it.
    */
   readonly stable: Offset
   /** Root of the SHA-256 tree over its data. */
@@ -46,19 +46,19 @@ const NONCE_BYTES = 8
 const FLAG_ABORTED = 1
 const FLAG_OPEN = 2
 const FLAGS_KNOWN = FLAG_ABORTED | FLAG_OPEN
-/** The largest data that an entry may tell of: offsets and positions in a segment fit 32 bits. */
+/** Maximum data size. Positions within a segment must fit in 32 bits. */
 const DATA_BYTES_MAX = 2 ** 32
 
 /** Key of the object that holds the segment of `entry`. */
 export const entryKey = (identity: ArchiveIdentity, entry: SegmentEntry): string =>
   segmentKey(identity, { base: entry.objectBase, epoch: entry.epoch, nonce: entry.nonce })
 
-/** Bytes that `entry` takes in a manifest, about: never less than it does. */
+/** An upper bound on the encoded size of `entry`. */
 export const entryBytesMax = (entry: SegmentEntry): number => 104 + entry.blocks.bytes.length
 
 /**
- * Bytes of batches at and behind the entry's base, at least. Those below it are read from another
- * object; where in this one they end is known to a block.
+ * A lower bound on the batch bytes at or after the entry's base, accurate to one block. Batches
+ * below the base are read from another object.
  */
 export function keptBytesMin({ base, objectBase, dataLength, blocks }: SegmentEntry): number {
   if (base === objectBase || blocks.length === 0) return dataLength
@@ -89,21 +89,21 @@ export function encodeEntry(to: Writer, entry: SegmentEntry): void {
   to.raw(entry.blocks.bytes)
 }
 
-/** Reads an entry; its table is a view of what is read. Throws FormatError when it cannot be. */
+/** Decodes an entry, whose block table is a view of the input. Throws FormatError if invalid. */
 export function decodeEntry(from: Reader): SegmentEntry {
   const base = from.uvarlong()
   const end = base + from.uvarlong()
-  if (!Number.isSafeInteger(end)) throw new FormatError('A segment entry ends behind all offsets')
+  if (!Number.isSafeInteger(end)) throw new FormatError('A segment entry has an invalid end offset')
   if (end === base) throw new FormatError('A segment entry has no offsets')
   const objectBase = base - from.uvarlong()
-  if (objectBase < 0) throw new FormatError('A segment entry begins below all offsets')
+  if (objectBase < 0) throw new FormatError('A segment entry has a negative base offset')
   const epoch = from.uvarint()
   let nonce = ''
   for (let i = 0; i < NONCE_BYTES; i++) nonce += from.uint8().toString(16).padStart(2, '0')
   const flags = from.uint8()
   if ((flags & ~FLAGS_KNOWN) !== 0) throw new FormatError('A segment entry has unknown flags')
   const stable = (flags & FLAG_OPEN) === 0 ? end : end - from.uvarlong()
-  if (stable < 0) throw new FormatError('A segment entry has a transaction below all offsets')
+  if (stable < 0) throw new FormatError('A segment entry has a negative stable offset')
   const objectBytes = from.uvarlong()
   const dataLength = from.uvarlong()
   if (dataLength > DATA_BYTES_MAX || objectBytes < dataLength) {

@@ -1,10 +1,11 @@
-// The bytes of a manifest. Small enough to be read and replaced as a whole: 256 KiB at most, with a
-// million segments as with one. Pure.
+// Encodes and decodes the manifest head. The head is always read and replaced whole. It stays
+// within 256 KiB even for a million segments.
 //
 //   magic u32 · version u16 · flags u16 · total length u32 · topic id 16 · partition u32
 //   · writer epoch u32 · nonce 16 · sequence uvarlong · log start uvarlong · topic name
 //   · lineage { epoch uvarint · start uvarlong }… · page references… · entries… · crc u32
-//   Lists have their count in front as a uvarint. Flags: bit 0 a copy, bits 1 to 15 the generation.
+//
+// Lists start with a uvarint count. Flag bit 0 marks a mirror. Bits 1 to 15 hold the generation.
 import { assert } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -16,23 +17,23 @@ import { decodeEntry, encodeEntry, type SegmentEntry } from './entry.ts'
 import type { Manifest } from './manifest.ts'
 import { decodePageRef, encodePageRef, type PageRef } from './page.ts'
 
-/** No head is larger. */
+/** Maximum size of an encoded head. */
 export const HEAD_BYTES_MAX: number = 256 * KiB
 /** Version of the format that this code writes, and the newest that it reads. */
-export const HEAD_VERSION = 1
+const HEAD_VERSION = 1
 
 const MAGIC = 0x53544844 // "STHD"
 const NONCE_BYTES = 16
 const FLAG_COPY = 1
-/** A cluster is not restored more often. */
+/** The largest generation that fits in the flags. */
 const GENERATION_MAX = 0x7fff
 
-/** The bytes of `manifest`. */
+/** Encodes `manifest` as a head object. */
 export function encodeHead(crypto: Crypto, manifest: Manifest): Uint8Array {
   const to = new Writer(4096)
   to.uint32(MAGIC)
   to.uint16(HEAD_VERSION)
-  assert(manifest.generation <= GENERATION_MAX, 'A cluster is restored only so often')
+  assert(manifest.generation <= GENERATION_MAX, 'The generation fits in 15 bits')
   to.uint16((manifest.isCopy ? FLAG_COPY : 0) | (manifest.generation << 1))
   to.uint32(0)
   to.uuid(manifest.topicId)
@@ -61,24 +62,24 @@ export function encodeHead(crypto: Crypto, manifest: Manifest): Uint8Array {
 }
 
 /**
- * Reads a head; the manifest keeps views of `bytes`. Throws FormatError when they are damaged, and
- * `refused` when a newer version has written them.
+ * Decodes a head. The manifest keeps views of `bytes`. Throws FormatError if the head is corrupt,
+ * and `refused` if its version is too new.
  */
 export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
   const from = new Reader(bytes)
-  if (from.uint32() !== MAGIC) throw new FormatError('A manifest has another magic')
+  if (from.uint32() !== MAGIC) throw new FormatError('A manifest has the wrong magic')
   const version = from.uint16()
   if (version > HEAD_VERSION) {
     throw new OperatingError(
       'refused',
-      `Cannot read a manifest of format ${version}: this version knows up to ${HEAD_VERSION}; ` +
+      `Cannot read a manifest of format ${version}: this version reads up to ${HEAD_VERSION}; ` +
         'use the newer Stratalog that wrote it',
     )
   }
   if (version < HEAD_VERSION) throw new FormatError('A manifest has an unknown version')
   const flags = from.uint16()
   if (from.uint32() !== bytes.length) throw new FormatError('A manifest is cut short')
-  if (bytes.length > HEAD_BYTES_MAX) throw new FormatError('A manifest is larger than any')
+  if (bytes.length > HEAD_BYTES_MAX) throw new FormatError('A manifest exceeds the size limit')
   const crc = new Reader(bytes, bytes.length - 4).uint32()
   if (crypto.crc32c(bytes.subarray(0, bytes.length - 4)) !== crc) {
     throw new FormatError('A manifest fails its CRC')
@@ -92,9 +93,9 @@ export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
   const sequence = body.uvarlong()
   const logStart = offset(body.uvarlong())
   const topicName = body.text(body.uvarint())
-  const lineage = list(body, 2, readEpochStart)
-  const pages = list(body, 24, decodePageRef)
-  const entries = list(body, 40, decodeEntry)
+  const lineage = readList(body, 2, readEpochStart)
+  const pages = readList(body, 24, decodePageRef)
+  const entries = readList(body, 40, decodeEntry)
   if (body.left > 0) throw new FormatError('A manifest has bytes left over')
   const manifest = {
     topicId,
@@ -119,14 +120,14 @@ const readEpochStart = (from: Reader): EpochStart => ({
   start: offset(from.uvarlong()),
 })
 
-/** A list with its count in front; each of its elements has `bytesMin` or more. */
-function list<T>(from: Reader, bytesMin: number, read: (from: Reader) => T): T[] {
+/** Reads a count-prefixed list whose elements take at least `bytesMin` bytes each. */
+function readList<T>(from: Reader, bytesMin: number, read: (from: Reader) => T): T[] {
   const count = from.uvarint()
   if (count * bytesMin > from.left) throw new FormatError('A manifest has an impossible count')
   return Array.from({ length: count }, () => read(from))
 }
 
-/** Throws FormatError unless pages and entries follow each other without a gap. */
+/** Throws FormatError unless pages and entries are contiguous and epochs ascend. */
 function checkOrder({
   pages,
   entries,

@@ -1,51 +1,52 @@
-// What a partition's archive consists of, as a value: pages of older segments, entries of the newer
-// ones, in order and without a gap, and who wrote it last. Its bytes are the `head` object, the
-// only one of a partition that is ever replaced. Changes are in change.ts, the bytes in head.ts.
+// The manifest is an immutable value that lists a partition's archived segments in order and
+// without gaps. It holds recent segments as entries and refers to pages for older ones. It is
+// stored as the `head`, a partition's only mutable object. See change.ts for updates and head.ts
+// for the encoding.
 import { offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
 import type { ArchiveIdentity } from '../keys.ts'
 import { keptBytesMin, type SegmentEntry } from './entry.ts'
 import type { PageRef } from './page.ts'
 
-/** A partition's archive. */
+/** The contents of a partition's archive. */
 export interface Manifest extends ArchiveIdentity {
-  /** Name of the topic when it was archived: for people and for restoring. */
+  /** The topic's name at the last write, for messages and restore. */
   readonly topicName: string
   /**
-   * Whether another store has the archive, and this one follows it. Exactly one store of a
-   * partition has a manifest that is no copy; only there anything new is named.
+   * Whether this manifest belongs to a mirror. One store per partition is the primary, and new
+   * segments are added only there.
    */
   readonly isCopy: boolean
   /**
-   * How often the cluster had been restored when this was written. What an earlier life has left
-   * in a store that it was not restored from is of another history.
+   * The cluster's restore count at the last write. After a restore, a lower generation in another
+   * store marks a divergent history.
    */
   readonly generation: number
   /** Epoch of the leader that wrote this last. Older leaders must not replace it. */
   readonly writerEpoch: LeaderEpoch
-  /** 32 hex digits, drawn anew for every replacement: tells a lost answer from a rival's write. */
+  /** 32 random hex digits per write. After a lost response they show whose write succeeded. */
   readonly nonce: string
-  /** Rises by one with each replacement. */
+  /** Increases with every write. */
   readonly sequence: number
-  /** First offset that is kept. Segments wholly below are not named any more. */
+  /** The log start offset. Segments entirely below it are no longer referenced. */
   readonly logStart: Offset
   /** Older segments, ascending. */
   readonly pages: readonly PageRef[]
   /** Newer segments, ascending; the first begins where the last page ends. */
   readonly entries: readonly SegmentEntry[]
-  /** Which epoch wrote which offsets, ascending, as far as that is known. */
+  /** The known leader epoch history, ascending. */
   readonly lineage: readonly EpochStart[]
 }
 
-/** First offset that any object has; the log start when there is none. */
+/** The first archived offset, or the log start if the archive is empty. */
 export const archiveBase = (manifest: Manifest): Offset =>
   manifest.pages[0]?.base ?? manifest.entries[0]?.base ?? manifest.logStart
 
-/** Exclusive end of what is archived; the log start when nothing is. */
+/** The exclusive end offset of the archive, or the log start if it is empty. */
 export const archiveEnd = (manifest: Manifest): Offset =>
   manifest.entries.at(-1)?.end ?? manifest.pages.at(-1)?.end ?? manifest.logStart
 
-/** Sums over all segments that a manifest names. */
+/** Totals over all segments of a manifest. */
 export interface ArchiveSize {
   readonly segments: number
   /** Bytes of batches, each offset counted once. */
@@ -55,7 +56,7 @@ export interface ArchiveSize {
   readonly records: number
 }
 
-/** How much a manifest names. */
+/** Computes the totals without loading pages. */
 export function archiveSize({ pages, entries }: Manifest): ArchiveSize {
   let segments = entries.length
   let dataBytes = 0

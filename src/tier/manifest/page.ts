@@ -1,12 +1,13 @@
-// Pages: entries that the head had no more room for, in immutable objects of their own. The head
-// keeps a short reference to each. A page is searched where it lies: a directory of fixed rows in
-// front of the entries tells where each begins, so that a look-up decodes one entry, not thousands.
+// A page is an immutable object that holds entries spilled from the manifest head. The head keeps a
+// short reference to each page. A directory of fixed-size rows precedes the entries, so a lookup
+// decodes one entry instead of thousands.
 //
 //   magic u32 · version u16 · 0 u16 · count u32 · total length u32 · nonce 8
 //   · directory { base u64 · largest timestamp so far i64 · position u32 }… · entries · crc u32
 //
-// Pure. Whoever fetches a page compares its hash with the reference before it is decoded.
+// Callers must check a fetched page's hash against its reference before decoding it.
 import { assert, must } from '../../base/assert.ts'
+import { hex } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
@@ -22,9 +23,9 @@ const NONCE_BYTES = 8
 const ROW_BYTES = 20
 const HASH_HEX = 32
 
-/** What the head says of a page. Sums are over all its segments. */
+/** The head's reference to a page, with totals over the page's segments. */
 export interface PageRef extends PageName {
-  /** How many segments it tells of. */
+  /** Number of segments. */
   readonly count: number
   /** Size of the page itself. */
   readonly pageBytes: number
@@ -50,11 +51,11 @@ export function encodePageRef(to: Writer, page: PageRef): void {
   }
 }
 
-/** Reads a reference. Throws FormatError when it cannot be one. */
+/** Reads a reference. Throws FormatError if it is invalid. */
 export function decodePageRef(from: Reader): PageRef {
   const base = from.uvarlong()
   const end = base + from.uvarlong()
-  if (!Number.isSafeInteger(end)) throw new FormatError('A page ends behind all offsets')
+  if (!Number.isSafeInteger(end)) throw new FormatError('A page has an invalid end offset')
   const minTimestamp = from.varlong()
   const maxTimestamp = from.varlong()
   const count = from.uvarint()
@@ -62,8 +63,8 @@ export function decodePageRef(from: Reader): PageRef {
   const dataBytes = from.uvarlong()
   const objectBytes = from.uvarlong()
   const recordCount = from.uvarlong()
-  const hash = hexOf(from.raw(HASH_HEX / 2))
-  if (count === 0 || end === base) throw new FormatError('A page tells of no segment')
+  const hash = hex(from.raw(HASH_HEX / 2))
+  if (count === 0 || end === base) throw new FormatError('A page lists no segments')
   return {
     base: offset(base),
     end: offset(end),
@@ -78,15 +79,10 @@ export function decodePageRef(from: Reader): PageRef {
   }
 }
 
-const hexOf = (bytes: Uint8Array): string => {
-  let text = ''
-  for (const byte of bytes) text += byte.toString(16).padStart(2, '0')
-  return text
-}
-
 /**
- * The page that holds `entries` (ascending, at least one), and the reference to it. Drawn anew each
- * time: a page that was put and never named must not come to be named while it is removed.
+ * Encodes `entries` (ascending, at least one) as a page and returns it with its reference. A random
+ * nonce makes the key unique. Otherwise a new head could reference an orphaned page that is being
+ * deleted.
  */
 export function encodePage(
   crypto: Crypto,
@@ -120,13 +116,13 @@ export function encodePage(
   })
   to.uint32(crypto.crc32c(to.bytes()))
   const bytes = to.copy()
-  const sum = (of: (entry: SegmentEntry) => number): number =>
-    entries.reduce((total, entry) => total + of(entry), 0)
+  const sum = (valueOf: (entry: SegmentEntry) => number): number =>
+    entries.reduce((total, entry) => total + valueOf(entry), 0)
   const times = entries.filter((entry) => entry.minTimestamp >= 0)
   const ref = {
     base: must(entries[0], 'A first entry').base,
     end: must(entries.at(-1), 'A last entry').end,
-    minTimestamp: times.reduce((least, one) => Math.min(least, one.minTimestamp), Infinity),
+    minTimestamp: times.reduce((least, entry) => Math.min(least, entry.minTimestamp), Infinity),
     maxTimestamp,
     count: entries.length,
     pageBytes: bytes.length,
@@ -139,15 +135,15 @@ export function encodePage(
   return { ref, bytes }
 }
 
-/** What a page's reference and key are named by: half of its SHA-256, in hex. */
+/** The hash in a page's key and reference: the first half of its SHA-256, in hex. */
 export const pageHash = (crypto: Crypto, bytes: Uint8Array): string =>
-  hexOf(crypto.sha256(bytes).subarray(0, HASH_HEX / 2))
+  hex(crypto.sha256(bytes).subarray(0, HASH_HEX / 2))
 
 /** A fetched page. */
 export class Page {
   readonly #bytes: Uint8Array
   readonly #view: DataView
-  /** How many segments it tells of. */
+  /** Number of segments. */
   readonly length: number
 
   private constructor(bytes: Uint8Array, count: number) {
@@ -157,22 +153,22 @@ export class Page {
   }
 
   /**
-   * Takes the bytes of a page, which it keeps. Throws FormatError when they are none, and `refused`
-   * when a newer version has written them.
+   * Validates a page and takes ownership of `bytes`. Throws FormatError if the page is corrupt, and
+   * `refused` if its version is too new.
    */
   static open(crypto: Crypto, bytes: Uint8Array): Page {
     const from = new Reader(bytes)
-    if (from.uint32() !== MAGIC) throw new FormatError('A manifest page has another magic')
+    if (from.uint32() !== MAGIC) throw new FormatError('A manifest page has the wrong magic')
     const version = from.uint16()
     if (version > VERSION) {
       throw new OperatingError(
         'refused',
-        `Cannot read a manifest page of format ${version}: this version knows up to ${VERSION}; ` +
+        `Cannot read a manifest page of format ${version}: this version reads up to ${VERSION}; ` +
           'use the newer Stratalog that wrote it',
       )
     }
     if (version < VERSION) throw new FormatError('A manifest page has an unknown version')
-    if (from.uint16() !== 0) throw new FormatError('A manifest page has stray bits')
+    if (from.uint16() !== 0) throw new FormatError('A manifest page has reserved bits set')
     const count = from.uint32()
     if (from.uint32() !== bytes.length) throw new FormatError('A manifest page is cut short')
     from.take(NONCE_BYTES)
@@ -197,11 +193,11 @@ export class Page {
     return offset(Number(this.#view.getBigUint64(HEADER_BYTES + i * ROW_BYTES)))
   }
 
-  /** Segment `i`. Throws FormatError when it makes no sense. */
+  /** Decodes entry `i`. Throws FormatError if it is invalid. */
   at(i: number): SegmentEntry {
     assert(i >= 0 && i < this.length, 'A page has that segment')
     const at = this.#view.getUint32(HEADER_BYTES + i * ROW_BYTES + 16)
-    if (at > this.#bytes.length) throw new FormatError('A manifest page points behind its end')
+    if (at > this.#bytes.length) throw new FormatError('A manifest page points past its end')
     return decodeEntry(new Reader(this.#bytes, at, this.#bytes.length - 4))
   }
 

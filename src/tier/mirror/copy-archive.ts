@@ -1,6 +1,6 @@
-// Copies one partition's archive from one store to another without a broker: what is there already
-// stays, everything else is verified on its way, and the manifest comes last. The copy is marked as
-// one; it can be read, verified and restored from like the original.
+// Copies one partition's archive to another store without a broker. It keeps objects that already
+// exist, verifies the others in transit and writes the manifest last. The result is marked as a
+// mirror. It supports reads, verification and restore like the primary.
 import { Semaphore } from '../../flow/semaphore.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -15,7 +15,7 @@ import { PartMemory } from '../upload/part-memory.ts'
 import { Mirror } from './mirror.ts'
 import { Repair } from './repair.ts'
 
-/** What archives are copied through. */
+/** Dependencies of `copyArchive`. */
 export interface CopyArchivePorts {
   readonly crypto: Crypto
   readonly clock: Clock
@@ -23,57 +23,57 @@ export interface CopyArchivePorts {
   readonly to: ObjectStore
 }
 
-/** What was copied; what was there already counts for nothing. */
+/** The amount copied, excluding segments that the mirror already had. */
 export interface CopiedArchive {
   readonly segments: number
   readonly bytes: number
 }
 
 const PAGES_BYTES = 16 * MiB
-const MEMORY_KEPT = 32 * MiB
+const UPLOAD_POOL_BYTES = 32 * MiB
 const UPLOADS_MAX = 4
 
 /**
- * Copies the archive that `manifest` of `from` tells of. `told` hears how far it has come after
- * every step. Throws `corrupt` when the original has other bytes than were archived, `fenced` when
- * the copy is of a newer leader or a newer life of the cluster.
+ * Copies the archive that `manifest` describes and calls `onProgress` after every step. Throws
+ * `corrupt` if the source fails verification, and `fenced` if a newer leader or incarnation has
+ * written the target.
  */
 export async function copyArchive(
   { crypto, clock, from, to }: CopyArchivePorts,
   manifest: Manifest,
-  told: (copied: CopiedArchive) => void,
+  onProgress: (copied: CopiedArchive) => void,
 ): Promise<CopiedArchive> {
   const counter = (): { value: number } => ({ value: 0 })
-  const parts: MirrorParts = {
+  const context: MirrorParts = {
     crypto,
     clock,
     pages: new PageCache(crypto, PAGES_BYTES),
-    // What the original has let go of stays in the copy: nobody here knows who reads it.
+    // Never delete from the mirror, because its readers are unknown here.
     graceMs: Number.MAX_SAFE_INTEGER,
     generation: () => manifest.generation,
     slots: new Semaphore({ unitsMax: UPLOADS_MAX, waitersMax: 1_000 }),
-    memory: new PartMemory(MEMORY_KEPT),
+    memory: new PartMemory(UPLOAD_POOL_BYTES),
     mirrored: { segments: counter(), bytes: counter(), repaired: counter() },
     log: () => undefined,
   }
   const { topicId, partition, topicName, writerEpoch } = manifest
   const owner = { topicId, partition, topicName, epoch: leaderEpoch(writerEpoch) }
-  const original = new Site(parts, ownStore('from', from), owner, () => false)
+  const primary = new Site(context, ownStore('from', from), owner, () => false)
   const pending = new Set<string>()
-  const site = new Site(parts, ownStore('to', to), owner, (key) => pending.has(key))
+  const replica = new Site(context, ownStore('to', to), owner, (key) => pending.has(key))
   const deps = {
-    parts,
+    parts: context,
     local: null,
-    original: () => original,
-    sites: () => [original, site],
-    loadPage: original.loadPage,
+    original: () => primary,
+    sites: () => [primary, replica],
+    loadPage: primary.loadPage,
   }
-  const mirror = new Mirror(deps, site, pending, new Repair(parts, null, site))
+  const mirror = new Mirror(deps, replica, pending, new Repair(context, null, replica))
   let copied = { segments: 0, bytes: 0 }
   do {
     const { segments, bytes } = await mirror.step()
     copied = { segments: copied.segments + segments, bytes: copied.bytes + bytes }
-    told(copied)
+    onProgress(copied)
   } while (!mirror.isCurrent)
   return copied
 }

@@ -1,7 +1,7 @@
-// Brings one archived segment into another store under the same name, byte for byte. It is taken
-// from this disk where that still has it, which costs no egress, else from the store that has it.
-// Every block is compared with the manifest before the other store sees it; an object that is there
-// already, from a copy that was cut short, is read and compared instead.
+// Copies one archived segment to another store, byte for byte and under the same key. It prefers
+// the local file, which costs no egress, and otherwise reads the source store. Every block is
+// verified against the manifest before it is sent. An object left by an interrupted copy is
+// verified instead of being sent again.
 import { OperatingError } from '../../base/errors.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { SegmentSource } from '../../log/segment/sealed-segment.ts'
@@ -16,29 +16,26 @@ import type { PartMemory } from '../upload/part-memory.ts'
 import { putSegment, type PutDeps } from '../upload/put-object.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
 
-/** What segments are copied through; `store` is the one that they go to. */
+/** Dependencies of `copySegment`. `store` is the target. */
 export interface CopyDeps extends PutDeps {
   readonly memory: PartMemory
   readonly local: LocalSegments | null
 }
 
-/** Where segments may still lie in files; there are none where no partition is led. */
+/** Access to local segment files. Only the partition's leader has it. */
 export interface LocalSegments {
   readonly disk: Disk
   readonly log: PartitionLog
 }
 
-/**
- * Copies the segment of `from`, which another store has, to `deps.store`; what is there already is
- * replaced if it is not what was archived.
- */
+/** Copies the segment at `from` to `deps.store`. An existing object is replaced if corrupt. */
 export async function copySegment(deps: CopyDeps, from: SegmentPlace): Promise<void> {
   const key = placeKey(from)
-  const there = await deps.store.head(key)
-  if (there === null) return putFrom(deps, from, { kind: 'absent' })
-  const text = await auditObject(deps.crypto, { ...from, store: deps.store })
-  if (text === null) return
-  await putFrom(deps, from, { kind: 'match', token: there.token })
+  const existing = await deps.store.head(key)
+  if (existing === null) return putFrom(deps, from, { kind: 'absent' })
+  const mismatch = await auditObject(deps.crypto, { ...from, store: deps.store })
+  if (mismatch === null) return
+  await putFrom(deps, from, { kind: 'match', token: existing.token })
 }
 
 async function putFrom(deps: CopyDeps, from: SegmentPlace, condition: PutCondition): Promise<void> {
@@ -58,7 +55,7 @@ async function putFrom(deps: CopyDeps, from: SegmentPlace, condition: PutConditi
   )
 }
 
-/** The file of the same segment on this disk; null when there is none. */
+/** Opens the local file of the same segment, or returns null. */
 async function localFile({ local }: CopyDeps, entry: SegmentEntry): Promise<DiskFile | null> {
   const segment = local?.log.segments.find(
     ({ base, end, sealed }) => sealed !== null && base === entry.objectBase && end === entry.end,
@@ -67,13 +64,13 @@ async function localFile({ local }: CopyDeps, entry: SegmentEntry): Promise<Disk
   try {
     return await local.disk.open(segment.path, { mode: 'read', direct: true })
   } catch (error) {
-    // It has been dropped meanwhile.
+    // Local retention has just deleted the file.
     if (error instanceof OperatingError) return null
     throw error
   }
 }
 
-/** Puts what `file` has; false, and nothing is put, when that is not the segment of `from`. */
+/** Uploads `file`. Returns false if it does not match the manifest entry of `from`. */
 async function putFile(
   deps: CopyDeps,
   from: SegmentPlace,
@@ -84,19 +81,19 @@ async function putFile(
   try {
     const object = await SegmentObject.open(deps.crypto, file, deps)
     if (object.size !== entry.objectBytes) return false
-    const source = new ComparedSource(object, entry)
+    const source = new VerifyingSource(object, entry)
     await putSegment(deps, { key: placeKey(from), object, source, condition })
-    const text = difference(object, entry)
-    if (text === null) return true
-    throw new OperatingError('corrupt', `Cannot copy ${placeKey(from)}: ${text}`)
+    const mismatch = difference(object, entry)
+    if (mismatch === null) return true
+    throw new OperatingError('corrupt', `Cannot copy ${placeKey(from)}: ${mismatch}`)
   } catch (error) {
     if (error instanceof OperatingError && error.kind === 'corrupt') return false
     throw error
   }
 }
 
-/** A segment whose blocks leave here only if they are those of a manifest's entry. */
-class ComparedSource implements ObjectSource {
+/** An upload source that checks each block against the manifest entry before returning it. */
+class VerifyingSource implements ObjectSource {
   readonly size: number
   readonly #object: SegmentObject
   readonly #entry: SegmentEntry

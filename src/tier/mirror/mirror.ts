@@ -1,10 +1,11 @@
-// Follows the archive of a partition in another store: what the original names is copied there,
-// segments first, then pages, and then the manifest says so, marked as a copy. A copy that was cut
-// short says as much as has arrived, never less than before. What the original names no more goes
-// after its grace. A key that leaves the original never comes back to it, so what is removed here
-// is never wanted again.
+// Replicates a partition's archive from the primary to a mirror store. It copies segments, then
+// pages, and then writes a head marked as a mirror. A partial copy publishes the prefix that has
+// arrived, provided that it extends the previous one.
 //
-//   original ──names──▶ segments ──copied──▶ pages ──copied──▶ head of the copy ──grace──▶ removals
+// Objects that the primary no longer references are deleted after the grace period. This is safe
+// because keys are never reused.
+//
+//   copy segments ──▶ copy pages ──▶ write the mirror's head ──grace period──▶ delete
 import type { Offset } from '../../base/units.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { eachAtOnce } from '../../flow/each.ts'
@@ -23,45 +24,45 @@ import { allInTurn } from '../troubles.ts'
 import { copySegment, type LocalSegments } from './copy-segment.ts'
 import type { Repair } from './repair.ts'
 
-/** Segments of one partition that are copied at the same time. */
-const AT_ONCE = 4
-/** Segments that one step copies at most. */
+/** Maximum concurrent copies per partition. */
+const CONCURRENCY = 4
+/** Maximum number of segments per step. */
 const SEGMENTS_PER_STEP = 64
 const NOTHING: Uploaded = { segments: 0, bytes: 0 }
 
-/** How far a walk over the original has come: whole pages, and entries behind the last of them. */
-interface Reached {
+/** The copied prefix of the primary's manifest, as counts of whole pages and head entries. */
+interface Progress {
   readonly pages: number
   readonly entries: number
 }
 
-/** What a mirror works with. */
+/** Dependencies of Mirror. */
 export interface MirrorDeps {
   readonly parts: MirrorParts
   readonly local: LocalSegments | null
-  /** Where the original is at present. */
+  /** The current primary. */
   original(): Site
-  /** Every site of the partition, to repair one from the other. */
+  /** All replicas of the partition, as sources for repair. */
   sites(): readonly Site[]
-  /** Pages of the original's manifest, from whichever store has them. */
+  /** Loads pages of the primary's manifest from any store that has them. */
   readonly loadPage: LoadPage
 }
 
-/** The copy of a partition's archive in one store. */
+/** Keeps one mirror of a partition's archive up to date. */
 export class Mirror implements ScrubbedArchive {
   readonly site: Site
   readonly #deps: MirrorDeps
   readonly #repair: Repair
-  /** Objects that are there, or are being put, and that the copy's manifest does not name yet. */
+  /** Keys of copies, finished or in flight, that are not yet in the mirror's manifest. */
   readonly #pending: Set<string>
-  /** Nonce of the original's manifest that the copy says the same as. */
-  #followed = ''
+  /** Nonce of the last primary manifest that was fully mirrored. */
+  #mirroredNonce = ''
   #running: Promise<unknown> = Promise.resolve()
 
-  /** `pending` is what `site` asks about objects that are about to be named. */
-  constructor(deps: MirrorDeps, site: Site, pending: Set<string>, repair: Repair) {
+  /** `pending` must be the set that `replica` consults before it treats an object as an orphan. */
+  constructor(deps: MirrorDeps, replica: Site, pending: Set<string>, repair: Repair) {
     this.#deps = deps
-    this.site = site
+    this.site = replica
     this.#pending = pending
     this.#repair = repair
   }
@@ -70,9 +71,9 @@ export class Mirror implements ScrubbedArchive {
     return this.site.name
   }
 
-  /** Whether the copy says what the original is known to say. */
+  /** Whether the mirror matches the primary's last known manifest. */
   get isCurrent(): boolean {
-    return this.#deps.original().archive.manifest?.nonce === this.#followed
+    return this.#deps.original().archive.manifest?.nonce === this.#mirroredNonce
   }
 
   /** Whether `step` has something to do. */
@@ -83,8 +84,8 @@ export class Mirror implements ScrubbedArchive {
   }
 
   /**
-   * Copies a bounded number of segments, or removes what nobody needs any more. One step at a time.
-   * Throws `fenced` once a newer leader has written the copy, and whatever the stores say.
+   * Copies a bounded number of segments, repairs damage and deletes expired garbage. Steps are
+   * serialised. Throws `fenced` if a newer leader has written the mirror. Store errors propagate.
    */
   step(): Promise<Uploaded> {
     const run = this.#running.then(() => this.#step())
@@ -92,7 +93,7 @@ export class Mirror implements ScrubbedArchive {
     return run
   }
 
-  /** Everything that is wrong with the copy by names and sizes. */
+  /** Checks that every referenced object exists with the right size, and reports orphans. */
   audit(segment: (entry: SegmentEntry) => void): AsyncIterable<AuditFinding> {
     return this.site.audit(segment)
   }
@@ -101,43 +102,43 @@ export class Mirror implements ScrubbedArchive {
     return this.site.auditBytes(at)
   }
 
-  /** Unnamed objects; one that the original names is about to be named here, or was once before. */
+  /** Collects orphans, except for objects that the primary references and the mirror will need. */
   async orphans(keys: readonly string[]): Promise<number> {
-    // What an earlier life has left is overcome first.
+    // Catch up first, because the manifest may still belong to an earlier incarnation.
     if (!this.isCurrent) return 0
     const manifest = await this.#deps.original().archive.confirm()
-    const strangers: string[] = []
+    const orphans: string[] = []
     for (const key of keys) {
-      const named = isNamed(manifest, key, this.#deps.loadPage)
-      if (!(await unlessDamaged(named, true))) strangers.push(key)
+      const referenced = isNamed(manifest, key, this.#deps.loadPage)
+      if (!(await unlessDamaged(referenced, true))) orphans.push(key)
     }
-    return this.site.orphans(strangers)
+    return this.site.orphans(orphans)
   }
 
   damaged(key: string): void {
     this.#repair.add(key)
   }
 
-  #rival(): OperatingError {
+  #conflictError(): OperatingError {
     const { owner, store } = this.site
     return new OperatingError(
       'corrupt',
-      `Cannot copy ${owner.topicName}-${owner.partition} to ${store.traits.url}: it has an ` +
-        'original there that reaches further; move the one away that is not to be used',
+      `Cannot copy ${owner.topicName}-${owner.partition} to ${store.traits.url}: it holds a ` +
+        'primary archive that reaches further; move the unwanted one out of its bucket',
     )
   }
 
   async #step(): Promise<Uploaded> {
     const { archive, garbage } = this.site
-    // A move may have made this the original while the step waited for its turn.
+    // A move may have promoted this replica while the step was queued.
     if (this.#deps.original() === this.site) return NOTHING
     const from = await this.#deps.original().archive.load()
     const before = await archive.load()
-    if (isRival(before, from)) throw this.#rival()
+    if (isConflictingPrimary(before, from)) throw this.#conflictError()
     let copied = NOTHING
     await allInTurn([
       async () => {
-        copied = await this.#follow(from, before)
+        copied = await this.#catchUp(from, before)
       },
       () => this.#repair.run(this.#deps.sites()),
       () => garbage.collect(archive),
@@ -145,101 +146,102 @@ export class Mirror implements ScrubbedArchive {
     return copied
   }
 
-  /** Copies some of what `from` names and `before` does not, and says so in the copy's manifest. */
-  async #follow(from: Manifest, before: Manifest): Promise<Uploaded> {
+  /** Copies objects that are in `from` but not in `before`, and updates the mirror's manifest. */
+  async #catchUp(from: Manifest, before: Manifest): Promise<Uploaded> {
     const { archive, garbage } = this.site
     if (this.isCurrent) return NOTHING
     if (isSame(before, from)) {
-      this.#followed = from.nonce
+      this.#mirroredNonce = from.nonce
       return NOTHING
     }
     const copied = { segments: 0, bytes: 0 }
-    const reached = await this.#copy(from, before, copied)
-    const isAll = reached.pages === from.pages.length && reached.entries === from.entries.length
-    const next = cut(from, reached)
-    const isProgress = isAll || archiveEnd(next) > archiveEnd(before)
-    if (!isProgress || (!isAll && copied.segments === 0)) return copied
-    let isOurs = false
+    const progress = await this.#copy(from, before, copied)
+    const isComplete =
+      progress.pages === from.pages.length && progress.entries === from.entries.length
+    const next = mirroredPrefix(from, progress)
+    const isProgress = isComplete || archiveEnd(next) > archiveEnd(before)
+    if (!isProgress || (!isComplete && copied.segments === 0)) return copied
+    let isUnchanged = false
     await archive.change(
-      (now) => {
-        isOurs = now.nonce === before.nonce
-        return isOurs ? next : null
+      (current) => {
+        isUnchanged = current.nonce === before.nonce
+        return isUnchanged ? next : null
       },
-      { overEarlierLife: true },
+      { overwriteOlderGeneration: true },
     )
-    // A process of this broker that is gone by now has written it meanwhile: begin anew.
-    if (!isOurs) return copied
+    // A late write from a previous process of this broker changed the head. The next step retries.
+    if (!isUnchanged) return copied
     this.#pending.clear()
-    if (isAll) this.#followed = from.nonce
-    garbage.add(await this.#unnamed(before, next))
+    if (isComplete) this.#mirroredNonce = from.nonce
+    garbage.add(await this.#removedKeys(before, next))
     return copied
   }
 
-  /** Copies what `from` names and `before` does not, in order, until the step's bound. */
+  /** Copies the missing objects in offset order, up to the step's limit. */
   async #copy(
     from: Manifest,
     before: Manifest,
     copied: { segments: number; bytes: number },
-  ): Promise<Reached> {
+  ): Promise<Progress> {
     let pages = 0
     for (const ref of from.pages) {
       if (!hasPage(before, ref)) {
         const page = await this.#deps.loadPage(ref)
-        const known = await this.#namedWithin(before, ref)
-        const isWhole = await this.#copySegments(page.entries(), known, copied)
-        if (!isWhole) return { pages, entries: 0 }
+        const known = await this.#referencedWithin(before, ref)
+        const isComplete = await this.#copySegments(page.entries(), known, copied)
+        if (!isComplete) return { pages, entries: 0 }
         await this.#copyPage(ref)
       }
       pages++
     }
     const known = new Set(before.entries.map((entry) => entryKey(this.site.owner, entry)))
     const { length } = from.entries
-    for (let entries = 0; entries < length; entries += AT_ONCE) {
-      const some = from.entries.slice(entries, entries + AT_ONCE)
-      if (!(await this.#copySegments(some, known, copied))) return { pages, entries }
+    for (let entries = 0; entries < length; entries += CONCURRENCY) {
+      const chunk = from.entries.slice(entries, entries + CONCURRENCY)
+      if (!(await this.#copySegments(chunk, known, copied))) return { pages, entries }
     }
     return { pages, entries: length }
   }
 
-  /** Copies those of `entries` that are not `known`; false when the step ends before all are. */
+  /** Copies the entries that are not in `known`. Returns false if the step's limit stops it. */
   async #copySegments(
     entries: Iterable<SegmentEntry>,
     known: ReadonlySet<string>,
     copied: { segments: number; bytes: number },
   ): Promise<boolean> {
-    const { parts, local } = this.#deps
+    const { parts: context, local } = this.#deps
     const missing = missingOf(entries, (entry) => {
       const key = entryKey(this.site.owner, entry)
       return known.has(key) || this.#pending.has(key)
     })
-    let isWhole = true
+    let isComplete = true
     const bounded = (function* (): Generator<SegmentEntry> {
       for (const entry of missing) {
         if (copied.segments >= SEGMENTS_PER_STEP) {
-          isWhole = false
+          isComplete = false
           return
         }
         copied.segments++
         yield entry
       }
     })()
-    const original = this.#deps.original()
-    const deps = { ...parts, store: this.site.store, local }
-    await eachAtOnce(bounded, AT_ONCE, async (entry) => {
+    const primary = this.#deps.original()
+    const deps = { ...context, store: this.site.store, local }
+    await eachAtOnce(bounded, CONCURRENCY, async (entry) => {
       const key = entryKey(this.site.owner, entry)
-      // Before it is looked for: what is pending is no orphan.
+      // Mark the key before checking the store, so that it cannot be deleted as an orphan.
       this.#pending.add(key)
       try {
-        await copySegment(deps, original.placeOf(entry))
+        await copySegment(deps, primary.placeOf(entry))
       } catch (error) {
         this.#pending.delete(key)
         throw error
       }
       copied.bytes += entry.objectBytes
-      parts.mirrored.segments.value++
-      parts.mirrored.bytes.value += entry.objectBytes
+      context.mirrored.segments.value++
+      context.mirrored.bytes.value += entry.objectBytes
     })
-    return isWhole
+    return isComplete
   }
 
   async #copyPage(ref: PageRef): Promise<void> {
@@ -249,46 +251,46 @@ export class Mirror implements ScrubbedArchive {
     const found = await this.#deps.original().store.get(key)
     const { crypto } = this.#deps.parts
     if (found === null) throw new OperatingError('absent', `Cannot copy ${key}: it is gone`)
-    // Once the copy's manifest names it, nothing else there tells of its segments.
+    // Verify the page first. It will be the mirror's only index of these segments.
     openPage(crypto, key, ref, found.bytes)
     const { bytes } = found
     const put = await store.put(key, bytes, { condition: { kind: 'absent' } })
     if (put.outcome === 'ok' && put.checked) return
-    const there = await store.get(key)
-    if (there !== null && pageHash(crypto, there.bytes) === ref.hash) return
+    const existing = await store.get(key)
+    if (existing !== null && pageHash(crypto, existing.bytes) === ref.hash) return
     await store.put(key, bytes)
   }
 
-  /** Keys of the segments that `before` names among the offsets of `ref`. */
-  async #namedWithin(before: Manifest, ref: PageRef): Promise<Set<string>> {
+  /** Keys of the segments in the head of `before` and in its pages that overlap `ref`. */
+  async #referencedWithin(before: Manifest, ref: PageRef): Promise<Set<string>> {
     const { owner } = this.site
     const keys = new Set(before.entries.map((entry) => entryKey(owner, entry)))
-    for (const one of before.pages) {
-      if (one.end <= ref.base || one.base >= ref.end) continue
-      // What only a damaged page knows is looked for in the store, like what was never copied.
-      const page = await unlessDamaged(this.site.loadPage(one), null)
+    for (const other of before.pages) {
+      if (other.end <= ref.base || other.base >= ref.end) continue
+      // Segments listed only in a damaged page are treated as not yet copied.
+      const page = await unlessDamaged(this.site.loadPage(other), null)
       for (const entry of page?.entries() ?? []) keys.add(entryKey(owner, entry))
     }
     return keys
   }
 
-  /** Keys that `before` names and `after` does not. */
-  async #unnamed(before: Manifest, after: Manifest): Promise<string[]> {
+  /** Keys that `before` references and `after` does not. */
+  async #removedKeys(before: Manifest, after: Manifest): Promise<string[]> {
     const { owner, loadPage } = this.site
     const keys: string[] = []
-    const addOf = async (entries: Iterable<SegmentEntry>): Promise<void> => {
+    const addUnreferenced = async (entries: Iterable<SegmentEntry>): Promise<void> => {
       for (const entry of entries) {
         const key = entryKey(owner, entry)
-        const named = isNamed(after, key, this.#deps.loadPage)
-        if (!(await unlessDamaged(named, true))) keys.push(key)
+        const referenced = isNamed(after, key, this.#deps.loadPage)
+        if (!(await unlessDamaged(referenced, true))) keys.push(key)
       }
     }
     const kept = new Set(after.entries.map((entry) => entryKey(owner, entry)))
-    await addOf(before.entries.filter((entry) => !kept.has(entryKey(owner, entry))))
+    await addUnreferenced(before.entries.filter((entry) => !kept.has(entryKey(owner, entry))))
     for (const ref of before.pages) {
       if (hasPage(after, ref)) continue
       keys.push(pageKey(owner, ref))
-      await addOf((await unlessDamaged(loadPage(ref), null))?.entries() ?? [])
+      await addUnreferenced((await unlessDamaged(loadPage(ref), null))?.entries() ?? [])
     }
     return keys
   }
@@ -299,19 +301,19 @@ const hasPage = ({ pages }: Manifest, ref: PageRef): boolean =>
 
 function* missingOf(
   entries: Iterable<SegmentEntry>,
-  isThere: (entry: SegmentEntry) => boolean,
+  isPresent: (entry: SegmentEntry) => boolean,
 ): Generator<SegmentEntry> {
-  for (const entry of entries) if (!isThere(entry)) yield entry
+  for (const entry of entries) if (!isPresent(entry)) yield entry
 }
 
-/** Whether `there` is no copy, and has what the original has not. */
-const isRival = (there: Manifest, from: Manifest): boolean =>
-  there.sequence > 0 &&
-  !there.isCopy &&
-  there.generation === from.generation &&
-  archiveEnd(there) > archiveEnd(from)
+/** Whether `target` is itself a primary and has offsets that `from` lacks. */
+const isConflictingPrimary = (target: Manifest, from: Manifest): boolean =>
+  target.sequence > 0 &&
+  !target.isCopy &&
+  target.generation === from.generation &&
+  archiveEnd(target) > archiveEnd(from)
 
-/** Whether `copy` says of the archive what `from` does. */
+/** Whether `copy` is a mirror with the same contents as `from`. */
 function isSame(copy: Manifest, from: Manifest): boolean {
   return (
     copy.isCopy &&
@@ -328,8 +330,8 @@ function isSame(copy: Manifest, from: Manifest): boolean {
   )
 }
 
-/** What a copy may say of `from` that has come so far. */
-function cut(from: Manifest, { pages, entries }: Reached): Manifest {
+/** The mirror manifest for the copied prefix of `from`. */
+function mirroredPrefix(from: Manifest, { pages, entries }: Progress): Manifest {
   return {
     ...from,
     isCopy: true,

@@ -1,9 +1,10 @@
-// The stores of one partition and what each is to it: one has the original, those that its topic
-// lists follow it, and one that it lists no more is emptied. Which is which follows from what the
-// stores say and from the topic's list as it is now; nothing else remembers it.
+// Assigns a role to each store of a partition. One store is the primary, the others in
+// `tier.stores` are mirrors, and unlisted stores are emptied. Roles are derived from the stored
+// manifests and the current setting. They are not persisted anywhere else.
 //
-//   listed first, not the original ──mirror follows──▶ current ──original marked a copy──▶
-//   ──mirror marked the original──▶ moved; the store that was left is swept, or follows
+// If the first listed store is not the primary, the archive moves:
+//
+//   target catches up ──▶ demote the primary ──▶ promote the target ──▶ keep or empty the old store
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
@@ -19,8 +20,8 @@ import { Mirror } from './mirror.ts'
 import { Repair } from './repair.ts'
 import { Sweep } from './sweep.ts'
 
-/** One store and what it is to the partition. */
-interface Station {
+/** One store's replica and its current role. */
+interface Member {
   readonly site: Site
   readonly pending: Set<string>
   readonly repair: Repair
@@ -28,162 +29,163 @@ interface Station {
   sweep: Sweep | null
 }
 
-/** The stores of one partition. */
+/** The archive replicas of one partition. */
 export class Sites {
-  /** All of them as one, to read from. */
+  /** A read view that fails over between the replicas. */
   readonly reading: FailoverStore
-  readonly #parts: TierParts
+  readonly #context: TierParts
   readonly #owner: ArchiveOwner
   readonly #log: PartitionLog
-  readonly #stations = new Map<string, Station>()
-  /** The store with the original; the first one asked until that is known. */
-  #home: Station
-  #isKnown = false
+  readonly #members = new Map<string, Member>()
+  /** The primary. Until it is resolved, this is the preferred store. */
+  #primary: Member
+  #isResolved = false
 
-  constructor(parts: TierParts, owner: ArchiveOwner, log: PartitionLog) {
-    this.#parts = parts
+  constructor(context: TierParts, owner: ArchiveOwner, log: PartitionLog) {
+    this.#context = context
     this.#owner = owner
     this.#log = log
-    this.#home = this.#station(must(this.#inOrder()[0], 'A first store'))
+    this.#primary = this.#member(must(this.#inOrder()[0], 'A first store'))
     this.reading = new FailoverStore({
-      clock: parts.clock,
+      clock: context.clock,
       replicas: () => this.#replicas(),
-      damaged: (name, key) => this.#stations.get(name)?.repair.add(key),
+      damaged: (name, key) => this.#members.get(name)?.repair.add(key),
     })
   }
 
-  /** Where the original is, or is looked for first. */
+  /** The primary replica, or the preferred one until the primary is resolved. */
   get home(): Site {
-    return this.#home.site
+    return this.#primary.site
   }
 
-  /** Whether the stores have said where the original is. */
+  /** Whether the primary has been resolved. */
   get isKnown(): boolean {
-    return this.#isKnown
+    return this.#isResolved
   }
 
   /** Names of the stores that the topic lists and this broker has; empty when it lists none. */
   get listed(): readonly string[] {
-    const { stores } = this.#parts
-    return this.#log.settings.stores.filter((name) => stores.some((one) => one.name === name))
+    const { stores } = this.#context
+    return this.#log.settings.stores.filter((name) => stores.some((store) => store.name === name))
   }
 
-  /** Whether the original is to be in another store than it is. */
+  /** Whether the primary differs from the first listed store. */
   get isMoving(): boolean {
     const [first] = this.listed
-    return this.#isKnown && first !== undefined && first !== this.#home.site.at.name
+    return this.#isResolved && first !== undefined && first !== this.#primary.site.at.name
   }
 
-  /** Whether the next step of a move can be done at once. */
+  /** Whether a move is due and its target has caught up. */
   get canMove(): boolean {
     return this.isMoving && this.#target?.isCurrent === true
   }
 
-  /** Damaged objects of the store with the original. */
+  /** The primary's repair queue. */
   get repair(): Repair {
-    return this.#home.repair
+    return this.#primary.repair
   }
 
   /**
-   * Asks the stores where the original is; does nothing once that is known. `isRemembered` tells
-   * that there was an archive when this disk was last written.
+   * Reads the stores' manifests to find the primary, unless it is already known. `hadArchive` means
+   * that local disk has a record of an existing archive.
    */
-  async settle(isRemembered: boolean): Promise<void> {
-    if (this.#isKnown) return
-    const generation = this.#parts.generation()
-    if (generation === null && this.#parts.stores.length > 1) {
+  async settle(hadArchive: boolean): Promise<void> {
+    if (this.#isResolved) return
+    const generation = this.#context.generation()
+    if (generation === null && this.#context.stores.length > 1) {
       const { topicName, partition } = this.#owner
       throw new OperatingError(
         'retry',
-        `Cannot tell yet which store has the original of ${topicName}-${partition}: none answers`,
+        `Cannot find the primary store of ${topicName}-${partition} yet: no store responds`,
       )
     }
-    const [first, ...others] = this.#inOrder().map((at) => this.#station(at).site)
-    const home = await findHome([must(first, 'A first store'), ...others], {
+    const [first, ...others] = this.#inOrder().map((tierStore) => this.#member(tierStore).site)
+    const primary = await findHome([must(first, 'A first store'), ...others], {
       generation: generation ?? 0,
-      isWhole: this.#log.localStart === 0 && !isRemembered,
+      hasFullLog: this.#log.localStart === 0 && !hadArchive,
     })
-    this.#home = this.#station(home.at)
-    this.#home.mirror = null
-    this.#isKnown = true
+    this.#primary = this.#member(primary.at)
+    this.#primary.mirror = null
+    this.#isResolved = true
   }
 
-  /** Mirrors of the stores that are listed, and of the one that the original moves to. */
+  /** The mirrors of all listed stores, including the target of a move. */
   mirrors(): Mirror[] {
-    if (!this.#isKnown) return []
+    if (!this.#isResolved) return []
     const mirrors: Mirror[] = []
     for (const name of this.listed) {
-      // What is being emptied is empty before it is filled again, and then nothing is known of it.
-      if (this.#stations.get(name)?.sweep?.isEmpty === true) this.#stations.delete(name)
-      const station = this.#stationOf(name)
-      if (station === this.#home || station.sweep !== null) continue
-      station.mirror ??= new Mirror(
+      // A store that is listed again finishes emptying first, then starts with fresh state.
+      if (this.#members.get(name)?.sweep?.isEmpty === true) this.#members.delete(name)
+      const member = this.#memberByName(name)
+      if (member === this.#primary || member.sweep !== null) continue
+      member.mirror ??= new Mirror(
         {
-          parts: this.#parts,
+          parts: this.#context,
           local: this.#local,
           original: () => this.home,
-          sites: () => this.#used(),
+          sites: () => this.#active(),
           loadPage: this.loadPage,
         },
-        station.site,
-        station.pending,
-        station.repair,
+        member.site,
+        member.pending,
+        member.repair,
       )
-      mirrors.push(station.mirror)
+      mirrors.push(member.mirror)
     }
     return mirrors
   }
 
-  /** Stores that are to be emptied: not listed, while the original is in one that is. */
+  /** The sweeps that empty unlisted stores. They start only once the primary is a listed store. */
   sweeps(): Sweep[] {
     const { listed } = this
     const sweeps: Sweep[] = []
-    for (const { name } of this.#parts.stores) {
-      const station = this.#stations.get(name)
-      if (station?.sweep?.isEmpty === false) sweeps.push(station.sweep)
-      if (!this.#isKnown || !listed.includes(this.home.at.name) || listed.includes(name)) continue
-      const unused = this.#stationOf(name)
+    for (const { name } of this.#context.stores) {
+      const member = this.#members.get(name)
+      if (member?.sweep?.isEmpty === false) sweeps.push(member.sweep)
+      if (!this.#isResolved || !listed.includes(this.home.at.name) || listed.includes(name))
+        continue
+      const unused = this.#memberByName(name)
       if (unused.sweep !== null) continue
       unused.mirror = null
-      unused.sweep = new Sweep(this.#parts, unused.site, () => this.home)
+      unused.sweep = new Sweep(this.#context, unused.site, () => this.home)
       sweeps.push(unused.sweep)
     }
     return sweeps
   }
 
   /**
-   * Makes the store that is listed first the one with the original, once it has all. In between no
-   * store has it, and nothing is named: what is cut short there is found by the next settle().
+   * Makes the first listed store the primary once it has caught up. Between the two writes there is
+   * no primary and no segment is committed. `resolvePrimary` recovers from a crash at that point.
    */
   async move(): Promise<void> {
     const target = this.#target
     if (!this.isMoving || target?.site.at.claimed !== true) return
     await target.step()
-    const followed = this.home.archive.manifest?.nonce
-    if (!target.isCurrent || followed === undefined) return
-    // Whatever comes of the two writes, if any fails the stores have to say what they have.
-    this.#isKnown = false
+    const mirroredNonce = this.home.archive.manifest?.nonce
+    if (!target.isCurrent || mirroredNonce === undefined) return
+    // If either write fails, the primary must be resolved from the stores again.
+    this.#isResolved = false
     let isSame = false
-    const left = await this.home.archive.change((now) => {
-      isSame = now.nonce === followed
-      return isSame ? { ...now, isCopy: true } : null
+    const demoted = await this.home.archive.change((current) => {
+      isSame = current.nonce === mirroredNonce
+      return isSame ? { ...current, isCopy: true } : null
     })
-    this.#isKnown = !isSame
+    this.#isResolved = !isSame
     if (!isSame) return
-    const { sequence } = left
-    await target.site.archive.change((now) => ({ ...now, isCopy: false, sequence }))
-    this.#home = this.#station(target.site.at)
-    this.#home.mirror = null
-    this.#isKnown = true
-    this.#parts.log('info', 'moved an archive', { from: left.topicName, to: this.home.name })
+    const { sequence } = demoted
+    await target.site.archive.change((current) => ({ ...current, isCopy: false, sequence }))
+    this.#primary = this.#member(target.site.at)
+    this.#primary.mirror = null
+    this.#isResolved = true
+    this.#context.log('info', 'moved an archive', { from: demoted.topicName, to: this.home.name })
   }
 
-  /** The newest manifest of all stores that answer, to read by; null when none does. */
+  /** The newest manifest in any reachable store, or null. Use it only for reads. */
   async anyManifest(): Promise<Manifest | null> {
     let newest: Manifest | null = null
-    for (const at of this.#inOrder()) {
+    for (const tierStore of this.#inOrder()) {
       try {
-        const manifest = await this.#station(at).site.peek()
+        const manifest = await this.#member(tierStore).site.peek()
         if (manifest !== null && isNewer(manifest, newest)) newest = manifest
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
@@ -192,67 +194,75 @@ export class Sites {
     return newest
   }
 
-  readonly loadPage: LoadPage = (ref) => this.#parts.pages.load(this.reading, this.#owner, ref)
+  readonly loadPage: LoadPage = (ref) => this.#context.pages.load(this.reading, this.#owner, ref)
 
   get #local(): LocalSegments {
-    return { disk: this.#parts.disk, log: this.#log }
+    return { disk: this.#context.disk, log: this.#log }
   }
 
   get #target(): Mirror | null {
     const [first] = this.listed
-    return this.mirrors().find(({ site }) => site.at.name === first) ?? null
+    return this.mirrors().find(({ site: replica }) => replica.at.name === first) ?? null
   }
 
-  /** The stores in the order in which the original is looked for. */
+  /** The stores in order of preference, listed ones first. */
   #inOrder(): TierStore[] {
-    const { stores } = this.#parts
+    const { stores } = this.#context
     const { listed } = this
-    const first = listed.flatMap((name) => stores.filter((one) => one.name === name))
-    return [...first, ...stores.filter((one) => !first.includes(one))]
+    const first = listed.flatMap((name) => stores.filter((store) => store.name === name))
+    return [...first, ...stores.filter((store) => !first.includes(store))]
   }
 
-  #used(): Site[] {
-    return [this.home, ...this.mirrors().map(({ site }) => site)]
+  #active(): Site[] {
+    return [this.home, ...this.mirrors().map(({ site: replica }) => replica)]
   }
 
   #replicas(): Replica[] {
-    const sites = this.#isKnown ? this.#used() : this.#inOrder().map((at) => this.#station(at).site)
-    return sites.map(({ at, store }) => ({ name: at.name, health: at.health, store }))
+    const replicas = this.#isResolved
+      ? this.#active()
+      : this.#inOrder().map((tierStore) => this.#member(tierStore).site)
+    return replicas.map(({ at: tierStore, store }) => ({
+      name: tierStore.name,
+      health: tierStore.health,
+      store,
+    }))
   }
 
-  #stationOf(name: string): Station {
-    return this.#station(
+  #memberByName(name: string): Member {
+    return this.#member(
       must(
-        this.#parts.stores.find((one) => one.name === name),
+        this.#context.stores.find((store) => store.name === name),
         'A store',
       ),
     )
   }
 
-  #station(at: TierStore): Station {
-    const known = this.#stations.get(at.name)
+  #member(tierStore: TierStore): Member {
+    const known = this.#members.get(tierStore.name)
     if (known !== undefined) return known
     const pending = new Set<string>()
-    const site = new Site(this.#parts, at, this.#owner, (key) => this.#isPending(at.name, key))
-    const repair = new Repair(this.#parts, this.#local, site)
-    const station: Station = { site, pending, repair, mirror: null, sweep: null }
-    this.#stations.set(at.name, station)
-    return station
+    const replica = new Site(this.#context, tierStore, this.#owner, (key) =>
+      this.#isPending(tierStore.name, key),
+    )
+    const repair = new Repair(this.#context, this.#local, replica)
+    const member: Member = { site: replica, pending, repair, mirror: null, sweep: null }
+    this.#members.set(tierStore.name, member)
+    return member
   }
 
-  /** Whether an uploader is about to name an object in the store with the original. */
+  /** Whether the uploader is about to add `key` to the primary's manifest. */
   isUploading: (key: string) => boolean = () => false
 
   #isPending(name: string, key: string): boolean {
-    if (this.#stations.get(name)?.pending.has(key) === true) return true
-    return this.#home.site.at.name === name && this.isUploading(key)
+    if (this.#members.get(name)?.pending.has(key) === true) return true
+    return this.#primary.site.at.name === name && this.isUploading(key)
   }
 }
 
-/** Whether a manifest tells of a later life than another, or of more in the same. */
-function isNewer(one: Manifest, other: Manifest | null): boolean {
-  if (other === null || one.generation !== other.generation) {
-    return one.generation > (other?.generation ?? -1)
+/** Compares manifests by generation, then by end offset. */
+function isNewer(manifest: Manifest, other: Manifest | null): boolean {
+  if (other === null || manifest.generation !== other.generation) {
+    return manifest.generation > (other?.generation ?? -1)
   }
-  return archiveEnd(one) > archiveEnd(other)
+  return archiveEnd(manifest) > archiveEnd(other)
 }

@@ -1,34 +1,31 @@
-// Empties a store of a partition that does not use it any more: its manifest goes first, so that
-// nothing is named that is not there, and after a grace for those who still read by it all the
-// rest. It is over when a look finds nothing any more.
-import type { ObjectStore } from '../../ports/object-store.ts'
-import { listAll } from '../audit/listing.ts'
+// Removes a partition from a store that its topic no longer lists. The manifest is deleted first,
+// so it never references a missing object. The other objects follow after a grace period for
+// current readers. The sweep ends when a listing is empty.
+import { deletePrefix } from '../audit/listing.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { headKey, partitionPrefix } from '../keys.ts'
 import type { Site } from '../archive-replica.ts'
 import type { SiteParts } from '../tier-parts.ts'
 
-const KEYS_AT_ONCE = 1_000
-
-/** The end of a partition in one store. */
+/** Deletes one archive replica. */
 export class Sweep {
   readonly site: Site
-  readonly #parts: SiteParts
-  readonly #original: () => Site
+  readonly #context: SiteParts
+  readonly #primary: () => Site
   #dueMs = 0
   #isEmpty = false
-  /** The manifest has gone, a grace ago or less. */
-  #isNamed = true
+  /** True until this sweep has deleted the manifest. */
+  #hasManifest = true
 
-  /** `original` tells where the archive is that is kept. */
-  constructor(parts: SiteParts, site: Site, original: () => Site) {
-    this.#parts = parts
-    this.#original = original
-    this.site = site
+  /** `primary` returns the replica that is being kept. */
+  constructor(context: SiteParts, replica: Site, primary: () => Site) {
+    this.#context = context
+    this.#primary = primary
+    this.site = replica
   }
 
-  /** Whether nothing of the partition is there any more. */
+  /** Whether all of the partition's objects have been deleted. */
   get isEmpty(): boolean {
     return this.#isEmpty
   }
@@ -36,60 +33,49 @@ export class Sweep {
   /** Whether `step` has something to do. */
   hasWork(): boolean {
     if (this.#isEmpty || !this.site.at.claimed) return false
-    return this.#dueMs <= this.#parts.clock.monotonicMs()
+    return this.#dueMs <= this.#context.clock.monotonicMs()
   }
 
-  /** The manifest, or a grace later all that is left, or the look that finds nothing. */
+  /** Runs the next phase: delete the manifest, delete the rest, or confirm that nothing is left. */
   async step(): Promise<void> {
     const { store, owner } = this.site
-    const { clock, graceMs } = this.#parts
+    const { clock, graceMs } = this.#context
     const prefix = partitionPrefix(owner)
     const { objects } = await store.list({ prefix, limit: 1 })
     if (objects.length === 0) {
       this.#isEmpty = true
       return
     }
-    if (this.#isNamed) {
+    if (this.#hasManifest) {
       const last = await this.site.peek()
-      if (last !== null) await this.#check(last)
+      if (last !== null) await this.#checkDeletable(last)
       await store.delete([headKey(owner)])
-      this.#isNamed = false
-    } else await removeAll(store, prefix)
+      this.#hasManifest = false
+    } else await deletePrefix(store, prefix)
     this.#dueMs = clock.monotonicMs() + graceMs
   }
 
   get #generation(): number {
-    return this.#parts.generation() ?? 0
+    return this.#context.generation() ?? 0
   }
 
-  /** Throws unless what is here is ours to remove, and kept in the store that is listed. */
-  async #check(last: Manifest): Promise<void> {
+  /** Throws if a newer leader owns this replica, or if deleting it would lose records. */
+  async #checkDeletable(last: Manifest): Promise<void> {
     const { writerEpoch, generation, isCopy } = last
     const { store, owner } = this.site
-    const what = `Cannot empty ${store.traits.url} of ${owner.topicName}-${owner.partition}`
+    const prefix = `Cannot empty ${store.traits.url} of ${owner.topicName}-${owner.partition}`
     if (
       generation > this.#generation ||
       (generation === this.#generation && writerEpoch > owner.epoch)
     ) {
-      throw new OperatingError('fenced', `${what}: a newer leader has taken over`)
+      throw new OperatingError('fenced', `${prefix}: a newer leader has taken over`)
     }
-    const kept = await this.#original().archive.load()
+    const kept = await this.#primary().archive.load()
     const isStale = generation < this.#generation
     if (isStale || isCopy || archiveEnd(last) <= archiveEnd(kept)) return
     throw new OperatingError(
       'corrupt',
-      `${what}: it has more than the store that is listed; list it first, to move what it has`,
+      `${prefix}: it has more records than the primary; list it first in tier.stores to keep them`,
     )
   }
-}
-
-async function removeAll(store: ObjectStore, prefix: string): Promise<void> {
-  let keys: string[] = []
-  for await (const { key } of listAll(store, prefix)) {
-    keys.push(key)
-    if (keys.length < KEYS_AT_ONCE) continue
-    await store.delete(keys)
-    keys = []
-  }
-  if (keys.length > 0) await store.delete(keys)
 }

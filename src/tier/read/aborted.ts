@@ -1,5 +1,5 @@
-// Aborted transactions among archived batches, for readers of committed records. Most segments have
-// none and their entries say so; of the others the trailer's list is read once and kept.
+// Finds aborted transactions in the archive for read_committed consumers. A flag in the manifest
+// entry rules out most segments. For the others, the list is read from the trailer and cached.
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import type { Offset } from '../../base/units.ts'
@@ -16,7 +16,7 @@ import { placeKey, type SegmentPlace } from './blocks.ts'
 import type { ColdReader } from './cold-reader.ts'
 import { locateOffset } from './locate.ts'
 
-/** Lists of segments that are kept; the oldest go first. */
+/** Maximum number of cached lists. The oldest is evicted first. */
 const LISTS_MAX = 64
 
 /** Lists of aborted transactions of one partition's archive. */
@@ -30,7 +30,7 @@ export class AbortedLists {
     this.#reader = reader
   }
 
-  /** Aborted transactions that touch `[from, to)`, in the order of their ends. */
+  /** Returns the aborted transactions that overlap `[from, to)`, ordered by last offset. */
   async collect(manifest: Manifest, from: Offset, to: Offset): Promise<AbortedSpan[]> {
     const spans: AbortedSpan[] = []
     const end = archiveEnd(manifest)
@@ -49,8 +49,8 @@ export class AbortedLists {
 
   async #listOf(place: SegmentPlace): Promise<AbortedList> {
     const key = placeKey(place)
-    const known = this.#lists.get(key)
-    if (known !== undefined) return known
+    const cached = this.#lists.get(key)
+    if (cached !== undefined) return cached
     const range = { from: place.entry.dataLength, to: place.entry.objectBytes }
     const found = await place.store.get(key, { range })
     if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
@@ -63,7 +63,7 @@ export class AbortedLists {
     return list
   }
 
-  /** The list in the trailer of a segment's object. */
+  /** Decodes the aborted transactions from a segment's trailer. */
   #decode(key: string, { entry }: SegmentPlace, trailer: Uint8Array): AbortedList {
     const list = new AbortedList()
     try {

@@ -1,9 +1,9 @@
-// Blocks of archived segments, verified. One that is wanted is taken from memory, from a cache,
-// from a request that is on its way already, or fetched; neighbours that are missing come in one
-// request. Nothing leaves here whose SHA-256 is not what the manifest says. What was read ahead
-// waits in a buffer of bounded size until somebody wants it; what nobody wants any more is dropped,
-// what nobody comes for makes room for others in time, and a request that nobody waits for any
-// longer is ended.
+// Reads blocks of archived segments and verifies each against the manifest's SHA-256. A block comes
+// from the read-ahead buffer, a request in flight, the cache or the store. Adjacent missing blocks
+// are fetched in one request.
+//
+// The read-ahead buffer is bounded, and blocks of idle readers are evicted when it is full. A
+// request is aborted once none of its blocks is needed.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Pace } from '../../flow/pace.ts'
@@ -18,83 +18,83 @@ import { FailoverStore } from '../store/failover.ts'
 import { Piece, ownBlock, type Block } from './read-memory.ts'
 import { isSoundBlock } from './sound.ts'
 
-/** Where blocks are kept beyond this buffer. What it gives is verified again. */
+/** The cache behind the read-ahead buffer. Cache hits are verified again. */
 export type BlockCache = Pick<WholeCache, 'get' | 'put' | 'putPassing'>
 
-/** What blocks are read through. */
+/** Dependencies of BlockReader. */
 export interface BlockDeps {
   readonly crypto: Crypto
   readonly memory: ObjectMemory
   readonly cache: BlockCache | null
-  /** Bounds how many bytes are on their way from the store at the same time. */
+  /** Limits the bytes in flight from the store. */
   readonly lane: Semaphore
-  /** Holds requests up while producers wait; none does, if absent. */
+  /** Throttles requests while producers wait. */
   readonly pace?: Pace
 }
 
-/** An archived segment and where it lies. */
+/** An archived segment with its store and partition. */
 export interface SegmentPlace {
   readonly store: ObjectStore
   readonly identity: ArchiveIdentity
   readonly entry: SegmentEntry
 }
 
-/** Name of the object of `place`. */
+/** The object key of the segment at `place`. */
 export const placeKey = ({ identity, entry }: SegmentPlace): string => entryKey(identity, entry)
 
-/** A block on its way, or read ahead and waiting to be wanted. */
-interface Held {
+/** A block that is in flight or in the read-ahead buffer. */
+interface HeldBlock {
   readonly block: Promise<Block>
   readonly request: Request
-  /** Reads that wait for it. */
+  /** Number of reads waiting for the block. */
   waiting: number
-  /** Nobody has asked for it yet. */
+  /** Whether it was read ahead and no read has requested it yet. */
   ahead: boolean
-  /** What `#wished` was when it was read ahead, or when its reader was last heard of. */
+  /** The value of `#demandBytes` when the block was added or last renewed. */
   since: number
 }
 
-/** One request to the store and how many blocks of it somebody still wants, or may. */
+/** One store request. `wanted` counts its blocks that are still held. */
 interface Request {
   readonly abort: AbortController
   wanted: number
 }
 
 /**
- * A block that was read ahead has to go when there is no room, once so many times the whole buffer
- * was wished for since its reader was last heard of.
+ * A read-ahead block becomes evictable once this many times the buffer's capacity has been
+ * requested since the block was last renewed.
  */
-const PATIENCE = 4
+const STALE_AFTER_BUFFERS = 4
 
-/** Verified blocks of any segment. */
+/** Reads verified blocks for all partitions. */
 export class Blocks {
   readonly #deps: BlockDeps
   readonly #aheadMax: number
-  readonly #held = new Map<string, Held>()
+  readonly #held = new Map<string, HeldBlock>()
   #aheadBytes = 0
-  /** Bytes that were ever wished to be read ahead, whether there was room or not. */
-  #wished = 0
+  /** Total read-ahead bytes requested, granted or not. Serves as the clock for eviction. */
+  #demandBytes = 0
 
-  /** `aheadBytesMax` bounds what was read ahead and is not wanted yet. */
+  /** `aheadBytesMax` is the capacity of the read-ahead buffer. */
   constructor(deps: BlockDeps, options: { readonly aheadBytesMax: number }) {
     this.#deps = deps
     this.#aheadMax = options.aheadBytesMax
   }
 
-  /** Blocks that are on their way, or wait. */
+  /** Number of blocks buffered or in flight. */
   get heldBlocks(): number {
     return this.#held.size
   }
 
-  /** Bytes that were read ahead and wait, or are on their way to. */
+  /** Read-ahead bytes buffered or in flight. */
   get aheadBytes(): number {
     return this.#aheadBytes
   }
 
   /**
-   * Blocks `[from, to)`, of which each has to be let go by whoever has read it. Throws `corrupt`
-   * when the object is not what the manifest says, `absent` when it is gone, `retry` when the store
-   * cannot be reached, `closed` once `signal` is aborted.
+   * Reads blocks `[from, to)`. The caller must release each one. Throws `corrupt` if verification
+   * fails, `absent` if the object is missing, `retry` if the store is unreachable, and `closed` if
+   * `signal` is aborted.
    */
   async read(
     place: SegmentPlace,
@@ -102,29 +102,31 @@ export class Blocks {
     to: number,
     signal?: AbortSignal,
   ): Promise<Block[]> {
-    assert(from < to, 'A read is of some blocks')
+    assert(from < to, 'A read covers at least one block')
     assert(to <= place.entry.blocks.length, 'A segment has the blocks that are read')
-    if (signal?.aborted === true) throw readerHasGone()
+    if (signal?.aborted === true) throw abortedError()
     const key = placeKey(place)
     this.#hold(place, key, { from, to, ahead: false })
     const waits: Promise<Block>[] = []
     for (let i = from; i < to; i++) waits.push(this.#wait(blockKey(key, i), signal))
     const outcomes = await Promise.allSettled(waits)
-    const blocks = outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
-    const failed = outcomes.find((one) => one.status === 'rejected')
+    const blocks = outcomes.flatMap((outcome) =>
+      outcome.status === 'fulfilled' ? [outcome.value] : [],
+    )
+    const failed = outcomes.find((outcome) => outcome.status === 'rejected')
     if (failed === undefined) return blocks
-    for (const { piece } of blocks) piece.release()
+    for (const { piece: lease } of blocks) lease.release()
     throw failed.reason
   }
 
-  /** The most blocks that may ever be read ahead. */
+  /** Capacity of the read-ahead buffer in blocks. */
   get aheadBlocksMax(): number {
     return Math.floor(this.#aheadMax / BLOCK_BYTES)
   }
 
   /**
-   * Begins to read blocks `[from, to)` that nobody wants yet, or has them wait longer; false, and
-   * nothing is read, when the buffer has no room for all of them.
+   * Prefetches blocks `[from, to)` and renews those already buffered. Returns false and fetches
+   * nothing unless all of them fit.
    */
   readAhead(place: SegmentPlace, from: number, to: number): boolean {
     assert(to <= place.entry.blocks.length, 'A segment has the blocks that are read')
@@ -141,21 +143,21 @@ export class Blocks {
     return true
   }
 
-  /** Keeps block `i`, which was read, for a reader who will go on in it. */
+  /** Buffers block `i`, already read, because the reader's next fetch will need it. */
   keep(place: SegmentPlace, i: number, read: Block): void {
     const name = blockKey(placeKey(place), i)
     if (this.#held.has(name) || !this.#hasRoom(1)) return
-    const block = Promise.resolve(this.#alone(read))
+    const block = Promise.resolve(this.#detach(read))
     const request = { abort: new AbortController(), wanted: 1 }
-    this.#held.set(name, { block, request, waiting: 0, ahead: true, since: this.#wished })
+    this.#held.set(name, { block, request, waiting: 0, ahead: true, since: this.#demandBytes })
     this.#aheadBytes += BLOCK_BYTES
   }
 
-  /** The same block in a piece of its own: one of several in the same would keep all of it. */
-  #alone(read: Block): Block {
-    const { bytes, piece } = read
-    if (piece.bytes.length < 2 * BLOCK_BYTES) {
-      piece.retain()
+  /** Retains a block. Copies it out of a multi-block buffer, which it would otherwise pin. */
+  #detach(read: Block): Block {
+    const { bytes, piece: lease } = read
+    if (lease.bytes.length < 2 * BLOCK_BYTES) {
+      lease.retain()
       return read
     }
     const { memory } = this.#deps
@@ -164,7 +166,7 @@ export class Blocks {
     return { bytes: copy, piece: new Piece(copy, memory) }
   }
 
-  /** Lets go of blocks `[from, to)` that were read ahead for a reader who has gone. */
+  /** Drops the read-ahead blocks in `[from, to)`. */
   forget(place: SegmentPlace, from: number, to: number): void {
     const key = placeKey(place)
     for (let i = from; i < to; i++) {
@@ -173,26 +175,26 @@ export class Blocks {
     }
   }
 
-  /** Whether `count` blocks more may be held ahead, once those left behind have gone. */
+  /** Evicts stale blocks as needed and returns whether `count` more blocks fit. */
   #hasRoom(count: number): boolean {
     const bytes = count * BLOCK_BYTES
-    this.#wished += bytes
+    this.#demandBytes += bytes
     for (const [name, held] of this.#held) {
       if (this.#aheadBytes + bytes <= this.#aheadMax) break
-      if (this.#wished - held.since < PATIENCE * this.#aheadMax) break
+      if (this.#demandBytes - held.since < STALE_AFTER_BUFFERS * this.#aheadMax) break
       if (held.ahead) this.#drop(name, held)
     }
     return this.#aheadBytes + bytes <= this.#aheadMax
   }
 
-  /** Makes a block that was read ahead the last to be left behind. */
-  #renew(name: string, held: Held): void {
+  /** Moves a read-ahead block to the end of the eviction order. */
+  #renew(name: string, held: HeldBlock): void {
     this.#held.delete(name)
     this.#held.set(name, held)
-    held.since = this.#wished
+    held.since = this.#demandBytes
   }
 
-  /** Holds blocks `[from, to)`: obtains those that are not held yet, neighbours together. */
+  /** Starts loading the blocks in `[from, to)` that are not held yet, one load per adjacent run. */
   #hold(
     place: SegmentPlace,
     key: string,
@@ -202,14 +204,14 @@ export class Blocks {
       let end = next
       while (end < to && !this.#held.has(blockKey(key, end))) end++
       if (end === next) continue
-      this.#obtain(place, key, { from: next, to: end, ahead })
+      this.#startLoad(place, key, { from: next, to: end, ahead })
       next = end
     }
   }
 
   /** Waits for a block that is held. */
   async #wait(name: string, signal: AbortSignal | undefined): Promise<Block> {
-    const held = must(this.#held.get(name), 'A block that is wanted is on its way')
+    const held = must(this.#held.get(name), 'A requested block is held')
     held.waiting++
     if (held.ahead) {
       held.ahead = false
@@ -217,7 +219,7 @@ export class Blocks {
     }
     try {
       const block = await (signal === undefined ? held.block : unlessAborted(held.block, signal))
-      // Whoever waits for it keeps it held, so that nobody has let it go yet.
+      // A block stays held while it has waiters, so its buffer is still live.
       block.piece.retain()
       return block
     } finally {
@@ -226,40 +228,40 @@ export class Blocks {
     }
   }
 
-  /** Holds a block no longer; ends its request when nobody wants any other block of it. */
-  #drop(name: string, held: Held): void {
+  /** Releases a held block. Aborts its request if this was the request's last block. */
+  #drop(name: string, held: HeldBlock): void {
     if (this.#held.get(name) !== held) return
     this.#held.delete(name)
     if (held.ahead) this.#aheadBytes -= BLOCK_BYTES
     held.block.then(
-      ({ piece }) => piece.release(),
+      ({ piece: lease }) => lease.release(),
       () => undefined,
     )
     held.request.wanted--
     if (held.request.wanted === 0) held.request.abort.abort()
   }
 
-  /** Obtains blocks `[from, to)`, of which none is held, and holds them. */
-  #obtain(
+  /** Starts loading blocks `[from, to)` and holds them. None may be held already. */
+  #startLoad(
     place: SegmentPlace,
     key: string,
     { from, to, ahead }: { readonly from: number; readonly to: number; readonly ahead: boolean },
   ): void {
     const request: Request = { abort: new AbortController(), wanted: to - from }
-    const coming = this.#begin(place, key, { from, to, ahead, signal: request.abort.signal })
+    const loading = this.#load(place, key, { from, to, ahead, signal: request.abort.signal })
     for (let i = from; i < to; i++) {
       const name = blockKey(key, i)
-      const block = coming.then((blocks) => must(blocks[i - from], 'A block of those obtained'))
-      const held: Held = { block, request, waiting: 0, ahead, since: this.#wished }
+      const block = loading.then((blocks) => must(blocks[i - from], 'A loaded block'))
+      const held: HeldBlock = { block, request, waiting: 0, ahead, since: this.#demandBytes }
       if (ahead) this.#aheadBytes += BLOCK_BYTES
       this.#held.set(name, held)
-      // Who waits for it hears of a failure; who comes later asks anew.
+      // Current waiters get the error. Later reads start a new request.
       block.catch(() => this.#drop(name, held))
     }
   }
 
-  /** Takes blocks `[from, to)` from the cache, and begins to fetch what it has not. */
-  async #begin(
+  /** Looks up blocks `[from, to)` in the cache and starts fetching the misses. */
+  async #load(
     place: SegmentPlace,
     key: string,
     {
@@ -274,9 +276,9 @@ export class Blocks {
       readonly signal: AbortSignal
     },
   ): Promise<readonly Promise<Block>[]> {
-    const asked: Promise<Uint8Array | null>[] = []
-    for (let i = from; i < to; i++) asked.push(this.#cached(place.entry, blockKey(key, i), i))
-    const found = await Promise.all(asked)
+    const lookups: Promise<Uint8Array | null>[] = []
+    for (let i = from; i < to; i++) lookups.push(this.#cached(place.entry, blockKey(key, i), i))
+    const found = await Promise.all(lookups)
     const blocks: Promise<Block>[] = []
     while (blocks.length < found.length) {
       const first = blocks.length
@@ -289,10 +291,14 @@ export class Blocks {
       while (end < found.length && found[end] === null) end++
       const fetched = this.#get(place, key, { from: from + first, to: from + end, signal })
       for (let i = first; i < end; i++) {
-        const block = fetched.then((piece) => {
+        const block = fetched.then((lease) => {
           const at = (i - first) * BLOCK_BYTES
-          const bytes = piece.bytes.subarray(at, at + BLOCK_BYTES)
-          return this.#verified(place, key, from + i, { block: { bytes, piece }, ahead, signal })
+          const bytes = lease.bytes.subarray(at, at + BLOCK_BYTES)
+          return this.#verified(place, key, from + i, {
+            block: { bytes, piece: lease },
+            ahead,
+            signal,
+          })
         })
         blocks.push(block)
       }
@@ -300,28 +306,28 @@ export class Blocks {
     return blocks
   }
 
-  /** A block as the cache has it; null when it has none that is sound. */
+  /** Returns a cached block, or null if it is missing or fails verification. */
   async #cached(entry: SegmentEntry, name: string, i: number): Promise<Uint8Array | null> {
     const { cache } = this.#deps
     const bytes = cache === null ? null : await cache.get(name)
-    return bytes !== null && (await this.#isSound(entry, i, bytes)) ? bytes : null
+    return bytes !== null && (await this.#isValid(entry, i, bytes)) ? bytes : null
   }
 
-  /** The block if it is what was archived. What is read ahead passes by memory's cache. */
+  /** Verifies and caches a block, with failover if corrupt. Read-ahead skips the memory cache. */
   async #verified(
     place: SegmentPlace,
     key: string,
     i: number,
     {
-      block: got,
+      block: fetched,
       ahead,
       signal,
     }: { readonly block: Block; readonly ahead: boolean; readonly signal: AbortSignal },
   ): Promise<Block> {
     const name = blockKey(key, i)
-    const isSound = await this.#isSound(place.entry, i, got.bytes)
-    if (!isSound) got.piece.release()
-    const block = isSound ? got : await this.#elsewhere(place, key, i, signal)
+    const isValid = await this.#isValid(place.entry, i, fetched.bytes)
+    if (!isValid) fetched.piece.release()
+    const block = isValid ? fetched : await this.#fetchFromOtherStore(place, key, i, signal)
     if (block === null) {
       throw new OperatingError(
         'corrupt',
@@ -330,16 +336,16 @@ export class Blocks {
     }
     const { cache } = this.#deps
     if (cache === null) return block
-    const { bytes, piece } = block
-    piece.retain()
-    const done = (): void => piece.release()
+    const { bytes, piece: lease } = block
+    lease.retain()
+    const done = (): void => lease.release()
     if (ahead && cache.putPassing !== undefined) cache.putPassing(name, bytes, done)
     else cache.put(name, bytes, done)
     return block
   }
 
-  /** A block as another store has it; null when there is none that is sound. */
-  async #elsewhere(
+  /** Fetches an intact copy of a block from another store, or returns null. */
+  async #fetchFromOtherStore(
     { store, entry }: SegmentPlace,
     key: string,
     i: number,
@@ -347,12 +353,12 @@ export class Blocks {
   ): Promise<Block | null> {
     if (!(store instanceof FailoverStore)) return null
     const range = { from: i * BLOCK_BYTES, to: Math.min((i + 1) * BLOCK_BYTES, entry.dataLength) }
-    const isSound = (bytes: Uint8Array): Promise<boolean> => this.#isSound(entry, i, bytes)
-    const found = await store.getSound(key, { range, signal }, isSound)
+    const isValid = (bytes: Uint8Array): Promise<boolean> => this.#isValid(entry, i, bytes)
+    const found = await store.getSound(key, { range, signal }, isValid)
     return found === null ? null : ownBlock(found.bytes)
   }
 
-  /** Blocks `[from, to)` as the store has them, in one piece that is looked at once for each. */
+  /** Fetches blocks `[from, to)` into one buffer that has one reference per block. */
   async #get(
     { store, entry }: SegmentPlace,
     key: string,
@@ -363,30 +369,30 @@ export class Blocks {
     }: { readonly from: number; readonly to: number; readonly signal: AbortSignal },
   ): Promise<Piece> {
     const { memory } = this.#deps
-    const users = to - from
+    const references = to - from
     const range = { from: from * BLOCK_BYTES, to: Math.min(to * BLOCK_BYTES, entry.dataLength) }
     const release = await this.#deps.lane.acquire(range.to - range.from, signal)
     try {
-      const found = await this.#paced(store, key, range, signal)
+      const found = await this.#getThrottled(store, key, range, signal)
       if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
       const length = range.to - range.from
-      if (found.bytes.length === length) return new Piece(found.bytes, memory, users)
+      if (found.bytes.length === length) return new Piece(found.bytes, memory, references)
       memory.give(found.bytes)
-      const isWhole = (bytes: Uint8Array): Promise<boolean> =>
+      const hasFullLength = (bytes: Uint8Array): Promise<boolean> =>
         Promise.resolve(bytes.length === length)
       const other =
         store instanceof FailoverStore
-          ? await store.getSound(key, { range, signal }, isWhole)
+          ? await store.getSound(key, { range, signal }, hasFullLength)
           : null
-      if (other !== null) return new Piece(other.bytes, null, users)
+      if (other !== null) return new Piece(other.bytes, null, references)
       throw new OperatingError('corrupt', `Cannot use ${key}: it is shorter than was archived`)
     } finally {
       release()
     }
   }
 
-  /** Bytes of an object, in small pieces while producers wait. */
-  async #paced(
+  /** Fetches a byte range, one block at a time while producers are waiting. */
+  async #getThrottled(
     store: ObjectStore,
     key: string,
     range: { readonly from: number; readonly to: number },
@@ -405,24 +411,24 @@ export class Blocks {
       if (found === null) return null
       bytes.set(found.bytes, from - range.from)
       memory.give(found.bytes)
-      const isCut = found.bytes.length < to - from
+      const isTruncated = found.bytes.length < to - from
       const end = from - range.from + found.bytes.length
-      if (isCut || to === range.to) return { ...found, bytes: bytes.subarray(0, end) }
+      if (isTruncated || to === range.to) return { ...found, bytes: bytes.subarray(0, end) }
       await pace.turn(signal)
     }
   }
 
-  #isSound(entry: SegmentEntry, i: number, bytes: Uint8Array): Promise<boolean> {
+  #isValid(entry: SegmentEntry, i: number, bytes: Uint8Array): Promise<boolean> {
     return isSoundBlock(this.#deps.crypto, entry, i, bytes)
   }
 }
 
-const readerHasGone = (): OperatingError => new OperatingError('closed', 'The reader has gone')
+const abortedError = (): OperatingError => new OperatingError('closed', 'The read was aborted')
 
-/** `work`, or `closed` as soon as `signal` is aborted. */
+/** Settles like `work`, but rejects with `closed` as soon as `signal` is aborted. */
 function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
-    const stop = (): void => reject(readerHasGone())
+    const stop = (): void => reject(abortedError())
     signal.addEventListener('abort', stop, { once: true })
     work.then(resolve, reject).finally(() => signal.removeEventListener('abort', stop))
   })

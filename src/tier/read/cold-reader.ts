@@ -1,6 +1,6 @@
-// Reads of one partition's archive: whole batches from the one that holds an offset on, as from the
-// local log. A reader that goes on where it stopped is taken for one that will go on further: what
-// comes next is read ahead, twice as much each time, across the borders of segments.
+// Reads whole batches from one partition's archive, with the same semantics as the local log. A
+// read that starts where another ended counts as sequential and triggers read-ahead. The window
+// doubles with each read and crosses segment boundaries.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Pace } from '../../flow/pace.ts'
@@ -18,29 +18,29 @@ import type { PageCache } from './pages.ts'
 import type { Block } from './read-memory.ts'
 import { type ColdBatches, Readahead, WINDOW_MAX } from './readahead.ts'
 
-/** What a cold reader reads through. */
+/** Dependencies of ColdReader. */
 export interface ColdDeps {
   readonly store: ObjectStore
   readonly blocks: Blocks
   readonly pages: PageCache
-  /** Whether those who go on are read ahead of; they are, if absent. */
+  /** Whether sequential reads trigger read-ahead. Defaults to true. */
   readonly readsAhead?: boolean
-  /** Holds reads up while producers wait; none does, if absent. */
+  /** Throttles reads while producers wait. */
   readonly pace?: Pace
-  /** The manifest as it is known; asked anew where it does not name what is wanted. */
+  /** The cached manifest. The reader calls `refresh` for offsets past its end. */
   manifest(): Promise<Manifest>
   refresh(): Promise<Manifest>
 }
 
-/** How much a cold read may return, and who may end it. */
+/** Read limits with an optional abort signal. */
 export interface ColdLimits extends ReadLimits {
   readonly signal?: AbortSignal
 }
 
-/** Most blocks that one read asks for at once. */
+/** Maximum blocks per read, unless the first batch needs more. */
 const BLOCKS_PER_READ = 16
 
-const nothing = (): void => undefined
+const noop = (): void => undefined
 
 /** Finds and reads archived batches of one partition. */
 export class ColdReader {
@@ -55,17 +55,17 @@ export class ColdReader {
   }
 
   /**
-   * Whole batches from the one that holds `from`, all of one segment. Empty when the archive ends
-   * before; what compaction has removed on the way there is stepped over all the same. Throws
-   * `absent` when retention has removed it meanwhile, and as Blocks.read() does.
+   * Reads whole batches from one segment, starting with the batch that contains `from`. At the
+   * archive's end the result is empty, but `nextOffset` still skips compacted offsets. Throws
+   * `absent` if retention has deleted the offset. Errors of BlockReader.read() propagate.
    */
   async read(from: Offset, limits: ColdLimits): Promise<LogRead> {
     let at = from
     await this.#deps.pace?.turn(limits.signal)
     for (;;) {
-      const place = await this.#place(at)
-      if (place === null) return { parts: [], bytes: 0, nextOffset: at, release: nothing }
-      const read = await this.#readOne(place, at, limits)
+      const place = await this.#locate(at)
+      if (place === null) return { parts: [], bytes: 0, nextOffset: at, release: noop }
+      const read = await this.#readSegment(place, at, limits)
       if (read === null) {
         at = place.entry.end
         continue
@@ -77,8 +77,8 @@ export class ColdReader {
     }
   }
 
-  /** What one segment has from `from` on; null when its last batch ends at or below. */
-  async #readOne(
+  /** Reads from one segment. Returns null if its last batch ends at or before `from`. */
+  async #readSegment(
     place: SegmentPlace,
     from: Offset,
     limits: ColdLimits,
@@ -89,7 +89,7 @@ export class ColdReader {
     const known = this.#readahead.position(entry, from)
     let start = known >= 0 ? known : blocks.startAt(blocks.floor(delta(entry, from)))
     assert(start >= 0, 'A batch begins in the block that is read from')
-    // More than one turn only where compaction has removed all that a block's last batches had.
+    // The loop repeats only if compaction removed the offsets at the end of a block.
     while (start < dataLength) {
       const first = Math.floor(start / BLOCK_BYTES)
       const last = lastBlock(entry, first, start, limits.maxBytes)
@@ -101,7 +101,7 @@ export class ColdReader {
     return null
   }
 
-  /** Reads ahead of whoever has read `read`, if it goes on where somebody has stopped. */
+  /** Records the read and starts read-ahead if it was sequential. */
   async #readAhead(place: SegmentPlace, from: Offset, read: ColdBatches): Promise<void> {
     const { entry } = place
     const isNeeded = this.#readahead.knows(from) || read.nextOffset >= entry.end
@@ -109,8 +109,8 @@ export class ColdReader {
     this.#readahead.after(place, following, from, read)
   }
 
-  /** The segment that holds `at` and where it lies; null behind the archive's end. */
-  async #place(at: Offset): Promise<SegmentPlace | null> {
+  /** Locates the segment that contains `at`. Returns null past the archive's end. */
+  async #locate(at: Offset): Promise<SegmentPlace | null> {
     let manifest = await this.#deps.manifest()
     if (at >= archiveEnd(manifest)) manifest = await this.#deps.refresh()
     if (at >= archiveEnd(manifest)) return null
@@ -121,18 +121,18 @@ export class ColdReader {
     return this.placeOf(entry)
   }
 
-  /** The segments behind `entry` that may be worth to read ahead, as far as they can be told. */
+  /** The segments after `entry` that the read-ahead window can reach. Empty if the lookup fails. */
   async #following(entry: SegmentEntry): Promise<SegmentPlace[]> {
     try {
-      return await this.#located(entry)
+      return await this.#locateFollowing(entry)
     } catch (error) {
-      // What was read is sound all the same; whoever asks for what follows will hear of it.
+      // The current read is still valid. A read of the next segment will report the error.
       if (error instanceof OperatingError) return []
       throw error
     }
   }
 
-  async #located(entry: SegmentEntry): Promise<SegmentPlace[]> {
+  async #locateFollowing(entry: SegmentEntry): Promise<SegmentPlace[]> {
     const manifest = await this.#deps.manifest()
     const end = archiveEnd(manifest)
     const places: SegmentPlace[] = []
@@ -147,7 +147,7 @@ export class ColdReader {
     return places
   }
 
-  /** Where a segment of this partition lies. */
+  /** The location of one of this partition's segments. */
   placeOf(entry: SegmentEntry): SegmentPlace {
     return { store: this.#deps.store, identity: this.#identity, entry }
   }
@@ -158,7 +158,7 @@ export class ColdReader {
 
 const delta = (entry: SegmentEntry, at: Offset): number => at - entry.objectBase
 
-/** The last block to ask for: with the whole first batch in it, and about `maxBytes` of others. */
+/** The last block to read, so as to cover the whole first batch and about `maxBytes` in total. */
 function lastBlock(entry: SegmentEntry, first: number, start: number, maxBytes: number): number {
   const { blocks, dataLength } = entry
   const whole = blocks.startBehind(Math.floor(start / BLOCK_BYTES), dataLength)
@@ -167,8 +167,9 @@ function lastBlock(entry: SegmentEntry, first: number, start: number, maxBytes: 
 }
 
 /**
- * Whole batches from the one that holds `from`, at `start` or behind it; null when all that there
- * are end below. The blocks are let go by whoever gets them, or here.
+ * Scans from byte `start` and returns whole batches from the one that contains `from`, or null if
+ * all end before it. The caller must release a non-null result. Otherwise the blocks are released
+ * here.
  */
 function collect(
   { blocks, first }: { readonly blocks: readonly Block[]; readonly first: number },
@@ -177,7 +178,7 @@ function collect(
   limits: ReadLimits,
 ): ColdBatches | null {
   const release = (): void => {
-    for (const { piece } of blocks) piece.release()
+    for (const { piece: lease } of blocks) lease.release()
   }
   try {
     const bytes = blocks.map((block) => block.bytes)

@@ -1,6 +1,5 @@
-// Finds the archived segment that holds an offset, or the first one that may hold a time. The newer
-// ones are in the manifest itself; for the older one page has to be there, which is asked for by
-// the caller's loader. No other object is touched.
+// Finds archived segments by offset, timestamp or key. Recent segments are listed in the manifest
+// head. Older ones need a page, which the caller's loader fetches. No segment object is read.
 import { must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import { pageKey, parseKey } from '../keys.ts'
@@ -8,7 +7,7 @@ import { entryKey, floorEntry, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, type Manifest } from '../manifest/manifest.ts'
 import type { Page, PageRef } from '../manifest/page.ts'
 
-/** Gives a page of the manifest at hand. */
+/** Loads a page of the manifest being searched. */
 export type LoadPage = (ref: PageRef) => Promise<Page>
 
 /** The segment that holds `at`; null when the archive does not have it. */
@@ -31,8 +30,8 @@ export async function locateOffset(
 }
 
 /**
- * The first segment at or behind `from` that has a batch with a timestamp of `timestampMs` or
- * later; null when there is none.
+ * Finds the first segment that ends after `from` and has a timestamp of at least `timestampMs`.
+ * Returns null if there is none.
  */
 export async function locateTime(
   manifest: Manifest,
@@ -43,7 +42,7 @@ export async function locateTime(
   for (const ref of manifest.pages) {
     if (ref.end <= from || ref.maxTimestamp < timestampMs) continue
     const page = await loadPage(ref)
-    // The page's directory knows the largest time so far; what lies below `from` may have set it.
+    // The directory stores a running maximum, which a segment below `from` may have set.
     for (let i = Math.max(page.firstReaching(timestampMs), 0); i < page.length; i++) {
       const entry = page.at(i)
       if (entry.end > from && entry.maxTimestamp >= timestampMs) return entry
@@ -54,7 +53,7 @@ export async function locateTime(
   )
 }
 
-/** Whether `manifest` names the page or the segment object `key`; anything else it does. */
+/** Whether `manifest` references the page or segment `key`. True for any other kind of key. */
 export async function isNamed(
   manifest: Manifest,
   key: string,
@@ -68,7 +67,7 @@ export async function isNamed(
   return (await locateKey(manifest, key, loadPage)) !== null
 }
 
-/** The first segment that is read from the object `key`; null when the archive names it not. */
+/** Finds the first entry that references the object `key`, or returns null. */
 export async function locateKey(
   manifest: Manifest,
   key: string,
@@ -76,7 +75,7 @@ export async function locateKey(
 ): Promise<SegmentEntry | null> {
   const parsed = parseKey(key)
   if (parsed?.kind !== 'segment') return null
-  // Entries that are read from one object may begin behind its base, and the archive as well.
+  // Both the entry and the archive itself may start after the object's base offset.
   for (let at = offset(Math.max(parsed.name.base, archiveBase(manifest))); ;) {
     const entry = await locateOffset(manifest, at, loadPage)
     if (entry === null || entry.objectBase > parsed.name.base) return null

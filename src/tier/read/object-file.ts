@@ -1,5 +1,5 @@
-// An archived segment read like a file, by large pieces in ascending order, so that what checks and
-// sends local segments does the same to objects.
+// Presents an archived segment as a file, so that the code that validates and uploads local
+// segments also works on objects. It fetches large windows and suits ascending reads.
 import { OperatingError } from '../../base/errors.ts'
 import type { SegmentSource } from '../../log/segment/sealed-segment.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -7,7 +7,7 @@ import { BLOCK_BYTES } from '../manifest/block-table.ts'
 
 const WINDOW_BYTES = 8 * BLOCK_BYTES
 
-/** The object of a segment as a file. Reads follow each other. */
+/** A segment object readable as a file. Reads are serialised. */
 export class ObjectFile implements SegmentSource {
   readonly path: string
   readonly direct = false
@@ -28,7 +28,7 @@ export class ObjectFile implements SegmentSource {
     return info.size
   }
 
-  /** Fills `into` from `at` on; returns how many bytes there were. */
+  /** Reads into `into` from position `at`. Returns the number of bytes read. */
   read(at: number, into: Uint8Array): Promise<number> {
     const reading = this.#reading.then(() => this.#read(at, into))
     this.#reading = reading.catch(() => undefined)

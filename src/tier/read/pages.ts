@@ -1,7 +1,5 @@
-// Spilled pages of manifests, fetched when somebody asks for an offset that lies on one. They never
-// change, so one that was fetched is good for ever; a bounded number of bytes of them is kept, the
-// least recently used go first. Whoever asks for a page that is on its way waits for the same
-// fetch.
+// An LRU cache of manifest pages, bounded in bytes. Pages are fetched on demand. They are
+// immutable, so the cache needs no invalidation. Concurrent loads of a page share one request.
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -9,46 +7,46 @@ import { pageKey, type ArchiveIdentity } from '../keys.ts'
 import { Page, pageHash, type PageRef } from '../manifest/page.ts'
 import { FailoverStore } from '../store/failover.ts'
 
-/** Pages in memory. */
+/** Loads, verifies and caches manifest pages. */
 export class PageCache {
   readonly #crypto: Crypto
   readonly #bytesMax: number
-  readonly #joins: boolean
+  readonly #sharesRequests: boolean
   readonly #pages = new Map<string, Page>()
-  readonly #coming = new Map<string, Promise<Page>>()
+  readonly #inFlight = new Map<string, Promise<Page>>()
   #bytes = 0
 
   /**
-   * Keeps at most `bytesMax` bytes. `joins: false` has everybody fetch for themselves: where a
-   * request ends with whoever began it, as in Workers, nobody may wait for another's.
+   * Caches at most `bytesMax` bytes. `joins: false` disables request sharing. Workers need that,
+   * because they cancel I/O when the request that started it ends.
    */
   constructor(crypto: Crypto, bytesMax: number, options: { readonly joins?: boolean } = {}) {
     this.#crypto = crypto
     this.#bytesMax = bytesMax
-    this.#joins = options.joins ?? true
+    this.#sharesRequests = options.joins ?? true
   }
 
-  /** Bytes of memory that pages take. */
+  /** Total size of the cached pages. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** The page of `identity` that `ref` names. Throws `corrupt` when it is missing or another. */
+  /** Loads a page. Throws `absent` if it is missing, and `corrupt` if it fails verification. */
   async load(store: ObjectStore, identity: ArchiveIdentity, ref: PageRef): Promise<Page> {
     const key = pageKey(identity, ref)
-    const known = this.#pages.get(key)
-    if (known !== undefined) {
+    const cached = this.#pages.get(key)
+    if (cached !== undefined) {
       this.#pages.delete(key)
-      this.#pages.set(key, known)
-      return known
+      this.#pages.set(key, cached)
+      return cached
     }
-    if (!this.#joins) return this.#fetch(store, key, ref)
-    let coming = this.#coming.get(key)
-    if (coming === undefined) {
-      coming = this.#fetch(store, key, ref).finally(() => this.#coming.delete(key))
-      this.#coming.set(key, coming)
+    if (!this.#sharesRequests) return this.#fetch(store, key, ref)
+    let request = this.#inFlight.get(key)
+    if (request === undefined) {
+      request = this.#fetch(store, key, ref).finally(() => this.#inFlight.delete(key))
+      this.#inFlight.set(key, request)
     }
-    return coming
+    return request
   }
 
   async #fetch(store: ObjectStore, key: string, ref: PageRef): Promise<Page> {
@@ -65,37 +63,37 @@ export class PageCache {
     return page
   }
 
-  /** The page, from another store when `bytes` are not what they should be. */
+  /** Opens a page. Falls back to another store if `bytes` are corrupt. */
   async #open(store: ObjectStore, key: string, ref: PageRef, bytes: Uint8Array): Promise<Page> {
     try {
       return openPage(this.#crypto, key, ref, bytes)
     } catch (error) {
       const isCorrupt = error instanceof OperatingError && error.kind === 'corrupt'
       if (!isCorrupt || !(store instanceof FailoverStore)) throw error
-      const isSound = (other: Uint8Array): Promise<boolean> =>
+      const isValid = (other: Uint8Array): Promise<boolean> =>
         Promise.resolve(pageHash(this.#crypto, other) === ref.hash)
-      const found = await store.getSound(key, {}, isSound)
+      const found = await store.getSound(key, {}, isValid)
       if (found === null) throw error
       return openPage(this.#crypto, key, ref, found.bytes)
     }
   }
 }
 
-/** The result of `work`; `otherwise` when it needs a page that is missing or damaged. */
-export async function unlessDamaged<T>(work: Promise<T>, otherwise: T): Promise<T> {
+/** Returns the result of `work`, or `fallback` if it hits a missing or corrupt page. */
+export async function unlessDamaged<T>(work: Promise<T>, fallback: T): Promise<T> {
   try {
     return await work
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error
-    if (error.kind === 'absent' || error.kind === 'corrupt') return otherwise
+    if (error.kind === 'absent' || error.kind === 'corrupt') return fallback
     throw error
   }
 }
 
-/** The page that `bytes` are. Throws `corrupt` unless they are what `ref` names. */
+/** Opens a page. Throws `corrupt` if `bytes` are invalid or do not match the hash in `ref`. */
 export function openPage(crypto: Crypto, key: string, ref: PageRef, bytes: Uint8Array): Page {
   if (pageHash(crypto, bytes) !== ref.hash) {
-    throw new OperatingError('corrupt', `Cannot use ${key}: its bytes are not those of its name`)
+    throw new OperatingError('corrupt', `Cannot use ${key}: its hash does not match its key`)
   }
   try {
     return Page.open(crypto, bytes)

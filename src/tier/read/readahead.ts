@@ -1,64 +1,63 @@
-// Who reads on where they stopped, and how far ahead of them it is worth to read. A reader's place
-// is remembered by the offset that it will ask for next. The second read in a row begins to read
-// ahead by twice what was asked for, every further one doubles that, up to a bound. What is read
-// ahead comes in requests of some size, so that a long read costs few of them; a reader who does
-// not come back is forgotten, and what was read ahead for it is let go.
+// Detects sequential readers and sizes their read-ahead. A reader is identified by the next offset
+// it will request. Its second consecutive read opens a window of twice the read size, and each
+// further read doubles the window up to a limit.
+//
+// Blocks are prefetched in multi-block requests to keep the request count low. When there are too
+// many readers, the least recent is evicted and its blocks are dropped.
 import type { Offset } from '../../base/units.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import type { Blocks, SegmentPlace } from './blocks.ts'
 import type { Block } from './read-memory.ts'
 
-/** Readers remembered per partition. */
+/** Maximum tracked readers per partition. */
 const STREAMS_MAX = 16
-/** Farthest that is read ahead of one reader, in blocks. */
+/** Maximum read-ahead window per reader, in blocks. */
 export const WINDOW_MAX = 32
-/** Blocks of one request, where the reader is fast enough and the segment has as many. */
+/** Blocks per request, if the window and the segment are large enough. */
 const STRIDE = 8
 
-/** What a read has found. */
+/** The result of an archive read. */
 export interface ColdBatches {
   readonly parts: readonly Uint8Array[]
   readonly bytes: number
   readonly nextOffset: Offset
-  /** Position in the segment's data behind the last batch. */
+  /** Position in the segment's data after the last batch. */
   readonly endPosition: number
-  /** Blocks that were read from there on, the first maybe in part: a next read begins with them. */
+  /** The blocks already read that contain or follow `endPosition`. The next read needs them. */
   readonly rest: readonly Block[]
-  /** Lets go of all that was read. */
+  /** Releases all blocks of this read. */
   release(): void
 }
 
 /** Blocks `[from, to)` of a segment that were read ahead. */
-interface Ahead {
+interface PrefetchedRange {
   readonly place: SegmentPlace
   readonly from: number
   readonly to: number
 }
 
-/** A reader that may go on. */
+/** The state of one sequential reader. */
 interface Stream {
-  /** Where its next batch begins; -1 at the beginning of another segment. */
+  /** Position of the next batch, or -1 at the start of a new segment. */
   readonly position: number
   readonly entry: SegmentEntry
-  /** Blocks to read ahead from the reader's place on; 0 for who has read only once. */
+  /** Read-ahead window in blocks. It is 0 after the first read. */
   readonly window: number
-  readonly ahead: readonly Ahead[]
+  readonly ahead: readonly PrefetchedRange[]
 }
 
 /** Reads ahead of one partition's readers. */
 export class Readahead {
   readonly #blocks: Blocks
-  /** By the offset that comes next, the one that was heard of last at the end. */
+  /** Readers by next offset, most recently active last. */
   readonly #streams = new Map<Offset, Stream>()
 
   constructor(blocks: Blocks) {
     this.#blocks = blocks
   }
 
-  /**
-   * Where the batch that begins with `from` lies in `entry`, if a reader stopped there; else -1.
-   */
+  /** The byte position of offset `from` in `entry` if a reader stopped there, otherwise -1. */
   position(entry: SegmentEntry, from: Offset): number {
     const stream = this.#streams.get(from)
     return stream !== undefined && stream.entry.nonce === entry.nonce ? stream.position : -1
@@ -69,7 +68,7 @@ export class Readahead {
     return this.#streams.has(from)
   }
 
-  /** What a read from `from` on has found, and the segments behind `place`, as far as is known. */
+  /** Records a read that started at `from` and prefetches. `following` lists the next segments. */
   after(
     place: SegmentPlace,
     following: readonly SegmentPlace[],
@@ -80,35 +79,39 @@ export class Readahead {
     this.#streams.delete(from)
     const ended = read.nextOffset >= place.entry.end || read.endPosition >= place.entry.dataLength
     const places = ended ? following : [place, ...following]
-    const here = places[0]
-    if (here === undefined) return
-    const asked = Math.ceil(read.bytes / BLOCK_BYTES)
-    const grown = before === undefined ? 0 : Math.max(before.window * 2, asked * 2)
+    const current = places[0]
+    if (current === undefined) return
+    const blocksRead = Math.ceil(read.bytes / BLOCK_BYTES)
+    const grown = before === undefined ? 0 : Math.max(before.window * 2, blocksRead * 2)
     const window = Math.min(grown, WINDOW_MAX)
     const other = this.#streams.get(read.nextOffset)
-    // Somebody who has come further stands there already, for whom more was read ahead.
+    // Another reader with a larger window is at the same offset. Keep its state.
     if (other !== undefined && other.window > window) return
     const ahead = window > 0 ? this.#keep(place, ended, read) : []
     const next = ended ? 0 : Math.floor(read.endPosition / BLOCK_BYTES) + read.rest.length
-    ahead.push(...this.#window(places, next, window, before?.ahead ?? []))
+    ahead.push(...this.#prefetch(places, next, window, before?.ahead ?? []))
     this.#streams.delete(read.nextOffset)
     this.#streams.set(read.nextOffset, {
       position: ended ? -1 : read.endPosition,
-      entry: here.entry,
+      entry: current.entry,
       window,
       ahead,
     })
     for (const [offset, oldest] of this.#streams) {
       if (this.#streams.size <= STREAMS_MAX) break
       this.#streams.delete(offset)
-      for (const { place: gone, from: low, to: high } of oldest.ahead) {
-        this.#blocks.forget(gone, low, high)
+      for (const { place: evicted, from: low, to: high } of oldest.ahead) {
+        this.#blocks.forget(evicted, low, high)
       }
     }
   }
 
-  /** Keeps what was read already and the next read begins with. */
-  #keep(place: SegmentPlace, ended: boolean, { endPosition, rest }: ColdBatches): Ahead[] {
+  /** Buffers the blocks of this read that the next read needs. */
+  #keep(
+    place: SegmentPlace,
+    ended: boolean,
+    { endPosition, rest }: ColdBatches,
+  ): PrefetchedRange[] {
     if (ended) return []
     const from = Math.floor(endPosition / BLOCK_BYTES)
     rest.forEach((block, i) => this.#blocks.keep(place, from + i, block))
@@ -116,28 +119,28 @@ export class Readahead {
   }
 
   /**
-   * Reads `window` blocks ahead, from block `first` of the first place on; of them `before` were
-   * asked for already.
+   * Prefetches `window` blocks, starting at block `first` of the first segment. `before` lists the
+   * ranges already requested.
    */
-  #window(
+  #prefetch(
     places: readonly SegmentPlace[],
     first: number,
     window: number,
-    before: readonly Ahead[],
-  ): Ahead[] {
+    before: readonly PrefetchedRange[],
+  ): PrefetchedRange[] {
     const stride = Math.max(Math.min(STRIDE, window, this.#blocks.aheadBlocksMax), 1)
-    const ahead: Ahead[] = []
+    const ahead: PrefetchedRange[] = []
     let from = first
     let left = window
     for (const place of places) {
       const { length } = place.entry.blocks
-      const known = before.findLast((one) => one.place.entry.nonce === place.entry.nonce)
+      const known = before.findLast((range) => range.place.entry.nonce === place.entry.nonce)
       let to = Math.max(Math.min(known?.to ?? 0, length, from + left), from)
-      // They wait longer: their reader is still there.
+      // Renew the buffered blocks, because their reader is still active.
       if (to > from) this.#blocks.readAhead(place, from, to)
       left -= to - from
       while (to < length) {
-        // What is left of a segment goes with the last request rather than in one of its own.
+        // Fold a short tail of the segment into the last request.
         const count = length - to <= stride * 1.5 ? length - to : stride
         if (count > left || !this.#blocks.readAhead(place, to, to + count)) break
         left -= count

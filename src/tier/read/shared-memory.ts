@@ -1,27 +1,28 @@
-// The same as ReadMemory for stores on another thread: one area that both threads see, cut into
-// runs of whole MiB. Pieces of their own would not do: V8 does not count shared memory as a reason
-// to collect, so those that are let go stay for long. What has no room here is made anew, and is
-// copied between the threads. Runs are taken from the front, so that what few readers need is all
-// that ever gets resident.
+// The read buffer pool for stores that run on another thread. It allocates runs of whole MiB from
+// one shared arena. Separate shared buffers would linger, because V8 does not count them towards GC
+// pressure.
+//
+// Allocation is first-fit, so under light load only the front of the arena becomes resident. A
+// request that does not fit gets ordinary memory, which is copied between the threads.
 import { assert } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
 import type { ObjectMemory } from '../../ports/object-store.ts'
 
-/** An area for what is read. */
+/** A shared-memory arena for read buffers. */
 export class SharedReadMemory implements ObjectMemory {
-  readonly #area: Uint8Array
-  /** For each MiB that begins a run how many it has; 0 for free ones, -1 for those inside. */
+  readonly #arena: Uint8Array
+  /** One element per MiB: the run length at the start of a run, -1 inside a run, 0 if free. */
   readonly #runs: Int32Array
 
   /** `bytesMax` is rounded down to whole MiB. */
   constructor(bytesMax: number) {
     const count = Math.floor(bytesMax / MiB)
     assert(count > 0, 'An area has at least one MiB')
-    this.#area = new Uint8Array(new SharedArrayBuffer(count * MiB))
+    this.#arena = new Uint8Array(new SharedArrayBuffer(count * MiB))
     this.#runs = new Int32Array(count)
   }
 
-  /** Bytes that nobody uses. */
+  /** Number of unallocated bytes. */
   get freeBytes(): number {
     return this.#runs.filter((run) => run === 0).length * MiB
   }
@@ -32,18 +33,18 @@ export class SharedReadMemory implements ObjectMemory {
     if (first < 0 || count === 0) return new Uint8Array(bytes)
     this.#runs.fill(-1, first, first + count)
     this.#runs[first] = count
-    return this.#area.subarray(first * MiB, first * MiB + bytes)
+    return this.#arena.subarray(first * MiB, first * MiB + bytes)
   }
 
   give({ buffer, byteOffset }: Uint8Array): void {
-    if (buffer !== this.#area.buffer) return
+    if (buffer !== this.#arena.buffer) return
     const first = byteOffset / MiB
     const count = this.#runs[first] ?? 0
-    // What was given back is nobody's until it is taken again.
+    // Ignore a run that is already free.
     if (count > 0) this.#runs.fill(0, first, first + count)
   }
 
-  /** Where `count` free MiB lie side by side; -1 when they do nowhere. */
+  /** The index of the first run of `count` free MiB, or -1. */
   #firstFree(count: number): number {
     let free = 0
     for (const [at, run] of this.#runs.entries()) {

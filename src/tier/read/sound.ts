@@ -1,5 +1,5 @@
-// Whether bytes of an archived segment are those that the manifest vouches for: length and SHA-256
-// of every block. Whoever takes bytes from a store asks here before anything is done with them.
+// Verifies blocks of an archived segment against the length and SHA-256 in the manifest. Callers
+// must verify bytes from a store before using them.
 import type { Crypto } from '../../ports/crypto.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
@@ -16,8 +16,8 @@ export async function isSoundBlock(
 }
 
 /**
- * Whether the data in `bytes` is that of the object of `entry` from `from` on, which is the border
- * of a block. What lies behind the data is not looked at.
+ * Verifies the blocks in `bytes`, which start at the block-aligned position `from` of the object.
+ * Trailer bytes are ignored.
  */
 export async function areSoundBlocks(
   crypto: Crypto,

@@ -1,6 +1,6 @@
-// Finds archived records by time, as timestamp-search.ts of the log does it on disk: the first
-// segment, and in it the first block, whose largest time so far reaches the wanted one; from there
-// batch by batch. That is one request more than a read by offset needs, and often none.
+// Finds archived records by timestamp, like the log's timestamp-search.ts does on disk. It locates
+// the first segment and block whose running maximum reaches the target, then scans batches from
+// there. This costs at most one more request than a read by offset.
 import { offset, type Offset } from '../../base/units.ts'
 import { DECOMPRESSED_MAX, scan, type FoundRecord } from '../../log/partition/timestamp-search.ts'
 import * as header from '../../record/header.ts'
@@ -38,11 +38,11 @@ export async function findArchivedTime(
   return null
 }
 
-/** Largest timestamp of an archived record at or behind `from`, about; -1 when there is none. */
+/** The largest timestamp of the pages and segments that end after `from`, or -1 if none. */
 export function newestArchivedMs(manifest: Manifest, from: Offset): number {
   let newest = -1
-  for (const one of [...manifest.pages, ...manifest.entries]) {
-    if (one.end > from && one.maxTimestamp > newest) newest = one.maxTimestamp
+  for (const range of [...manifest.pages, ...manifest.entries]) {
+    if (range.end > from && range.maxTimestamp > newest) newest = range.maxTimestamp
   }
   return newest
 }

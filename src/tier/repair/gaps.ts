@@ -1,4 +1,4 @@
-// Declared gaps as segments of their own, for offsets that no object has.
+// Uploads gap segments, which stand in for offsets whose records are lost.
 import { hex } from '../../base/bytes.ts'
 import { offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
@@ -14,7 +14,7 @@ import { putSegment } from '../upload/put-object.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
 import type { OffsetRange } from './survey.ts'
 
-/** What damaged archives are mended through. */
+/** Dependencies of the archive repair commands. */
 export interface MendPorts extends GapTools {
   readonly store: ObjectStore
 }
@@ -22,8 +22,8 @@ export interface MendPorts extends GapTools {
 const NO_PRODUCERS = { producersMax: 1, expirationMs: 1 }
 
 /**
- * Puts segments that declare `range`; what a manifest may say of them. `producers` are those that
- * the log knows before.
+ * Uploads gap segments that cover `[from, to)` and returns their manifest entries. `producers` is
+ * the producer state before the gap.
  */
 export async function putGaps(
   ports: MendPorts,

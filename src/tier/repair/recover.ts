@@ -1,14 +1,13 @@
-// The manifest of one partition, made anew from the segments that lie in the bucket: for when an
-// older version of it has come back, or it is missing or damaged. Segment objects tell everything
-// about themselves, so what was archived since the older version is found by its key, read, and
-// named again. What the older version names and is there is taken over without being read.
+// Rebuilds a missing, corrupt or rolled-back manifest from the segments in the bucket. Segment
+// objects are self-describing, so unreferenced ones can be listed, verified and adopted. Segments
+// that the old manifest references are kept without being read.
 //
-// Several objects may have the same offsets: small segments and the one that they were merged into,
-// or what a leader had uploaded that was deposed at that moment. What the manifest names stays. Of
-// the others the newest epoch counts, and in it the segment with records that reaches furthest.
+// Objects may overlap, for example a merged segment and its inputs, or the last upload of a deposed
+// leader. A referenced segment wins. Otherwise the newest epoch wins, and within it the segment
+// with records that has the highest end offset.
 //
-// Nothing is changed but by the last request, which replaces the head that was looked at and no
-// other. What is cut short before leaves objects that nobody names.
+// Only the last request changes the archive. It replaces the head if that is unchanged since
+// planning. An interrupted recovery leaves only orphans.
 import { must } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
@@ -31,33 +30,33 @@ import { readTrailer, type OffsetRange } from './survey.ts'
 const PAGES_BYTES = 1 << 24
 const NONE = new Uint8Array(0)
 
-/** What can be recovered of a partition. */
+/** The recovery plan for one partition. */
 export interface Recovery {
   readonly owner: ArchiveOwner
-  /** The manifest that is there; null when it is missing or damaged. */
+  /** The existing manifest, or null if it is missing or corrupt. */
   readonly before: Manifest | null
-  /** The head that was looked at, readable or not; null when there was none. */
+  /** The head object seen during planning, even if corrupt. Null if there was none. */
   readonly head: ObjectBytes | null
-  /** Every segment that is there, in order. */
+  /** The segments of the new manifest, in order. */
   readonly entries: readonly SegmentEntry[]
-  /** Those of them that the manifest does not name. */
+  /** The segments that the existing manifest does not reference. */
   readonly adopted: readonly SegmentEntry[]
-  /** Offsets that are named, or lie between segments, and that no object has. */
+  /** Offsets that no object contains, although they are referenced or fall between segments. */
   readonly lost: readonly OffsetRange[]
 }
 
-/** A segment object as it is listed; `entry` once that is known, `end` null if it is none. */
+/** A listed segment object. `entry` and `end` are null until read, or if it is corrupt. */
 interface Candidate {
   readonly key: string
   readonly name: SegmentName
   entry: SegmentEntry | null
   end: Offset | null
   recordCount: number
-  /** Whether the manifest names it, in this life of the cluster. */
-  readonly isNamed: boolean
+  /** Whether a manifest of the current incarnation references it. */
+  readonly isReferenced: boolean
 }
 
-/** Makes manifests of what lies in a bucket. */
+/** Rebuilds manifests from a bucket's segment objects. */
 export class Recoveries {
   readonly #ports: MendPorts
   readonly #pages: PageCache
@@ -71,30 +70,34 @@ export class Recoveries {
   }
 
   /**
-   * Looks at what is there of the partition; null when its manifest is whole, or there is nothing.
-   * Writes nothing. `told` hears of each segment that was read.
+   * Plans a recovery without writing. Returns null if the manifest is complete or the partition has
+   * no objects. Calls `onSegment` for each adopted segment.
    */
-  async plan(owner: ArchiveOwner, told: (entry: SegmentEntry) => void): Promise<Recovery | null> {
+  async plan(
+    owner: ArchiveOwner,
+    onSegment: (entry: SegmentEntry) => void,
+  ): Promise<Recovery | null> {
     const { store } = this.#ports
     const object = await store.get(headKey(owner))
     const before = object === null ? null : this.#readHead(owner, object.bytes)
-    const known = before === null ? new Map<string, SegmentEntry>() : await this.#named(before)
+    const known =
+      before === null ? new Map<string, SegmentEntry>() : await this.#referencedSegments(before)
     const candidates: Candidate[] = []
     for await (const { key, size } of listAll(store, `${partitionPrefix(owner)}seg/`)) {
       const parsed = parseKey(key)
       if (parsed?.kind !== 'segment') continue
       const entry = known.get(key) ?? null
       if (entry !== null && entry.objectBytes !== size) continue
-      const isNamed = entry !== null && before?.generation === this.#generation
+      const isReferenced = entry !== null && before?.generation === this.#generation
       const { end = null, recordCount = 0 } = entry ?? {}
-      candidates.push({ key, name: parsed.name, entry, end, recordCount, isNamed })
+      candidates.push({ key, name: parsed.name, entry, end, recordCount, isReferenced })
     }
     if (object === null && candidates.length === 0) return null
     const adopted: SegmentEntry[] = []
     const logStart = before?.logStart ?? offset(0)
     const { entries, lost } = await this.#chain(owner, candidates, logStart, (entry) => {
       adopted.push(entry)
-      told(entry)
+      onSegment(entry)
     })
     if (before !== null) lost.push(...lostAround(before, entries, adopted))
     if (before !== null && adopted.length + lost.length === 0) return null
@@ -102,9 +105,9 @@ export class Recoveries {
   }
 
   /**
-   * Writes the manifest of `recovery`, with a declared gap for what is lost between segments. What
-   * is lost at the end is left out: a leader that still has it archives it again. `nowMs` is wall
-   * time. Throws `retry` when the head is not the one that `plan` has seen.
+   * Writes the recovered manifest, with gaps for offsets lost between segments. Offsets lost at the
+   * end are omitted, so a leader that still has them uploads them again. `nowMs` is wall time.
+   * Throws `retry` if the head has changed since `plan`.
    */
   async write(recovery: Recovery, nowMs: number): Promise<void> {
     const { store, crypto } = this.#ports
@@ -114,21 +117,22 @@ export class Recoveries {
       `Cannot recover ${owner.topicName}-${owner.partition}: its manifest was replaced while ` +
         'segments were read; nothing was changed; run tier recover again',
     )
-    // A store that makes tokens of the bytes gives a head that rots the token of the good one.
-    const now = await store.get(headKey(owner))
-    const isSame = equalBytes(now?.bytes ?? NONE, head?.bytes ?? NONE)
-    if (!isSame || now?.token !== head?.token) throw replaced
+    // Compare the bytes too. A head corrupted at rest keeps the content-derived token of the intact
+    // one.
+    const current = await store.get(headKey(owner))
+    const isSame = equalBytes(current?.bytes ?? NONE, head?.bytes ?? NONE)
+    if (!isSame || current?.token !== head?.token) throw replaced
     const end = recovery.entries.at(-1)?.end ?? offset(0)
     const entries = [...recovery.entries]
     for (const range of recovery.lost) {
       if (range.from >= end) continue
-      // Should the lost object come back, it is of the same epoch or a newer one, and counts.
+      // Use the preceding epoch, so that the lost object outranks the gap if it ever reappears.
       const epoch = entries.findLast((entry) => entry.end <= range.from)?.epoch ?? leaderEpoch(0)
       entries.push(...(await putGaps(this.#ports, { ...owner, epoch }, range)))
       entries.sort((a, b) => a.base - b.base)
     }
     const epochs = [owner.epoch, before?.writerEpoch ?? 0, ...entries.map(({ epoch }) => epoch)]
-    const writerEpoch = leaderEpoch(epochs.reduce((most, one) => Math.max(most, one)))
+    const writerEpoch = leaderEpoch(epochs.reduce((most, epoch) => Math.max(most, epoch)))
     const archive = new PartitionArchive(
       { store, crypto, pages: this.#pages, generation: () => this.#generation },
       { ...owner, epoch: writerEpoch },
@@ -137,8 +141,8 @@ export class Recoveries {
     const next = {
       ...old,
       ...{ pages: [], entries, writerEpoch, generation: this.#generation },
-      // A leader that knows a newer version takes none with a lower number. Every replacement
-      // counts one up, so a number made of the time is above all that were given before.
+      // A running leader rejects a sequence below the last one it saw. Writes increment the
+      // sequence by one, so the current time exceeds every earlier value.
       sequence: Math.max(old.sequence, nowMs) + 1,
     }
     const logStart = offset(Math.max(old.logStart, entries[0]?.base ?? 0))
@@ -155,8 +159,8 @@ export class Recoveries {
     }
   }
 
-  /** Segments that the manifest names, by key, as far as its pages can be read. */
-  async #named(manifest: Manifest): Promise<Map<string, SegmentEntry>> {
+  /** The manifest's segments by key. Skips unreadable pages. */
+  async #referencedSegments(manifest: Manifest): Promise<Map<string, SegmentEntry>> {
     const known = new Map<string, SegmentEntry>()
     const add = (entry: SegmentEntry): unknown => known.set(entryKey(manifest, entry), entry)
     for (const ref of manifest.pages) {
@@ -164,35 +168,40 @@ export class Recoveries {
         const page = await this.#pages.load(this.#ports.store, manifest, ref)
         page.entries().forEach(add)
       } catch (error) {
-        const isGone = error instanceof OperatingError && ['absent', 'corrupt'].includes(error.kind)
-        if (!isGone) throw error
+        const isUnreadable =
+          error instanceof OperatingError && ['absent', 'corrupt'].includes(error.kind)
+        if (!isUnreadable) throw error
       }
     }
     manifest.entries.forEach(add)
     return known
   }
 
-  /** Segments that follow each other, and what is missing between them. */
+  /** Selects a sequence of consecutive segments and reports the ranges missing between them. */
   async #chain(
     owner: ArchiveOwner,
     candidates: readonly Candidate[],
     logStart: Offset,
-    adopted: (entry: SegmentEntry) => void,
+    onAdopted: (entry: SegmentEntry) => void,
   ): Promise<{ readonly entries: SegmentEntry[]; readonly lost: OffsetRange[] }> {
     const entries: SegmentEntry[] = []
     const lost: OffsetRange[] = []
-    const waiting = [...candidates].sort((a, b) => a.name.base - b.name.base)
-    let near: Candidate[] = []
+    const sorted = [...candidates].sort((a, b) => a.name.base - b.name.base)
+    let overlapping: Candidate[] = []
     let next = 0
-    // Retention has passed what lies below the log start, whether it is still there or not.
-    for (let at = offset(Math.max(waiting[0]?.name.base ?? 0, logStart)); ;) {
-      for (let one = waiting[next]; one !== undefined && one.name.base <= at; one = waiting[next]) {
-        if (one.end === null) await this.#measure(one)
-        near.push(one)
+    // Offsets below the log start have expired, even if their objects still exist.
+    for (let at = offset(Math.max(sorted[0]?.name.base ?? 0, logStart)); ;) {
+      for (
+        let candidate = sorted[next];
+        candidate !== undefined && candidate.name.base <= at;
+        candidate = sorted[next]
+      ) {
+        if (candidate.end === null) await this.#readExtent(candidate)
+        overlapping.push(candidate)
         next++
       }
-      near = near.filter(({ end }) => end !== null && end > at)
-      const best = near.reduce<Candidate | null>(better, null)
+      overlapping = overlapping.filter(({ end }) => end !== null && end > at)
+      const best = overlapping.reduce<Candidate | null>(better, null)
       if (best !== null) {
         const isNew = best.entry === null
         best.entry ??= await this.#adopt(owner, best)
@@ -201,32 +210,35 @@ export class Recoveries {
           best.end = null
           continue
         }
-        if (isNew) adopted(entry)
-        // The first one may begin below the log start, and stays as it is.
+        if (isNew) onAdopted(entry)
+        // The first segment keeps its base, which may be below the log start.
         entries.push(entries.length === 0 ? entry : { ...entry, base: at })
         at = entry.end
         continue
       }
-      const behind = waiting[next]
-      if (behind === undefined) return { entries, lost }
-      lost.push({ from: at, to: behind.name.base })
-      at = behind.name.base
+      const following = sorted[next]
+      if (following === undefined) return { entries, lost }
+      lost.push({ from: at, to: following.name.base })
+      at = following.name.base
     }
   }
 
-  /** Reads from its footer which offsets a segment has; `end` stays null if it is no whole one. */
-  async #measure(one: Candidate): Promise<void> {
+  /** Reads end offset and record count from the footer. `end` stays null if it is unreadable. */
+  async #readExtent(candidate: Candidate): Promise<void> {
     const { crypto, store } = this.#ports
     try {
-      const { endOffset, recordCount } = await readFooter(crypto, new ObjectFile(store, one.key))
-      one.end = endOffset
-      one.recordCount = recordCount
+      const { endOffset, recordCount } = await readFooter(
+        crypto,
+        new ObjectFile(store, candidate.key),
+      )
+      candidate.end = endOffset
+      candidate.recordCount = recordCount
     } catch (error) {
       if (!isDamage(error)) throw error
     }
   }
 
-  /** What a manifest may say of a segment, once every byte was read; null when it is damaged. */
+  /** Verifies the whole object and returns its manifest entry, or null if it is damaged. */
   async #adopt(owner: ArchiveOwner, { key, name }: Candidate): Promise<SegmentEntry | null> {
     const { crypto, store } = this.#ports
     try {
@@ -240,35 +252,35 @@ export class Recoveries {
     }
   }
 
-  /** The epochs that the manifest knows, and behind them those that adopted segments know. */
+  /** The old manifest's lineage, extended with the epochs of the adopted segments. */
   async #lineageOf({ owner, before, adopted }: Recovery): Promise<EpochStart[]> {
     const { crypto, store } = this.#ports
     const known: EpochStart[] = [...(before?.lineage ?? [])]
     for (const entry of adopted) {
       const trailer = await readTrailer(crypto, { store, identity: owner, entry })
-      for (const one of trailer?.lineage.entries() ?? []) {
+      for (const epochStart of trailer?.lineage.entries() ?? []) {
         const last = known.at(-1)
-        const isNewer = last === undefined || one.epoch > last.epoch
-        if (isNewer && one.start >= (last?.start ?? 0)) known.push(one)
+        const isNewer = last === undefined || epochStart.epoch > last.epoch
+        if (isNewer && epochStart.start >= (last?.start ?? 0)) known.push(epochStart)
       }
     }
     return known
   }
 }
 
-/** Which of two segments with the same offsets counts. */
-function better(one: Candidate | null, other: Candidate): Candidate {
-  if (one === null) return other
-  const ranks = [rankOf(one), rankOf(other)] as const
+/** Returns the higher-ranked of two overlapping segments. */
+function better(best: Candidate | null, other: Candidate): Candidate {
+  if (best === null) return other
+  const ranks = [rankOf(best), rankOf(other)] as const
   const first = ranks[0].findIndex((rank, i) => rank !== ranks[1][i])
   return first < 0 || must(ranks[0][first], 'A rank') > must(ranks[1][first], 'A rank')
-    ? one
+    ? best
     : other
 }
 
-/** What a segment is chosen by, the weightiest first; more is better. */
-const rankOf = ({ isNamed, name, recordCount, end, entry }: Candidate): readonly number[] => [
-  Number(isNamed),
+/** The ranking criteria, most significant first. Higher values win. */
+const rankOf = ({ isReferenced, name, recordCount, end, entry }: Candidate): readonly number[] => [
+  Number(isReferenced),
   name.epoch,
   Number(recordCount > 0),
   must(end, 'An end'),
@@ -277,8 +289,8 @@ const rankOf = ({ isNamed, name, recordCount, end, entry }: Candidate): readonly
 ]
 
 /**
- * What `before` names at its start and at its end, and no segment has. With newer segments about it
- * is an older manifest, whose start retention may have passed since.
+ * Returns the ranges at the start and end of `before` that no segment covers. If segments were
+ * adopted, `before` is stale and retention may have deleted its start, so that is not a loss.
  */
 function lostAround(
   before: Manifest,

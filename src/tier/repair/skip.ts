@@ -1,7 +1,6 @@
-// Lost records of one partition, skipped on an operator's word. Nothing brings them back; readers
-// who come to them go on behind. The damaged segment is replaced by one in which the lost offsets
-// are declared, and everything else is as it was. A leader may go on to archive meanwhile: it finds
-// its manifest replaced and takes that. The damaged object is an orphan then.
+// Implements `tier skip`, which lets consumers continue past permanently lost records. It replaces
+// a damaged segment with a copy in which the lost offsets are gaps. A leader may keep archiving,
+// because it reloads the manifest after a write conflict. The damaged object becomes an orphan.
 import { assert } from '../../base/assert.ts'
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -30,7 +29,7 @@ export interface DamagedSegment {
   readonly survey: Survey
 }
 
-/** The damaged segments of one partition. */
+/** Finds and skips the lost records of one partition. */
 export class LostRecords {
   readonly #ports: MendPorts
   readonly #manifest: Manifest
@@ -43,12 +42,12 @@ export class LostRecords {
   }
 
   /**
-   * Segments with offsets in `[from, to)` that have lost records. `told` hears of each segment that
-   * was read. Throws `corrupt` or `absent` when a page of the manifest is damaged.
+   * Yields the segments that overlap `[from, to)` and have lost records. Calls `onSegment` for each
+   * segment read. Throws `corrupt` or `absent` if a manifest page is damaged.
    */
   async *find(
     { from, to }: OffsetRange,
-    told: (entry: SegmentEntry) => void,
+    onSegment: (entry: SegmentEntry) => void,
   ): AsyncGenerator<DamagedSegment, void, undefined> {
     const manifest = this.#manifest
     const end = Math.min(to, archiveEnd(manifest))
@@ -56,36 +55,36 @@ export class LostRecords {
       const entry = await locateOffset(manifest, offset(at), this.#loadPage)
       if (entry === null) return
       const survey = await surveySegment(this.#ports.crypto, this.#placeOf(entry))
-      told(entry)
+      onSegment(entry)
       if (survey.lost.length > 0) yield { entry, survey }
       at = entry.end
     }
   }
 
   /**
-   * Declares offsets from the archive's end on, which a broker has neither archived nor on its
-   * disk. Throws `retry` when the archive ends elsewhere by now.
+   * Appends a gap for offsets that are neither archived nor on the broker's disk. `range` must
+   * start at the archive's end. Throws `retry` if that end has moved.
    */
   async skipBehind(range: OffsetRange): Promise<void> {
     const end = archiveEnd(this.#manifest)
-    assert(range.from === end, 'What is declared follows the archive')
+    assert(range.from === end, 'The gap starts at the end of the archive')
     const producers = (await this.#producersBefore(end)) ?? undefined
     const { writerEpoch: epoch } = this.#manifest
     const gaps = await putGaps(this.#ports, { ...this.#manifest, epoch }, range, producers)
-    let isOurs = false
-    await this.#archive().change((now) => {
-      isOurs = archiveEnd(now) === end
-      return isOurs ? withSegments(now, gaps) : null
+    let isUnchanged = false
+    await this.#archive().change((current) => {
+      isUnchanged = archiveEnd(current) === end
+      return isUnchanged ? withSegments(current, gaps) : null
     })
-    if (!isOurs) throw this.#changed(range)
+    if (!isUnchanged) throw this.#conflictError(range)
   }
 
-  #changed(range: OffsetRange): OperatingError {
+  #conflictError(range: OffsetRange): OperatingError {
     const { topicName, partition } = this.#manifest
     return new OperatingError(
       'retry',
       `Cannot skip offsets ${rangeText(range)} of ${topicName}-${partition}: its manifest was ` +
-        'changed meanwhile; ask with --dry-run what is lost now',
+        'changed meanwhile; run with --dry-run again to list the lost offsets',
     )
   }
 
@@ -96,28 +95,28 @@ export class LostRecords {
     return new PartitionArchive(deps, { ...this.#manifest, epoch })
   }
 
-  /** Replaces a damaged segment. Throws `retry` when the manifest names it no more. */
+  /** Replaces a damaged segment. Throws `retry` if the manifest no longer references it. */
   async skip({ entry, survey }: DamagedSegment): Promise<void> {
     const { store, crypto } = this.#ports
     const manifest = this.#manifest
     const { lineage } = manifest
-    // A recovery prefers the damaged segment, should it come back whole.
+    // Keep the epoch, so that a recovery prefers the old object if it is ever restored intact.
     const { epoch } = entry
     const place = this.#placeOf(entry)
     const producersBefore = survey.trailer === null ? await this.#producersBefore(entry.base) : null
-    const around = { lineage, producersBefore }
-    const file = await withoutLost(this.#ports, place, survey, around)
+    const fallback = { lineage, producersBefore }
+    const file = await withoutLost(this.#ports, place, survey, fallback)
     const object = await SegmentObject.open(crypto, file)
     const nonce = hex(crypto.randomBytes(8))
     const key = segmentKey(manifest, { base: object.footer.baseOffset, epoch, nonce })
     const slots = new Semaphore({ unitsMax: 1, waitersMax: 0 })
     await putSegment({ store, crypto, slots }, { key, object })
-    const named = object.entry({ epoch, nonce, base: entry.base })
-    if (!(await this.#archive().replaceSegment(entry, named)))
-      throw this.#changed(entryRange(entry))
+    const replacement = object.entry({ epoch, nonce, base: entry.base })
+    if (!(await this.#archive().replaceSegment(entry, replacement)))
+      throw this.#conflictError(entryRange(entry))
   }
 
-  /** Producers at the end of the segment that ends at `base`, as far as that can be read. */
+  /** The producer state of the segment that ends at `base`, or null if unavailable. */
   async #producersBefore(base: Offset): Promise<Producers | null> {
     if (base <= archiveBase(this.#manifest)) return null
     const before = await locateOffset(this.#manifest, offset(base - 1), this.#loadPage)
@@ -134,23 +133,23 @@ export class LostRecords {
 
 const entryRange = ({ base, end }: SegmentEntry): OffsetRange => ({ from: base, to: end })
 
-/** Throws `refused` unless `asked` are exactly the ranges that are lost. */
-export function checkAsked(asked: readonly OffsetRange[], lost: readonly OffsetRange[]): void {
-  const has = (list: readonly OffsetRange[], one: OffsetRange): boolean =>
-    list.some(({ from, to }) => from === one.from && to === one.to)
-  const unasked = lost.find((one) => !has(asked, one))
-  const sound = asked.find((one) => !has(lost, one))
-  if (unasked === undefined && sound === undefined) return
+/** Throws `refused` unless the requested ranges are exactly the lost ones. */
+export function checkAsked(requested: readonly OffsetRange[], lost: readonly OffsetRange[]): void {
+  const has = (list: readonly OffsetRange[], range: OffsetRange): boolean =>
+    list.some(({ from, to }) => from === range.from && to === range.to)
+  const omitted = lost.find((range) => !has(requested, range))
+  const intact = requested.find((range) => !has(lost, range))
+  if (omitted === undefined && intact === undefined) return
   const text =
     lost.length === 0
       ? 'all records there can be read'
-      : `lost are offsets ${lost.map(rangeText).join(' and ')}, and those have to be named`
+      : `the lost offsets are ${lost.map(rangeText).join(' and ')}; specify exactly those`
   throw new OperatingError(
     'refused',
-    `Cannot skip offsets ${asked.map(rangeText).join(' and ')}: ${text}`,
+    `Cannot skip offsets ${requested.map(rangeText).join(' and ')}: ${text}`,
   )
 }
 
-/** A range as people read and write it, both ends included: `7-9`. */
+/** Formats a range with an inclusive end, such as `7-9`. */
 export const rangeText = ({ from, to }: { readonly from: Offset; readonly to: Offset }): string =>
   `${String(from)}-${String(to - 1)}`

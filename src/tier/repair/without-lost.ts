@@ -1,10 +1,10 @@
-// The segment that takes the place of a damaged one: everything that can still be read, and an
-// empty batch for each range that can not, as compaction leaves them and a restore declares them.
+// Builds the replacement for a damaged segment. It keeps every readable batch and inserts an empty
+// batch for each lost range, as compaction and restore do.
 //
 //   batches │ lost offsets │ batches        ──▶        batches │ empty batch │ batches
 //
-// A reader of committed records forgets an aborted transaction at its marker. Markers that are lost
-// are therefore written again, from the trailer's list.
+// A read_committed consumer needs the abort marker to end an aborted transaction. Lost abort
+// markers are therefore recreated from the trailer's list.
 import { offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
 import { readRange, sealTrailer } from '../../log/segment/sealed-segment.ts'
@@ -23,7 +23,7 @@ import type { KeptRange, OffsetRange, Survey } from './survey.ts'
 
 const NO_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
-/** What is known of a segment from elsewhere, for when its own trailer is damaged. */
+/** State to use if the segment's own trailer is damaged. */
 export interface Surroundings {
   /** Epochs of the whole archive. */
   readonly lineage: readonly EpochStart[]
@@ -31,16 +31,16 @@ export interface Surroundings {
   readonly producersBefore: Producers | null
 }
 
-/** The segment of `place` as a file in which the lost ranges of `survey` are declared. */
+/** Returns the segment at `place` as a virtual file with gaps for the lost ranges of `survey`. */
 export async function withoutLost(
   tools: GapTools,
   place: SegmentPlace,
   survey: Survey,
-  around: Surroundings,
+  fallback: Surroundings,
 ): Promise<SplicedFile> {
   const { entry } = place
   const { trailer } = survey
-  const lineage = trailer?.lineage ?? lineageAt(around.lineage, entry.objectBase, entry)
+  const lineage = trailer?.lineage ?? lineageAt(fallback.lineage, entry.objectBase, entry)
   const aborted = trailer?.aborted ?? new AbortedList()
   const object = new ObjectFile(place.store, placeKey(place))
   const builder = new SegmentBuilder(entry.objectBase, tools.crypto, trailer?.footer.indexInterval)
@@ -48,7 +48,7 @@ export async function withoutLost(
     builder.append(headerView, 0, length)
   })
   const splices: Splice[] = []
-  const declare = (range: OffsetRange): void => {
+  const addGap = (range: OffsetRange): void => {
     for (const bytes of gapBatches(tools, range, { aborted, lineage, epoch: entry.epoch })) {
       splices.push(bytes)
       batches.push(bytes)
@@ -56,7 +56,7 @@ export async function withoutLost(
   }
   for (const range of inOrder(survey)) {
     if (!('bytes' in range)) {
-      declare(range)
+      addGap(range)
       continue
     }
     splices.push(range.bytes)
@@ -66,11 +66,11 @@ export async function withoutLost(
   }
   const isCompacted = trailer?.footer.compacted === true
   if (!isCompacted && builder.endOffset < entry.end) {
-    // Compaction had removed the last batches, which only the damaged trailer said.
-    declare({ from: builder.endOffset, to: entry.end })
+    // Compaction removed the last batches, and only the damaged trailer recorded that.
+    addGap({ from: builder.endOffset, to: entry.end })
   }
   batches.finish()
-  const producers = trailer?.producers ?? around.producersBefore ?? new Producers(NO_PRODUCERS)
+  const producers = trailer?.producers ?? fallback.producersBefore ?? new Producers(NO_PRODUCERS)
   const sealed = sealTrailer(tools.crypto, {
     ...{ builder, aborted, lineage, producers },
     ...(isCompacted && { compacted: trailer.footer }),
@@ -87,25 +87,25 @@ function lineageAt(
   { end, epoch }: SegmentPlace['entry'],
 ): Lineage {
   const all = new Lineage()
-  for (const one of known) all.append(one.epoch, one.start)
+  for (const entry of known) all.append(entry.epoch, entry.start)
   const part = all.slice(from, end)
   if (part.length === 0) part.append(epoch, from)
   return part
 }
 
-/** What is known of the segment that a lost range is in. */
-interface Known {
+/** State of the segment that contains a lost range. */
+interface SegmentState {
   readonly aborted: AbortedList
   readonly lineage: Lineage
-  /** For offsets of which the lineage says nothing. */
+  /** Fallback for offsets that the lineage does not cover. */
   readonly epoch: LeaderEpoch
 }
 
-/** Batches that stand for a lost range: empty ones, and the abort markers that it had. */
+/** Yields the empty batches and abort markers that replace a lost range. */
 function* gapBatches(
   tools: GapTools,
   { from, to }: OffsetRange,
-  { aborted, lineage, epoch }: Known,
+  { aborted, lineage, epoch }: SegmentState,
 ): Generator<Uint8Array, void, undefined> {
   const epochAt = (at: Offset): LeaderEpoch => lineage.epochAt(at) ?? epoch
   const empty = (baseOffset: Offset, end: Offset): Uint8Array => {

@@ -1,19 +1,19 @@
-// What total retention takes from an archived partition: the oldest segments, archived or not, by
-// age and by size. Every offset counts once: what is archived by its object, what is not by its
-// local segment, and never both. A bounded number of segments is looked at in one go.
+// Decides which segments total retention deletes from a tiered partition, by age and by size. Each
+// offset counts once: in its object if it is archived, and otherwise in its local segment. One call
+// examines a bounded number of segments.
 import { must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { keptBytesMin, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, archiveSize, type Manifest } from '../manifest/manifest.ts'
 import type { LoadPage } from '../read/locate.ts'
 
-/** The settings that total retention goes by; -1 is no limit. */
+/** Total retention limits. -1 means unlimited. */
 export interface ExpirySettings {
   readonly retentionMs: number
   readonly retentionBytes: number
 }
 
-/** A segment as retention sees it. */
+/** The segment fields that retention needs. */
 export interface ExpirySegment {
   readonly base: Offset
   readonly end: Offset
@@ -21,13 +21,13 @@ export interface ExpirySegment {
   readonly maxTimestamp: number
 }
 
-/** Most segments above the log start that one look goes through. */
+/** Maximum number of segments above the log start that one call examines. */
 const SEGMENTS_MAX = 256
 
 /**
- * Where the log is to start by its settings: at the base of the first segment that stays. `local`
- * are the segments on disk, the active one last; those that are archived are not counted again.
- * A segment without timestamps is as old as the next that has some.
+ * Returns the new log start, which is the base of the first retained segment. `local` lists the
+ * segments on disk, with the active one last. A segment without timestamps takes the age of the
+ * next segment that has them.
  */
 export async function expiredTo(
   manifest: Manifest,
@@ -40,31 +40,31 @@ export async function expiredTo(
   const end = archiveEnd(manifest)
   const unarchived = local
     .filter((segment) => segment.end > end)
-    // What a leader before this one has archived of it counts there; how much is left is not known.
-    .map((segment) => (segment.base < end ? lengthOf(segment, 0) : segment))
+    // A previous leader archived part of this segment. The size of the rest is unknown, so use 0.
+    .map((segment) => (segment.base < end ? withLength(segment, 0) : segment))
   const isOld = ({ maxTimestamp }: ExpirySegment): boolean =>
     settings.retentionMs >= 0 && nowMs - maxTimestamp > settings.retentionMs
   let bytes = archiveSize(manifest).dataBytes
   for (const segment of unarchived) bytes += segment.dataLength
   let start = logStart
-  let looked = 0
+  let examined = 0
   for await (const segment of oldestFirst(manifest, unarchived, logStart, loadPage)) {
     if (segment.end <= logStart) {
       bytes -= segment.dataLength
       continue
     }
-    if (looked++ === SEGMENTS_MAX) break
+    if (examined++ === SEGMENTS_MAX) break
     const isExcess =
       settings.retentionBytes >= 0 && bytes - settings.retentionBytes >= segment.dataLength
-    const isDated = segment.maxTimestamp >= 0
-    if (isDated && !isOld(segment) && !isExcess) break
+    const hasTimestamp = segment.maxTimestamp >= 0
+    if (hasTimestamp && !isOld(segment) && !isExcess) break
     bytes -= segment.dataLength
-    if (isDated || isExcess) start = segment.end
+    if (hasTimestamp || isExcess) start = segment.end
   }
   return start
 }
 
-/** Every segment but the active one, archived ones first; pages below `from` are one each. */
+/** Yields all segments except the active one. A page below `from` counts as one segment. */
 async function* oldestFirst(
   manifest: Manifest,
   unarchived: readonly ExpirySegment[],
@@ -73,19 +73,19 @@ async function* oldestFirst(
 ): AsyncGenerator<ExpirySegment> {
   for (const ref of manifest.pages) {
     if (ref.end <= from) {
-      yield lengthOf(ref, ref.dataBytes)
+      yield withLength(ref, ref.dataBytes)
       continue
     }
     const page = await loadPage(ref)
-    for (let i = 0; i < page.length; i++) yield entryLength(page.at(i))
+    for (let i = 0; i < page.length; i++) yield fromEntry(page.at(i))
   }
-  for (const entry of manifest.entries) yield entryLength(entry)
+  for (const entry of manifest.entries) yield fromEntry(entry)
   for (let i = 0; i + 1 < unarchived.length; i++) yield must(unarchived[i], 'A local segment')
 }
 
-const lengthOf = (
+const withLength = (
   { base, end, maxTimestamp }: Omit<ExpirySegment, 'dataLength'>,
   dataLength: number,
 ): ExpirySegment => ({ base, end, maxTimestamp, dataLength })
 
-const entryLength = (entry: SegmentEntry): ExpirySegment => lengthOf(entry, keptBytesMin(entry))
+const fromEntry = (entry: SegmentEntry): ExpirySegment => withLength(entry, keptBytesMin(entry))

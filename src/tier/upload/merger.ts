@@ -1,7 +1,7 @@
-// Small neighbours become one object: quiet partitions are sealed by time, and an archive of many
-// small objects is dear to keep and slow to read. The merged segment is made in memory from
-// verified bytes, with a trailer of its own, and is checked like any other on its way up; then the
-// manifest names it in place of the others, which go after their grace.
+// Merges adjacent small segments into one object. Low-traffic partitions roll by time, and many
+// small objects are expensive to store and slow to read. The merged segment is built in memory from
+// verified bytes and gets a new trailer. It is then uploaded and checked like any other segment.
+// The replaced objects are deleted after the grace period.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -28,60 +28,60 @@ import { SplicedFile } from './spliced-file.ts'
 import type { PartMemory } from './part-memory.ts'
 import { SegmentObject } from './segment-object.ts'
 
-/** Data that a merged segment has at most. */
-export const MERGED_BYTES_MAX: number = 16 * MiB
-/** A segment above this is left as it is. */
+/** Maximum data size of a merged segment. */
+const MERGED_BYTES_MAX: number = 16 * MiB
+/** Larger segments are never merged. */
 const SMALL_BYTES: number = MERGED_BYTES_MAX / 8
-/** Fewer neighbours are not worth a request. */
+/** Minimum number of segments that justifies a merge. */
 const COUNT_MIN = 8
 
-/** Neighbours `[from, to)` of a manifest's entries to be merged. */
+/** The indexes `[from, to)` of the manifest entries to merge. */
 export interface MergePlan {
   readonly from: number
   readonly to: number
 }
 
-/** The oldest small neighbours that are worth to be merged; null when there are none. Pure. */
+/** Selects the oldest run of small segments worth merging, or returns null. */
 export function planMerge(entries: readonly SegmentEntry[]): MergePlan | null {
   let from = 0
   let bytes = 0
   for (let i = 0; i <= entries.length; i++) {
     const entry = entries[i]
-    const isOne = entry !== undefined && isSmall(entry)
-    const offsets = isOne ? entry.end - (entries[from]?.base ?? entry.base) : 0
+    const isCandidate = entry !== undefined && isMergeable(entry)
+    const offsets = isCandidate ? entry.end - (entries[from]?.base ?? entry.base) : 0
     const fits = bytes + (entry?.dataLength ?? 0) <= MERGED_BYTES_MAX
-    if (isOne && fits && offsets <= SEGMENT_OFFSETS_MAX) {
+    if (isCandidate && fits && offsets <= SEGMENT_OFFSETS_MAX) {
       bytes += entry.dataLength
       continue
     }
     if (i - from >= COUNT_MIN) return { from, to: i }
-    from = isOne ? i : i + 1
-    bytes = isOne ? entry.dataLength : 0
+    from = isCandidate ? i : i + 1
+    bytes = isCandidate ? entry.dataLength : 0
   }
   return null
 }
 
-/** Whether a segment is small and all its own. A gap stays by itself, so that it is seen as one. */
-const isSmall = ({ dataLength, objectBase, base, recordCount }: SegmentEntry): boolean =>
+/** Whether a segment is small and uses its whole object. Gaps stay separate to remain visible. */
+const isMergeable = ({ dataLength, objectBase, base, recordCount }: SegmentEntry): boolean =>
   dataLength <= SMALL_BYTES && objectBase === base && recordCount > 0
 
-/** Where segments lie while they are merged; made anew, if absent. */
+/** Buffer pools for a merge. Without them it allocates. */
 export interface MergeMemory {
-  /** For objects that are read. */
+  /** Pool for the input objects. */
   readonly reading?: ObjectMemory
-  /** For the pieces in which the merged one is sent. */
+  /** Pool for the upload parts. */
   readonly sending?: PartMemory
 }
 
-/** A merged segment; `release` gives back its memory, once it is put. */
+/** A merged segment. Call `release` after the upload to return its buffers. */
 export interface Merged {
   readonly object: SegmentObject
   release(): void
 }
 
-/** A small archived segment with what its trailer tells. */
+/** A downloaded input segment. */
 interface Fetched {
-  /** All of the object: what was lent. */
+  /** The whole object, borrowed from the pool. */
   readonly bytes: Uint8Array
   readonly entry: SegmentEntry
   readonly data: Uint8Array
@@ -90,8 +90,8 @@ interface Fetched {
 }
 
 /**
- * The object that holds what those of `places` hold, which follow each other. Throws `corrupt` when
- * one of them is not what was archived, `absent` when one is gone.
+ * Downloads the consecutive segments in `places` and merges them. Throws `corrupt` if one fails
+ * verification, and `absent` if one is missing.
  */
 export async function mergeSegments(
   crypto: Crypto,
@@ -119,7 +119,7 @@ export async function mergeSegments(
   }
 }
 
-/** The batches of all segments, and a trailer for them together. */
+/** Returns the batches of all segments, followed by a combined trailer. */
 async function mergedParts(crypto: Crypto, fetched: readonly Fetched[]): Promise<Uint8Array[]> {
   const first = must(fetched[0], 'A first segment')
   const last = must(fetched.at(-1), 'A last segment')
@@ -129,11 +129,11 @@ async function mergedParts(crypto: Crypto, fetched: readonly Fetched[]): Promise
   })
   const aborted = new AbortedList()
   const lineage = new Lineage()
-  for (const one of fetched) {
-    batches.push(one.data)
-    const list = section(crypto, one, SectionKind.aborted)
+  for (const segment of fetched) {
+    batches.push(segment.data)
+    const list = readSection(crypto, segment, SectionKind.aborted)
     if (list !== null) aborted.decode(new Reader(list))
-    const epochs = section(crypto, one, SectionKind.lineage)
+    const epochs = readSection(crypto, segment, SectionKind.lineage)
     for (const { epoch, start } of epochs === null
       ? []
       : Lineage.decode(new Reader(epochs)).entries()) {
@@ -163,9 +163,9 @@ async function fetchWhole(
   if (found === null) throw new OperatingError('absent', `Cannot merge ${key}: it is gone`)
   const { bytes } = found
   try {
-    const isSound =
+    const isValid =
       bytes.length === entry.objectBytes && (await areSoundBlocks(crypto, entry, 0, bytes))
-    if (!isSound) {
+    if (!isValid) {
       const text = `Cannot merge ${key}: its bytes are not what was archived`
       throw new OperatingError('corrupt', text)
     }
@@ -178,7 +178,7 @@ async function fetchWhole(
   }
 }
 
-function section(
+function readSection(
   crypto: Crypto,
   { footer, trailer }: Fetched,
   kind: SectionKind,

@@ -1,8 +1,7 @@
-// Memory for pieces of segments on their way to a store. A piece is some MiB that begin on a page,
-// as direct reads want it; making one anew for every part costs more than reading it, because
-// memory of that size comes from the kernel page by page and goes by a full collection. So pieces
-// that are given back are used again. Each piece must come back: V8 does not count memory that
-// threads share, so pieces that are dropped stay resident for long.
+// A pool of upload buffers, page-aligned for direct I/O. Allocating several MiB per part costs more
+// than reading them, because the kernel faults the memory in page by page and only a full GC frees
+// it. Callers must return every buffer. V8 does not count shared memory towards GC pressure, so
+// leaked buffers stay resident for a long time.
 import { MiB, alignUp } from '../../base/units.ts'
 import {
   DIRECT_ALIGNMENT,
@@ -11,61 +10,61 @@ import {
   type MemoryOptions,
 } from '../../ports/disk.ts'
 
-/** Bytes of the pieces that are kept: what stores take in one part. */
-const PIECE_BYTES: number = 8 * MiB
+/** Size of a pooled buffer, equal to one part of a multipart upload. */
+const BUFFER_BYTES: number = 8 * MiB
 
-/** Pieces to be used again. */
+/** A pool of reusable upload buffers. */
 export class PartMemory {
   readonly #bytesMax: number
   readonly #isShared: boolean
   readonly #free: Uint8Array[] = []
-  /** Pieces that `clear` has let go of and that may not have been collected yet. */
+  /** Buffers dropped from the pool that may not have been garbage-collected yet. */
   readonly #cleared: WeakRef<Uint8Array>[] = []
-  /** Buffers of pieces that are out, so that nothing foreign is taken for one. */
-  readonly #out = new WeakMap<ArrayBufferLike, Uint8Array>()
+  /** Buffers in use. `give` ignores all others. */
+  readonly #inUse = new WeakMap<ArrayBufferLike, Uint8Array>()
 
-  /** Keeps at most `bytesMax` bytes of pieces that nobody uses. */
+  /** Retains at most `bytesMax` bytes of idle buffers. */
   constructor(bytesMax: number, { shared = false }: MemoryOptions = {}) {
     this.#bytesMax = bytesMax
     this.#isShared = shared
   }
 
-  /** `size` bytes of any content that begin on a page. */
+  /** Returns `size` page-aligned bytes with arbitrary content. */
   take(size: number): Uint8Array {
-    if (size > PIECE_BYTES) {
+    if (size > BUFFER_BYTES) {
       return pageAlignedMemory(Math.ceil(size / 65536) * 65536).subarray(0, size)
     }
-    // What would not be kept need be no larger than what was asked for.
-    if (this.#bytesMax < PIECE_BYTES) {
+    // The pool is too small to retain a buffer, so allocate only the requested size.
+    if (this.#bytesMax < BUFFER_BYTES) {
       return pageAlignedPiece(alignUp(size, DIRECT_ALIGNMENT)).subarray(0, size)
     }
-    const piece =
+    const buffer =
       this.#free.pop() ??
       this.#uncollected() ??
-      pageAlignedMemory(PIECE_BYTES, { shared: this.#isShared })
-    this.#out.set(piece.buffer, piece)
-    return piece.subarray(0, size)
+      pageAlignedMemory(BUFFER_BYTES, { shared: this.#isShared })
+    this.#inUse.set(buffer.buffer, buffer)
+    return buffer.subarray(0, size)
   }
 
-  /** Lets all pieces that nobody uses be collected; until then they are still used again. */
+  /** Makes idle buffers collectable. They remain reusable until the GC frees them. */
   clear(): void {
-    for (const piece of this.#free.splice(0)) this.#cleared.push(new WeakRef(piece))
+    for (const buffer of this.#free.splice(0)) this.#cleared.push(new WeakRef(buffer))
   }
 
   #uncollected(): Uint8Array | null {
     for (let ref = this.#cleared.pop(); ref !== undefined; ref = this.#cleared.pop()) {
-      const piece = ref.deref()
-      if (piece !== undefined) return piece
+      const buffer = ref.deref()
+      if (buffer !== undefined) return buffer
     }
     return null
   }
 
-  /** Takes back what `take` gave, or a view of it; anything else is ignored. */
+  /** Returns a buffer from `take`, or a view of one, to the pool. Ignores other memory. */
   give(bytes: Uint8Array): void {
-    const piece = this.#out.get(bytes.buffer)
-    if (piece === undefined) return
-    this.#out.delete(bytes.buffer)
-    if ((this.#free.length + 1) * PIECE_BYTES <= this.#bytesMax) this.#free.push(piece)
-    else this.#cleared.push(new WeakRef(piece))
+    const buffer = this.#inUse.get(bytes.buffer)
+    if (buffer === undefined) return
+    this.#inUse.delete(bytes.buffer)
+    if ((this.#free.length + 1) * BUFFER_BYTES <= this.#bytesMax) this.#free.push(buffer)
+    else this.#cleared.push(new WeakRef(buffer))
   }
 }

@@ -1,10 +1,11 @@
-// The manifest of one partition in the hands of its leader: read once, then replaced under the
-// condition that nobody else has. A leader whose epoch is older than the manifest's stops for good.
-// An answer that was lost is told from a rival's write by the nonce that every replacement carries:
-// after any failure the manifest is read again before another is tried.
+// The leader's handle on a partition's manifest. It reads the head once and then updates it by
+// compare-and-swap. A leader whose epoch is older than the manifest's is fenced permanently.
+//
+// After a failed write the head is read again. Every write carries a nonce, which distinguishes a
+// lost response from a competing write.
 //
 //   unknown ──load──▶ known ──change──▶ known        any failure ──▶ unknown
-//                       └── a newer epoch has written ──▶ fenced (for good)
+//                       └── a newer epoch has written ──▶ fenced (permanent)
 import { hex } from '../../base/bytes.ts'
 import { assert } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
@@ -25,32 +26,32 @@ import { emptyManifest, type Manifest } from '../manifest/manifest.ts'
 import { encodePage, pageHash, type PageRef } from '../manifest/page.ts'
 import { unlessDamaged, type PageCache } from '../read/pages.ts'
 
-/** What an archive works with. */
+/** Dependencies of PartitionArchive. */
 export interface ArchiveDeps {
   readonly store: ObjectStore
   readonly crypto: Crypto
   readonly pages: PageCache
-  /** How often the cluster has been restored; never, if absent; null before that is known. */
+  /** The cluster's restore count, or null if not yet known. Defaults to 0. */
   generation?(): number | null
 }
 
-/** Who archives what. */
+/** A partition and the epoch of the leader that archives it. */
 export interface ArchiveOwner extends ArchiveIdentity {
   readonly topicName: string
   readonly epoch: LeaderEpoch
 }
 
-/** Races against others that one change may lose before its caller hears of it. */
-const RACES_MAX = 8
+/** Compare-and-swap attempts before a change fails with `retry`. */
+const ATTEMPTS_MAX = 8
 
-/** A head as it was read. */
+/** A head and its version token. */
 interface KnownHead {
   readonly manifest: Manifest
-  /** Null before there is an object. */
+  /** Null if the head does not exist yet. */
   readonly token: ObjectToken | null
 }
 
-/** The archive of a partition, to be changed by its leader. One change at a time. */
+/** Reads and updates one partition's manifest. Changes are serialised. */
 export class PartitionArchive {
   readonly owner: ArchiveOwner
   readonly #deps: ArchiveDeps
@@ -64,19 +65,19 @@ export class PartitionArchive {
     this.owner = owner
   }
 
-  /** The manifest as it was known last, without asking; null before it was ever read. */
+  /** The last known manifest, or null if none has been read. */
   get manifest(): Manifest | null {
     return this.#last
   }
 
-  /** Why this leader may not change the archive any more; null while it may. */
+  /** The error that fenced this leader, or null. */
   get fenced(): OperatingError | null {
     return this.#fenced
   }
 
   /**
-   * Whether the manifest that was read last is of a newer leader, or of a later life. The offsets
-   * that it names may be those of other records than this leader has.
+   * Whether a newer leader or incarnation wrote the last known manifest. If so, the archive may
+   * hold different records than this leader's log at the same offsets.
    */
   get isOvertaken(): boolean {
     const { writerEpoch = -1, generation = 0 } = this.#last ?? {}
@@ -84,71 +85,72 @@ export class PartitionArchive {
     return writerEpoch > this.owner.epoch || (known !== null && generation > known)
   }
 
-  /** Takes a copy of the manifest that was kept elsewhere, to read by until the store is asked. */
+  /** Sets a cached manifest to serve reads until the head is loaded from the store. */
   recall(manifest: Manifest): void {
     this.#last ??= manifest
   }
 
-  /** The manifest; read from the store when it is not known for sure. */
+  /** Returns the manifest. Reads it from the store only if its state is unknown. */
   async load(): Promise<Manifest> {
-    return (await this.#known()).manifest
+    return (await this.#currentHead()).manifest
   }
 
-  /** Reads the manifest anew: it may name what it did not when it was read last. */
+  /** Rereads the manifest from the store. */
   async refresh(): Promise<Manifest> {
     return (await this.#read()).manifest
   }
 
-  /** Reads the manifest anew and throws `fenced` if this leader may not change it any more. */
+  /** Rereads the manifest and throws `fenced` if this leader may no longer change it. */
   async confirm(): Promise<Manifest> {
     const manifest = await this.refresh()
-    this.#fence(manifest)
+    this.#checkFence(manifest)
     return manifest
   }
 
   /**
-   * Replaces the manifest by what `apply` makes of it. `apply` may be called again, with a manifest
-   * that somebody else has replaced, and gives null when there is nothing to change any more.
-   * Resolves to what the store has then. Throws `fenced` once a newer leader has written; with
-   * `overEarlierLife` the epochs of a life before a restore count for nothing.
+   * Replaces the manifest with the result of `apply` and returns the stored manifest. `apply` runs
+   * again after each conflict and may return null to change nothing. Throws `fenced` if a newer
+   * leader has written. With `overwriteOlderGeneration`, epochs from before a restore do not fence.
    */
   change(
     apply: (manifest: Manifest) => Manifest | null,
-    options: { readonly overEarlierLife: boolean } = { overEarlierLife: false },
+    options: { readonly overwriteOlderGeneration: boolean } = { overwriteOlderGeneration: false },
   ): Promise<Manifest> {
-    const run = this.#changing.then(() => this.#change(apply, options.overEarlierLife))
+    const run = this.#changing.then(() => this.#change(apply, options.overwriteOlderGeneration))
     this.#changing = run.catch(() => undefined)
     return run
   }
 
   /**
-   * Puts `manifest` in place of the head with `token`, which may be damaged; null is for no head.
-   * False when the store has another head by now.
+   * Overwrites the head version `token`, even if it is corrupt. A null token requires that no head
+   * exists. Returns false if the head has changed.
    */
   async replaceHead(token: ObjectToken | null, manifest: Manifest): Promise<boolean> {
     const next = await this.#spill({ ...manifest, nonce: hex(this.#deps.crypto.randomBytes(16)) })
     if (await this.#put(next, token)) return true
-    // The answer to our own put was lost, and the put was not.
+    // The put may have succeeded although its response was lost.
     return (await this.#read()).manifest.nonce === next.nonce
   }
 
   /**
-   * Names `entry` in place of `old`, which has the same offsets, wherever the manifest names that;
-   * false when it names it no more. Throws as `change` does.
+   * Replaces `old` with `entry`, in the head or in a page. Both must cover the same offsets.
+   * Returns false if the manifest no longer references `old`. Throws like `change`.
    */
   async replaceSegment(old: SegmentEntry, entry: SegmentEntry): Promise<boolean> {
     assert(old.base === entry.base && old.end === entry.end, 'A replacement has the same offsets')
     const isOld = ({ nonce, base }: SegmentEntry): boolean =>
       nonce === old.nonce && base === old.base
-    for (let race = 0; race < RACES_MAX; race++) {
-      const now = await this.load()
-      const ref = now.entries.some(isOld) ? null : now.pages[floorEntry(now.pages, old.base)]
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const current = await this.load()
+      const ref = current.entries.some(isOld)
+        ? null
+        : current.pages[floorEntry(current.pages, old.base)]
       if (ref === undefined) return false
-      let isNamed = false
+      let isReferenced = false
       if (ref === null) {
         await this.change((manifest) => {
-          isNamed = manifest.entries.some(isOld)
-          return isNamed ? withMerged(manifest, entry) : null
+          isReferenced = manifest.entries.some(isOld)
+          return isReferenced ? withMerged(manifest, entry) : null
         })
       } else {
         const { store, pages } = this.#deps
@@ -158,30 +160,30 @@ export class PartitionArchive {
         const page = await this.#putPage(entries.with(at, entry))
         await this.change((manifest) => {
           const from = manifest.pages.findIndex(({ hash }) => hash === ref.hash)
-          isNamed = from >= 0
-          return isNamed ? withJoined(manifest, { from, to: from + 1 }, page) : null
+          isReferenced = from >= 0
+          return isReferenced ? withJoined(manifest, { from, to: from + 1 }, page) : null
         })
       }
-      if (isNamed) return true
+      if (isReferenced) return true
     }
-    throw this.#lostRaces()
+    throw this.#conflictError()
   }
 
-  #lostRaces(): OperatingError {
+  #conflictError(): OperatingError {
     return new OperatingError(
       'retry',
-      `Cannot replace ${headKey(this.owner)}: others have written it ${RACES_MAX} times meanwhile`,
+      `Cannot replace ${headKey(this.owner)}: the write conflicted ${ATTEMPTS_MAX} times`,
     )
   }
 
   async #change(
     apply: (manifest: Manifest) => Manifest | null,
-    overEarlierLife: boolean,
+    overwriteOlderGeneration: boolean,
   ): Promise<Manifest> {
-    for (let race = 0; race < RACES_MAX; race++) {
-      const { manifest, token } = await this.#known()
-      const isEarlier = overEarlierLife && manifest.generation < this.#generation
-      if (!isEarlier) this.#fence(manifest)
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const { manifest, token } = await this.#currentHead()
+      const isEarlier = overwriteOlderGeneration && manifest.generation < this.#generation
+      if (!isEarlier) this.#checkFence(manifest)
       const changed = apply(manifest)
       if (changed === null) return manifest
       const next = await this.#spill({
@@ -190,19 +192,18 @@ export class PartitionArchive {
         writerEpoch: this.owner.epoch,
         generation: this.#generation,
         nonce: hex(this.#deps.crypto.randomBytes(16)),
-        // What was copied from another store has a sequence too, and none is ever lower than one
-        // before.
+        // A manifest copied from another store brings its own sequence. Never go below either.
         sequence: Math.max(manifest.sequence, changed.sequence) + 1,
       })
       if (await this.#put(next, token)) return next
       const found = await this.#read()
-      // The answer to our own put was lost, and the put was not.
+      // The put may have succeeded although its response was lost.
       if (found.manifest.nonce === next.nonce) return found.manifest
     }
-    throw this.#lostRaces()
+    throw this.#conflictError()
   }
 
-  /** Throws `retry` before it is known in which life of the cluster this is. */
+  /** The cluster's restore count. Throws `retry` if it is not yet known. */
   get #generation(): number {
     const { generation } = this.#deps
     const known = generation === undefined ? 0 : generation()
@@ -210,29 +211,29 @@ export class PartitionArchive {
     const { topicName, partition } = this.owner
     throw new OperatingError(
       'retry',
-      `Cannot archive ${topicName}-${partition} yet: the bucket has not said whose it is`,
+      `Cannot archive ${topicName}-${partition} yet: the bucket's owner is not known`,
     )
   }
 
-  #fence({ generation, writerEpoch }: Manifest): void {
+  #checkFence({ generation, writerEpoch }: Manifest): void {
     const { topicName, partition, epoch } = this.owner
-    const what = `Cannot archive ${topicName}-${partition} in epoch ${epoch}`
+    const prefix = `Cannot archive ${topicName}-${partition} in epoch ${epoch}`
     if (this.#fenced === null && generation > this.#generation) {
       this.#fenced = new OperatingError(
         'fenced',
-        `${what}: the cluster was restored elsewhere and lives on there; stop this broker`,
+        `${prefix}: the cluster was restored elsewhere; stop this broker`,
       )
     }
     if (this.#fenced === null && writerEpoch > epoch) {
       this.#fenced = new OperatingError(
         'fenced',
-        `${what}: a leader of epoch ${writerEpoch} has taken over`,
+        `${prefix}: a leader of epoch ${writerEpoch} has taken over`,
       )
     }
     if (this.#fenced !== null) throw this.#fenced
   }
 
-  /** Moves what has no room in the head into pages, which are put before any head names them. */
+  /** Moves excess entries into pages. Pages are stored before any head references them. */
   async #spill(manifest: Manifest): Promise<Manifest> {
     let next = manifest
     const count = entriesToSpill(next)
@@ -241,7 +242,7 @@ export class PartitionArchive {
     }
     const join = pagesToJoin(next)
     if (join === null) return next
-    // A damaged page stays as it is, and so do its neighbours: the head has room for more pages.
+    // Skip the join if a page is damaged. The head has room for extra page references.
     const entries = await unlessDamaged(this.#entriesOf(next.pages.slice(join.from, join.to)), null)
     return entries === null ? next : withJoined(next, join, await this.#putPage(entries))
   }
@@ -254,8 +255,8 @@ export class PartitionArchive {
   }
 
   /**
-   * Puts the page of `entries`. Once a head names it nothing else tells of these segments, so what
-   * the store has not checked is read back; a page that is there already may have rotted.
+   * Stores `entries` as a page. The page becomes the only index of these segments, so it is read
+   * back if it already existed or the store did not verify the upload.
    */
   async #putPage(entries: readonly SegmentEntry[]): Promise<PageRef> {
     const { crypto, store } = this.#deps
@@ -265,20 +266,20 @@ export class PartitionArchive {
     if (result.outcome === 'ok' && result.checked) return ref
     const found = await store.get(key)
     if (found !== null && pageHash(crypto, found.bytes) === ref.hash) return ref
-    // Its name says what its bytes have to be, so this takes nothing from anybody.
-    const again = await store.put(key, bytes)
-    if (again.outcome === 'ok' && again.checked) return ref
-    throw new OperatingError('retry', `Cannot put ${key}: the store has other bytes than were sent`)
+    // The key contains the content hash, so an unconditional overwrite is safe.
+    const retried = await store.put(key, bytes)
+    if (retried.outcome === 'ok' && retried.checked) return ref
+    throw new OperatingError('retry', `Cannot put ${key}: the stored bytes differ from the upload`)
   }
 
-  /** Whether the store has taken `next` in place of the head with `token`. */
+  /** Writes `next` if the head still has version `token`. Returns whether the store accepted it. */
   async #put(next: Manifest, token: ObjectToken | null): Promise<boolean> {
     const { crypto, store } = this.#deps
     const bytes = encodeHead(crypto, next)
     assert(bytes.length <= HEAD_BYTES_MAX, 'A head stays small')
     const condition =
       token === null ? ({ kind: 'absent' } as const) : ({ kind: 'match', token } as const)
-    // Until the store has answered nobody knows which head it has.
+    // The stored head is unknown until the response arrives.
     this.#head = null
     const result = await store.put(headKey(this.owner), bytes, { condition })
     if (result.outcome !== 'ok') return false
@@ -287,7 +288,7 @@ export class PartitionArchive {
     return true
   }
 
-  #known(): Promise<KnownHead> {
+  #currentHead(): Promise<KnownHead> {
     return this.#head === null ? this.#read() : Promise.resolve(this.#head)
   }
 
@@ -300,39 +301,39 @@ export class PartitionArchive {
       throw new OperatingError(
         'corrupt',
         `Cannot archive ${this.owner.topicName}-${this.owner.partition}: its manifest ${key} has ` +
-          'vanished from the store; bring it back, or make it anew with tier recover; local ' +
+          'vanished from the store; restore it, or rebuild it with tier recover; local ' +
           'records are kept until then',
       )
     }
     const head =
       found === null
-        ? { manifest: this.#first(), token: null }
+        ? { manifest: this.#emptyManifest(), token: null }
         : { manifest: readHead(crypto, key, this.owner, found.bytes), token: found.token }
     const { sequence } = head.manifest
     if (sequence < before) {
       throw new OperatingError(
         'corrupt',
         `Cannot archive ${this.owner.topicName}-${this.owner.partition}: its manifest ${key} is ` +
-          'older than the one that was read before; bring the newer one back, or make it anew ' +
+          'older than the one that was read before; restore the newer one, or rebuild it ' +
           'with tier recover',
       )
     }
-    // A replacement of our own has overtaken this read.
-    if (sequence < (this.#last?.sequence ?? 0)) return this.#known()
+    // One of our own writes completed during this read, so the result is stale.
+    if (sequence < (this.#last?.sequence ?? 0)) return this.#currentHead()
     this.#head = head
     this.#last = head.manifest
     return head
   }
 
-  #first(): Manifest {
+  #emptyManifest(): Manifest {
     const { topicName, epoch } = this.owner
     return { ...emptyManifest(this.owner, topicName), writerEpoch: epoch, nonce: '0'.repeat(32) }
   }
 }
 
 /**
- * The manifest that `bytes` are. Throws `corrupt` when they are damaged or of another partition,
- * `refused` when they are of a newer version.
+ * Decodes the head of partition `identity`. Throws `corrupt` if it is damaged or belongs to another
+ * partition, and `refused` if its version is too new.
  */
 export function readHead(
   crypto: Crypto,
@@ -348,7 +349,7 @@ export function readHead(
     throw new OperatingError('corrupt', `Cannot use ${key}: ${cause.message}`, cause)
   }
   if (manifest.topicId !== identity.topicId || manifest.partition !== identity.partition) {
-    throw new OperatingError('corrupt', `Cannot use ${key}: it is of another partition`)
+    throw new OperatingError('corrupt', `Cannot use ${key}: it belongs to another partition`)
   }
   return manifest
 }

@@ -1,55 +1,55 @@
-// Which local segments go to the bucket next: sealed, below what is committed, in order, without a
-// gap to what is archived already. Pure: decided from what the log and the manifest say.
+// Selects the local segments to upload next. They must be sealed, fully committed and contiguous
+// with the archive. This is a pure function of the log and the manifest.
 import { must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 
-/** What a plan needs to know of a local segment. */
+/** The segment fields that planning needs. */
 export interface LocalSegment {
   readonly base: Offset
   readonly end: Offset
   readonly dataLength: number
-  /** Not null once it takes no more batches and its trailer is durable. */
+  /** Non-null once the segment is sealed and its trailer is durable. */
   readonly sealed: object | null
 }
 
-/** What a plan needs to know of log and archive. */
+/** The bounds within which uploads are planned. */
 export interface UploadMoment {
   readonly logStart: Offset
-  /** Exclusive end of what is archived; null when nothing is. */
+  /** Exclusive end offset of the archive, or null if it is empty. */
   readonly archivedEnd: Offset | null
-  /** Exclusive end of what may be archived: below high watermark and last stable offset. */
+  /** Exclusive upload limit: the lower of high watermark and last stable offset. */
   readonly limit: Offset
-  /** Most segments of one plan. */
+  /** Maximum number of segments per plan. */
   readonly countMax: number
 }
 
-/** What to upload. */
+/** The segments to upload. */
 export interface UploadPlan {
-  /** Places in the list of segments: `[from, to)`. */
+  /** Indexes `[from, to)` into the segment list. */
   readonly from: number
   readonly to: number
-  /** First offset to be read from the first of them. */
+  /** The offset at which the first segment continues the archive. */
   readonly base: Offset
   /** Offsets `[from, to)` that neither the archive nor this disk has; null when there are none. */
   readonly hole: { readonly from: Offset; readonly to: Offset } | null
 }
 
 /** Plans the next uploads of a partition. */
-export function planUpload(segments: readonly LocalSegment[], moment: UploadMoment): UploadPlan {
-  const { logStart, archivedEnd, limit, countMax } = moment
+export function planUpload(segments: readonly LocalSegment[], bounds: UploadMoment): UploadPlan {
+  const { logStart, archivedEnd, limit, countMax } = bounds
   const next = archivedEnd === null ? logStart : offset(Math.max(archivedEnd, logStart))
   const first = segments.findIndex(({ end }) => end > next)
-  const nothing = { from: 0, to: 0, base: next, hole: null }
-  if (first < 0) return nothing
+  const empty = { from: 0, to: 0, base: next, hole: null }
+  if (first < 0) return empty
   const { base: firstBase, sealed } = must(segments[first], 'A segment of the list')
-  if (firstBase > next) return { ...nothing, hole: { from: next, to: firstBase } }
-  // Later ones may be sealed before it: it takes its time if it is large.
-  if (sealed === null) return nothing
+  if (firstBase > next) return { ...empty, hole: { from: next, to: firstBase } }
+  // A large segment may finish sealing after its successors. They must wait for it.
+  if (sealed === null) return empty
   let to = first
   for (; to < segments.length && to - first < countMax; to++) {
     const segment = must(segments[to], 'A segment of the list')
     if (segment.sealed === null || segment.end > limit) break
   }
-  return to > first ? { from: first, to, base: next, hole: null } : nothing
+  return to > first ? { from: first, to, base: next, hole: null } : empty
 }

@@ -1,5 +1,5 @@
-// Puts a segment and makes sure of it: under a condition, from bytes that are checked while the
-// store takes them, and read back where the store has not compared them itself.
+// Uploads a segment with a conditional put. The bytes are validated as they stream to the store. If
+// the store does not verify a checksum itself, the object is read back and compared.
 import { equalBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Pace } from '../../flow/pace.ts'
@@ -10,43 +10,43 @@ import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import { SharedSource } from '../store/attempt.ts'
 import type { SegmentObject } from './segment-object.ts'
 
-/** What a segment is put through. */
+/** Dependencies of `putSegment`. */
 export interface PutDeps {
   readonly store: ObjectStore
   readonly crypto: Crypto
-  /** Bounds how many objects of all partitions are on their way at the same time. */
+  /** Limits concurrent uploads across all partitions. */
   readonly slots: Semaphore
-  /** Holds uploads up while producers wait; none does, if absent. */
+  /** Throttles uploads while producers wait. */
   readonly pace?: Pace
 }
 
-/** How a segment is put. */
+/** One segment upload. */
 export interface PutSegment {
   readonly key: string
   readonly object: SegmentObject
-  /** Where its bytes come from: `object` itself, if absent. */
+  /** The source of the bytes. Defaults to `object`. */
   readonly source?: ObjectSource
-  /** Create-only, if absent. */
+  /** Defaults to create-only. */
   readonly condition?: PutCondition
 }
 
-/** Bytes that are read back at once. */
+/** Size of one read-back request. */
 const READ_BACK_BYTES = 4 * BLOCK_BYTES
 
 /**
- * Puts the bytes of a segment; its object is complete afterwards. An object that is there already
- * is read and compared like one that was put. Throws `retry` when the store has other bytes.
+ * Uploads a segment and completes `put.object`. If the key already exists, the stored object is
+ * verified instead. Throws `retry` if the stored bytes differ.
  */
 export async function putSegment(deps: PutDeps, put: PutSegment): Promise<void> {
   const { key, object } = put
   const { store, crypto, slots } = deps
   const release = await slots.acquire(1)
-  // A put may end while its source is still being read, and the file has to stay open for that.
+  // A put can settle while a read of its source is in flight. The file must stay open until then.
   const source = new SharedSource(paced(put.source ?? object, deps.pace))
   try {
     const result = await store.put(key, source, { condition: put.condition ?? { kind: 'absent' } })
     await object.complete()
-    // Nobody else draws this name: what is there already is what an attempt of ours has left.
+    // The key is unique, so an existing object comes from one of our earlier attempts.
     const isChecked = result.outcome === 'ok' && result.checked
     if (!isChecked) await readBack(store, crypto, key, object)
   } finally {
@@ -55,7 +55,7 @@ export async function putSegment(deps: PutDeps, put: PutSegment): Promise<void> 
   }
 }
 
-/** `source`, read at a pace. */
+/** Wraps `source` so that each read first yields to producers. */
 function paced(source: ObjectSource, pace: Pace | undefined): ObjectSource {
   if (pace === undefined) return source
   return {
@@ -76,20 +76,20 @@ async function readBack(
   object: SegmentObject,
 ): Promise<void> {
   const { dataLength } = object.footer
-  const wrong = (): OperatingError =>
-    new OperatingError('retry', `Cannot archive ${key}: the store has other bytes than were sent`)
+  const mismatch = (): OperatingError =>
+    new OperatingError('retry', `Cannot archive ${key}: the stored bytes differ from the upload`)
   for (let from = 0; from < object.size; from += READ_BACK_BYTES) {
     const to = Math.min(from + READ_BACK_BYTES, object.size)
     const found = await store.get(key, { range: { from, to } })
-    if (found?.bytes.length !== to - from) throw wrong()
+    if (found?.bytes.length !== to - from) throw mismatch()
     for (let at = from; at < Math.min(to, dataLength); at += BLOCK_BYTES) {
       const end = Math.min(at + BLOCK_BYTES, dataLength)
       const digest = await crypto.digest(found.bytes.subarray(at - from, end - from))
-      if (!equalBytes(digest, object.hashOf(at / BLOCK_BYTES))) throw wrong()
+      if (!equalBytes(digest, object.hashOf(at / BLOCK_BYTES))) throw mismatch()
     }
     if (to <= dataLength) continue
     const at = Math.max(from, dataLength)
     const sent = object.trailer.subarray(at - dataLength, to - dataLength)
-    if (!equalBytes(found.bytes.subarray(at - from), sent)) throw wrong()
+    if (!equalBytes(found.bytes.subarray(at - from), sent)) throw mismatch()
   }
 }

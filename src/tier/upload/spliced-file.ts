@@ -1,22 +1,23 @@
-// A segment that goes to a store and is no file of this disk: put together from bytes in memory and
-// from parts of an object, and read like a file. Nothing is copied, so a large one takes no memory.
+// A virtual segment file made of in-memory buffers and byte ranges of an existing object. Merges,
+// gaps and repairs use it to upload segments that are not on disk. Ranges are read on demand, so a
+// large file needs no extra memory.
 import { must } from '../../base/assert.ts'
 import type { ByteRange, SegmentSource } from '../../log/segment/sealed-segment.ts'
 
-/** A part of a spliced file: a range of the object, or bytes that must not change meanwhile. */
+/** A range of the backing object, or a buffer that must not change while the file is in use. */
 export type Splice = ByteRange | Uint8Array
 
 const lengthOf = (splice: Splice): number =>
   splice instanceof Uint8Array ? splice.length : splice.to - splice.from
 
-/** Splices one after the other. */
+/** The concatenation of splices, readable as a file. */
 export class SplicedFile implements SegmentSource {
   readonly path: string
   readonly direct = false
   readonly #splices: readonly Splice[]
   readonly #object: SegmentSource | null
 
-  /** `path` is for messages; `object` is what the ranges are of, if there are any. */
+  /** `path` appears in error messages. `object` is required if any splice is a range. */
   constructor(path: string, splices: readonly Splice[], object: SegmentSource | null = null) {
     this.path = path
     this.#splices = splices
@@ -27,7 +28,7 @@ export class SplicedFile implements SegmentSource {
     return Promise.resolve(this.#splices.reduce((sum, splice) => sum + lengthOf(splice), 0))
   }
 
-  /** Fills `into` from `at` on; returns how many bytes there were. */
+  /** Reads into `into` from position `at`. Returns the number of bytes read. */
   async read(at: number, into: Uint8Array): Promise<number> {
     let filled = 0
     let begin = 0
@@ -35,15 +36,15 @@ export class SplicedFile implements SegmentSource {
       const end = begin + lengthOf(splice)
       const from = at + filled
       if (from < end && filled < into.length) {
-        const some = into.subarray(filled, filled + Math.min(end - from, into.length - filled))
+        const target = into.subarray(filled, filled + Math.min(end - from, into.length - filled))
         if (splice instanceof Uint8Array) {
-          some.set(splice.subarray(from - begin, from - begin + some.length))
+          target.set(splice.subarray(from - begin, from - begin + target.length))
         } else {
-          const object = must(this.#object, 'An object that ranges are of')
-          const count = await object.read(splice.from + from - begin, some)
-          if (count < some.length) return filled + count
+          const object = must(this.#object, 'A range splice has a backing object')
+          const count = await object.read(splice.from + from - begin, target)
+          if (count < target.length) return filled + count
         }
-        filled += some.length
+        filled += target.length
       }
       begin = end
     }

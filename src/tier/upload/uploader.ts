@@ -1,7 +1,7 @@
-// Moves one partition's sealed segments to the bucket: data first, manifest second. Several objects
-// are on their way at once, and one replacement of the manifest names all that have arrived, so a
-// store that takes one write a second of the same key is no limit. Only what the manifest names
-// counts as archived; an object that arrived and was not named is an orphan for the sweeper.
+// Uploads one partition's sealed segments, data first and manifest second. Several uploads run
+// concurrently and one manifest write commits them all, so a store's limit of one write per key per
+// second does not cap throughput. A segment is archived only once the manifest references it. The
+// scrubber deletes uncommitted uploads as orphans.
 import { must } from '../../base/assert.ts'
 import { hex } from '../../base/bytes.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
@@ -22,24 +22,24 @@ import { planUpload, type UploadPlan } from './plan.ts'
 import { putSegment, type PutDeps } from './put-object.ts'
 import { SegmentObject } from './segment-object.ts'
 
-/** What uploads are made through. */
+/** Dependencies of Uploader. */
 export interface UploaderDeps extends PutDeps {
   readonly disk: Disk
-  /** For segments on their way, of all partitions. */
+  /** Upload buffer pool, shared by all partitions. */
   readonly memory: PartMemory
-  /** For objects that are read to be merged; made anew, if absent. */
+  /** Buffer pool for merge inputs. Without it each read allocates. */
   readonly readMemory?: ObjectMemory
 }
 
-/** What one step has moved. */
+/** The amount uploaded by one step. */
 export interface Uploaded {
   readonly segments: number
   readonly bytes: number
 }
 
-/** Segments of one partition that are on their way at the same time. */
-const AT_ONCE = 4
-/** Segments that one step moves at most. */
+/** Maximum concurrent uploads per partition. */
+const CONCURRENCY = 4
+/** Maximum number of segments per step. */
 const SEGMENTS_PER_STEP = 16
 
 /** Archives one partition. */
@@ -47,15 +47,15 @@ export class Uploader {
   readonly #deps: UploaderDeps
   readonly #log: PartitionLog
   readonly #archive: PartitionArchive
-  /** Objects that were put, or are being put, and that the manifest does not name yet. */
+  /** Keys of uploads, finished or in flight, that are not yet in the manifest. */
   readonly #uploading = new Set<string>()
-  /** The same of merges, which go on beside uploads. */
+  /** Like `#uploading`, for merges. A merge can run concurrently with uploads. */
   readonly #merging = new Set<string>()
-  /** What commits have let go of since it was asked for. */
+  /** Objects that commits have trimmed since the last `takeTrimmed`. */
   #trimmed: Trimmed[] = []
-  /** The manifest that was looked at last for what to merge, and what was found. */
+  /** The manifest for which `#mergePlan` was computed. */
   #planned: Manifest | null = null
-  #merge: MergePlan | null = null
+  #mergePlan: MergePlan | null = null
 
   constructor(deps: UploaderDeps, log: PartitionLog, archive: PartitionArchive) {
     this.#deps = deps
@@ -63,17 +63,17 @@ export class Uploader {
     this.#archive = archive
   }
 
-  /** Whether the object is put, or being put, and about to be named. */
+  /** Whether `key` is an upload that is about to be committed to the manifest. */
   isPending(key: string): boolean {
     return this.#uploading.has(key) || this.#merging.has(key)
   }
 
-  /** Hands over what the manifest names no more because the log start had moved on. */
+  /** Returns and clears the objects that commits trimmed because the log start advanced. */
   takeTrimmed(): readonly Trimmed[] {
     return this.#trimmed.splice(0)
   }
 
-  /** Whether a look at the log alone says that there may be something to move below `limit`. */
+  /** Whether a sealed segment below `limit` may need uploading. Sends no request. */
   hasWork(limit: Offset): boolean {
     const known = this.#archive.manifest
     const end = known === null ? this.#log.logStart : endOf(known)
@@ -82,19 +82,19 @@ export class Uploader {
   }
 
   /**
-   * Moves what may be moved below `limit`, a bounded number of segments. Throws `fenced` once a
-   * newer leader archives, `corrupt` when a local segment or the archive is damaged or offsets
-   * are missing, and whatever the store says.
+   * Uploads a bounded number of segments below `limit`. Throws `fenced` if a newer leader has
+   * written. Throws `corrupt` if a local segment or the archive is damaged, or if offsets are
+   * missing. Store errors propagate.
    */
   async step(limit: Offset): Promise<Uploaded> {
     let plan = this.#plan(await this.#archive.load(), limit)
     // An operator may have declared the offsets lost since the manifest was read.
     if (plan.hole !== null) plan = this.#plan(await this.#archive.confirm(), limit)
-    if (plan.hole !== null) throw this.#hole(plan.hole)
+    if (plan.hole !== null) throw this.#missingOffsetsError(plan.hole)
     const segments = this.#log.segments.slice(plan.from, plan.to)
     if (segments.length === 0) return { segments: 0, bytes: 0 }
-    // What a step has put and not named when it ends is an orphan.
-    return this.#move(segments, plan.base).finally(() => this.#uploading.clear())
+    // Uploads still uncommitted at the end of the step become orphans.
+    return this.#uploadAndCommit(segments, plan.base).finally(() => this.#uploading.clear())
   }
 
   #plan(manifest: Manifest, limit: Offset): UploadPlan {
@@ -103,33 +103,39 @@ export class Uploader {
     return planUpload(segments, { logStart, archivedEnd, limit, countMax: SEGMENTS_PER_STEP })
   }
 
-  async #move(segments: readonly Segment[], base: Offset): Promise<Uploaded> {
+  async #uploadAndCommit(segments: readonly Segment[], base: Offset): Promise<Uploaded> {
     const entries: (SegmentEntry | undefined)[] = segments.map(() => undefined)
     const failures: Error[] = []
-    await eachAtOnce(segments.entries(), AT_ONCE, async ([i, segment]) => {
+    await eachAtOnce(segments.entries(), CONCURRENCY, async ([i, segment]) => {
       entries[i] = await this.#upload(segment, i === 0 ? base : segment.base)
     }).catch((error: unknown) => {
       failures.push(asError(error))
     })
-    const arrived: SegmentEntry[] = []
+    const uploaded: SegmentEntry[] = []
     for (const entry of entries) {
       if (entry === undefined) break
-      arrived.push(entry)
+      uploaded.push(entry)
     }
-    if (arrived.length > 0) await this.#commit(arrived)
+    if (uploaded.length > 0) await this.#commit(uploaded)
     for (const failure of failures) throw failure
     return {
-      segments: arrived.length,
-      bytes: arrived.reduce((sum, { dataLength }) => sum + dataLength, 0),
+      segments: uploaded.length,
+      bytes: uploaded.reduce((sum, { dataLength }) => sum + dataLength, 0),
     }
   }
 
-  #hole({ from, to }: { readonly from: Offset; readonly to: Offset }): OperatingError {
+  #missingOffsetsError({
+    from,
+    to,
+  }: {
+    readonly from: Offset
+    readonly to: Offset
+  }): OperatingError {
     const { topicName, partition } = this.#archive.owner
     return new OperatingError(
       'corrupt',
       `Cannot archive ${topicName}-${partition}: offsets ${from} to ${to} are neither archived ` +
-        'nor on this disk; bring their objects back, or let the archive go on behind them with ' +
+        'nor on this disk; restore their objects, or skip them with ' +
         'tier skip --bootstrap',
     )
   }
@@ -145,7 +151,7 @@ export class Uploader {
     }
   }
 
-  /** Puts a segment under a name of its own, `pending` till then; what a manifest may say of it. */
+  /** Uploads a segment under a new key, which is added to `pending`. Returns its entry. */
   async #put(object: SegmentObject, base: Offset, pending: Set<string>): Promise<SegmentEntry> {
     const { crypto } = this.#deps
     const { epoch } = this.#archive.owner
@@ -157,19 +163,19 @@ export class Uploader {
     return object.entry({ epoch, nonce, base })
   }
 
-  /** Small neighbours that are worth to be merged. */
+  /** Whether the manifest has a run of small segments worth merging. */
   get mergeable(): boolean {
     const { manifest } = this.#archive
     if (manifest !== this.#planned) {
       this.#planned = manifest
-      this.#merge = manifest === null ? null : planMerge(manifest.entries)
+      this.#mergePlan = manifest === null ? null : planMerge(manifest.entries)
     }
-    return this.#merge !== null
+    return this.#mergePlan !== null
   }
 
   /**
-   * Merges small neighbours into one object; returns the entries that it stands for. One merge at a
-   * time; uploads may go on meanwhile.
+   * Merges one run of small segments and returns the replaced entries. Calls must not overlap, but
+   * uploads may run concurrently.
    */
   async mergeOnce(): Promise<readonly SegmentEntry[]> {
     const { crypto, store, memory: sending, readMemory: reading } = this.#deps
@@ -183,10 +189,12 @@ export class Uploader {
     const { object, release } = await mergeSegments(crypto, places, memory)
     try {
       const entry = await this.#put(object, object.footer.baseOffset, this.#merging)
-      const after = await this.#archive.change((now) => {
-        const isThere = merged.every((one) => now.entries.some(({ nonce }) => nonce === one.nonce))
-        // An archive that has moved to another store is changed there.
-        return isThere && !now.isCopy ? withMerged(now, entry) : null
+      const after = await this.#archive.change((current) => {
+        const hasAllInputs = merged.every((input) =>
+          current.entries.some(({ nonce }) => nonce === input.nonce),
+        )
+        // If the primary has moved to another store, this manifest must not change.
+        return hasAllInputs && !current.isCopy ? withMerged(current, entry) : null
       })
       return after.entries.some(({ nonce }) => nonce === entry.nonce) ? merged : []
     } finally {
@@ -195,32 +203,32 @@ export class Uploader {
     }
   }
 
-  /** Names what has arrived in the manifest. */
-  async #commit(arrived: readonly SegmentEntry[]): Promise<Manifest> {
-    const last = must(arrived.at(-1), 'A last segment')
-    let gone: Trimmed | null = null
+  /** Adds uploaded segments to the manifest and trims it to the log start. */
+  async #commit(uploaded: readonly SegmentEntry[]): Promise<Manifest> {
+    const last = must(uploaded.at(-1), 'A last segment')
+    let removed: Trimmed | null = null
     const after = await this.#archive.change((manifest) => {
-      // Only what is really put lets go of anything.
-      gone = null
+      // Reset on each attempt, because only the successful write trims anything.
+      removed = null
       const start = trimmed(manifest, this.#log.logStart)
       const { manifest: kept } = start
       const end = endOf(kept)
-      // What the log start has passed meanwhile is an orphan.
-      const named = arrived.filter((entry) => entry.end > kept.logStart)
-      const first = named[0]
+      // Segments that fell below the log start during the upload become orphans.
+      const retained = uploaded.filter((entry) => entry.end > kept.logStart)
+      const first = retained[0]
       if (first === undefined) return null
-      // Somebody has archived the same meanwhile: a process of this broker that is gone by now.
+      // A late write from a previous process of this broker has archived the same offsets.
       if (end !== null && end !== first.base) return null
       const from = archiveBase(end === null ? { ...kept, logStart: first.base } : kept)
       const lineage = this.#log.state.lineage.slice(from, last.end).entries()
-      gone = start
-      return withLineage(withSegments(kept, named), lineage)
+      removed = start
+      return withLineage(withSegments(kept, retained), lineage)
     })
-    if (gone !== null) this.#trimmed.push(gone)
+    if (removed !== null) this.#trimmed.push(removed)
     return after
   }
 }
 
-/** Exclusive end of what is archived; null when nothing is. */
+/** The exclusive end offset of the archive, or null if it is empty. */
 export const endOf = (manifest: Manifest): Offset | null =>
   manifest.pages.length + manifest.entries.length === 0 ? null : offset(archiveEnd(manifest))

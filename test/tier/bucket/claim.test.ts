@@ -31,7 +31,7 @@ describe('claimBucket()', () => {
     const claim = claimBucket(Object.assign(openMemoryStore(), { put }), crypto, MINE)
     expect(await claim.catch(asError)).toMatchObject({
       kind: 'retry',
-      message: expect.stringContaining('was given cluster.json and does not have it'),
+      message: expect.stringContaining('cluster.json is missing after it was written'),
     })
   })
 

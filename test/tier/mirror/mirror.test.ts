@@ -284,7 +284,7 @@ describe('a partition whose stores contradict each other', () => {
     await lone.segment()
     const error = await lone.step().catch(asError)
     expect(error).toMatchObject({ kind: 'refused' })
-    expect((error as Error).message).toContain('copy alone')
+    expect((error as Error).message).toContain('only a mirror')
   })
 
   it('waits a grace before it removes anything from the store that was left', async () => {

@@ -46,6 +46,6 @@ describe('Piece', () => {
     piece.release()
     expect(memory.freeBytes).toBe(2 * MiB)
     expect(() => piece.release()).toThrow('let go')
-    expect(() => piece.retain()).toThrow('not taken again')
+    expect(() => piece.retain()).toThrow('not retained')
   })
 })

@@ -133,8 +133,8 @@ const range = (from: number, to: number): OffsetRange => ({ from: offset(from), 
 
 test.each([
   [[range(5, 9)], [], 'all records there can be read'],
-  [[range(5, 9)], [range(5, 10)], 'lost are offsets 5-9'],
-  [[range(5, 9)], [range(5, 9), range(20, 21)], 'lost are offsets 5-8 and 20-20'],
+  [[range(5, 9)], [range(5, 10)], 'lost offsets are 5-9'],
+  [[range(5, 9)], [range(5, 9), range(20, 21)], 'lost offsets are 5-8 and 20-20'],
 ])('checkAsked() refuses %j where %j are lost', (asked, lost, sentence) => {
   expect(() => checkAsked(asked, lost)).toThrow(sentence)
   expect(() => checkAsked(lost, lost)).not.toThrow()

@@ -258,7 +258,7 @@ describe('PartitionArchive', () => {
       [flipped(sound, 700), 'corrupt', 'CRC'],
       [sound.subarray(0, 90), 'corrupt', 'cut short'],
       [new Uint8Array(0), 'corrupt', 'Bytes end'],
-      [other, 'corrupt', 'of another partition'],
+      [other, 'corrupt', 'belongs to another partition'],
       [newer, 'refused', 'use the newer Stratalog'],
     ]
     for (const [bytes, kind, text] of cases) {
@@ -298,7 +298,7 @@ describe('PartitionArchive', () => {
       rig.bucket.faults.plan(({ operation }) => (operation === 'put' ? 'conflict' : null))
     const error = await rig.refused(() => archive.change(more))
     expect(error).toMatchObject({ kind: 'retry' })
-    expect(error.message).toContain('others have written it 8 times')
+    expect(error.message).toContain('the write conflicted 8 times')
   })
 })
 
