@@ -1,5 +1,4 @@
-// A partition with a real log on a simulated disk, led here, and the simulated buckets that its
-// archive is in: what tests of a partition's tier begin with.
+// The fixture for PartitionTier tests: a real log on a simulated disk, with simulated buckets.
 import { expect } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
@@ -20,26 +19,26 @@ import { SpoiledMemory, seeded, uncounted } from './support.ts'
 
 const ARCHIVE = { localRetentionMs: -1, localRetentionBytes: 0, lagMaxMs: 1e9 }
 
-/** Settings of an archived log of small segments, with one difference each. */
+/** Settings of a tiered log with small segments, overridden by `change`. */
 export const archived = (change: Partial<LogSettings> = {}): LogSettings =>
   settings({ archive: ARCHIVE, segmentBytes: 64 * KiB, ...change })
 
-/** How long objects stay that no manifest names, in ms. */
+/** Delay before an unreferenced object is deleted. */
 export const GRACE_MS = 1_000
 
-/** What a bed is asked for. */
+/** Options of the fixture. */
 export interface BedOptions {
-  /** Names of its stores; one that is called `main` if absent. */
+  /** Store names. Defaults to one store named `main`. */
   readonly stores?: readonly string[]
   readonly settings?: Partial<LogSettings>
   readonly seed?: number
-  /** How its buckets are. */
+  /** Behaviour of the simulated buckets. */
   readonly bucket?: SimBucketOptions
 }
 
 const beds: Bed[] = []
 
-/** Ends every bed of a test: nothing more happens in them. */
+/** Stops all fixtures of the current test. */
 export function endBeds(): void {
   for (const bed of beds.splice(0)) bed.harness.clock.kill()
 }
@@ -49,7 +48,7 @@ export class Bed {
   readonly harness: Harness
   readonly buckets: ReadonlyMap<string, SimBucket>
   tier: PartitionTier
-  /** How often it was started again. */
+  /** Number of restarts. */
   readonly #starts: number
 
   private constructor(
@@ -79,7 +78,7 @@ export class Bed {
     return new Bed(made, buckets, await openTier(made, buckets, 1, 0), 0)
   }
 
-  /** The same after a clean stop, led in `epoch`; nothing is heard of the stores yet. */
+  /** Restarts cleanly in `epoch`, without contacting the stores. */
   async restarted(epoch = 1): Promise<Bed> {
     const { scheduler, disk, models } = this.harness
     await this.harness.close()
@@ -89,17 +88,17 @@ export class Bed {
     return new Bed(next, this.buckets, await openTier(next, this.buckets, epoch, starts), starts)
   }
 
-  /** Opens the archive anew: nothing is heard of the stores yet. */
+  /** Reopens the archive without contacting the stores. */
   async reopen(epoch: number): Promise<void> {
     this.tier = await openTier(this.harness, this.buckets, epoch, this.#starts)
   }
 
-  /** The first bucket, or that of a name. */
+  /** The named bucket, by default the first. */
   bucket(name = must(this.buckets.keys().next().value, 'A bucket')): SimBucket {
     return must(this.buckets.get(name), 'A bucket of that name')
   }
 
-  /** Gives the log other settings. */
+  /** Changes the log's settings. */
   configure(change: Partial<LogSettings>): void {
     this.harness.at(0).configure(archived(change))
   }
@@ -134,14 +133,14 @@ export class Bed {
     return this.harness.run(work)
   }
 
-  /** Archives below `limit`, and tidies up. */
+  /** Archives below `limit` and cleans up. */
   async step(limit: number = this.harness.at(0).nextOffset): Promise<Uploaded> {
     const uploaded = await this.run(this.tier.step(offset(limit)))
     await this.run(this.tier.tidy())
     return uploaded
   }
 
-  /** Does every chore that has something to do, once; failures are returned by store. */
+  /** Runs one step of every task that has work. Returns failures by store. */
   async round(): Promise<ReadonlyMap<string, unknown>> {
     const failures = new Map<string, unknown>()
     const limit = this.harness.at(0).nextOffset
@@ -153,7 +152,7 @@ export class Bed {
     return failures
   }
 
-  /** Rounds until nothing is to be done, with time for what waits for a grace. */
+  /** Runs rounds until no work is left, waiting out grace periods. */
   async quiesce(): Promise<void> {
     for (let quiet = 0, turns = 0; quiet < 3; turns++) {
       expect(turns).toBeLessThan(200)
@@ -165,7 +164,7 @@ export class Bed {
     }
   }
 
-  /** Lets time pass. */
+  /** Advances virtual time. */
   pass(ms: number): Promise<void> {
     return this.run(
       new Promise((resolve) => {
@@ -206,7 +205,7 @@ async function openTier(
   const parts = {
     disk: at.disk,
     clock: at.clock,
-    // Nobody draws what another has drawn.
+    // A distinct seed per process keeps nonces unique.
     crypto: seeded(epoch * 1_000 + starts),
     pages: new PageCache(crypto, MiB),
     blocks: new Blocks(

@@ -10,7 +10,7 @@ const nonce = fc
   .map((bytes) => Buffer.from(bytes).toString('hex'))
 
 describe('parseKey()', () => {
-  it('reads every key that is made', () => {
+  it('parses every generated key', () => {
     fc.assert(
       fc.property(
         identity,
@@ -27,7 +27,7 @@ describe('parseKey()', () => {
     )
   })
 
-  it('takes nothing else for one of ours', () => {
+  it('rejects foreign keys', () => {
     const id = '0f5e8b1c-93aa-4c0d-8a51-1b2c3d4e5f60'
     const segment = 'seg/00000000000000000001-1-0123456789abcdef.seg'
     expect(parseKey(`0f/${id}/7/${segment}`)).not.toBeNull()
@@ -47,7 +47,7 @@ describe('parseKey()', () => {
     }
   })
 
-  it('has offsets of different length in the order of their numbers', () => {
+  it('sorts in numeric offset order', () => {
     const who = { topicId: '0f5e8b1c-93aa-4c0d-8a51-1b2c3d4e5f60', partition: 0 }
     fc.assert(
       fc.property(offsets, offsets, (a, b) => {

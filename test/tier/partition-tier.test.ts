@@ -14,7 +14,7 @@ import { Bed, endBeds, GRACE_MS } from './bed.ts'
 afterEach(endBeds)
 
 describe('PartitionTier', () => {
-  it('archives what is sealed and below its limit, so that the bucket alone is enough', async () => {
+  it('archives sealed segments below the limit, readable from the bucket alone', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 6; i++) await bed.segment()
     await bed.step(24)
@@ -33,13 +33,13 @@ describe('PartitionTier', () => {
     }
   })
 
-  it('vouches for nothing before the store has told it', async () => {
+  it('reports no archived end until the store confirms it', async () => {
     let bed = await Bed.fresh()
     expect([bed.tier.archivedEnd, bed.tier.manifest]).toEqual([null, null])
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
     bed = await bed.restarted()
-    // The copy beside the segments says what may be asked for, and nothing of what may go.
+    // The locally cached manifest serves reads but does not allow local deletion.
     expect(bed.tier.manifest?.entries.length).toBe(3)
     expect(bed.tier.archivedEnd).toBeNull()
     bed.bucket().faults.window('outage', bed.harness.scheduler.nowMs)
@@ -50,7 +50,7 @@ describe('PartitionTier', () => {
     expect(bed.tier.archivedEnd).toBe(18)
   })
 
-  it('goes on where another has stopped, and names what has arrived although something failed', async () => {
+  it('continues after another leader and commits a partly failed step', async () => {
     let bed = await Bed.fresh()
     for (let i = 0; i < 8; i++) await bed.segment()
     bed.bucket().faults.failNth('put', 1, 'before', '/seg/00000000000000000018-')
@@ -63,7 +63,7 @@ describe('PartitionTier', () => {
     expect(Buffer.compare(await bed.readAll(), bed.appended(0, 48))).toBe(0)
   })
 
-  it('archives no damaged segment, and nothing behind it', async () => {
+  it('stops archiving at a damaged segment', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     const segment = bed.harness.at(0).segments[1]
@@ -76,7 +76,7 @@ describe('PartitionTier', () => {
     expect(bed.tier.archivedEnd).toBe(6)
   })
 
-  it('reads back what a store has not checked', async () => {
+  it('reads back uploads that the store did not verify', async () => {
     const bed = await Bed.fresh({ bucket: { checked: false } })
     await bed.segment()
     bed.bucket().faults.failNth('get', 1, 'flip', '/seg/')
@@ -86,7 +86,7 @@ describe('PartitionTier', () => {
     expect(bed.tier.archivedEnd).toBe(6)
   })
 
-  it('knows transactions whose records are archived and whose abort is only here', async () => {
+  it('finds archived transactions whose abort marker is only local', async () => {
     const bed = await Bed.fresh()
     const open = { attributes: 0x10, producerEpoch: 0, sequence: 0, count: 2, size: 300 }
     const first = bed.append({ ...open, producerId: 7 })
@@ -95,14 +95,14 @@ describe('PartitionTier', () => {
     await bed.roll()
     const marker = bed.abort(7)
     await bed.roll()
-    // Producer 8 has not ended: what is stable ends where it began, and with it what is archived.
+    // Producer 8's open transaction limits the last stable offset, and so the uploads.
     expect(bed.harness.at(0).state.lastStable(offset(marker + 1))).toBe(second)
     await bed.step(second)
     expect(bed.tier.archivedEnd).toBe(second)
     const spans = (): Promise<unknown[]> => bed.run(bed.tier.aborted(offset(first), offset(second)))
     const expected = [expect.objectContaining({ producerId: 7, firstOffset: first })]
     expect(await spans()).toEqual(expected)
-    // Once its marker is archived too, it is told once.
+    // After its marker is archived, the transaction is still reported only once.
     bed.abort(8)
     await bed.roll()
     await bed.step()
@@ -110,7 +110,7 @@ describe('PartitionTier', () => {
     expect(await spans()).toEqual(expected)
   })
 
-  it('tells the epochs of what is archived and of what is here as they were', async () => {
+  it('combines archived and local epochs', async () => {
     let bed = await Bed.fresh()
     await bed.segment()
     bed.harness.startEpoch(0)
@@ -138,7 +138,7 @@ describe('PartitionTier', () => {
     expect(bed.tier.manifest?.lineage.map(({ start }) => start)).toEqual([0, 6])
   })
 
-  it('takes a copy that ends below what is here for an old one', async () => {
+  it('reloads a cached manifest that ends before the local log', async () => {
     let bed = await Bed.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
@@ -153,7 +153,7 @@ describe('PartitionTier', () => {
     await bed.step()
     await bed.run(bed.harness.at(0).dropArchivedBelow(offset(20)))
     bed = await bed.restarted(2)
-    // As a power cut may leave it, which a copy need not outlive.
+    // The cached manifest is not synced, so a power cut can leave an old version.
     await bed.run(saveCopy({ disk: bed.harness.disk, crypto }, old))
     const forget = async (): Promise<Bed['tier']> => {
       await bed.reopen(2)
@@ -170,7 +170,7 @@ describe('PartitionTier', () => {
     ])
   })
 
-  it('archives although nothing can be removed', async () => {
+  it('archives while deletes fail', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 10; i++) await bed.segment(1)
     await bed.step()
@@ -186,7 +186,7 @@ describe('PartitionTier', () => {
     }
   })
 
-  it('removes what the log start passes while something is on its way', async () => {
+  it('deletes segments that expire during an upload', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()

@@ -1,5 +1,4 @@
-// What the tests of the tier are made of: a partition, entries of segments that never were, with
-// tables as a builder makes them, and crypto whose randomness comes from a seed.
+// Shared fixtures of the tier tests: a partition, synthetic manifest entries and seeded crypto.
 import { Prng } from '../../src/base/prng.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -23,7 +22,7 @@ export const ORDERS: ArchiveIdentity = {
   partition: 7,
 }
 
-/** Crypto that draws from `seed`. */
+/** Crypto with deterministic randomness. */
 export const seeded = (seed: number): Crypto => simCrypto(new Prng(seed), real)
 
 /** A manifest with nothing in it, by the leader of epoch 1. */
@@ -74,7 +73,7 @@ export function entryAt(
   }
 }
 
-/** Memory of which nothing is left when it was given back: whoever still looks at it sees that. */
+/** A pool that overwrites returned buffers to expose use after release. */
 export class SpoiledMemory implements ObjectMemory {
   readonly #inner: ReadMemory
   readonly #out = new Set<ArrayBufferLike>()
@@ -83,7 +82,7 @@ export class SpoiledMemory implements ObjectMemory {
     this.#inner = new ReadMemory(bytesMax)
   }
 
-  /** Pieces that are looked at. */
+  /** Number of buffers in use. */
   get out(): number {
     return this.#out.size
   }
@@ -100,7 +99,7 @@ export class SpoiledMemory implements ObjectMemory {
   }
 }
 
-/** Counters that nobody reads. */
+/** Throwaway counters. */
 export const uncounted = (): MirrorMetrics => ({
   segments: { value: 0 },
   bytes: { value: 0 },

@@ -1,4 +1,4 @@
-// How a tier shares its time among partitions and stores, seen through chores that only count.
+// Tests how the tier schedules partitions and stores, using tasks that only count their steps.
 import { expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
@@ -13,7 +13,7 @@ import { seeded } from './support.ts'
 const CHECK_MS = 100
 const PARTITIONS = 5
 
-it('gives every partition its turn to merge, and holds up no other store', async () => {
+it('merges every partition in turn without blocking other stores', async () => {
   const made = await Harness.fresh({ settings: [archived()] })
   const { scheduler, clock, disk } = made
   const bucketOf = (url: string): SimBucket =>

@@ -1,4 +1,4 @@
-// What nobody names goes, but only after its grace, and only when nobody can name it any more.
+// Orphans are deleted only after the grace period, and only once no writer can reference them.
 import { describe, expect, it } from 'vitest'
 import { asError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
@@ -16,7 +16,7 @@ import { entryAt, ORDERS, seeded } from '../support.ts'
 
 const GRACE_MS = 60_000
 
-/** A bucket, and whoever leads the partition in some epoch. */
+/** A bucket and the partition's leaders in different epochs. */
 class Rig {
   readonly scheduler = new Scheduler()
   readonly bucket = new SimBucket(this.scheduler, new Prng(1))
@@ -52,7 +52,7 @@ class Rig {
 }
 
 describe('Orphans', () => {
-  it('removes what two looks have found unnamed, a grace apart', async () => {
+  it('deletes an orphan after two scans a grace period apart', async () => {
     const rig = new Rig()
     const { orphans } = rig.leader(3)
     const key = await rig.put(entryAt(0, 10))
@@ -64,7 +64,7 @@ describe('Orphans', () => {
     expect(rig.bucket.keys()).not.toContain(key)
   })
 
-  it('counts the grace anew for what was not found in between', async () => {
+  it('restarts the grace period if a scan did not find the orphan', async () => {
     const rig = new Rig()
     const { orphans } = rig.leader(3)
     const key = await rig.put(entryAt(0, 10))
@@ -75,7 +75,7 @@ describe('Orphans', () => {
     expect(rig.bucket.keys()).toContain(key)
   })
 
-  it('lets nobody before us name what it has found', async () => {
+  it('fences previous leaders before tracking an orphan', async () => {
     const rig = new Rig()
     const [old, now] = [rig.leader(1), rig.leader(2)]
     const entry = { ...entryAt(0, 10), epoch: leaderEpoch(1) }
@@ -88,12 +88,12 @@ describe('Orphans', () => {
     expect(await rig.run(now.orphans.found([key]))).toBe(1)
   })
 
-  it('gives what an old leader named until the last moment its whole grace', async () => {
+  it('gives a full grace period to an object that an old leader just referenced', async () => {
     const rig = new Rig()
     const [old, now] = [rig.leader(1), rig.leader(2)]
     const entry = { ...entryAt(0, 10), epoch: leaderEpoch(1) }
     const key = await rig.put(entry)
-    // The listing is of before, the look comes after.
+    // The manifest changes between the listing and its evaluation.
     await rig.run(old.archive.change((manifest) => withSegments(manifest, [entry])))
     expect(await rig.run(now.orphans.found([key]))).toBe(0)
     await rig.run(now.archive.change((manifest) => trimmed(manifest, offset(10)).manifest))
@@ -105,7 +105,7 @@ describe('Orphans', () => {
     expect(await rig.run(now.orphans.found([key]))).toBe(1)
   })
 
-  it('leaves alone what is about to be named, what is named, and what a newer leader put', async () => {
+  it('keeps pending and referenced objects, and those of a newer leader', async () => {
     const rig = new Rig()
     const { archive, orphans } = rig.leader(3)
     const named = entryAt(0, 10)

@@ -1,5 +1,4 @@
-// The scrubber over archives that say what it may find: what it counts, how fast it reads, where it
-// goes on, and what it makes of a store that is away.
+// Tests the scrubber against scripted archives: metrics, rate limit, resumption and store outages.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { offset, type Offset } from '../../../src/base/units.ts'
@@ -100,7 +99,7 @@ const finding = (fault: AuditFinding['fault'], key: string): AuditFinding => ({
 })
 
 describe('Scrubber', () => {
-  it('looks at every archive and every byte, and counts', async () => {
+  it('verifies and counts every byte of every archive', async () => {
     const [one, two] = [new Archive('one', 3), new Archive('two', 2)]
     const rig = new Rig([one, two], MiB)
     await rig.round()
@@ -114,7 +113,7 @@ describe('Scrubber', () => {
     expect(rig.lines).toEqual([])
   })
 
-  it('tells of what it finds, has damages mended and orphans removed', async () => {
+  it('reports findings, queues repairs and deletes orphans', async () => {
     const one = new Archive('one', 3)
     one.findings = [finding('orphaned', 'a'), finding('missing', 'b'), finding('orphaned', 'c')]
     one.bad.add(1)
@@ -134,7 +133,7 @@ describe('Scrubber', () => {
     expect(rig.lines.slice(3)).toEqual(['info found no damage any more {"damagedBefore":2}'])
   })
 
-  it('reads no faster than it may', async () => {
+  it('respects the rate limit', async () => {
     const one = new Archive('one', 8)
     const rig = new Rig([one], MiB / 2)
     await rig.round()
@@ -142,14 +141,14 @@ describe('Scrubber', () => {
     expect(rig.scheduler.nowMs).toBeLessThan(17_000)
   })
 
-  it('reads no bytes where it may read none', async () => {
+  it('reads no content at a rate of 0', async () => {
     const one = new Archive('one', 3)
     const rig = new Rig([one], 0)
     await rig.round()
     expect([one.read, one.given]).toEqual([[], [[]]])
   })
 
-  it('ends a round early when the store is away, and says so once', async () => {
+  it('ends the round and logs once when the store is unreachable', async () => {
     const [one, two] = [new Archive('one', 1), new Archive('two', 1)]
     one.trouble = new OperatingError('retry', 'The store is away')
     const rig = new Rig([one, two], MiB)
@@ -161,7 +160,7 @@ describe('Scrubber', () => {
     expect(rig.lines.length).toBe(1)
   })
 
-  it('goes on to the next archive behind one that it is refused', async () => {
+  it('continues with the next archive after a refusal', async () => {
     const [one, two] = [new Archive('one', 1), new Archive('two', 1)]
     one.trouble = new OperatingError('refused', 'No')
     const rig = new Rig([one, two], MiB)
@@ -170,7 +169,7 @@ describe('Scrubber', () => {
     expect(rig.lines).toEqual(['warn cannot scrub {"archive":"one","reason":"No"}'])
   })
 
-  it('goes round after round, and ends in the middle of one', async () => {
+  it('repeats rounds and can be closed during one', async () => {
     const one = new Archive('one', 3)
     const rig = new Rig([one], MiB)
     rig.scrubber.start()

@@ -1,5 +1,4 @@
-// Whose a bucket is: the first to come, in the life that it then has, and nobody else's; a later
-// life takes over what an earlier one has left.
+// The first cluster to claim a bucket owns it. Only a later incarnation of it can take over.
 import { describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { asError } from '../../../src/base/errors.ts'
@@ -17,7 +16,7 @@ const crypto = seeded(11)
 const MINE = { clusterId: 'mine', life: null, generation: 0 }
 
 describe('claimBucket()', () => {
-  it('makes an empty bucket ours, and finds that it is', async () => {
+  it('claims an empty bucket and confirms the claim', async () => {
     const store = openMemoryStore()
     const owner = await claimBucket(store, crypto, MINE)
     expect(owner).toMatchObject({ clusterId: 'mine', generation: 0 })
@@ -25,7 +24,7 @@ describe('claimBucket()', () => {
     expect(await claimBucket(store, crypto, MINE)).toEqual(owner)
   })
 
-  it('claims no bucket that does not have what it was given', async () => {
+  it('fails if the owner object is missing after the write', async () => {
     const conflict = { outcome: 'conflict' } as const
     const put = (): Promise<typeof conflict> => Promise.resolve(conflict)
     const claim = claimBucket(Object.assign(openMemoryStore(), { put }), crypto, MINE)
@@ -35,7 +34,7 @@ describe('claimBucket()', () => {
     })
   })
 
-  it('refuses a bucket of another cluster, and of a life that was begun elsewhere', async () => {
+  it('rejects a bucket of another cluster or incarnation', async () => {
     const store = openMemoryStore()
     const owner = await claimBucket(store, crypto, MINE)
     const other = await claimBucket(store, crypto, { ...MINE, clusterId: 'other' }).catch(asError)
@@ -47,7 +46,7 @@ describe('claimBucket()', () => {
     })
   })
 
-  it('takes over what an earlier life has left in another bucket', async () => {
+  it('takes over a bucket of an earlier incarnation', async () => {
     const [here, there] = [openMemoryStore(), openMemoryStore()]
     const old = await claimBucket(here, crypto, MINE)
     await claimBucket(there, crypto, old)
@@ -69,14 +68,14 @@ function decoded(bytes: Uint8Array): unknown {
 }
 
 describe('decodeOwner()', () => {
-  it('refuses an object of which any bit was turned over', () => {
+  it('detects any flipped bit', () => {
     const owner = { clusterId: 'mine', life: '0123456789abcdef'.repeat(2), generation: 1 }
     const bytes = encodeOwner(owner)
     expect(decodeOwner('there', bytes)).toEqual(owner)
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const other = Uint8Array.from(bytes)
       other[bit >> 3] = (other[bit >> 3] ?? 0) ^ (1 << (bit & 7))
-      // Of blanks nothing depends.
+      // Changes to whitespace are harmless.
       expect([owner, 'refused']).toContainEqual(decoded(other))
     }
   })
@@ -86,7 +85,7 @@ describe('decodeOwner()', () => {
     expect(() => decodeOwner('there', bytes)).toThrow('use the newer Stratalog that wrote it')
   })
 
-  it('is told of by its object alone', async () => {
+  it('is determined by the owner object alone', async () => {
     const store = openMemoryStore()
     await store.put(CLUSTER_KEY, new TextEncoder().encode('{}'))
     expect(await readOwner(store).catch(asError)).toMatchObject({ kind: 'corrupt' })

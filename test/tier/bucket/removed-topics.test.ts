@@ -7,7 +7,7 @@ import { Scheduler, SimClock } from '../../sim/clock.ts'
 
 const TOPIC = '0b9b4f5e-6f5c-4c5e-9d7a-2f4e1a6b8c0d'
 
-it('RemovedTopics says once that nothing may be deleted, and goes on once it may', async () => {
+it('RemovedTopics logs denied deletes once and resumes when they are allowed', async () => {
   const scheduler = new Scheduler()
   const store = openMemoryStore()
   const segment = `${topicPrefix(TOPIC)}0/seg/a`

@@ -1,5 +1,5 @@
-// A partition that is brought back goes on behind a gap, which is in the archive and on disk before
-// anybody hears of it, and which every restore after it respects.
+// A restored partition continues after an offset gap. The gap is in the archive and on disk before
+// the restore returns, and later restores preserve it.
 import { afterEach, describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { must } from '../../../src/base/assert.ts'
@@ -23,7 +23,7 @@ import { Bed, endBeds } from '../bed.ts'
 
 afterEach(endBeds)
 
-/** What a bucket holds in which three segments are archived. */
+/** The objects of a bucket with three archived segments. */
 async function archivedObjects(bed: Bed): Promise<Map<string, Uint8Array>> {
   for (let i = 0; i < 3; i++) await bed.segment()
   await bed.quiesce()
@@ -43,7 +43,7 @@ const restored = (bed: Bed, store: ObjectStore): Promise<RestoredPartition | nul
   )
 
 describe('restorePartition()', () => {
-  it('brings back an archive, and nothing where there is none', async () => {
+  it('restores an archive, and returns null if there is none', async () => {
     const bed = await Bed.fresh()
     const objects = await archivedObjects(bed)
     expect(await restored(bed, await holding(objects))).toMatchObject({ records: 18 })
@@ -62,7 +62,7 @@ describe('restorePartition()', () => {
     )
     const bytes = must(objects.get(newest), 'Its bytes')
     const dataLength = must(bed.tier.manifest?.entries.at(-1), 'Its entry').dataLength
-    // Its batches are read, and verified, when they are asked for.
+    // Only the trailer matters here. Batches are verified when they are read.
     const places = Array.from({ length: bytes.length - dataLength }, (_, i) => dataLength + i)
     for (const at of places) {
       const altered = Uint8Array.from(bytes)
@@ -72,7 +72,7 @@ describe('restorePartition()', () => {
       expect([at, error]).toMatchObject([at, { kind: 'corrupt' }])
     }
   })
-  it('goes on at a round offset, a billion or more behind, each time it is restored', async () => {
+  it('continues at a round offset at least a billion later after each restore', async () => {
     const bed = await Bed.fresh()
     const store = await holding(await archivedObjects(bed))
     const billion = 1_000_000_000
@@ -103,7 +103,7 @@ describe('restorePartition()', () => {
     })
   })
 
-  it('has the gap on disk when it is done, whatever a power cut takes', async () => {
+  it('makes the gap durable before it returns', async () => {
     const bed = await Bed.fresh()
     const store = await holding(await archivedObjects(bed))
     const { scheduler, models } = bed.harness

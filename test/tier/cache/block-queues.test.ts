@@ -54,12 +54,12 @@ const besideBackfill = (policy: Policy, pieces: number, backfills: number): numb
 }
 
 describe('BlockQueues', () => {
-  it('keeps a hot set beside a backfill, which the least recently used would lose', () => {
+  it('keeps a hot set during a backfill, unlike LRU', () => {
     expect(besideBackfill(queues(100), 3, 4)).toBeGreaterThan(0.95)
     expect(besideBackfill(leastRecentlyUsed(100), 3, 4)).toBeLessThan(0.6)
   })
 
-  it('has nearly all of what fits, whoever reads', () => {
+  it('almost always hits if the working set fits', () => {
     for (const [backfills, pieces] of [
       [1, 1],
       [1, 9],
@@ -69,7 +69,7 @@ describe('BlockQueues', () => {
     }
   })
 
-  it('gives a new hot set the place of an old one', () => {
+  it('replaces an old hot set with a new one', () => {
     const policy = queues(100)
     const prng = new Prng(4)
     let hits = 0
@@ -82,7 +82,7 @@ describe('BlockQueues', () => {
     expect(hits / 4500).toBeGreaterThan(0.95)
   })
 
-  it('keeps a block that is asked for again soon after it went', () => {
+  it('promotes a block that is requested soon after its eviction', () => {
     const policy = queues(100)
     let scanned = 0
     const scan = (count: number): void => {
@@ -96,7 +96,7 @@ describe('BlockQueues', () => {
     expect(policy.read('back')).toBe(true)
   })
 
-  it('counts its bytes whatever comes, in seeded lives', () => {
+  it('tracks its size under random operations', () => {
     for (let seed = 1; seed <= 200; seed++) {
       const prng = new Prng(seed)
       const bytesMax = prng.between(10, 200)

@@ -93,7 +93,7 @@ blockCacheContract('DiskBlocks on the disk of this machine', async (bytesMax) =>
 })
 
 describe('DiskBlocks', () => {
-  it('finds its blocks again after a clean stop, with what was come back for', async () => {
+  it('restores blocks and their queues after a clean stop', async () => {
     const { scheduler, disk } = simulated()
     const fill = async (): Promise<void> => {
       const { cache } = await open(disk)
@@ -107,7 +107,7 @@ describe('DiskBlocks', () => {
       for (let i = 0; i < 7; i++) {
         expect(same(await cache.get(`k#${i}`), blockOf(i, 1000 + i))).toBe(true)
       }
-      // The slots of what it found are not given to others.
+      // New blocks must not reuse the slots of restored blocks.
       cache.put('new#0', blockOf(90))
       await cache.idle()
       expect(same(await cache.get('k#0'), blockOf(0, 1000))).toBe(true)
@@ -124,7 +124,7 @@ describe('DiskBlocks', () => {
     expect(disk.openFiles).toBe(0)
   })
 
-  it('gives the right bytes or none after power cuts and kills, in 300 seeded lives', async () => {
+  it('never returns wrong bytes after power cuts and kills, for 300 seeds', async () => {
     let hits = 0
     let torn = 0
     for (let seed = 1; seed <= 300; seed++) {
@@ -144,7 +144,7 @@ describe('DiskBlocks', () => {
             hits++
           }
           for (let i = 0; i < 6; i++) {
-            // An object's bytes never change, so a key's block has the same in all lives.
+            // Objects are immutable, so a key has the same content across restarts.
             const key = `k#${prng.below(12)}`
             const block = blockOf(key.length * 1000 + Number(key.slice(2)), 2000)
             known.set(key, block)
@@ -167,7 +167,7 @@ describe('DiskBlocks', () => {
     expect(torn).toBeGreaterThan(10)
   })
 
-  it('a slot that an old index tells wrongly of is a miss', async () => {
+  it('treats a stale index entry as a miss', async () => {
     const { scheduler, disk } = simulated()
     const options = { bytesMax: 2 * MiB, indexEvery: 1000 }
     const first = (await scheduler.settle(open(disk, options))).cache
@@ -191,7 +191,7 @@ describe('DiskBlocks', () => {
     await scheduler.settle(cache.close())
   })
 
-  it('a bit that rots makes a miss, and an index that rots an empty cache', async () => {
+  it('treats a corrupt block as a miss and a corrupt index as empty', async () => {
     const { scheduler, disk } = simulated()
     const first = (await scheduler.settle(open(disk))).cache
     first.put('k#0', blockOf(1))
@@ -250,7 +250,7 @@ describe('DiskBlocks', () => {
     }
   })
 
-  it('does not grow into the room that is left to others', async () => {
+  it('respects the minimum free disk space', async () => {
     const { scheduler, disk } = simulated({ capacityBytes: 10 * MiB })
     const { cache, telemetry } = await scheduler.settle(open(disk, { reserveBytes: 7 * MiB }))
     const fill = async (): Promise<void> => {
@@ -274,7 +274,7 @@ describe('DiskBlocks', () => {
     await full.scheduler.settle(none.cache.close())
   })
 
-  it('refuses what comes while enough waits to be written', async () => {
+  it('rejects blocks while the write queue is full', async () => {
     const { scheduler, disk } = simulated()
     const { cache } = await scheduler.settle(open(disk, { queueMax: 3 }))
     for (let i = 0; i < 50; i++) cache.put(`k#${i}`, blockOf(i, 5000))
@@ -287,7 +287,7 @@ describe('DiskBlocks', () => {
     await scheduler.settle(cache.close())
   })
 
-  it('does not write again what it has', async () => {
+  it('does not rewrite a cached block', async () => {
     const { scheduler, disk } = simulated()
     const { cache } = await scheduler.settle(open(disk))
     cache.put('k#0', blockOf(1))

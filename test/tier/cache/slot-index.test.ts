@@ -71,7 +71,7 @@ describe('decodeIndex()', () => {
     )
   })
 
-  it('refuses a key or a slot that is there twice, and lengths that no block has', () => {
+  it('rejects duplicate keys, duplicate slots and invalid lengths', () => {
     const entry = { key: 'a', slot: 0, length: 5, crc: 0, kept: false }
     for (const list of [
       [entry, { ...entry, slot: 1 }],

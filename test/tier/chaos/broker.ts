@@ -1,7 +1,6 @@
-// One simulated process that leads partitions: a real log store, leaders, tier, retention and
-// scrubber on a disk and a bucket of virtual time, wired as the broker wires them. It may be
-// paused, deposed without knowing, killed or closed. What it tells is heard; what it drops from its
-// disk is looked at before it is gone.
+// One simulated broker process. It wires the real log store, leaders, tier, retention and scrubber
+// to a simulated disk and bucket. It can be paused, silently deposed, killed or closed. Its
+// telemetry is recorded, and every segment deletion is checked before it takes effect.
 import { must } from '../../../src/base/assert.ts'
 import { leaderEpoch, offset, type Offset } from '../../../src/base/units.ts'
 import { Supervisor } from '../../../src/flow/supervisor.ts'
@@ -68,9 +67,9 @@ export class ChaosBroker implements Leading {
   #scrubber: Scrubber | null = null
   #life: BucketOwner | null = null
   #pauses = 0
-  /** Which life of the partitions it belongs to. */
+  /** The incarnation that this process belongs to. */
   era = 0
-  /** It led when the partitions were restored elsewhere, and does not know. */
+  /** Whether the partitions were restored elsewhere while this process led them. */
   isOutlived = false
   state: 'opening' | 'up' | 'closing' | 'dead' = 'opening'
 
@@ -126,7 +125,7 @@ export class ChaosBroker implements Leading {
     )
   }
 
-  /** The store of objects, with all that stands before it. */
+  /** The object store with all its wrappers. */
   get objects(): ObjectStore {
     return must(this.tier.stores[0], 'A store').store
   }
@@ -135,7 +134,7 @@ export class ChaosBroker implements Leading {
     return must(this.#store, 'A process that is up has its logs')
   }
 
-  /** Opens the logs, leads every partition and starts what runs beside. */
+  /** Opens the logs, leads every partition and starts background work. */
   async open(clean: boolean): Promise<void> {
     const { world, clock, instruments: telemetry } = this
     const crypto = simCrypto(world.prng.fork(), real)
@@ -244,7 +243,7 @@ export class ChaosBroker implements Leading {
     })
   }
 
-  /** Lets it go on. */
+  /** Resumes a paused process. */
   resume(): void {
     this.#pauses++
     if (this.state === 'dead') return
@@ -252,7 +251,7 @@ export class ChaosBroker implements Leading {
     this.clock.wake()
   }
 
-  /** The process dies, or its machine does. */
+  /** Simulates a process crash or a power cut. */
   kill(how: 'process' | 'power'): void {
     this.#noteStarts()
     this.state = 'dead'
@@ -263,7 +262,7 @@ export class ChaosBroker implements Leading {
     else this.disk.kill()
   }
 
-  /** Ends as a broker does that is told to. */
+  /** Shuts down gracefully. */
   async close(): Promise<void> {
     this.resume()
     this.state = 'closing'
@@ -285,13 +284,13 @@ export class ChaosBroker implements Leading {
     }
   }
 
-  /** Where a partition's log starts here, durably; 0 where that is not known. */
+  /** The partition's durable log start in this process, or 0 if unknown. */
   startOf(partition: ChaosPartition): number {
     const led = this.led.get(partition)
     return led === undefined ? 0 : led.leader.log.logStart
   }
 
-  /** The disk, every removal of a segment watched. */
+  /** Wraps the disk to check every segment deletion. */
   #watched(): Disk {
     const { disk } = this
     return {
@@ -313,7 +312,7 @@ export class ChaosBroker implements Leading {
     }
   }
 
-  /** Where the log starts by what is on the disk, whether or not it is open. */
+  /** The log start stored on disk, whether or not the log is open. */
   #savedStart(partition: ChaosPartition): number {
     const { topicId, partition: index } = partition.identity
     const path = `${partitionDirectory({ topicId, index })}/log-start`
@@ -329,7 +328,7 @@ export class ChaosBroker implements Leading {
     try {
       end = decodeFooter(real, bytes, bytes.length).endOffset
     } catch {
-      // Not sealed: only an opening removes it, and what it lets go of is judged by what is left.
+      // Only recovery deletes an unsealed segment, and the recovered log is checked separately.
       return
     }
     this.world.counts.drops++

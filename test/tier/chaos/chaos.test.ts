@@ -1,6 +1,6 @@
-// Lives of archived partitions by seed, in virtual time: whatever befalls store, disk and
-// processes, the promises of the tier hold. `STRATALOG_SEED` replays one life, and the lane
-// `tier-chaos` lives many more. Planted mistakes must come to light, or lives show nothing.
+// Seeded simulations check the tier's invariants under store, disk and process faults.
+// `STRATALOG_SEED` replays one run, and the `tier-chaos` lane runs many more. Injected bugs prove
+// that the checks can fail.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { idle, noChaosCounts } from './counts.ts'
@@ -11,8 +11,12 @@ import { live } from './life.ts'
 const replayed = process.env['STRATALOG_SEED']
 const LIVES = 22
 
-/** Seeds that once broke a promise. */
-const KEPT: readonly { readonly seed: number; readonly why: string; readonly like?: string }[] = [
+/** Seeds that once violated an invariant. */
+const REGRESSION_SEEDS: readonly {
+  readonly seed: number
+  readonly why: string
+  readonly like?: string
+}[] = [
   { seed: 30077, why: 'what an old leader named meanwhile counted as unnamed since long before' },
   { seed: 31776, why: 'what an old leader named meanwhile counted as unnamed since long before' },
   { seed: 32389, why: 'what an old leader named meanwhile counted as unnamed since long before' },
@@ -24,7 +28,7 @@ const KEPT: readonly { readonly seed: number; readonly why: string; readonly lik
   {
     seed: 48,
     why: 'after a power cut an old copy of the manifest answered for what was archived since',
-    // Under the conditions of this mistake, without it.
+    // Uses this bug's scenario without injecting the bug.
     like: 'orphans go without a replacement of the head',
   },
   {
@@ -34,8 +38,8 @@ const KEPT: readonly { readonly seed: number; readonly why: string; readonly lik
   },
 ]
 
-/** What the lives promise, by the name that a broken promise is told with. */
-const PROMISES: readonly (readonly [string, string])[] = [
+/** The invariants, by the id that a violation reports. */
+const INVARIANTS: readonly (readonly [string, string])[] = [
   ['INV-60', 'the head names only what is there and is what it names'],
   ['INV-61', 'no segment leaves the disk before the head names it'],
   ['INV-62', 'nothing but the head is ever written twice'],
@@ -56,19 +60,19 @@ const PROMISES: readonly (readonly [string, string])[] = [
   ['no surprise', 'nothing fails that is not expected to'],
 ]
 
-/** Happens too seldom for so few lives; the lane asks for it. */
-const SELDOM = new Set(['short'])
+/** Too rare for this few runs. The lane requires it. */
+const RARE = new Set(['short'])
 
 const counts = noChaosCounts()
 const broken: { readonly seed: number; readonly text: string }[] = []
 
-/** The conditions under which a mistake shows, without the mistake. */
+/** The scenario that exposes a bug, without the bug. */
 function conditionsOf(name: string | undefined): Flaw | undefined {
   const shape = FLAWS.find((flaw) => flaw.name === name)?.shape
   return name === undefined || shape === undefined ? undefined : { name, shape }
 }
 
-/** What a life says about a broken promise; null when it keeps them all. */
+/** Runs one simulation and returns its violation, or null. */
 async function outcome(seed: number, flaw?: Flaw): Promise<string | null> {
   try {
     await live(seed, flaw === undefined ? counts : noChaosCounts(), flaw)
@@ -88,7 +92,7 @@ beforeAll(async () => {
 }, 600_000)
 
 describe('The tier under chaos', () => {
-  test.each(PROMISES)('%s: %s', (promise) => {
+  test.each(INVARIANTS)('%s: %s', (promise) => {
     const texts = broken
       .filter(({ text }) => text.split('; ').some((one) => one.startsWith(`${promise}: `)))
       .map(({ seed, text }) => {
@@ -98,22 +102,22 @@ describe('The tier under chaos', () => {
     expect(texts).toEqual([])
   })
 
-  test('no promise is broken that has no name here', () => {
-    const names = new Set(PROMISES.map(([name]) => name))
+  test('violates no unlisted invariant', () => {
+    const names = new Set(INVARIANTS.map(([name]) => name))
     const nameOf = (text: string): string => text.slice(0, text.indexOf(':'))
     expect(broken.filter(({ text }) => !names.has(nameOf(text)))).toEqual([])
   })
 
-  test.each(KEPT)('seed $seed, by which $why', async ({ seed, like }) => {
+  test.each(REGRESSION_SEEDS)('seed $seed, by which $why', async ({ seed, like }) => {
     expect(await outcome(seed, conditionsOf(like))).toBeNull()
   })
 
   test.runIf(replayed === undefined)('everything happens in some life', () => {
     console.info(JSON.stringify(counts))
-    expect(idle(counts).filter((name) => !SELDOM.has(name))).toEqual([])
+    expect(idle(counts).filter((name) => !RARE.has(name))).toEqual([])
   })
 
-  test('the same seed is the same life', async () => {
+  test('is deterministic for a seed', async () => {
     for (const seed of [4, 16, 19]) {
       const [one, two] = [await live(seed, noChaosCounts()), await live(seed, noChaosCounts())]
       expect(one.told.length).toBeGreaterThan(0)
@@ -123,8 +127,8 @@ describe('The tier under chaos', () => {
   })
 })
 
-/** A seed from which on each mistake soon comes to light, and the promise that it breaks. */
-const SHOWN: Readonly<Record<string, readonly [number, string]>> = {
+/** For each bug, the first seed to try and the invariant it violates. */
+const EXPECTED_VIOLATIONS: Readonly<Record<string, readonly [number, string]>> = {
   'the head is replaced before the data is put': [1, 'INV-60'],
   'local bytes go before the head names them': [1, 'INV-61'],
   'an orphan goes at first sight': [1, 'grace'],
@@ -146,19 +150,19 @@ const SHOWN: Readonly<Record<string, readonly [number, string]>> = {
   'a restore goes on where the archive ends': [1, 'INV-22'],
 }
 
-/** Lives in which a mistake has to show: which one it is changes with every delay in the code. */
+/** Seeds tried per bug. Any timing change in the code changes which seed exposes it. */
 const TRIES = 30
 
 describe.runIf(replayed === undefined)('A planted mistake comes to light', () => {
   test.each(FLAWS)('$name', async (flaw) => {
-    const [first, promise] = must(SHOWN[flaw.name], 'A seed')
+    const [first, promise] = must(EXPECTED_VIOLATIONS[flaw.name], 'A seed')
     let seed = first
     let told = await outcome(seed, flaw)
     while (told?.includes(promise) !== true && seed < first + TRIES) {
       told = await outcome(++seed, flaw)
     }
     expect(told).toContain(promise)
-    // It is the mistake that does it, and not what was drawn for it to show.
+    // The same scenario must pass without the bug.
     expect(await outcome(seed, conditionsOf(flaw.name) ?? NONE)).toBeNull()
   })
 })

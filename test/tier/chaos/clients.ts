@@ -1,7 +1,6 @@
-// The clients of a partition: producers whose acknowledged batches become the truth, readers who go
-// on for a few fetches through the seam between archive and disk, and look-ups by time. What they
-// are told is compared with the truth; a failure is forgiven while the store is in trouble, a wrong
-// answer never.
+// Simulated clients. Producers add batches to the reference model, consumers read across the
+// boundary between archive and disk, and lookups search by time. Every response is compared with
+// the model. Errors are allowed during store faults, but wrong results never are.
 import { offset } from '../../../src/base/units.ts'
 import { build } from '../../record/support.ts'
 import { joined } from '../../log/batches.ts'
@@ -11,7 +10,7 @@ import type { World } from './world.ts'
 
 const OUT_OF_RANGE = 1
 
-/** Sends one batch to a process; what it tells only counts while it leads by right. */
+/** Produces one batch. The acknowledgement counts only while the process is the valid leader. */
 export function produce(world: World, broker: ChaosBroker, led: Led, ghost = false): void {
   const { prng, counts } = world
   const { partition, leader } = led
@@ -28,7 +27,7 @@ export function produce(world: World, broker: ChaosBroker, led: Led, ghost = fal
   if (code !== 0) return
   const { truth } = partition
   if (ghost || partition.leader !== broker) {
-    // Who led when its life was restored elsewhere goes on to tell clients what it has taken.
+    // A leader of the old incarnation keeps acknowledging records after a restore.
     leader.acknowledged(endOffset, Infinity, (outcome) => {
       if (outcome === 0 && broker.isOutlived) truth.named = Math.max(truth.named, endOffset)
     })
@@ -46,7 +45,7 @@ export function produce(world: World, broker: ChaosBroker, led: Led, ghost = fal
   })
 }
 
-/** Reads `fetches` times in a row from `from`; resolves to where it came, -1 when it failed. */
+/** Fetches `fetches` times starting at `from`. Returns the next offset, or -1 on failure. */
 export async function consume(
   world: World,
   broker: ChaosBroker,
@@ -65,7 +64,7 @@ export async function consume(
     const bytes = joined(read.parts)
     const { nextOffset, code } = read
     read.release()
-    // What it was told meanwhile is of another life.
+    // Leadership changed during the fetch, so the model no longer applies.
     if (partition.leader !== broker) return at
     if (code !== 0) {
       if (code === OUT_OF_RANGE && at >= leader.log.logStart) {
@@ -111,7 +110,7 @@ export async function lookUp(
   const after = { start: leader.log.logStart, end: leader.offsets.highWatermark }
   // Where the log starts and ends may have moved meanwhile: either answer is right.
   const answers = [before, after].map(({ start, end }) => truth.find(timeMs, start, end))
-  // A leader hears from the archive what one before it has let go of; until then it may be asked.
+  // A new leader may serve deleted offsets until it reads the log start from the archive.
   const isKnown = after.start >= (partition.watch.manifest?.logStart ?? 0)
   if (!answers.includes(found) && before.start === after.start && isKnown) {
     world.violate('INV-68', `time ${timeMs} is at ${answers.join(' or ')}, ${found} was told`)

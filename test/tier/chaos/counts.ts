@@ -1,7 +1,7 @@
-// What has happened in lives of the chaos: a run in which nothing of a kind ever happens has shown
-// nothing about it, so tests and lane ask for everything at least once.
+// Coverage counters of the chaos simulation. The tests and the lane require every kind of event to
+// occur at least once.
 
-/** What happened, so that a run can show that it was not idle. */
+/** Event counts across runs. */
 export interface ChaosCounts {
   events: number
   batches: number
@@ -22,14 +22,14 @@ export interface ChaosCounts {
   heads: number
   pages: number
   merges: number
-  /** Objects that went: once named by a head, or never. */
+  /** Deleted objects. Garbage was once referenced by a head, and orphans never were. */
   garbage: number
   orphans: number
   /** Faults of the store, by name. */
   faults: Record<string, number>
 }
 
-/** Before the first life. */
+/** All counts at zero. */
 export const noChaosCounts = (): ChaosCounts => ({
   events: 0,
   batches: 0,
@@ -55,7 +55,7 @@ export const noChaosCounts = (): ChaosCounts => ({
   faults: {},
 })
 
-/** Adds what happened elsewhere. */
+/** Adds `from` to `to`. */
 export function addCounts(to: ChaosCounts, from: ChaosCounts): void {
   const { faults, ...rest } = from
   for (const name of Object.keys(rest) as (keyof typeof rest)[]) to[name] += rest[name]
@@ -64,7 +64,7 @@ export function addCounts(to: ChaosCounts, from: ChaosCounts): void {
   }
 }
 
-/** What has never happened. */
+/** The names of events that never occurred. */
 export function idle({ faults, ...rest }: ChaosCounts): string[] {
   const all = [...Object.entries(rest), ...Object.entries(faults)]
   return all.filter(([, count]) => count === 0).map(([name]) => name)

@@ -1,6 +1,5 @@
-// What a planted mistake is: the conditions under which it would do harm, and where it is put
-// around the production code. The mistakes themselves are in `flaws.ts`; lives that are to be sound
-// carry none.
+// Describes an injected bug: the scenario that exposes it and its hooks into the production code.
+// The bugs are listed in flaws.ts.
 import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
 import type { SweptArchive } from '../../../src/log/retention/sweeper.ts'
 import type { Crypto } from '../../../src/ports/crypto.ts'
@@ -12,26 +11,26 @@ import type { Led } from './parts.ts'
 import type { Shape } from './shape.ts'
 import type { Truth } from './truth.ts'
 
-/** A mistake. */
+/** An injected bug. */
 export interface Flaw {
   readonly name: string
-  /** Conditions under which it shows. */
+  /** The scenario that exposes it. */
   readonly shape?: (drawn: Shape) => Partial<Shape>
   readonly graceMs?: number
-  /** Whether what may be archived is bounded by what is committed. */
+  /** Whether uploads ignore the commit limit. */
   readonly isLimitless?: boolean
-  /** Whether a restore leaves partitions alone of which the bucket has nothing. */
+  /** Whether a restore skips partitions without a manifest. */
   readonly skipsEmpty?: boolean
-  /** How long a log start is known before it is made durable. */
+  /** Delay between exposing a new log start and making it durable. */
   readonly deletesLateMs?: number
   crypto?(crypto: Crypto): Crypto
   store?(store: ObjectStore, scheduler: Scheduler): ObjectStore
   log?(log: PartitionLog, truth: Truth): PartitionLog
   archive?(tier: PartitionTier, led: Led): SweptArchive
   scrubbed?(tier: PartitionTier, store: ObjectStore): ScrubbedArchive
-  /** Changes a class for the time of a life; gives what changes it back. */
+  /** Patches a class for one run. Returns the undo function. */
   plant?(): () => void
 }
 
-/** No mistake. */
+/** No injected bug. */
 export const NONE: Flaw = { name: 'none' }

@@ -1,6 +1,6 @@
-// Mistakes that a life must bring to light, planted around the production code: in the store or the
-// crypto that a process is given, in what retention and scrubber are told, or in a class for the
-// time of one life. Each comes with the conditions under which it would do harm.
+// Bugs that the simulation must detect. Each wraps a process's store or crypto, alters the input of
+// retention or the scrubber, or patches a class for one run. Each also defines the scenario that
+// exposes it.
 import { must } from '../../../src/base/assert.ts'
 import { leaderEpoch, offset, type Offset } from '../../../src/base/units.ts'
 import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
@@ -26,8 +26,8 @@ import type { Flaw } from './flaw.ts'
 
 type Put = (key: string, body: Uint8Array | ObjectSource, options: PutOptions) => Promise<PutResult>
 
-/** `store` with another way to put. */
-const putting = (store: ObjectStore, put: Put): ObjectStore => ({
+/** `store` with `put` replaced. */
+const withPut = (store: ObjectStore, put: Put): ObjectStore => ({
   traits: store.traits,
   put: (key, body, options = {}) => put(key, body, options),
   get: (key, options) => store.get(key, options),
@@ -40,22 +40,22 @@ const putting = (store: ObjectStore, put: Put): ObjectStore => ({
 const isSegment = (key: string): boolean => key.endsWith('.seg')
 const isHead = (key: string): boolean => key.endsWith('/head')
 
-/** `log` with some of its properties answered by `answers`. */
-const disguised = (
+/** `log` with some properties overridden. */
+const withOverrides = (
   log: PartitionLog,
-  answers: Partial<Record<keyof PartitionLog, () => unknown>>,
+  overrides: Partial<Record<keyof PartitionLog, () => unknown>>,
 ): PartitionLog =>
   new Proxy(log, {
     get: (target, name) => {
-      const answer = answers[name as keyof PartitionLog]
-      if (answer !== undefined) return answer()
+      const override = overrides[name as keyof PartitionLog]
+      if (override !== undefined) return override()
       const value: unknown = Reflect.get(target, name, target)
       return typeof value === 'function' ? (value as () => unknown).bind(target) : value
     },
   })
 
-/** Draws the same bytes whenever `count` are wanted. */
-const stuck =
+/** Makes `randomBytes(count)` return a constant. */
+const constantRandom =
   (count: number) =>
   (crypto: Crypto): Crypto => ({
     ...crypto,
@@ -63,21 +63,24 @@ const stuck =
       wanted === count ? new Uint8Array(count).fill(7) : crypto.randomBytes(wanted),
   })
 
-const changes = (tier: PartitionTier, orphans: ScrubbedArchive['orphans']): ScrubbedArchive => ({
+const withOrphanHandler = (
+  tier: PartitionTier,
+  orphans: ScrubbedArchive['orphans'],
+): ScrubbedArchive => ({
   name: tier.name,
   audit: (segment) => tier.audit(segment),
   auditBytes: (at) => tier.auditBytes(at),
   orphans,
 })
 
-const hasty = { graceMs: 300, scrubMs: 200, listLagMs: 0 }
+const shortGrace = { graceMs: 300, scrubMs: 200, listLagMs: 0 }
 
-/** Every mistake that the lives must find. */
+/** All bugs that the simulation must detect. */
 export const FLAWS: readonly Flaw[] = [
   {
     name: 'the head is replaced before the data is put',
     store: (store, scheduler) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         if (!isSegment(key)) return store.put(key, body, options)
         const bytes = body instanceof Uint8Array ? body : await body.read(0, body.size)
         const condition = options.condition
@@ -102,9 +105,9 @@ export const FLAWS: readonly Flaw[] = [
   },
   {
     name: 'an orphan goes at first sight',
-    shape: () => hasty,
+    shape: () => shortGrace,
     scrubbed: (tier, store) =>
-      changes(tier, async (keys) => {
+      withOrphanHandler(tier, async (keys) => {
         await store.delete(keys)
         return keys.length
       }),
@@ -112,7 +115,7 @@ export const FLAWS: readonly Flaw[] = [
   {
     name: 'orphans go without a replacement of the head',
     shape: () => ({
-      ...hasty,
+      ...shortGrace,
       upheaval: 30,
       slowMs: 25_000,
       rates: { slow: 0.4, late: 1, mute: 0.1 },
@@ -130,7 +133,7 @@ export const FLAWS: readonly Flaw[] = [
   },
   {
     name: 'an upload that is under way counts as an orphan',
-    shape: ({ rates }) => ({ ...hasty, slowMs: 20_000, rates: { ...rates, slow: 0.3 } }),
+    shape: ({ rates }) => ({ ...shortGrace, slowMs: 20_000, rates: { ...rates, slow: 0.3 } }),
     plant: () => {
       const { isPending } = Uploader.prototype
       Uploader.prototype.isPending = () => false
@@ -144,7 +147,7 @@ export const FLAWS: readonly Flaw[] = [
     name: 'a head is put without a condition',
     shape: () => ({ upheaval: 12 }),
     store: (store) =>
-      putting(store, (key, body, { condition, ...rest }) =>
+      withPut(store, (key, body, { condition, ...rest }) =>
         store.put(
           key,
           body,
@@ -152,12 +155,12 @@ export const FLAWS: readonly Flaw[] = [
         ),
       ),
   },
-  { name: 'objects have the same nonce again', crypto: stuck(8) },
+  { name: 'objects have the same nonce again', crypto: constantRandom(8) },
   {
     name: 'a deposed leader ignores the fence',
     shape: () => ({ upheaval: 12 }),
     store: (store) => ({
-      ...putting(store, (key, body, options) => store.put(key, body, options)),
+      ...withPut(store, (key, body, options) => store.put(key, body, options)),
       get: async (key, options) => {
         const found = await store.get(key, options)
         if (found === null || !isHead(key)) return found
@@ -170,7 +173,7 @@ export const FLAWS: readonly Flaw[] = [
     name: 'the head starts where the log does not durably start yet',
     deletesLateMs: 2_000,
     log: (log, truth) =>
-      disguised(log, {
+      withOverrides(log, {
         logStart: () => Math.max(log.logStart, Math.min(truth.asked, log.nextOffset)),
         advanceLogStart: () => () => Promise.resolve(),
       }),
@@ -179,7 +182,7 @@ export const FLAWS: readonly Flaw[] = [
     name: 'what is stored is not read back',
     shape: () => ({ checked: false, corrupts: 0.2 }),
     store: (store) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         const result = await store.put(key, body, options)
         return isSegment(key) && result.outcome === 'ok' ? { ...result, checked: true } : result
       }),
@@ -192,7 +195,7 @@ export const FLAWS: readonly Flaw[] = [
       rates: { ...rates, lost: 0.2 },
     }),
     store: (store) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         const result = await store.put(key, body, options)
         const isOurs = isSegment(key) && result.outcome === 'exists'
         return isOurs ? { outcome: 'ok', token: 'ours', checked: true } : result
@@ -202,7 +205,7 @@ export const FLAWS: readonly Flaw[] = [
     name: 'a replacement of the head that was refused counts',
     shape: ({ rates }) => ({ upheaval: 12, rates: { ...rates, conflict: 0.2 } }),
     store: (store) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         const result = await store.put(key, body, options)
         if (!isHead(key) || result.outcome === 'ok') return result
         const now = await store.head(key)
@@ -233,8 +236,8 @@ export const FLAWS: readonly Flaw[] = [
         }
         const retentionBytes = Math.max(0, settings.retentionBytes - twice)
         const noPages = (): Promise<never> => Promise.reject(new Error('There are no pages'))
-        const given = { retentionMs: -1, retentionBytes }
-        return expiredTo(manifest, segments, given, nowMs, logStart, noPages)
+        const limits = { retentionMs: -1, retentionBytes }
+        return expiredTo(manifest, segments, limits, nowMs, logStart, noPages)
       },
     }),
   },
@@ -273,7 +276,7 @@ export const FLAWS: readonly Flaw[] = [
       upheaval: 20,
       log: { ...log, retentionMs: -1, retentionBytes: 1_500, segmentBytes: 400 },
     }),
-    log: (log) => disguised(log, { advanceLogStart: () => () => Promise.resolve() }),
+    log: (log) => withOverrides(log, { advanceLogStart: () => () => Promise.resolve() }),
   },
   {
     name: 'a restore leaves alone what has no head',

@@ -1,5 +1,5 @@
-// The connection of one simulated process to its bucket, which can be held: a paused process hears
-// no answer and sends nothing before it goes on, while what it had sent before takes its effect.
+// A pausable connection from a simulated process to its bucket. While paused, it holds back
+// requests and responses. Requests already sent still take effect.
 import type {
   GetOptions,
   ListOptions,
@@ -14,7 +14,7 @@ import type {
   StoreTraits,
 } from '../../../src/ports/object-store.ts'
 
-/** A store that can be held. */
+/** A store that can be paused. */
 export class Gate implements ObjectStore {
   readonly #store: ObjectStore
   #waiting: (() => void)[] | null = null
@@ -27,12 +27,12 @@ export class Gate implements ObjectStore {
     return this.#store.traits
   }
 
-  /** Lets nothing through until `open`. */
+  /** Blocks all traffic until `open`. */
   shut(): void {
     this.#waiting ??= []
   }
 
-  /** Lets through what waits, in its order. */
+  /** Releases the blocked traffic in order. */
   open(): void {
     const waiting = this.#waiting ?? []
     this.#waiting = null

@@ -1,7 +1,6 @@
-// A partition that has been archived for long: just so many segments that the next few go to a page
-// of the manifest, and none that is worth to be merged, because every seventh begins in the middle
-// of its object, as after a change of leaders. Made once a process; lives that begin with it
-// restore it to an empty disk.
+// Builds an archive that is a few segments short of spilling into a page. Every seventh entry
+// starts inside its object, as after a leader change, which prevents merges. The archive is built
+// once per test process, and runs restore it to an empty disk.
 import { must } from '../../../src/base/assert.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import { sealTrailer } from '../../../src/log/segment/sealed-segment.ts'
@@ -31,7 +30,7 @@ interface History {
 
 let known: Promise<History> | null = null
 
-/** Puts a long history of `partition` into the bucket, and into the truth. */
+/** Adds a long history of `partition` to the bucket and the reference model. */
 export async function giveHistory(world: World, partition: ChaosPartition): Promise<void> {
   known ??= make()
   const { batches, objects } = await known
@@ -73,7 +72,7 @@ async function make(): Promise<History> {
   return { batches, objects }
 }
 
-/** An object of `batches` of which what lies at `base` and above is read. */
+/** Builds an object from `batches` whose entry starts at `base`. */
 async function objectOf(
   batches: readonly KnownBatch[],
   base: number,

@@ -1,7 +1,7 @@
-// Telemetry that keeps what a checker asks for: gauges to be read, and what was logged as an error.
+// Telemetry that records metrics and logged errors for the invariant checks.
 import type { Counter, Telemetry } from '../../../src/ports/telemetry.ts'
 
-/** What a gauge reads. */
+/** The value of a gauge. */
 export type Reading = number | readonly (readonly [Readonly<Record<string, string>>, number])[]
 
 /** Telemetry of one process. */
@@ -24,13 +24,13 @@ export class Instruments implements Telemetry {
     this.#gauges.set(name, read)
   }
 
-  /** What a gauge without labels says; undefined when there is none. */
+  /** The value of an unlabelled gauge, or undefined if it does not exist. */
   read(name: string): number | undefined {
     const reading = this.#gauges.get(name)?.()
     return typeof reading === 'number' ? reading : undefined
   }
 
-  /** What was counted under a name, whatever the labels. */
+  /** A counter's total across all labels. */
   count(name: string): number {
     return this.#counters.get(name)?.value ?? 0
   }

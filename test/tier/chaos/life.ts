@@ -1,7 +1,7 @@
-// One life by its seed: clients, uploads, retention, merges and sweeps side by side over a store
-// that fails in every way, while processes are paused, killed, deposed and restored elsewhere. In
-// the end all faults stop, the deposed are gone, and everything has to come to rest: archived,
-// readable, without orphans, within a time that is told in advance.
+// One seeded simulation run. Clients, uploads, retention, merges and the scrubber run concurrently
+// against a faulty store, while processes are paused, killed, deposed and restored elsewhere. Then
+// all faults and deposed processes stop. Within a fixed deadline everything must be archived,
+// readable and free of orphans.
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../../../src/base/units.ts'
@@ -22,11 +22,11 @@ import type { ChaosPartition, Led } from './parts.ts'
 import type { ChaosCounts } from './counts.ts'
 import { Violation, World } from './world.ts'
 
-/** Nothing may take longer than this, in virtual ms: deadlines of calls are far below. */
+/** Time limit in virtual ms, far above the deadline of any call. */
 const OPEN_MS = 60_000
 const RESTORE_MS = 600_000
 
-/** Lives once; throws a Violation at the first broken promise. Gives the world as it was left. */
+/** Runs one simulation and returns its final state. Throws Violation if an invariant fails. */
 export async function live(seed: number, counts: ChaosCounts, flaw: Flaw = NONE): Promise<World> {
   const takeBack = flaw.plant?.()
   const life = new Life(seed, counts, flaw)
@@ -47,7 +47,7 @@ export async function live(seed: number, counts: ChaosCounts, flaw: Flaw = NONE)
 class Life {
   readonly world: World
   #current: ChaosBroker
-  /** Deposed processes that do not know it yet, or do. */
+  /** Deposed processes that are still running. */
   #deposed: ChaosBroker[] = []
 
   constructor(seed: number, counts: ChaosCounts, flaw: Flaw) {
@@ -110,14 +110,14 @@ class Life {
     else if (choice < 88) this.#find(led)
     else if (choice < 90) this.#deleteRecords(led)
     else if (choice < 93) this.#window()
-    else if (choice < 97) this.#haunt()
+    else if (choice < 97) this.#produceToDeposed()
     else await this.#advance(prng.float() * 30_000)
   }
 
   async #upheaval(): Promise<void> {
     const { world } = this
     const { prng, counts, shape } = world
-    // What was asked for just now has begun: a process that is dead begins nothing.
+    // Let the requested work start now, because a killed process cannot start it later.
     await this.#advance(0)
     const choice = prng.below(100)
     if (choice < 30 && choice < 92 - shape.restores) {
@@ -172,7 +172,7 @@ class Life {
     }
   }
 
-  /** Opens a process and lets it lead what it finds. */
+  /** Starts a process as leader of the partitions on its disk. */
   async #open(broker: ChaosBroker, clean: boolean): Promise<void> {
     const { world } = this
     await this.within(broker.open(clean), OPEN_MS, 'a process opens')
@@ -216,7 +216,7 @@ class Life {
     await this.#open(new ChaosBroker(world, old.disk), how === 0)
   }
 
-  /** Another process leads on; the one before goes on without knowing. */
+  /** Moves leadership to a new process without notifying the old one. */
   async #depose(): Promise<void> {
     const { world } = this
     const { prng, counts } = world
@@ -236,7 +236,7 @@ class Life {
     await this.#open(new ChaosBroker(world, image), false)
   }
 
-  /** The bucket alone brings the partitions back on an empty disk, while the old life goes on. */
+  /** Restores the partitions to an empty disk while the old incarnation keeps running. */
   async #restore(): Promise<void> {
     const { world } = this
     const { prng, scheduler } = world
@@ -249,10 +249,10 @@ class Life {
     const untilMs = scheduler.nowMs + RESTORE_MS
     for (;;) {
       const next = new ChaosBroker(world, this.#newDisk())
-      const epochs = await this.within(this.#bring(next), RESTORE_MS, 'a restore')
+      const epochs = await this.within(this.#restorePartitions(next), RESTORE_MS, 'a restore')
       if (epochs === null) {
         next.kill('process')
-        // A store that is bad enough keeps every attempt from its end: it gets well in time.
+        // High fault rates can fail every attempt, so stop the faults before the deadline.
         if (scheduler.nowMs > untilMs - RESTORE_MS / 2) world.bucket.faults.rates = {}
         if (scheduler.nowMs > untilMs) world.violate('nothing hangs', 'no restore succeeds')
         world.check()
@@ -270,8 +270,8 @@ class Life {
     }
   }
 
-  /** The epoch of each partition that was brought back; null on failure. */
-  async #bring(next: ChaosBroker): Promise<Map<ChaosPartition, number> | null> {
+  /** Returns the epoch of each restored partition, or null on failure. */
+  async #restorePartitions(next: ChaosBroker): Promise<Map<ChaosPartition, number> | null> {
     const { world } = this
     const store = next.objects
     const crypto = simCrypto(world.prng.fork(), real)
@@ -357,8 +357,8 @@ class Life {
     bucket.faults.window(kind, fromMs, fromMs + prng.below(15_000))
   }
 
-  /** What a deposed process goes on to do: records that nobody will ever be told of. */
-  #haunt(): void {
+  /** Appends records to a deposed process that will never be committed. */
+  #produceToDeposed(): void {
     const broker = this.#deposed[0]
     if (broker?.state !== 'up') return
     const led = this.#anyOf(broker)

@@ -1,6 +1,5 @@
-// What the life, its world and its mistakes speak of together: a partition with the truth about it,
-// whoever leads it, and what such a process has to tell the world. Shapes only, so that none of the
-// three has to know another.
+// Types shared by the simulation, its world and the injected bugs. Keeping them here avoids import
+// cycles.
 import type { LogSettings } from '../../../src/log/store/log-host.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Leader } from '../../../src/replication/leader.ts'
@@ -14,10 +13,10 @@ export interface ChaosPartition {
   readonly settings: LogSettings
   readonly truth: Truth
   readonly watch: ArchiveWatch
-  /** Whoever leads it by right; null while nobody does. */
+  /** The valid leader, if any. */
   leader: Leading | null
   epoch: number
-  /** Counts restores: what was before is another life's. */
+  /** Number of restores, which identifies the incarnation. */
   era: number
 }
 
@@ -25,7 +24,7 @@ export interface ChaosPartition {
 export interface Led {
   readonly partition: ChaosPartition
   readonly leader: Leader
-  /** What it may archive below since it was deposed; Infinity while it leads. */
+  /** The upload limit, frozen when the process was deposed. Infinity while it leads. */
   frozen: number
 }
 
@@ -34,8 +33,8 @@ export interface Leading {
   readonly led: ReadonlyMap<ChaosPartition, Led>
   readonly clock: Clock
   readonly state: 'opening' | 'up' | 'closing' | 'dead'
-  /** Which life of the partitions it belongs to. */
+  /** The incarnation that this process belongs to. */
   readonly era: number
-  /** Where a partition's log starts here; 0 where that is not known. */
+  /** The partition's log start in this process, or 0 if unknown. */
   startOf(partition: ChaosPartition): number
 }

@@ -1,5 +1,5 @@
-// How a life ends: no more faults, no more rivals. Everything must be archived, every record be
-// readable by offset and by time, every object be named, and nothing be held in memory.
+// The final checks of a run, after faults and competing leaders have stopped. Every record must be
+// archived and readable by offset and time. No orphans or leaked memory may remain.
 import { must } from '../../../src/base/assert.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import { partitionPrefix } from '../../../src/tier/keys.ts'
@@ -8,13 +8,13 @@ import type { Led } from './parts.ts'
 import { consume, lookUp } from './clients.ts'
 import type { World } from './world.ts'
 
-/** Longest that archiving may take once the store is well: above every backoff and deadline. */
+/** Deadline for archiving once the store is healthy. It exceeds every backoff and timeout. */
 const ARCHIVED_MS = 300_000
 const STEP_MS = 1_000
-/** What was on its way when faults stopped has arrived by then. */
+/** Time for the requests in flight to land after faults stop. */
 const LATE_MS = 7_000
 
-/** Brings the world to rest and looks at everything. */
+/** Waits until the system is idle and runs the final checks. */
 export async function comeToRest(world: World, broker: ChaosBroker, prng: Prng): Promise<void> {
   const { scheduler, shape } = world
   const led = [...broker.led.values()]
@@ -37,8 +37,8 @@ export async function comeToRest(world: World, broker: ChaosBroker, prng: Prng):
   }
   await scheduler.advance(shape.slowMs + LATE_MS)
   const rounds = 'stratalog_tier_scrub_rounds_total'
-  // Two looks of which the second is a grace after the first, whatever one takes.
-  for (let looks = 0; looks < 3; looks++) {
+  // Orphan deletion needs two complete scans a grace period apart.
+  for (let scans = 0; scans < 3; scans++) {
     const before = broker.instruments.count(rounds)
     await scheduler.advance(shape.graceMs)
     const lastMs = scheduler.nowMs + ARCHIVED_MS
@@ -48,14 +48,14 @@ export async function comeToRest(world: World, broker: ChaosBroker, prng: Prng):
   }
   world.check()
   for (const one of led) await lookAt(world, broker, one, prng)
-  // What was read ahead for readers who do not come back is bounded, and never less than nothing.
+  // Read-ahead for abandoned readers must stay between zero and its limit.
   const ahead = broker.instruments.read('stratalog_tier_read_ahead_bytes') ?? -1
   if (ahead < 0 || ahead > shape.readBytesMax) {
     world.violate('memory', `${ahead} bytes are held ahead, ${shape.readBytesMax} may be`)
   }
 }
 
-/** Whether all that was rolled is archived and nothing is left to be done. */
+/** Whether all rolled segments are archived and no work is left. */
 function isArchived({ leader, partition }: Led): boolean {
   const { tier, log, offsets } = leader
   const { watch } = partition
@@ -76,7 +76,7 @@ async function lookAt(world: World, broker: ChaosBroker, led: Led, prng: Prng): 
   const { manifest } = watch
   const there = world.bucket.keys(partitionPrefix(identity))
   const named = new Set(watch.keys())
-  // What retention has just let go of waits for its grace.
+  // Recently expired objects are still in their grace period.
   const recentMs = scheduler.nowMs - 2 * world.shape.graceMs - LATE_MS
   const orphans = there.filter((key) => !named.has(key) && watch.lastNamedMs(key) < recentMs)
   if (orphans.length > 0) world.violate('INV-67', `orphans are left: ${orphans.join(' ')}`)
@@ -92,7 +92,7 @@ async function lookAt(world: World, broker: ChaosBroker, led: Led, prng: Prng): 
   let from: number
   let reached: number
   do {
-    // Retention goes on: what it takes while it is read is read again from where the log starts.
+    // Retention may overtake the reader, which then restarts at the log start.
     from = log.logStart
     reached = await scheduler.settle(consume(world, broker, led, from, Infinity))
   } while (reached !== end && log.logStart > from)

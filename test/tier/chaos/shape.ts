@@ -1,5 +1,5 @@
-// How one life of the chaos is: drawn from its seed as a whole, before anything happens, so that a
-// life can be told in a line and a flaw can be given the conditions under which it shows.
+// The parameters of one simulation run. All are generated from the seed up front, so a run can be
+// described in one line and an injected bug can override them.
 import type { Prng } from '../../../src/base/prng.ts'
 import { MiB } from '../../../src/base/units.ts'
 import type { LogSettings } from '../../../src/log/store/log-host.ts'
@@ -7,12 +7,12 @@ import type { StoreTraits } from '../../../src/ports/object-store.ts'
 import type { StoreRates } from '../../sim/store-faults.ts'
 import { settings } from '../../log/store-harness.ts'
 
-/** What a seed decides in advance. Milliseconds and bytes. */
+/** Run parameters. Times are in ms and sizes in bytes. */
 export interface Shape {
   readonly kind: StoreTraits['kind']
-  /** Whether the store says that it has compared a checksum. */
+  /** Whether the store verifies upload checksums. */
   readonly checked: boolean
-  /** Chance that a segment's bytes rot while they are being stored; only where none is compared. */
+  /** Probability that an upload is corrupted. Applies only without checksums. */
   readonly corrupts: number
   readonly rewriteMs: number
   readonly listLagMs: number
@@ -32,15 +32,15 @@ export interface Shape {
   readonly readBytesMax: number
   readonly cached: boolean
   readonly log: LogSettings
-  /** Chances of what happens to processes, relative to each other; all together some percents. */
+  /** Relative frequency of process faults, which total a few percent of all actions. */
   readonly upheaval: number
-  /** Of a hundred of those so many are restores. */
+  /** Percentage of process faults that are restores. */
   readonly restores: number
-  /** A slow request takes up to so long. */
+  /** Maximum duration of a slow request. */
   readonly slowMs: number
 }
 
-/** Draws a shape. */
+/** Generates random parameters. */
 export function drawShape(prng: Prng): Shape {
   const checked = prng.chance(0.6)
   const temper = prng.chance(0.2) ? 0 : prng.float() * 0.1
@@ -95,6 +95,6 @@ export function drawShape(prng: Prng): Shape {
   }
 }
 
-/** A long history is looked at less often, or a life would do nothing else. */
+/** Scrubs a long history less often, because scrubbing would dominate the run. */
 export const fitted = (shape: Shape): Shape =>
   shape.veteran ? { ...shape, scrubBytes: 0, scrubMs: shape.scrubMs + 5_000 } : shape

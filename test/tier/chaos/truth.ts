@@ -1,6 +1,6 @@
-// What a partition must hold, as its clients know it: every batch that its leader took, how far
-// they were acknowledged, and where the log starts by what was promised. It outlives the processes;
-// a crash cuts what was not acknowledged, a restore what the bucket did not have.
+// The reference model of a partition: appended batches, acknowledged offset and log start. It
+// outlives the simulated processes. A crash may truncate unacknowledged batches, and a restore
+// truncates unarchived ones.
 import { must } from '../../../src/base/assert.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 
@@ -14,17 +14,14 @@ export interface KnownBatch {
   readonly times: readonly number[]
 }
 
-/** The truth about one partition. */
+/** The expected contents of one partition. */
 export class Truth {
   #batches: KnownBatch[] = []
   /** Exclusive end of what was acknowledged. */
   acked = 0
-  /**
-   * Exclusive end of the offsets that anybody was ever told of as those of a record, in whichever
-   * life: they name it for ever, whether it is still there or not.
-   */
+  /** Exclusive end of the offsets acknowledged in any incarnation. They must never be reused. */
   named = 0
-  /** Where the log starts for sure: what was deleted and answered. */
+  /** The highest acknowledged log start. */
   start = 0
   /** The highest log start that was asked for. */
   asked = 0
@@ -36,49 +33,49 @@ export class Truth {
     return this.#batches.at(-1)?.end ?? this.#first
   }
 
-  /** Where the batches begin while there are none. */
+  /** The start offset while there are no batches. */
   #first = 0
 
   get batches(): readonly KnownBatch[] {
     return this.#batches
   }
 
-  /** Takes a batch that continues the log. */
+  /** Appends a batch. */
   append(batch: KnownBatch): void {
     if (batch.base !== this.end) throw new Error(`Appended at ${batch.base}, not at ${this.end}`)
     this.#batches.push(batch)
   }
 
-  /** Takes a history that was there before the first process. */
+  /** Sets the history that precedes the first process. */
   begin(batches: readonly KnownBatch[]): void {
     this.#batches = [...batches]
     this.acknowledge(this.end)
   }
 
-  /** What lies below `end` was acknowledged. */
+  /** Marks the offsets below `end` as acknowledged. */
   acknowledge(end: number): void {
     this.acked = Math.max(this.acked, end)
     this.named = Math.max(this.named, end)
   }
 
-  /** Takes the gap that a restore has declared. */
+  /** Appends a restore's offset gap. */
   declare(gap: KnownBatch): void {
     this.append(gap)
     this.acked = gap.end
   }
 
-  /** Forgets what lies at and above `end`. */
+  /** Truncates to `end`. */
   cutTo(end: number): void {
     while ((this.#batches.at(-1)?.end ?? 0) > end) this.#batches.pop()
     this.#first = Math.max(this.#first, this.#batches.length === 0 ? end : 0)
     this.acked = Math.min(this.acked, end)
   }
 
-  /** What an archive that ends at `end` and starts at `start` has is the truth from now on. */
+  /** Resets the model to a restored archive of `[start, end)`. */
   restart(end: number, start: number): void {
     this.cutTo(end)
     const first = Math.max(start, end)
-    // Where a log starts in the middle of a batch, what is left of it is not archived.
+    // If the log starts inside a batch, the rest of that batch is not archived.
     if (this.end < first) this.#batches = []
     this.#first = first
     this.start = start
@@ -87,7 +84,7 @@ export class Truth {
     this.acked = this.end
   }
 
-  /** Place in `batches` of the one that holds `offset`, or of the first behind it. */
+  /** Index of the batch that contains `offset`, or of the next one. */
   at(offset: number): number {
     let low = 0
     let high = this.#batches.length
@@ -99,7 +96,7 @@ export class Truth {
     return low
   }
 
-  /** An offset of `[from, to)`; each batch is drawn as often as any other, however large. */
+  /** A random offset in `[from, to)`. Every batch is equally likely, whatever its size. */
   draw(prng: Prng, from: number, to: number): number {
     const first = this.at(from)
     const batch = this.#batches[prng.between(first, Math.max(this.at(to - 1), first) + 1)]
@@ -107,7 +104,7 @@ export class Truth {
     return prng.between(Math.max(batch.base, from), Math.min(batch.end, to))
   }
 
-  /** Bytes of the batches that end behind `from`. */
+  /** Total size of the batches that end after `from`. */
   bytesFrom(from: number): number {
     let bytes = 0
     for (let i = this.at(from); i < this.#batches.length; i++) {
@@ -128,13 +125,13 @@ export class Truth {
   }
 
   /**
-   * What is wrong with `bytes`, which should be whole batches from the one that holds `from` on;
-   * null when they are right. `end` hears where they end.
+   * Checks that `bytes` are whole batches starting with the one that contains `from`. Returns the
+   * mismatch or null, and passes the end offset to `end`.
    */
   compare(bytes: Uint8Array, from: number, end: (offset: number) => void): string | null {
     let at = 0
     let i = this.at(from)
-    // Who reads from within a gap may get what lies behind it.
+    // A read from inside a gap may return the batches after it.
     if (bytes.length > 0) {
       while (this.#batches[i]?.times.length === 0 && !this.#isAt(i, bytes)) i++
     }

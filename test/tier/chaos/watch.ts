@@ -1,7 +1,9 @@
-// What must hold of a bucket after every single change of it, seen from outside: what a head names
-// is there and is what it names, heads follow each other and never fall back to an older leader,
-// nothing is written twice, nothing goes that a head has named within a grace. It reads objects
-// with the production decoders and everything else with the truth at hand.
+// Checks these invariants after every change to the bucket, using the production decoders and the
+// reference model:
+// - Every referenced object exists and matches its entry.
+// - Heads form a sequence and never return to an older leader.
+// - No immutable object is overwritten with different bytes.
+// - No object is deleted within a grace period of being referenced.
 import { archiveBase, archiveEnd, type Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { HEAD_BYTES_MAX, decodeHead } from '../../../src/tier/manifest/head.ts'
 import { type Page } from '../../../src/tier/manifest/page.ts'
@@ -13,10 +15,10 @@ import type { BucketChange, BucketState } from '../../sim/bucket.ts'
 import { crypto } from '../../log/batches.ts'
 import type { Truth } from './truth.ts'
 
-/** Tells of a broken promise: which one, and how. */
-export type Violate = (promise: string, text: string) => void
+/** Reports a violation with the invariant's id and a description. */
+export type Violate = (invariant: string, text: string) => void
 
-/** What a watch over one partition is made of. */
+/** Dependencies of ArchiveWatch. */
 export interface WatchParts {
   readonly identity: ArchiveIdentity
   readonly truth: Truth
@@ -34,19 +36,19 @@ export class ArchiveWatch {
   readonly #parts: WatchParts
   /** The head in the bucket; null before there is one. */
   manifest: Manifest | null = null
-  /** What the head names, by key. */
+  /** The referenced objects by key. */
   #named = new Map<string, SegmentEntry | null>()
-  /** When each key that was ever named was named last; Infinity while it is. */
+  /** When each key was last referenced. Infinity while it still is. */
   readonly #lastNamedMs = new Map<string, number>()
-  /** Token of the first bytes of every key that must not be written twice. */
+  /** Digest of the first write of each immutable key. */
   readonly #written = new Map<string, string>()
   readonly #pages = new Map<string, Page>()
-  /** Most bytes that a head had. */
+  /** Size of the largest head seen. */
   headBytesMax = 0
   heads = 0
   merges = 0
   pages = 0
-  /** Objects that went: once named, or never. */
+  /** Deleted objects. Garbage was once referenced, and orphans never were. */
   garbage = 0
   orphans = 0
 
@@ -54,7 +56,7 @@ export class ArchiveWatch {
     this.#parts = parts
   }
 
-  /** Keys that must be there: head and what it names. */
+  /** The keys that must exist: the head and all referenced objects. */
   keys(): string[] {
     return this.manifest === null ? [] : [headKey(this.#parts.identity), ...this.#named.keys()]
   }
@@ -68,7 +70,7 @@ export class ArchiveWatch {
     return this.manifest === null ? 0 : archiveEnd(this.manifest)
   }
 
-  /** When a head has named `key` last, in virtual ms; Infinity while it does, -1 of never. */
+  /** When `key` was last referenced, in virtual ms. Infinity if it still is, -1 if never. */
   lastNamedMs(key: string): number {
     return this.#lastNamedMs.get(key) ?? -1
   }
@@ -78,7 +80,7 @@ export class ArchiveWatch {
     return from >= to || (this.manifest !== null && this.base <= from && this.end >= to)
   }
 
-  /** An object of this partition came, was replaced or went. */
+  /** Handles the creation, replacement or deletion of an object. */
   changed(change: BucketChange): void {
     const { key, before, after, atMs } = change
     if (after === null) this.#removed(key, atMs)
@@ -173,7 +175,7 @@ export class ArchiveWatch {
     yield* manifest.entries
   }
 
-  /** A segment that is named from now on: is it there, and is it what was acknowledged? */
+  /** Checks that a newly referenced segment exists and holds the acknowledged batches. */
   #check(key: string, entry: SegmentEntry): void {
     const { state, violate, truth } = this.#parts
     const object = state.objects.get(key)
@@ -185,7 +187,7 @@ export class ArchiveWatch {
     if (entry.blocks.length === 1 && Buffer.compare(digest, entry.blocks.hashAt(0)) !== 0) {
       return violate('INV-60', `${key} has other bytes than the head says`)
     }
-    // What lies below the entry's base is never read from this object.
+    // Offsets below the entry's base are never read from this object.
     const from = truth.batches[truth.at(entry.base)]?.base
     if (from === undefined) return violate('committed', `${key} begins behind all records`)
     const length = truth.bytesFrom(from) - truth.bytesFrom(entry.end)

@@ -1,7 +1,6 @@
-// The world of one life: virtual time, one bucket, its partitions with the truth about each, and
-// all processes that ever touched them. Every change of the bucket is looked at when it happens.
-// The first broken promise ends the life; what happened is folded into one number, which a repeat
-// of the seed must give again.
+// The state of one simulation run: virtual time, the bucket, the partitions with their reference
+// models, and all processes. Every bucket change is checked at once, and the first violation ends
+// the run. Events are folded into a hash that must be the same for the same seed.
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { parseKey } from '../../../src/tier/keys.ts'
@@ -18,20 +17,20 @@ import { drawShape, fitted, type Shape } from './shape.ts'
 import { Truth, type KnownBatch } from './truth.ts'
 import { ArchiveWatch } from './watch.ts'
 
-/** The batch that a gap has to be. */
+/** The expected batch of an offset gap. */
 function batchOf({ base, end, epoch }: SegmentEntry): KnownBatch {
   const options = { baseOffset: base, leaderEpoch: epoch, lastOffsetDelta: end - base - 1 }
   return { base, end, bytes: build([], options), times: [] }
 }
 
-/** A life that broke a promise. */
+/** An invariant violation. */
 export class Violation extends Error {
   override name = 'Violation'
 }
 
 const TOPICS = ['0f5e8b1c-93aa-4c0d-8a51-1b2c3d4e5f60', 'a17c2d3e-4f50-4617-8293-a4b5c6d7e8f9']
 
-/** Everything that one seed brings about. */
+/** The state of one run. */
 export class World {
   readonly prng: Prng
   readonly shape: Shape
@@ -44,13 +43,13 @@ export class World {
   readonly counts: ChaosCounts
   readonly violations: string[] = []
   brokers = 0
-  /** A restore is under way: the next newer epoch in a head ends the life before. */
+  /** Whether a restore is running. The next head with a newer epoch ends the old incarnation. */
   restoring = false
-  /** Nothing fails any more. */
+  /** Whether fault injection has stopped. */
   calm = false
   /** Restores so far, the one under way included. */
   era = 0
-  /** Folds what happened and when. */
+  /** Hash of all events and their times. */
   hash = 0
   readonly told: string[] = []
 
@@ -105,19 +104,19 @@ export class World {
     return found ?? null
   }
 
-  /** Notes a broken promise; the life ends with the next look. */
+  /** Records a violation. The next `check` throws it. */
   violate(promise: string, text: string): void {
     if (this.violations.length < 5) {
       this.violations.push(`${promise}: ${text} at ${this.scheduler.nowMs.toFixed(0)} ms`)
     }
   }
 
-  /** Throws when a promise was broken. */
+  /** Throws if an invariant was violated. */
   check(): void {
     if (this.violations.length > 0) throw new Violation(this.violations.join('; '))
   }
 
-  /** Notes an act of the life. */
+  /** Records an event. */
   note(what: string): void {
     this.#fold(what)
     if (this.told.length < 5_000) this.told.push(`${this.scheduler.nowMs.toFixed(0)} ${what}`)
@@ -129,7 +128,7 @@ export class World {
     this.hash = hash >>> 0
   }
 
-  /** The highest log start that is durable with any process of this life of the partition. */
+  /** The highest durable log start among the processes of the current incarnation. */
   durableStart(partition: ChaosPartition): number {
     let start = partition.truth.durableStart
     for (const broker of this.running) {
@@ -160,7 +159,7 @@ export class World {
     const { truth } = partition
     if (before !== null && now.writerEpoch > before.writerEpoch) this.counts.fences++
     if (!this.restoring || now.writerEpoch <= partition.epoch) return
-    // The life before ends here: what the bucket has is what is left of it, up to the gap.
+    // The old incarnation ends here. Only its archived records survive.
     const gap = must(now.entries.at(-1), 'A gap ends what is restored')
     if (gap.recordCount > 0) this.violate('INV-22', `nothing is declared at ${gap.end}`)
     truth.restart(gap.base, now.logStart)

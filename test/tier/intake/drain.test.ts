@@ -1,5 +1,5 @@
-// What gateways took while no broker answered comes to the log once and in order, wherever the
-// drain is interrupted, and every receipt tells the truth.
+// The drain appends intake records exactly once and in order, and writes accurate receipts,
+// wherever it is interrupted.
 import { describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
@@ -20,7 +20,7 @@ const { topicId } = ORDERS
 /** More than the last requests of a producer that a log remembers. */
 const OBJECTS = 12
 
-/** A partition that knows its producers as a log does. */
+/** A fake partition that deduplicates by producer sequence like a real log. */
 class Log {
   readonly batches: Uint8Array[] = []
   readonly #producers = new Producers({ producersMax: 1_000, expirationMs: 1e9 })
@@ -81,7 +81,7 @@ function bed(): Bed {
         },
       }),
   }
-  // No object is ever late.
+  // The batching timer never fires.
   const clock = { wallMs: () => made.nowMs, after: () => () => undefined }
   const inbox = new Inbox({ store: made.store, clock, crypto: { ...crypto, randomBytes: bytes } })
   return made
@@ -142,7 +142,7 @@ describe('Drain', () => {
     }
   })
 
-  it('settles requests that share an object each by itself, wherever it is interrupted', async () => {
+  it('completes the requests of one object independently, across interruptions', async () => {
     const counts = { objects: 0 }
     for (const isAfter of [false, true]) {
       for (let at = 0; at < 16; at++) {
@@ -162,7 +162,7 @@ describe('Drain', () => {
         const [committed, rejected] = ['committed', 'rejected']
         const others = [rejected, committed, committed, committed]
         expect(await states()).toEqual([committed, 'pending', ...others])
-        // What its neighbour waits for may take long: by then nobody knows the others again.
+        // While one request is deferred, the others drop out of the log's deduplication window.
         for (let seq = 2; seq < 12; seq++) log.append(batch(3, seq).bytes)
         log.append(batch(1, 1).bytes)
         expect(await drain().round()).toEqual({ committed: 1, rejected: 0, left: 0 })
@@ -174,7 +174,7 @@ describe('Drain', () => {
     expect(counts.objects).toBe(2)
   })
 
-  it('leaves everything where it is while the topic takes nothing', async () => {
+  it('keeps all objects while the topic is unavailable', async () => {
     const { log, inbox, drain } = bed()
     const receipts = [await inbox.put(topicId, [batch(1)]), await inbox.put(topicId, [batch(2)])]
     for (const refusal of [
@@ -189,7 +189,7 @@ describe('Drain', () => {
     expect(await drain().round()).toEqual({ committed: 2, rejected: 0, left: 0 })
   })
 
-  it('waits for what a producer sent before, and lets others pass', async () => {
+  it('defers a producer with a sequence gap without blocking others', async () => {
     const made = bed()
     const { log, inbox, drain } = made
     log.append(batch(1, 0).bytes)
@@ -205,7 +205,7 @@ describe('Drain', () => {
     expect(ofOne.map((one) => header.baseSequence(one, 0))).toEqual([0, 1, 2, 3])
   })
 
-  it('keeps aside what is refused for good, and tells why', async () => {
+  it('quarantines rejected records and reports the reason', async () => {
     const { store, inbox, drain, log } = bed()
     const gone = '11111111-2222-4333-8444-555555555555'
     const unknown = await inbox.put(gone, [batch(1)])
@@ -220,7 +220,7 @@ describe('Drain', () => {
     expect(kept.objects.length).toBe(3)
   })
 
-  it('comes to every topic, however much waits for one that takes nothing', async () => {
+  it('does not let an unavailable topic starve the others', async () => {
     const { store, log, inbox } = bed()
     const stuck = topicId.replace(/^../, '00')
     const bytes = encodeIntake(crypto, { topicId: stuck, madeMs: 1, requests: [[batch(1)]] })
@@ -239,11 +239,11 @@ describe('Drain', () => {
     })
     await drain.round()
     expect(await drain.round()).toMatchObject({ committed: 1 })
-    // Nobody is left out for it afterwards.
+    // The next round returns to the skipped topic.
     expect(await drain.round()).toMatchObject({ left: 10_000 })
   })
 
-  it('tells of what is refused how much of it was appended before', async () => {
+  it('reports how much of a rejected request was appended', async () => {
     const { inbox, drain, log } = bed()
     log.append(makeBatch({ base: 0, producerId: 2, producerEpoch: 1, sequence: 0, count: 1 }))
     const receipt = await inbox.put(topicId, [batch(1, 0, 3), batch(2)])
@@ -254,7 +254,7 @@ describe('Drain', () => {
     })
   })
 
-  it('refuses a request only when nothing of it waits any more', async () => {
+  it('rejects a request only when none of its batches can be retried', async () => {
     const { store, inbox, log } = bed()
     let isAway = true
     const drain = new Drain({
@@ -275,7 +275,7 @@ describe('Drain', () => {
     expect(await inbox.look(receipt)).toMatchObject({ why })
   })
 
-  it('takes nothing from a bucket that has become another’s', async () => {
+  it('does not drain a bucket that has a new owner', async () => {
     const { isOurs, inbox, drain, log } = bed()
     const receipt = await inbox.put(topicId, [batch(1)])
     isOurs.value = false
@@ -284,7 +284,7 @@ describe('Drain', () => {
     expect(await inbox.look(receipt)).toEqual({ state: 'pending' })
   })
 
-  it('forgets old receipts', async () => {
+  it('deletes old receipts', async () => {
     const made = bed()
     const { inbox, drain } = made
     const receipt = await inbox.put(topicId, [batch(1)])
@@ -296,7 +296,7 @@ describe('Drain', () => {
 })
 
 describe('Inbox', () => {
-  it('knows no receipt that it has not given', async () => {
+  it('returns null for unknown receipts', async () => {
     const { inbox } = bed()
     const receipt = await inbox.put(topicId, [batch(1)])
     expect(await inbox.look(receipt)).toEqual({ state: 'pending' })
@@ -311,7 +311,7 @@ describe('Inbox', () => {
     }
   })
 
-  it('gives names that rise, also when the clock is set back', async () => {
+  it('generates ascending names when the clock steps back', async () => {
     const made = bed()
     const first = await made.inbox.put(topicId, [batch(1)])
     made.nowMs -= 60_000
@@ -319,13 +319,13 @@ describe('Inbox', () => {
     expect(second > first).toBe(true)
   })
 
-  it('puts requests together that come while an object is on its way', async () => {
+  it('batches requests that arrive during an upload', async () => {
     const { store, inbox, drain, log } = bed()
     const count = async (): Promise<number> =>
       (await store.list({ prefix: 'intake/', limit: 100 })).objects.length
     await Promise.all(Array.from({ length: 50 }, (_, i) => inbox.put(topicId, [batch(i)])))
     expect(await count()).toBe(2)
-    // A log knows five batches of a producer again: no more than four are in one object.
+    // The log deduplicates five batches per producer, so an object holds at most four.
     await Promise.all(Array.from({ length: 9 }, (_, i) => inbox.put(topicId, [batch(99, i)])))
     expect(await count()).toBe(2 + 1 + 2)
     // Batches for the same partition have an object of their own.
@@ -336,7 +336,7 @@ describe('Inbox', () => {
     expect(log.batches.length).toBe(50 + 9 + 4)
   })
 
-  it('tells everybody whose request was in it when an object fails', async () => {
+  it('fails every request of a failed upload', async () => {
     const made = bed()
     const put = made.store.put.bind(made.store)
     made.store.put = () => Promise.reject(new OperatingError('retry', 'The store is away'))

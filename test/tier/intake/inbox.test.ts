@@ -1,4 +1,4 @@
-// What an inbox says of an object whose put was not answered: the store may have it.
+// Tests the inbox's result when a put gets no response and may have succeeded.
 import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { OperatingError } from '../../../src/base/errors.ts'

@@ -1,4 +1,4 @@
-// The intake's format: what goes in comes out, and a damaged object never does.
+// The intake format round-trips and detects corruption.
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../../src/base/errors.ts'
 import { decodeIntake, encodeIntake } from '../../../src/tier/intake/intake-object.ts'
@@ -18,11 +18,11 @@ const intake = {
 }
 
 describe('decodeIntake()', () => {
-  it('gives back what was encoded', () => {
+  it('round-trips', () => {
     expect(decodeIntake(crypto, encodeIntake(crypto, intake))).toEqual(intake)
   })
 
-  it('refuses every bit that is turned over, and every length but its own', () => {
+  it('rejects any flipped bit or wrong length', () => {
     const bytes = encodeIntake(crypto, intake)
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const wrong = Uint8Array.from(bytes)
@@ -36,7 +36,7 @@ describe('decodeIntake()', () => {
 })
 
 describe('decodeReceipts()', () => {
-  it('gives back what was encoded, and refuses the rest', () => {
+  it('round-trips and rejects malformed input', () => {
     const range = { partition: 1, baseOffset: 5, endOffset: 9 }
     const receipts = [
       { state: 'committed', partitions: [range] },

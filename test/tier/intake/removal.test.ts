@@ -1,10 +1,10 @@
-// Objects are removed behind everybody's back, and none is forgotten.
+// Background deletion batches keys and loses none.
 import { describe, expect, it } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Removal } from '../../../src/tier/intake/removal.ts'
 
 describe('Removal', () => {
-  it('removes together what has gathered meanwhile', async () => {
+  it('batches keys that arrive during a delete', async () => {
     const calls: (readonly string[])[] = []
     const removal = new Removal({
       delete: async (keys) => {
@@ -20,7 +20,7 @@ describe('Removal', () => {
     expect(calls).toEqual([['a'], ['b', 'c'], ['d']])
   })
 
-  it('tells of a store that fails, in the end', async () => {
+  it('reports a store failure when flushed', async () => {
     const away = new OperatingError('retry', 'The store is away')
     const removal = new Removal({ delete: () => Promise.reject(away) })
     removal.add(['a'])

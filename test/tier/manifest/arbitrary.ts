@@ -1,5 +1,5 @@
-// Manifests, entries and references to pages at random, as far as their formats go: what is drawn
-// here must come back from its bytes exactly.
+// Property-test generators for manifests, entries and page references. They cover the full range of
+// each format, and every value must round-trip.
 import fc from 'fast-check'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import { BLOCK_BYTES, BlockTableBuilder } from '../../../src/tier/manifest/block-table.ts'
@@ -19,7 +19,7 @@ const span = fc.oneof(positive(3), positive(2 ** 31 - 1))
 const epoch = fc.oneof(fc.nat(5), fc.nat(2 ** 31 - 1)).map(leaderEpoch)
 const time = fc.oneof(fc.constant(-1), fc.maxSafeInteger())
 
-/** Where batches of up to five blocks begin, at which offset, and how late they are. */
+/** Positions, offsets and timestamps of the batches in up to five blocks. */
 const batches = fc.array(
   fc.record({
     length: fc.integer({ min: 61, max: 2 * BLOCK_BYTES }),
@@ -29,7 +29,7 @@ const batches = fc.array(
   { maxLength: 5 },
 )
 
-/** What an entry has besides its offsets. */
+/** The fields of an entry other than its offsets. */
 const segment = fc.record({
   count: positive(1_000_000),
   back: fc.oneof(fc.constant(0), fc.nat(1000)),

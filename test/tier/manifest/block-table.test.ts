@@ -20,7 +20,7 @@ interface Placed {
 
 const MIN_TIME = 1_000_000
 
-/** Batches in a row: tiny, about a block, of several blocks, and up to the very border. */
+/** Batch layouts: tiny, about one block, several blocks, and ending on a block boundary. */
 const layout = fc
   .array(
     fc.record({
@@ -69,7 +69,7 @@ const blockOf = ({ position }: Placed): number => Math.floor(position / BLOCK_BY
 const told = (time: number): number => (time >= 2 ** 48 - 1 ? Infinity : Math.max(time, 0))
 
 describe('BlockTable', () => {
-  it('has the rows that its batches give', () => {
+  it('has rows that match its batches', () => {
     fc.assert(
       fc.property(layout, (given) => {
         const table = build(given)
@@ -106,7 +106,7 @@ describe('BlockTable', () => {
             expect(block).toBe(blockOf(starts.at(-1) ?? batch))
             expect(table.startAt(block)).toBeGreaterThanOrEqual(0)
             expect(table.startAt(block)).toBeLessThanOrEqual(batch.position)
-            // And all of the batch lies before what begins behind the block that it begins in.
+            // The batch must end before the first batch of a later block starts.
             const end = table.startBehind(blockOf(batch), given.dataLength)
             expect(end).toBeGreaterThanOrEqual(batch.position + batch.length)
           }
@@ -130,7 +130,7 @@ describe('BlockTable', () => {
     )
   })
 
-  it('tells a time of 2^48 - 1 ms and more as too large to tell', () => {
+  it('saturates time deltas of 2^48 - 1 ms and more', () => {
     const builder = new BlockTableBuilder(2 * BLOCK_BYTES, -5)
     builder.batch(0, 0, 2 ** 48 - 7)
     builder.batch(BLOCK_BYTES, 1, 2 ** 48 - 6)

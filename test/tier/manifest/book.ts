@@ -1,6 +1,5 @@
-// An archive's manifest with its pages in memory, changed the way PartitionArchive changes one:
-// after every change what has no room is spilled, and pages that are too many are joined. Pages
-// are taken as they are, without the sums and hashes that the bytes have for the sake of the store.
+// An in-memory manifest that spills and joins pages after every change, like PartitionArchive. It
+// skips the checksums and hashes that protect stored pages.
 import { must } from '../../../src/base/assert.ts'
 import type { Crypto } from '../../../src/ports/crypto.ts'
 import {
@@ -14,7 +13,7 @@ import { encodeHead } from '../../../src/tier/manifest/head.ts'
 import type { Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { Page, encodePage, type PageRef } from '../../../src/tier/manifest/page.ts'
 
-/** A manifest and all pages that it was ever made of. */
+/** A manifest and every page written for it. */
 export class Book {
   manifest: Manifest
   readonly #crypto: Crypto

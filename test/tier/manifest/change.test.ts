@@ -19,15 +19,15 @@ import { crypto } from '../../log/batches.ts'
 import { bare, entryAt } from '../support.ts'
 import { Book } from './book.ts'
 
-/** What a run has done, so that it can show that it was not idle. */
+/** Coverage counters. */
 const counts = { spills: 0, joins: 0, merges: 0, trims: 0 }
 
-/** All that tells segments apart. */
+/** The identifying fields of the entries. */
 const text = (entries: readonly SegmentEntry[]): string =>
   entries.map(({ base, end, nonce }) => `${base}-${end} ${nonce}`).join('\n')
 
-/** Appends, trims and merges at random; the whole history beside it as one list. */
-class Life {
+/** Applies random appends, trims and merges, and compares them with a flat list. */
+class Simulation {
   readonly #prng: Prng
   readonly #book: Book
   /** Every segment whose end lies above the log start, and maybe some below. */
@@ -78,7 +78,7 @@ class Life {
     for (const one of [...gone.pages, ...gone.entries]) expect(one.end).toBeLessThanOrEqual(to)
     this.#apply((manifest) => trimmed(manifest, offset(to)).manifest)
     if (this.#logStart >= this.#next) {
-      // What is archived next continues the log.
+      // The next segment starts at the log start.
       this.#next = this.#logStart
       this.#all = []
     }
@@ -134,7 +134,7 @@ describe('changes of a manifest', () => {
   it('lose nothing, leave no gap, and keep the head small', () => {
     for (let seed = 1; seed <= 4; seed++) {
       try {
-        new Life(seed).run(200)
+        new Simulation(seed).run(200)
       } catch (error) {
         throw new Error(`seed ${seed}: ${String(error)}`, { cause: error })
       }
@@ -145,7 +145,7 @@ describe('changes of a manifest', () => {
     expect(counts.trims).toBeGreaterThan(20)
   })
 
-  it('keep the head small with as much of everything as there may be', () => {
+  it('keep the head small with every field at its limit', () => {
     const largest = Number.MAX_SAFE_INTEGER
     const { ref } = encodePage(crypto, [entryAt(0, 1)])
     const first = 2 ** 52
@@ -188,29 +188,29 @@ describe('withLineage()', () => {
     ...withLineage(bare({ lineage: older }), known).lineage,
   ]
 
-  it('adds what is newer, and nothing twice', () => {
+  it('adds newer epochs without duplicates', () => {
     expect(joined([], of([0, 0], [1, 5]))).toEqual(of([0, 0], [1, 5]))
     expect(joined(of([0, 0]), of([0, 0], [1, 5]))).toEqual(of([0, 0], [1, 5]))
     expect(joined(of([0, 0], [1, 5]), of([1, 5], [4, 9]))).toEqual(of([0, 0], [1, 5], [4, 9]))
     expect(joined(of([0, 0], [1, 5]), [])).toEqual(of([0, 0], [1, 5]))
   })
 
-  it('keeps where an epoch began that a log knows only a later part of', () => {
-    // After a start the log has but its own segments: the epoch in force at the first of them is
-    // stated as beginning there.
+  it('keeps the archived start of an epoch that the log has only in part', () => {
+    // After a restart the log knows only its local segments, so its first epoch appears to start at
+    // the first of them.
     expect(joined(of([0, 0], [1, 100]), of([1, 120], [2, 150]))).toEqual(
       of([0, 0], [1, 100], [2, 150]),
     )
   })
 
-  it('believes the log where it and the archive differ', () => {
+  it('prefers the log where it differs from the archive', () => {
     expect(joined(of([0, 0], [2, 100]), of([0, 0], [1, 90], [2, 110]))).toEqual(
       of([0, 0], [1, 90], [2, 110]),
     )
     expect(joined(of([3, 50]), of([1, 20]))).toEqual(of([1, 20]))
   })
 
-  it('is in order whatever it is given', () => {
+  it('is ordered for any input', () => {
     const chain = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(20))).map((steps) => {
       let epoch = -1
       let start = 0

@@ -17,8 +17,8 @@ import { crypto, flipped } from '../../log/batches.ts'
 import { anyManifest, entryRun } from './arbitrary.ts'
 import { goldenBytes, goldenEntries, goldenManifest } from './golden.ts'
 
-/** What reading `bytes` is refused with; null when it is not refused. */
-function refusal(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): Error | null {
+/** The error thrown by decoding `bytes`, or null. */
+function decodeError(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): Error | null {
   try {
     read(bytes)
   } catch (error) {
@@ -28,8 +28,8 @@ function refusal(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): Error
   return null
 }
 
-/** `bytes` with the CRC at their end made right. */
-function resummed(bytes: Uint8Array): Uint8Array {
+/** `bytes` with the trailing CRC recomputed. */
+function withFixedCrc(bytes: Uint8Array): Uint8Array {
   const at = bytes.length - 4
   new DataView(bytes.buffer).setUint32(at, crypto.crc32c(bytes.subarray(0, at)))
   return bytes
@@ -64,18 +64,18 @@ describe('decodeEntry()', () => {
   const damaged = (at: number, ...bytes: number[]): Error | null => {
     const copy = Uint8Array.from(sound)
     copy.set(bytes, table + at)
-    return refusal((all) => decodeEntry(new Reader(all)), copy)
+    return decodeError((all) => decodeEntry(new Reader(all)), copy)
   }
 
-  it('refuses rows that no data has', () => {
+  it('rejects impossible rows', () => {
     expect(damaged(0)).toBeNull()
-    // No batch at the very front, one behind its block, one behind all data.
+    // No batch at byte 0, a batch past its block, and a batch past the data.
     expect(damaged(16, 0xff, 0xff, 0xff)).toBeInstanceOf(FormatError)
     expect(damaged(16, 0, 0, 1)).toBeInstanceOf(FormatError)
     expect(damaged(29 + 16, 0x10, 0, 0)).toBeInstanceOf(FormatError)
     expect(damaged(58 + 16, 0, 1, 44)).toBeInstanceOf(FormatError)
     expect(damaged(58 + 16, 0, 1, 43)).toBeNull()
-    // Offsets and times that fall.
+    // Decreasing offsets and timestamps.
     expect(damaged(19, 0, 0, 0, 1)).toBeInstanceOf(FormatError)
     expect(damaged(23, 1)).toBeInstanceOf(FormatError)
   })
@@ -85,7 +85,9 @@ describe('decodeEntry()', () => {
     for (const one of goldenEntries().filter(({ hasAborted }) => hasAborted)) {
       encodeEntry(none, { ...one, end: one.base })
     }
-    expect(refusal((all) => decodeEntry(new Reader(all)), none.copy())).toBeInstanceOf(FormatError)
+    expect(decodeError((all) => decodeEntry(new Reader(all)), none.copy())).toBeInstanceOf(
+      FormatError,
+    )
   })
 })
 
@@ -99,7 +101,7 @@ describe('encodeHead()', () => {
     )
   })
 
-  it('is as it was when its format was fixed (golden bytes)', () => {
+  it('matches the golden bytes', () => {
     const golden = goldenBytes('head')
     expect(Buffer.from(encodeHead(crypto, goldenManifest())).equals(golden)).toBe(true)
     expect(decodeHead(crypto, golden)).toEqual(goldenManifest())
@@ -109,20 +111,20 @@ describe('encodeHead()', () => {
 describe('decodeHead()', () => {
   const golden = goldenBytes('head')
 
-  it('refuses a head with any bit turned over, and any part of one', () => {
+  it('rejects any flipped bit or truncation', () => {
     for (let bit = 0; bit < golden.length * 8; bit++) {
-      expect(refusal(readHead, flipped(golden, bit))).not.toBeNull()
+      expect(decodeError(readHead, flipped(golden, bit))).not.toBeNull()
     }
     for (let size = 0; size < golden.length; size++) {
-      expect(refusal(readHead, golden.subarray(0, size))).toBeInstanceOf(FormatError)
+      expect(decodeError(readHead, golden.subarray(0, size))).toBeInstanceOf(FormatError)
     }
     const longer = new Uint8Array(golden.length + 1)
     longer.set(golden)
-    expect(refusal(readHead, longer)).toBeInstanceOf(FormatError)
+    expect(decodeError(readHead, longer)).toBeInstanceOf(FormatError)
   })
 
   it('says what to do with a head of a newer version', () => {
-    const error = refusal(readHead, flipped(golden, 4 * 8 + 1))
+    const error = decodeError(readHead, flipped(golden, 4 * 8 + 1))
     expect(error).toMatchObject({ kind: 'refused' })
     expect(error?.message).toBe(
       'Cannot read a manifest of format 513: this version reads up to 1; ' +
@@ -130,22 +132,22 @@ describe('decodeHead()', () => {
     )
   })
 
-  it('refuses version 0, which never was', () => {
-    const bytes = resummed(flipped(golden, 5 * 8))
-    expect(refusal(readHead, bytes)?.message).toContain('unknown version')
+  it('rejects version 0', () => {
+    const bytes = withFixedCrc(flipped(golden, 5 * 8))
+    expect(decodeError(readHead, bytes)?.message).toContain('unknown version')
   })
 
-  it('refuses more bytes than any head has before it looks at them', () => {
+  it('rejects an oversized head before decoding it', () => {
     const bytes = new Uint8Array(HEAD_BYTES_MAX + 1)
     bytes.set(golden.subarray(0, 8))
     new DataView(bytes.buffer).setUint32(8, bytes.length)
     const blind = { ...crypto, crc32c: () => expect.unreachable('It is not summed') }
-    expect(refusal((all) => decodeHead(blind, all), bytes)?.message).toContain('larger')
+    expect(decodeError((all) => decodeHead(blind, all), bytes)?.message).toContain('larger')
   })
 })
 
 describe('encodePage()', () => {
-  it('makes a page that tells of every entry, and a reference with its sums', () => {
+  it('encodes every entry and returns a reference with totals', () => {
     fc.assert(
       fc.property(entryRun(77, 1), (entries) => {
         const { ref, bytes } = encodePage(crypto, entries)
@@ -166,7 +168,7 @@ describe('encodePage()', () => {
     )
   })
 
-  it('finds by offset and by time what a look at every entry finds', () => {
+  it('matches a linear search by offset and by time', () => {
     fc.assert(
       fc.property(entryRun(10, 1), fc.maxSafeInteger(), (entries, any) => {
         const page = Page.open(crypto, encodePage(crypto, entries).bytes)
@@ -186,7 +188,7 @@ describe('encodePage()', () => {
     )
   })
 
-  it('is as it was when its format was fixed (golden bytes)', () => {
+  it('matches the golden bytes', () => {
     const golden = goldenBytes('page')
     expect(Buffer.from(encodePage(crypto, goldenEntries()).bytes).equals(golden)).toBe(true)
     expect(Page.open(crypto, golden).entries()).toEqual(goldenEntries())
@@ -196,17 +198,17 @@ describe('encodePage()', () => {
 describe('Page.open()', () => {
   const golden = goldenBytes('page')
 
-  it('refuses a page with any bit turned over, and any part of one', () => {
+  it('rejects any flipped bit or truncation', () => {
     for (let bit = 0; bit < golden.length * 8; bit++) {
-      expect(refusal(readPage, flipped(golden, bit))).not.toBeNull()
+      expect(decodeError(readPage, flipped(golden, bit))).not.toBeNull()
     }
     for (let size = 0; size < golden.length; size++) {
-      expect(refusal(readPage, golden.subarray(0, size))).toBeInstanceOf(FormatError)
+      expect(decodeError(readPage, golden.subarray(0, size))).toBeInstanceOf(FormatError)
     }
   })
 
   it('says what to do with a page of a newer version', () => {
-    const error = refusal(readPage, flipped(golden, 4 * 8 + 1))
+    const error = decodeError(readPage, flipped(golden, 4 * 8 + 1))
     expect(error).toMatchObject({ kind: 'refused' })
     expect(error?.message).toContain('use the newer Stratalog that wrote it')
   })

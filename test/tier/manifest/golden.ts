@@ -1,6 +1,5 @@
-// A head and a page that were written when their formats were fixed, and what they say. Each has
-// everything that the formats know: aborted transactions, objects that begin below their entries,
-// blocks in which no batch begins, epochs, pages, records without timestamps.
+// Golden bytes of a head and a page, with their decoded values. They cover aborted transactions,
+// overlapping objects, blocks in which no batch starts, epochs, pages and missing timestamps.
 import { readFileSync } from 'node:fs'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import { BLOCK_BYTES, BlockTableBuilder } from '../../../src/tier/manifest/block-table.ts'

@@ -1,6 +1,6 @@
-// A history of a million segments: the head stays small, pages few, look-ups fast, and the work of
-// keeping it so does not grow with the history. `STRATALOG_MANIFEST_SEGMENTS` sets how many large
-// segments are told of, whose tables are most of the bytes.
+// With a million segments the head stays small, pages stay few, lookups stay fast and updates do
+// not slow down. `STRATALOG_MANIFEST_SEGMENTS` sets the number of large segments, whose block
+// tables dominate the size.
 import { describe, expect, it } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
@@ -19,7 +19,7 @@ const OFFSETS = 1_000
 const PER_CHANGE = 16
 const FIRST_MS = 1_700_000_000_000
 
-interface Told {
+interface Measurements {
   readonly segments: number
   readonly headBytesMax: number
   readonly pages: number
@@ -31,18 +31,18 @@ interface Told {
   readonly memoryMiB: number
 }
 
-/** Archives `count` segments like `one`, 16 a change, and looks some of them up. */
-async function history(count: number, one: SegmentEntry): Promise<Told> {
+/** Archives `count` copies of `template`, 16 per change, and looks some of them up. */
+async function history(count: number, template: SegmentEntry): Promise<Measurements> {
   const book = new Book(crypto, bare())
   let headBytesMax = 0
   const quarterMs = [0, 0, 0, 0]
   const before = process.memoryUsage().rss
   for (let i = 0; i < count; i += PER_CHANGE) {
-    const added = Array.from({ length: PER_CHANGE }, (_, at) => segment(one, i + at))
+    const added = Array.from({ length: PER_CHANGE }, (_, at) => segment(template, i + at))
     const { manifest: last, spills } = book
     const began = performance.now()
     book.change((now) => withSegments(now, added))
-    // It is largest when the next change spills.
+    // The head is largest just before a spill.
     const largest = book.spills > spills ? encodeHead(crypto, last).length : 0
     headBytesMax = Math.max(headBytesMax, largest)
     const quarter = Math.floor((4 * i) / count)
@@ -71,7 +71,7 @@ async function history(count: number, one: SegmentEntry): Promise<Told> {
   }
   const byTimeMs = (performance.now() - began) / looks
   const pagesBytes = manifest.pages.reduce((sum, { pageBytes }) => sum + pageBytes, 0)
-  const told = {
+  const measured = {
     segments: count,
     headBytesMax,
     pages: manifest.pages.length,
@@ -82,15 +82,15 @@ async function history(count: number, one: SegmentEntry): Promise<Told> {
     byTimeMs,
     memoryMiB,
   }
-  console.info(JSON.stringify(told))
-  return told
+  console.info(JSON.stringify(measured))
+  return measured
 }
 
 /** The `i`th segment: of `OFFSETS` offsets, a millisecond each. */
-function segment(one: SegmentEntry, i: number): SegmentEntry {
+function segment(template: SegmentEntry, i: number): SegmentEntry {
   const base = i * OFFSETS
   return {
-    ...one,
+    ...template,
     base: offset(base),
     end: offset(base + OFFSETS),
     objectBase: offset(base),
@@ -100,14 +100,14 @@ function segment(one: SegmentEntry, i: number): SegmentEntry {
   }
 }
 
-function expectSmall(told: Told): void {
-  expect(told.headBytesMax).toBeLessThanOrEqual(HEAD_BYTES_MAX)
-  expect(told.pages).toBeLessThanOrEqual(1_000)
-  expect(told.writtenPerByte).toBeLessThan(4)
-  expect(told.byOffsetMs).toBeLessThan(1)
-  expect(told.byTimeMs).toBeLessThan(1)
-  // Not quadratic: what is added last costs about what was added first.
-  const [first = 0, , , last = 0] = told.changeMs
+function expectSmall(measured: Measurements): void {
+  expect(measured.headBytesMax).toBeLessThanOrEqual(HEAD_BYTES_MAX)
+  expect(measured.pages).toBeLessThanOrEqual(1_000)
+  expect(measured.writtenPerByte).toBeLessThan(4)
+  expect(measured.byOffsetMs).toBeLessThan(1)
+  expect(measured.byTimeMs).toBeLessThan(1)
+  // The last updates must cost about as much as the first.
+  const [first = 0, , , last = 0] = measured.changeMs
   expect(last).toBeLessThan(first * 5 + 1)
 }
 

@@ -1,8 +1,7 @@
-// Lives of a partition that moves between three stores, by seed: appends, retention, lists that
-// change, stores that fail, restarts in the middle of anything, objects that rot in one store.
-// Whatever happens, every record that was acknowledged is read from somewhere, at most one store
-// claims the original, no manifest names what its store has not; and in the end every store has
-// exactly what it is listed for.
+// Seeded simulations of a partition in three stores, with appends, retention, store list changes,
+// outages, restarts and corruption in one store. Every acknowledged record must stay readable, at
+// most one store may be the primary, and no manifest may reference a missing object. At the end
+// only the listed stores hold the archive.
 import { afterEach, describe, expect, it } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
@@ -25,8 +24,8 @@ const LISTS = [
 ]
 const TROUBLE = { before: 0.06, lost: 0.06, throttle: 0.03, conflict: 0.03, slow: 0.05 }
 
-/** One life; what it has met. */
-class Life {
+/** One simulation run. */
+class Simulation {
   readonly #prng: Prng
   #bed: Bed
   #list: readonly string[] = ['main']
@@ -37,8 +36,8 @@ class Life {
     this.#bed = bed
   }
 
-  static async begin(seed: number): Promise<Life> {
-    const life = new Life(seed, await Bed.fresh({ stores: STORES, seed: seed * 16 }))
+  static async begin(seed: number): Promise<Simulation> {
+    const life = new Simulation(seed, await Bed.fresh({ stores: STORES, seed: seed * 16 }))
     life.#configure()
     return life
   }
@@ -123,7 +122,7 @@ class Life {
     this.#count('restart')
   }
 
-  /** What left this disk is read from the stores, unless they are away. */
+  /** Reads the offsets that are no longer local. This may fail only during an outage. */
   async #read(): Promise<void> {
     const log = this.#bed.harness.at(0)
     const from = Math.max(log.logStart, this.#prng.below(log.localStart + 1))
@@ -191,18 +190,18 @@ class Life {
 describe('a partition that moves between stores', () => {
   const met = new Map<string, number>()
 
-  // Each of these has found something: a head that was deleted and whose answer was lost (50, 439),
-  // a copy that was marked and whose answer was lost (69, 108, 535), a stale copy read by (269).
+  // Regression seeds: lost response to a head deletion (50, 439), lost response to a role change
+  // (69, 108, 535), and a read through a stale manifest (269).
   const found = [50, 69, 108, 269, 439, 535]
   for (const seed of [...Array.from({ length: 24 }, (_, i) => i + 1), ...found]) {
     it(`keeps everything, has one original and ends where it is listed, by seed ${seed}`, async () => {
-      const life = await Life.begin(seed)
+      const life = await Simulation.begin(seed)
       await life.run(80)
       for (const [what, count] of life.met) met.set(what, (met.get(what) ?? 0) + count)
     })
   }
 
-  it('has met what it was to meet', () => {
+  it('covers every scenario', () => {
     for (const what of ['retry', 'drop', 'relist', 'restart', 'read']) {
       expect(met.get(what) ?? 0, what).toBeGreaterThan(5)
     }

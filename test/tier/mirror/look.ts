@@ -1,5 +1,4 @@
-// What the buckets of a partition have, looked at from outside: past the stores, their faults and
-// everything that the code under test remembers.
+// Inspects simulated buckets directly, bypassing fault injection and the caches under test.
 import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
 import { headKey, parseKey } from '../../../src/tier/keys.ts'
 import { decodeHead } from '../../../src/tier/manifest/head.ts'
@@ -8,13 +7,13 @@ import { crypto } from '../../log/batches.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
 import type { Bed } from '../bed.ts'
 
-/** The manifest that a bucket has of the bed's partition; null without one. */
+/** The partition's manifest in the named bucket, or null. */
 export function manifestIn(bed: Bed, name: string): Manifest | null {
   const bytes = bed.bucket(name).peek(headKey(bed.tier.owner))
   return bytes === null ? null : decodeHead(crypto, bytes)
 }
 
-/** Everything that is wrong with a bucket's archive, orphans included. */
+/** All audit findings for the named bucket, including orphans. */
 export async function faultsIn(bed: Bed, name: string): Promise<string[]> {
   const manifest = manifestIn(bed, name)
   if (manifest === null) return ['no manifest']

@@ -1,5 +1,4 @@
-// A partition in two stores: what one has the other gets, reads go on when one fails, each mends
-// the other, and the archive moves between them while it lives.
+// Tests a partition in two stores: mirroring, read failover, repair and live moves.
 import { afterEach, describe, expect, it } from 'vitest'
 import { asError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
@@ -12,7 +11,7 @@ afterEach(endBeds)
 const two = { stores: ['main', 'cold'], settings: { stores: ['main', 'cold'] } }
 
 describe('a mirror', () => {
-  it('has all that the original has, byte for byte, under the same names', async () => {
+  it('holds the same keys and bytes as the primary', async () => {
     const bed = await Bed.fresh(two)
     for (let i = 0; i < 10; i++) await bed.segment()
     await bed.quiesce()
@@ -25,7 +24,7 @@ describe('a mirror', () => {
     expect(await faultsIn(bed, 'cold')).toEqual([])
   })
 
-  it('is filled from this disk as long as that has the segment', async () => {
+  it('copies from the local file while it exists', async () => {
     const bed = await Bed.fresh({ stores: ['main', 'cold'] })
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
@@ -36,7 +35,7 @@ describe('a mirror', () => {
     expect(bed.bucket('main').requests.get - before).toBe(0)
   })
 
-  it('is filled from the original when this disk has lost the segment, or has other bytes', async () => {
+  it('copies from the primary if the local file is missing or differs', async () => {
     const bed = await Bed.fresh({ stores: ['main', 'cold'] })
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
@@ -51,7 +50,7 @@ describe('a mirror', () => {
     expect(await faultsIn(bed, 'cold')).toEqual([])
   })
 
-  it('counts for what may go from disk when as many stores have to have it', async () => {
+  it('counts towards tier.ack.stores', async () => {
     const bed = await Bed.fresh({
       stores: ['main', 'cold'],
       settings: { stores: ['main', 'cold'], ackStores: 2 },
@@ -67,7 +66,7 @@ describe('a mirror', () => {
     expect(bed.tier.archivedEnd).toBe(18)
   })
 
-  it('does not hold up the original when its store is away', async () => {
+  it('does not block the primary while it is unreachable', async () => {
     const bed = await Bed.fresh(two)
     bed.bucket('cold').faults.window('outage', bed.harness.scheduler.nowMs)
     for (let i = 0; i < 3; i++) {
@@ -80,7 +79,7 @@ describe('a mirror', () => {
     expect(await faultsIn(bed, 'cold')).toEqual([])
   })
 
-  it('lets go of what retention and merges have taken from the original', async () => {
+  it('deletes objects that retention and merges removed from the primary', async () => {
     const bed = await Bed.fresh(two)
     for (let i = 0; i < 20; i++) {
       await bed.segment(1)
@@ -94,7 +93,7 @@ describe('a mirror', () => {
     expect(await faultsIn(bed, 'cold')).toEqual([])
   })
 
-  it('takes up what a copy has left that was cut short, and trusts none of it unread', async () => {
+  it('verifies and reuses the objects of an interrupted copy', async () => {
     let bed = await Bed.fresh(two)
     for (let i = 0; i < 6; i++) await bed.segment()
     await bed.step()
@@ -107,7 +106,7 @@ describe('a mirror', () => {
     expect(await faultsIn(bed, 'cold')).toEqual([])
   })
 
-  it('stops for good once a newer leader has written it', async () => {
+  it('is fenced permanently by a newer leader', async () => {
     const bed = await Bed.fresh(two)
     await bed.segment()
     await bed.quiesce()
@@ -123,7 +122,7 @@ describe('a mirror', () => {
 })
 
 describe('reads of two stores', () => {
-  it('go on while either is away', async () => {
+  it('continue while either store is unreachable', async () => {
     const bed = await Bed.fresh(two)
     for (let i = 0; i < 6; i++) await bed.segment()
     await bed.quiesce()
@@ -136,7 +135,7 @@ describe('reads of two stores', () => {
     }
   })
 
-  it('go on after any object of one is lost or altered, and mend it', async () => {
+  it('survive and repair any lost or corrupt object in one store', async () => {
     for (const harm of ['lose', 'flip'] as const) {
       for (const name of ['main', 'cold']) {
         let bed = await Bed.fresh(two)
@@ -157,7 +156,7 @@ describe('reads of two stores', () => {
     }
   })
 
-  it('are mended from what reads have met, without a scrubber', async () => {
+  it('trigger repairs without the scrubber', async () => {
     const bed = await Bed.fresh(two)
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.quiesce()
@@ -167,7 +166,7 @@ describe('reads of two stores', () => {
     expect(await faultsIn(bed, 'main')).toEqual([])
   })
 
-  it('say what is wrong when no store has it', async () => {
+  it('fail with the cause if no store has the object', async () => {
     const bed = await Bed.fresh(two)
     await bed.segment()
     await bed.quiesce()
@@ -179,7 +178,7 @@ describe('reads of two stores', () => {
 })
 
 describe('a move', () => {
-  it('takes the archive to another store while it lives, and empties the first', async () => {
+  it('moves a live archive and empties the old store', async () => {
     const bed = await Bed.fresh({ stores: ['main', 'cold'] })
     for (let i = 0; i < 5; i++) await bed.segment()
     await bed.quiesce()
@@ -200,7 +199,7 @@ describe('a move', () => {
     expect(Buffer.compare(await bed.readAll(), bed.appended(0, 60))).toBe(0)
   })
 
-  it('keeps the first as a mirror when that is listed behind', async () => {
+  it('keeps the old store as a mirror if it is still listed', async () => {
     let bed = await Bed.fresh(two)
     for (let i = 0; i < 5; i++) await bed.segment()
     await bed.quiesce()
@@ -210,7 +209,7 @@ describe('a move', () => {
     expect(manifestIn(bed, 'main')).toMatchObject({ isCopy: true })
     expect(manifestIn(bed, 'cold')).toMatchObject({ isCopy: false })
     expect(await faultsIn(bed, 'main')).toEqual([])
-    // Found again by who knows nothing of it, whatever is listed.
+    // A restarted broker finds the primary regardless of the store list.
     bed = await bed.restarted()
     bed.configure({ stores: [] })
     await bed.segment()
@@ -219,7 +218,7 @@ describe('a move', () => {
     expect(bed.tier.archivedEnd).toBe(42)
   })
 
-  it('goes on after it was cut short where no store has the original', async () => {
+  it('resumes after an interruption that left no primary', async () => {
     for (const fault of ['before', 'mute'] as const) {
       let bed = await Bed.fresh({ stores: ['main', 'cold'] })
       for (let i = 0; i < 3; i++) await bed.segment()
@@ -239,7 +238,7 @@ describe('a move', () => {
     }
   })
 
-  it('waits for the store that it leaves and for the one that it goes to', async () => {
+  it('waits for both the source and the target store', async () => {
     for (const name of ['main', 'cold']) {
       const bed = await Bed.fresh({ stores: ['main', 'cold'] })
       await bed.segment()
@@ -258,7 +257,7 @@ describe('a move', () => {
 })
 
 describe('a partition whose stores contradict each other', () => {
-  it('is not archived while two claim to have the original', async () => {
+  it('is not archived while two stores claim to be the primary', async () => {
     let bed = await Bed.fresh({ stores: ['main', 'cold', 'third'] })
     await bed.segment()
     await bed.quiesce()
@@ -274,7 +273,7 @@ describe('a partition whose stores contradict each other', () => {
     expect(bed.bucket('third').keys()).toEqual([])
   })
 
-  it('is not archived to a copy alone', async () => {
+  it('is not archived if only a mirror is configured', async () => {
     const bed = await Bed.fresh(two)
     await bed.segment()
     await bed.quiesce()
@@ -287,7 +286,7 @@ describe('a partition whose stores contradict each other', () => {
     expect((error as Error).message).toContain('only a mirror')
   })
 
-  it('waits a grace before it removes anything from the store that was left', async () => {
+  it('waits for the grace period before emptying the old store', async () => {
     const bed = await Bed.fresh({ stores: ['main', 'cold'] })
     await bed.segment()
     await bed.quiesce()

@@ -33,7 +33,7 @@ async function filled(): Promise<ArchiveBed> {
 }
 
 describe('AbortedLists.collect()', () => {
-  it('finds what a look at every transaction finds', async () => {
+  it('matches a linear search', async () => {
     const bed = await filled()
     const lists = new AbortedLists(crypto, bed.reader)
     for (let from = 0; from < 40; from++) {
@@ -47,7 +47,7 @@ describe('AbortedLists.collect()', () => {
     }
   })
 
-  it('asks for each list once, and for none of a segment without', async () => {
+  it('fetches each list once and skips segments without aborts', async () => {
     const bed = await filled()
     const lists = new AbortedLists(crypto, bed.reader)
     for (let i = 0; i < 3; i++) {
@@ -56,7 +56,7 @@ describe('AbortedLists.collect()', () => {
     expect(bed.asked.length).toBe(3)
   })
 
-  it('tells a trailer that is not what was archived', async () => {
+  it('detects a corrupt trailer', async () => {
     for (const fault of ['truncate', 'flip'] as const) {
       for (let nth = 0; nth < 20; nth++) {
         const bed = await filled()

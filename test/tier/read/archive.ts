@@ -1,6 +1,5 @@
-// A small archive in a simulated bucket, with everything that reads go through, and a record of
-// each request for bytes. The batches are known, so that what is read can be compared with a look
-// at all of them.
+// The fixture for read tests: a small archive in a simulated bucket, the full read path and a log
+// of range requests. It keeps every batch so that tests can compare reads with a linear scan.
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { MiB, leaderEpoch, offset } from '../../../src/base/units.ts'
@@ -25,7 +24,7 @@ import { SimBucket } from '../../sim/object-store.ts'
 import { ORDERS, SpoiledMemory, seeded } from '../support.ts'
 import { sealedFile, type BatchPlan, type SegmentFile } from '../upload/segments.ts'
 
-/** A cache in memory that forgets nothing, and may be spoiled. */
+/** An unbounded cache that tests can corrupt. */
 export class AllCache implements BlockCache {
   readonly blocks = new Map<string, Uint8Array>()
   puts = 0
@@ -48,7 +47,7 @@ export interface Asked {
   readonly to: number
 }
 
-/** How an archive is read. */
+/** Options of the read path. */
 export interface ArchiveShape {
   readonly cache?: BlockCache | null
   readonly aheadBytesMax?: number
@@ -116,7 +115,7 @@ export class ArchiveBed {
     return new PartitionArchive({ store: this.store, crypto: seeded(3), pages }, owner)
   }
 
-  /** A reader that knows nothing yet, over the same blocks. */
+  /** A new reader that shares the block reader. */
   coldReader(): ColdReader {
     const archive = this.#archive()
     return new ColdReader(
@@ -135,13 +134,13 @@ export class ArchiveBed {
     return this.scheduler.settle(work)
   }
 
-  /** Archives a segment behind what there is. */
+  /** Appends a segment to the archive. */
   async add(plans: readonly BatchPlan[], shape: { end?: number } = {}): Promise<Known[]> {
     const base = this.#end
     return this.addFile(sealedFile(base, plans, shape.end === undefined ? {} : { end: shape.end }))
   }
 
-  /** Archives a file; of its offsets those from `from` on are read from it. */
+  /** Archives a file with an entry that starts at `from`. */
   async addFile(file: SegmentFile, from = file.base): Promise<Known[]> {
     const entry = await this.#put(file, from)
     await this.run(this.archive.change((manifest) => withSegments(manifest, [entry])))
@@ -176,7 +175,7 @@ export class ArchiveBed {
     return must(this.archive.manifest, 'a manifest')
   }
 
-  /** Where segment `i` lies. */
+  /** The location of segment `i`. */
   place(i: number): SegmentPlace {
     const entry = must(this.manifest.entries[i], 'a segment')
     return { store: this.store, identity: ORDERS, entry }
@@ -204,7 +203,7 @@ export class ArchiveBed {
     return at < 0 ? this.known.length : at
   }
 
-  /** Blocks that were asked for, each as often as it was. */
+  /** The number of requests per block. */
   blocksAsked(): Map<string, number> {
     const counts = new Map<string, number>()
     for (const { key, from, to } of this.asked) {

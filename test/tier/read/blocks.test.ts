@@ -23,7 +23,7 @@ beforeEach(async () => {
   bed = await fresh()
 })
 
-/** Looks at blocks, and lets them go. */
+/** Checks the blocks' content and releases them. */
 const expectBlocks = (blocks: readonly Block[], from: number): void => {
   const data = bed.bucket.peek(placeKey(bed.place(0))) ?? new Uint8Array(0)
   const { dataLength } = bed.place(0).entry
@@ -34,7 +34,7 @@ const expectBlocks = (blocks: readonly Block[], from: number): void => {
   })
 }
 
-/** Nothing is kept or on its way, and nobody looks at anything. */
+/** Asserts that no block is buffered, in flight or unreleased. */
 const expectIdle = (): void => {
   expect(bed.memory.out).toBe(0)
   expect([bed.blocks.heldBlocks, bed.blocks.aheadBytes, bed.lane.free]).toEqual([0, 0, 64 * MiB])
@@ -46,13 +46,13 @@ const kindOf = async (work: Promise<unknown>): Promise<string> => {
 }
 
 describe('Blocks.read()', () => {
-  it('gives verified blocks, the last one as short as it is', async () => {
+  it('returns verified blocks, including a short last block', async () => {
     expectBlocks(await bed.run(bed.blocks.read(bed.place(0), 0, 13)), 0)
     expect(bed.asked).toEqual([{ key: placeKey(bed.place(0)), from: 0, to: 25 * (MiB / 2 + 61) }])
     expectIdle()
   })
 
-  it('makes one request for two who want the same block, and none for one that is cached', async () => {
+  it('shares a request between readers and sends none for a cached block', async () => {
     const place = bed.place(0)
     const both = [bed.blocks.read(place, 3, 4), bed.blocks.read(place, 3, 4)]
     for (const blocks of await bed.run(Promise.all(both))) expectBlocks(blocks, 3)
@@ -61,7 +61,7 @@ describe('Blocks.read()', () => {
     expectIdle()
   })
 
-  it('asks for missing neighbours at once, and for nothing that is there', async () => {
+  it('fetches only missing blocks, adjacent ones together', async () => {
     const place = bed.place(0)
     expectBlocks(await bed.run(bed.blocks.read(place, 4, 6)), 4)
     expectBlocks(await bed.run(bed.blocks.read(place, 2, 8)), 2)
@@ -83,7 +83,7 @@ describe('Blocks.read()', () => {
     expectIdle()
   })
 
-  it('fetches anew what a cache gives that is not what was archived', async () => {
+  it('refetches a block that is corrupt in the cache', async () => {
     const place = bed.place(0)
     expectBlocks(await bed.run(bed.blocks.read(place, 0, 3)), 0)
     const [name = '', short = '', gone = ''] = cache.blocks.keys()
@@ -98,7 +98,7 @@ describe('Blocks.read()', () => {
     expect(bed.asked.length).toBe(2)
   })
 
-  it('hands out and caches nothing that is not what was archived', async () => {
+  it('neither returns nor caches a corrupt block', async () => {
     const place = bed.place(0)
     const key = placeKey(place)
     for (const fault of ['flip', 'truncate'] as const) {
@@ -108,7 +108,7 @@ describe('Blocks.read()', () => {
     }
     bed.bucket.flip(key, 5 * MiB + 3)
     expect(await kindOf(bed.run(bed.blocks.read(place, 4, 7)))).toBe('corrupt')
-    // Its neighbours are sound, and were kept.
+    // The adjacent blocks are intact and were cached.
     expectBlocks(await bed.run(bed.blocks.read(place, 4, 5)), 4)
     expectBlocks(await bed.run(bed.blocks.read(place, 6, 7)), 6)
     expect(bed.asked.length).toBe(3)
@@ -117,7 +117,7 @@ describe('Blocks.read()', () => {
     expectIdle()
   })
 
-  it('tells a failure to all who wait, and asks anew for the next', async () => {
+  it('fails all waiters and retries for the next read', async () => {
     const place = bed.place(0)
     bed.bucket.faults.failNth('get', 1, 'before')
     const three = [0, 1, 2].map(() => kindOf(bed.blocks.read(place, 1, 3)))
@@ -127,7 +127,7 @@ describe('Blocks.read()', () => {
     expectIdle()
   })
 
-  it('ends a request that nobody waits for, and none that another waits for', async () => {
+  it('aborts a request only when it has no waiters', async () => {
     const place = bed.place(0)
     const [one, other] = [new AbortController(), new AbortController()]
     const first = kindOf(bed.blocks.read(place, 0, 2, one.signal))
@@ -145,12 +145,12 @@ describe('Blocks.read()', () => {
     other.abort()
     expect(await bed.run(last)).toBe('closed')
     expect([bed.meter.running, bed.meter.counts.failed]).toEqual([0, 1])
-    // And who comes right after is not told of it.
+    // The abort must not affect the next read.
     expectBlocks(await bed.run(bed.blocks.read(place, 5, 9)), 5)
     expectIdle()
   })
 
-  it('has no more on its way than its lane lets, and ends who waits for the lane', async () => {
+  it('limits bytes in flight and can abort a queued read', async () => {
     bed = await fresh({ laneBytes: 2 * MiB })
     const place = bed.place(0)
     const gone = new AbortController()
@@ -169,7 +169,7 @@ describe('Blocks.read()', () => {
 })
 
 describe('Blocks.readAhead()', () => {
-  it('keeps what it read until somebody wants it, and counts it', async () => {
+  it('buffers and counts blocks until they are read', async () => {
     const place = bed.place(0)
     expect(bed.blocks.readAhead(place, 1, 5)).toBe(true)
     expect(bed.blocks.aheadBytes).toBe(4 * MiB)
@@ -182,7 +182,7 @@ describe('Blocks.readAhead()', () => {
     expectIdle()
   })
 
-  it('asks for nothing that is held, on its way or cached', async () => {
+  it('skips blocks that are buffered, in flight or cached', async () => {
     const place = bed.place(0)
     expectBlocks(await bed.run(bed.blocks.read(place, 2, 4)), 2)
     bed.blocks.readAhead(place, 0, 3)
@@ -194,7 +194,7 @@ describe('Blocks.readAhead()', () => {
     expectIdle()
   })
 
-  it('reads nothing that its buffer has no room for', async () => {
+  it('fetches nothing if the buffer is full', async () => {
     bed = await fresh({ aheadBytesMax: 5 * MiB })
     const place = bed.place(0)
     expect(bed.blocks.readAhead(place, 0, 3)).toBe(true)
@@ -209,7 +209,7 @@ describe('Blocks.readAhead()', () => {
     expect([...bed.blocksAsked().values()].every((count) => count === 1)).toBe(true)
   })
 
-  it('lets go of what has failed, which is then asked for anew', async () => {
+  it('drops failed blocks and fetches them again', async () => {
     const place = bed.place(0)
     bed.bucket.faults.failNth('get', 1, 'before')
     bed.blocks.readAhead(place, 0, 4)
@@ -218,7 +218,7 @@ describe('Blocks.readAhead()', () => {
     expectBlocks(await bed.run(bed.blocks.read(place, 0, 4)), 0)
   })
 
-  it('ends a request of which everything was forgotten', async () => {
+  it('aborts a request when all its blocks are dropped', async () => {
     const place = bed.place(0)
     bed.blocks.readAhead(place, 0, 4)
     await bed.scheduler.advance(1)
@@ -230,7 +230,7 @@ describe('Blocks.readAhead()', () => {
     expectIdle()
   })
 
-  it('makes room by what nobody has come for, and not by what somebody has', async () => {
+  it('evicts only the blocks of idle readers', async () => {
     bed = await fresh({ aheadBytesMax: 4 * MiB })
     const place = bed.place(0)
     bed.blocks.readAhead(place, 0, 4)
@@ -248,7 +248,7 @@ describe('Blocks.readAhead()', () => {
     expectIdle()
   })
 
-  it('keeps a block that a reader goes on in, and not the memory around it', async () => {
+  it('keeps a partly read block without pinning its buffer', async () => {
     bed = await fresh({ cache: null })
     const place = bed.place(0)
     const read = await bed.run(bed.blocks.read(place, 4, 6))

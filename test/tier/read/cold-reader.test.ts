@@ -8,24 +8,24 @@ import { entryAt } from '../support.ts'
 import { sealedFile, type BatchPlan } from '../upload/segments.ts'
 import { ArchiveBed, type ArchiveShape, type Known } from './archive.ts'
 
-/** A batch of 61 bytes and these. */
+/** Batches with these payload sizes after the 61-byte header. */
 const of = (...sizes: number[]): BatchPlan[] => sizes.map((size) => ({ size, count: 3 }))
 
 const concat = (batches: readonly Known[]): Uint8Array => joined(batches.map(({ bytes }) => bytes))
 
-/** Segments of every kind: tiny, of many blocks, with batches larger than one, at other borders. */
+/** Adds tiny, multi-block and overlapping segments, and batches larger than a block. */
 async function variety(bed: ArchiveBed): Promise<void> {
   await bed.add(of(10, 2_000, 0, 500))
   await bed.add(of(900_000, 300_000, 61, 1_500_000, 2_600_000, 40, 40, 700_000))
   await bed.add(of(...Array.from({ length: 40 }, (_, i) => 50_000 + ((i * 37) % 11) * 9_000)))
-  // A new leader has other borders: the first of its batches are archived already.
+  // A new leader's segment overlaps batches that are already archived.
   const end = bed.known.at(-1)?.end ?? 0
   await bed.addFile(sealedFile(end - 12, of(800_000, 400_000, 90, 90, 1_200_000, 50)), end)
   await bed.add(of(MiB - 61, MiB - 61, 100))
 }
 
 describe('ColdReader.read()', () => {
-  it('gives what a look at all batches gives, from every offset', async () => {
+  it('matches a linear scan from every offset', async () => {
     const bed = new ArchiveBed()
     await variety(bed)
     const last = bed.known.at(-1)?.end ?? 0
@@ -97,7 +97,7 @@ describe('ColdReader.read()', () => {
     expect(bed.meter.counts.get - get).toBe(4)
   })
 
-  it('asks for the manifest again where it ends, and says when that is all', async () => {
+  it('reloads the manifest at its end and reports the end of the archive', async () => {
     const bed = new ArchiveBed()
     await bed.add(of(10, 10))
     const reader = bed.coldReader()
@@ -109,7 +109,7 @@ describe('ColdReader.read()', () => {
     expect((await bed.read(6, {}, reader)).nextOffset).toBe(9)
   })
 
-  it('steps over what compaction has removed', async () => {
+  it('skips compacted offsets', async () => {
     const bed = new ArchiveBed()
     const gap = (size: number, left: number): BatchPlan => ({ size, count: 2, gap: left })
     await bed.add([gap(10, 5), gap(MiB - 71, 0), gap(900_000, 7), gap(300, 40)], { end: 100 })
@@ -145,7 +145,7 @@ describe('ColdReader.read()', () => {
     expect(await bed.read(2)).toMatchObject({ bytes: 0, nextOffset: 30 })
   })
 
-  it('gives what it has found although what follows cannot be told', async () => {
+  it('returns its batches even if the read-ahead lookup fails', async () => {
     const bed = new ArchiveBed()
     for (let i = 0; i < 3; i++) await bed.add(of(1_000))
     const end = bed.known.at(-1)?.end ?? 0
@@ -161,7 +161,7 @@ describe('ColdReader.read()', () => {
     expect((await bed.read(5, {}, reader)).nextOffset).toBe(6)
   })
 
-  it('tells an object that is gone, damage, and a reader that has', async () => {
+  it('distinguishes missing objects, corruption and aborted reads', async () => {
     const bed = new ArchiveBed()
     await bed.add(of(10, 10))
     await bed.add(of(10, 10))
@@ -240,7 +240,7 @@ describe('a reader who goes on', () => {
     60_000,
   )
 
-  it('reads no block twice without a cache either, but for where it began', async () => {
+  it('fetches only its first blocks twice without a cache', async () => {
     const bed = await long(5, { cache: null })
     await readAll(bed, 700_000)
     const twice = [...bed.blocksAsked().values()].filter((count) => count > 1)
@@ -249,7 +249,7 @@ describe('a reader who goes on', () => {
     expect(bed.blocks.heldBlocks).toBe(0)
   }, 60_000)
 
-  it('asks for nothing that another has read before', async () => {
+  it('does not refetch blocks that another reader has read', async () => {
     const bed = await long(9)
     await readAll(bed, MiB)
     const requests = bed.asked.length
@@ -257,7 +257,7 @@ describe('a reader who goes on', () => {
     expect(bed.asked.length).toBe(requests)
   }, 60_000)
 
-  it('shares what it reads with another at its side', async () => {
+  it('shares requests with a concurrent reader', async () => {
     const bed = await long(9)
     const limits = { end: offset(1e9), maxBytes: MiB, atLeastOne: true }
     for (let at = offset(0); at < 1_500;) {
@@ -272,7 +272,7 @@ describe('a reader who goes on', () => {
     expect(bed.blocks.aheadBytes).toBe(0)
   })
 
-  it('is forgotten when it does not come back', async () => {
+  it('is evicted when idle', async () => {
     const bed = await long(9)
     for (let i = 0; i < 3; i++) {
       let at = i * 700

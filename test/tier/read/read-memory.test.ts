@@ -1,11 +1,10 @@
-// Memory for what is read: what comes back is used again, what is foreign is left alone, and no
-// more is kept than may be.
+// The read buffer pool reuses its buffers, ignores foreign ones and respects its size limit.
 import { describe, expect, it } from 'vitest'
 import { MiB } from '../../../src/base/units.ts'
 import { Piece, ReadMemory } from '../../../src/tier/read/read-memory.ts'
 
 describe('ReadMemory', () => {
-  it('gives again what came back, to whoever wants about as much', () => {
+  it('reuses a returned buffer for a request of similar size', () => {
     const memory = new ReadMemory(16 * MiB)
     const eight = memory.take(8 * MiB - 5)
     expect(eight.length).toBe(8 * MiB - 5)
@@ -15,7 +14,7 @@ describe('ReadMemory', () => {
     expect(memory.take(5 * MiB).buffer).not.toBe(eight.buffer)
   })
 
-  it('takes a piece back once, and nothing that is not its own', () => {
+  it('ignores double returns and foreign buffers', () => {
     const memory = new ReadMemory(16 * MiB)
     const piece = memory.take(2 * MiB)
     memory.give(piece)
@@ -24,7 +23,7 @@ describe('ReadMemory', () => {
     expect(memory.freeBytes).toBe(2 * MiB)
   })
 
-  it('keeps no more than it may, those that came last', () => {
+  it('retains only the most recent buffers, up to its limit', () => {
     const memory = new ReadMemory(4 * MiB)
     const pieces = Array.from({ length: 6 }, () => memory.take(MiB))
     for (const piece of pieces) memory.give(piece)
@@ -36,7 +35,7 @@ describe('ReadMemory', () => {
 })
 
 describe('Piece', () => {
-  it('goes back when the last one has let go', () => {
+  it('returns to the pool on the last release', () => {
     const memory = new ReadMemory(4 * MiB)
     const piece = new Piece(memory.take(2 * MiB), memory, 2)
     piece.retain()

@@ -1,12 +1,11 @@
-// The area that two threads share: what is taken never overlaps, comes back once, and what has no
-// room is made anew.
+// The shared arena never overlaps allocations, frees each once and falls back when it is full.
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { MiB } from '../../../src/base/units.ts'
 import { SharedReadMemory } from '../../../src/tier/read/shared-memory.ts'
 
 describe('SharedReadMemory', () => {
-  it('gives runs from the front, and makes anew what has no room', () => {
+  it('allocates first-fit and falls back to ordinary memory', () => {
     const memory = new SharedReadMemory(4 * MiB)
     const two = memory.take(2 * MiB - 5)
     expect(two.length).toBe(2 * MiB - 5)
@@ -18,7 +17,7 @@ describe('SharedReadMemory', () => {
     expect(memory.take(5).byteOffset).toBe(0)
   })
 
-  it('takes a run back once, and nothing that is not its own', () => {
+  it('ignores double returns and foreign buffers', () => {
     const memory = new SharedReadMemory(4 * MiB)
     const piece = memory.take(3 * MiB)
     memory.give(new Uint8Array(MiB))
@@ -28,7 +27,7 @@ describe('SharedReadMemory', () => {
     expect(memory.freeBytes).toBe(4 * MiB)
   })
 
-  it('never gives the same bytes to two', () => {
+  it('never allocates overlapping runs', () => {
     const random = new Prng(1)
     const memory = new SharedReadMemory(16 * MiB)
     const out: Uint8Array[] = []

@@ -18,7 +18,7 @@ interface Timed {
 
 const large = utf8('x'.repeat(100_000))
 
-/** Segments of true records whose times go up and down. */
+/** Adds segments of real records with unordered timestamps. */
 async function filled(bed: ArchiveBed, prng: Prng, segments: number): Promise<Timed[]> {
   const all: Timed[] = []
   let next = 0
@@ -43,7 +43,7 @@ async function filled(bed: ArchiveBed, prng: Prng, segments: number): Promise<Ti
 }
 
 describe('findArchivedTime()', () => {
-  it('finds the record that a look at all of them finds', async () => {
+  it('matches a linear search', async () => {
     const prng = new Prng(11)
     for (let round = 0; round < 6; round++) {
       const bed = new ArchiveBed()
@@ -59,7 +59,7 @@ describe('findArchivedTime()', () => {
         const expected = all.find((one) => {
           return one.offset >= from && one.offset < to && one.timestampMs >= time
         })
-        // A batch that begins below the end is looked at as a whole.
+        // A batch that starts before the range's end is searched in full.
         if (expected === undefined && found !== null && found.offset >= to) continue
         expect([found?.offset, found?.timestampMs]).toEqual([
           expected?.offset,

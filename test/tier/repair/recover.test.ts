@@ -1,5 +1,4 @@
-// A manifest of which an older version has come back, or none that is one: it is made anew from the
-// segments, and its leader goes on.
+// A rolled-back or unusable manifest is rebuilt from the segments, and the leader continues.
 import { afterEach, describe, expect, it } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { asError } from '../../../src/base/errors.ts'
@@ -58,13 +57,13 @@ describe('Recoveries', () => {
     expect(bed.tier.archivedEnd).toBe(48)
     expect(Buffer.compare(await bed.readAll(), bed.appended(0, 48))).toBe(0)
     expect(await planOf(bed)).toBeNull()
-    // Another leader, who has only the store's word, says the same.
+    // A new leader that relies only on the store gets the same result.
     const next = await bed.restarted(3)
     await next.step()
     expect(next.tier.archivedEnd).toBe(48)
   })
 
-  it('declare offsets that no segment has any more', async () => {
+  it('declare a gap for lost offsets', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
@@ -81,7 +80,7 @@ describe('Recoveries', () => {
     )
   })
 
-  /** An archive of two epochs of which retention has passed the start, with all that lies about. */
+  /** An archive with two epochs, an expired start and leftover objects. */
   const aged = async (): Promise<Bed> => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 2; i++) await bed.segment()
@@ -95,7 +94,7 @@ describe('Recoveries', () => {
     expect(segments.length).toBe(6)
     for (const [i, key] of segments.entries()) {
       const bytes = must(bed.bucket().peek(key), 'A segment')
-      // Names that sort before and behind, and a newer epoch.
+      // Keys that sort before and after, and one with a newer epoch.
       const others = ['1-0000000000000000', '1-ffffffffffffffff', '2-0000000000000000']
       for (const other of others) {
         await bed.run(store.put(key.replace(/1-[0-9a-f]{16}/, other), bytes))
@@ -105,11 +104,11 @@ describe('Recoveries', () => {
     return bed
   }
 
-  it('leave a healthy archive as it is, whatever lies about', async () => {
+  it('leave a healthy archive unchanged despite orphans', async () => {
     expect(await planOf(await aged())).toBeNull()
   })
 
-  it('keep the epochs that an older manifest knows, and lose nothing that expired', async () => {
+  it('keep the old lineage and do not report expired offsets as lost', async () => {
     const bed = await aged()
     const before = must(bed.tier.manifest, 'A manifest')
     await bed.segment()
@@ -126,7 +125,7 @@ describe('Recoveries', () => {
     expect([after.logStart, after.entries[0]?.base, archiveEnd(after)]).toEqual([14, 12, 42])
   })
 
-  it('replace no head but the one that was looked at', async () => {
+  it('replace only the head seen during planning', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
@@ -140,7 +139,7 @@ describe('Recoveries', () => {
     expect(bed.bucket().peek(key)).toEqual(good)
   })
 
-  it('take a lost segment that comes back after a recovery was cut short', async () => {
+  it('adopt a lost segment that reappears after an interrupted recovery', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
@@ -159,7 +158,7 @@ describe('Recoveries', () => {
     ])
   })
 
-  it('tell of segments that are named at either end and are gone', async () => {
+  it('report missing segments at either end', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
@@ -179,7 +178,7 @@ describe('Recoveries', () => {
     expect(counts).toEqual([0, 6, 6, 6])
   })
 
-  it('have nothing to do where there is nothing', async () => {
+  it('do nothing for an empty partition', async () => {
     expect(await planOf(await Bed.fresh())).toBeNull()
   })
 })

@@ -1,5 +1,4 @@
-// Archived records that only one store has, and that are damaged there: what is told of them, and
-// how readers go on behind them.
+// Tests how records damaged in their only store are reported and skipped.
 import { afterEach, describe, expect, it, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { asError } from '../../../src/base/errors.ts'
@@ -18,7 +17,7 @@ afterEach(endBeds)
 
 const ALL = { from: offset(0), to: offset(1e12) }
 const SEGMENTS = 3
-/** Of two records and 50 kB each; 21 make a MiB. */
+/** Each batch has two records and 50 kB, so 21 fill a MiB. */
 const BATCHES = 52
 
 /** Three archived segments of two and a half MiB. */
@@ -59,7 +58,7 @@ function offsetsIn(bytes: Uint8Array): number[] {
   return offsets
 }
 
-/** What happens to a segment, and how many records that may cost. */
+/** Kinds of damage, each with the maximum number of records it may lose. */
 const HARMS: readonly (readonly [string, (bucket: SimBucket, key: string) => void, number])[] = [
   ['a byte of its first block', (bucket, key) => bucket.flip(key, 10), 44],
   ['a byte in its middle', (bucket, key) => bucket.flip(key, 1.5 * MiB), 46],
@@ -100,14 +99,14 @@ describe('LostRecords', () => {
     expect(offsetsIn(await bed.readAll())).toEqual(all.filter((at) => !isLost(at)))
     expect((await lostIn(bed)).damaged).toEqual([])
 
-    // Its leader finds the manifest replaced, and goes on with that.
+    // The leader reloads the replaced manifest and continues.
     await bed.segment()
     await bed.step()
     expect(bed.tier.archivedEnd).toBe(all.length + 6)
     expect((await lostIn(bed)).damaged).toEqual([])
   })
 
-  it('refuses when somebody has changed the manifest meanwhile', async () => {
+  it('fails if the manifest changed concurrently', async () => {
     const bed = await largeSegments()
     bed.bucket().lose(must(segmentsOf(bed.bucket())[1], 'A segment'))
     const { records, damaged } = await lostIn(bed)
@@ -123,7 +122,7 @@ describe('LostRecords', () => {
     expect(await behind.catch(asError)).toMatchObject(refusal)
   })
 
-  it('finds nothing lost where all can be read', async () => {
+  it('finds no loss in an intact archive', async () => {
     const bed = await largeSegments()
     expect((await lostIn(bed)).damaged).toEqual([])
   })

@@ -9,7 +9,7 @@ const batches = [0, 1, 40, 0, 700, 61, 3].map((size, i) =>
 )
 const bytes = joined(batches)
 
-/** What is seen of `data` when it comes in pieces that end at `ends`. */
+/** The batches parsed from `data` when it is split at `ends`. */
 function pass(data: Uint8Array, ends: readonly number[]): string[] {
   const seen: string[] = []
   const stream = new BatchStream(crypto, (headerView, length, position) => {
@@ -53,19 +53,19 @@ describe('BatchStream', () => {
     }
   })
 
-  it('finds every bit that is turned over behind the prefix, and lengths that are', () => {
+  it('detects any flipped bit in the length or after the prefix', () => {
     const prng = new Prng(5)
     for (let bit = 0; bit < bytes.length * 8; bit++) {
       const byte = bit >>> 3
       const inBatch = byte - expectedStart(byte)
-      // Base offset, epoch and magic lie outside of a batch's CRC: the index knows them.
+      // The batch CRC excludes base offset, epoch and magic. The index check covers them.
       if (inBatch < 8 || (inBatch >= 12 && inBatch < 17)) continue
       const cut = prng.below(bytes.length)
       expect(() => pass(flipped(bytes, bit), [cut])).toThrow(OperatingError)
     }
   })
 
-  it('finds where bytes are missing at the end', () => {
+  it('detects truncation', () => {
     const borders = new Set(expected.map((line) => Number(line.split(' ')[0])))
     for (let size = 0; size < bytes.length; size++) {
       const cut = (): string[] => pass(bytes.subarray(0, size), [])

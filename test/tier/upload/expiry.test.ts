@@ -44,7 +44,7 @@ const local = (base: number, end: number, maxTimestamp: number): ExpirySegment =
   maxTimestamp,
 })
 
-/** Looks again and again, as retention does, until nothing moves any more. */
+/** Applies retention repeatedly until the log start stops moving. */
 async function settled(
   manifest: Manifest,
   segments: readonly ExpirySegment[],
@@ -65,7 +65,7 @@ const OLD = 1_000
 const NEW = NOW - 10
 
 describe('expiredTo()', () => {
-  it('takes the oldest segments whose records are all too old', async () => {
+  it('expires the oldest segments by age', async () => {
     const retentionMs = 500_000
     expect(await settled(archive([OLD, OLD, NEW, OLD]), [], { retentionMs })).toBe(20)
     expect(await settled(archive([NEW, OLD]), [], { retentionMs })).toBe(0)
@@ -73,7 +73,7 @@ describe('expiredTo()', () => {
     expect(await settled(archive([OLD, OLD]), [], {})).toBe(0)
   })
 
-  it('takes the oldest while the rest holds enough bytes', async () => {
+  it('expires the oldest segments by size', async () => {
     const manifest = archive([NEW, NEW, NEW])
     expect(await settled(manifest, [], { retentionBytes: 300 })).toBe(0)
     expect(await settled(manifest, [], { retentionBytes: 299 })).toBe(0)
@@ -81,7 +81,7 @@ describe('expiredTo()', () => {
     expect(await settled(manifest, [], { retentionBytes: 0 })).toBe(30)
   })
 
-  it('counts what is archived once, although it is still here, and leaves the active segment', async () => {
+  it('counts archived local segments once and keeps the active segment', async () => {
     const manifest = archive([OLD, NEW])
     const here = [local(0, 10, OLD), local(10, 20, NEW), local(20, 30, OLD), local(30, 35, OLD)]
     expect(await settled(manifest, here, { retentionBytes: 300 })).toBe(10)
@@ -89,7 +89,7 @@ describe('expiredTo()', () => {
     expect(await settled(archive([OLD, OLD]), here, { retentionMs: 500_000 })).toBe(30)
   })
 
-  it('counts what lies below the base of an entry only where it is read from', async () => {
+  it('counts overlapping objects once', async () => {
     // Both objects begin at 0; of the second, offsets from 10 on are read.
     const first = entryAt(0, 10, { dataLength: 100 })
     const second = timed(
@@ -100,20 +100,20 @@ describe('expiredTo()', () => {
       const manifest = withSegments(bare(), [timed(first, NEW), second])
       expect(await settled(manifest, [], { retentionBytes })).toBe(0)
     }
-    // How much of a local segment lies behind the archive is not known.
+    // The unarchived size of an overlapping local segment is unknown.
     const here = [local(0, 15, NEW), local(15, 25, NEW)]
     const manifest = archive([NEW])
     expect(await settled(manifest, here, { retentionBytes: 150 })).toBe(0)
     expect(await settled(manifest, here, { retentionBytes: 100 })).toBe(15)
   })
 
-  it('takes a page of any length, although it looks at a part of it at once', async () => {
+  it('expires a large page over several calls', async () => {
     const manifest = archive(Array<number>(1_000).fill(OLD).concat(NEW), [750])
     expect(await settled(manifest, [], { retentionMs: 500_000 })).toBe(10_000)
     expect(await settled(manifest, [], { retentionBytes: 1_000 })).toBe(9_910)
   })
 
-  it('looks at no page that lies below the log start', async () => {
+  it('loads no page below the log start', async () => {
     const manifest = archive(Array<number>(50).fill(NEW), [10, 10, 10])
     loads = 0
     const settings = { retentionMs: -1, retentionBytes: 1_000 }
@@ -122,7 +122,7 @@ describe('expiredTo()', () => {
     expect(loads).toBe(1)
   })
 
-  it('takes a segment without times for as old as the next that has some', async () => {
+  it('dates a segment without timestamps by the next one that has them', async () => {
     const retentionMs = 500_000
     expect(await settled(archive([-1, OLD, NEW]), [], { retentionMs })).toBe(20)
     expect(await settled(archive([-1, -1, NEW]), [], { retentionMs })).toBe(0)
@@ -130,7 +130,7 @@ describe('expiredTo()', () => {
     expect(await settled(archive([-1, NEW]), [], { retentionBytes: 100 })).toBe(10)
   })
 
-  it('agrees with a look at all segments in a row', async () => {
+  it('matches a naive implementation', async () => {
     const prng = new Prng(9)
     for (let round = 0; round < 200; round++) {
       const times = Array.from({ length: 1 + prng.below(12) }, () => {
@@ -152,7 +152,7 @@ describe('expiredTo()', () => {
   })
 })
 
-/** What goes of `all`, of which the last is active. */
+/** Reference implementation. The last segment of `all` is active. */
 function naive(
   all: readonly ExpirySegment[],
   { retentionMs, retentionBytes }: { retentionMs: number; retentionBytes: number },

@@ -67,7 +67,7 @@ class Rig {
 }
 
 describe('Garbage', () => {
-  it('removes nothing before its grace, and all of it after', async () => {
+  it('deletes objects only after the grace period', async () => {
     const rig = new Rig()
     await rig.add(10)
     await rig.run(rig.garbage.trim(rig.archive, offset(45)))
@@ -88,7 +88,7 @@ describe('Garbage', () => {
     }
   })
 
-  it('removes what is due and leaves what is not', async () => {
+  it('deletes only the objects that are due', async () => {
     const rig = new Rig()
     await rig.add(10)
     await rig.run(rig.garbage.trim(rig.archive, offset(20)))
@@ -143,7 +143,7 @@ describe('Garbage', () => {
     expect([rig.garbage.size, rig.segments()]).toEqual([0, 2])
   })
 
-  it('removes pages, and the segments that only they tell of', async () => {
+  it('deletes pages and the segments they list', async () => {
     const rig = new Rig()
     for (let i = 0; i < 4; i++) await rig.add(700)
     const { pages = [] } = rig.archive.manifest ?? {}
@@ -159,7 +159,7 @@ describe('Garbage', () => {
     expect(rig.pages()).toBe(pages.length - 1)
   })
 
-  it('lets go of a page that is lost, whose segments nobody can tell any more', async () => {
+  it('trims a missing page whose segments are unknown', async () => {
     const rig = new Rig()
     for (let i = 0; i < 4; i++) await rig.add(700)
     const [lost = '', rotten = ''] = rig.bucket.keys().filter((key) => key.includes('/page/'))
@@ -171,7 +171,7 @@ describe('Garbage', () => {
     await rig.scheduler.advance(GRACE_MS)
     await rig.run(rig.garbage.collect(rig.archive))
     expect(rig.pages()).toBe(0)
-    // A store that does not answer is another thing: then it is tried again.
+    // An unreachable store, unlike a missing page, causes a retry.
     await rig.add(2_000)
     await rig.add(2_000)
     rig.bucket.faults.window('outage', rig.scheduler.nowMs)
@@ -181,7 +181,7 @@ describe('Garbage', () => {
     expect(rig.archive.manifest).toMatchObject({ logStart: end - 5 })
   })
 
-  it('removes nothing that a damaged page may name, and goes on', async () => {
+  it('keeps objects that a damaged page may reference, and continues', async () => {
     const rig = new Rig()
     for (let i = 0; i < 4; i++) await rig.add(700)
     const [first, second] = rig.archive.manifest?.pages ?? []
@@ -193,7 +193,7 @@ describe('Garbage', () => {
     expect([size > 0, rig.garbage.size, rig.segments()]).toEqual([true, 0, 2800])
   })
 
-  it('forgets nothing that comes while it removes, without any grace', async () => {
+  it('keeps keys queued during a delete when the grace period is 0', async () => {
     const rig = new Rig()
     const store = rig.bucket.connect()
     const deps = { store, pages: new PageCache(crypto, 1 << 20), clock: rig.clock }
@@ -213,7 +213,7 @@ describe('Garbage', () => {
     expect([garbage.size, rig.segments()]).toEqual([0, 0])
   })
 
-  it('leaves what a manifest names again', async () => {
+  it('keeps an object that is referenced again', async () => {
     const rig = new Rig()
     await rig.add(3)
     const keys = rig.bucket.keys().filter((key) => key.includes('/seg/'))
@@ -223,7 +223,7 @@ describe('Garbage', () => {
     expect([rig.garbage.size, rig.segments()]).toEqual([0, 3])
   })
 
-  it('changes no manifest that names nothing to be let go of', async () => {
+  it('does not write the manifest if there is nothing to trim', async () => {
     const rig = new Rig()
     await rig.add(3)
     const { put } = rig.bucket.requests

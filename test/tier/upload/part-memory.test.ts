@@ -1,10 +1,9 @@
-// Memory of pieces: what is given back is used again, and whoever keeps nothing takes no more than
-// was asked for.
+// The upload pool reuses returned buffers. Without pooling it allocates only the requested size.
 import { expect, test } from 'vitest'
 import { MiB } from '../../../src/base/units.ts'
 import { PartMemory } from '../../../src/tier/upload/part-memory.ts'
 
-test('PartMemory.take() gives what came back', () => {
+test('PartMemory.take() reuses returned buffers', () => {
   const memory = new PartMemory(16 * MiB)
   const first = memory.take(100)
   expect(first.length).toBe(100)
@@ -13,7 +12,7 @@ test('PartMemory.take() gives what came back', () => {
   expect(memory.take(100).buffer).not.toBe(first.buffer)
 })
 
-test('PartMemory.take() of one that keeps nothing costs about what was asked for', () => {
+test('PartMemory.take() allocates about the requested size without pooling', () => {
   const memory = new PartMemory(0)
   const pieces = Array.from({ length: 8 }, () => memory.take(3000))
   expect(pieces.map(({ length }) => length)).toEqual(Array(8).fill(3000))

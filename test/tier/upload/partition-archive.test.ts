@@ -41,7 +41,7 @@ class Rig {
     return this.scheduler.settle(work)
   }
 
-  /** Archives `count` segments of 10 offsets behind what there is; returns the new end. */
+  /** Appends `count` segments of 10 offsets and returns the new end. */
   async add(archive: PartitionArchive, count = 1): Promise<number> {
     return archiveEnd(await this.run(archive.change((manifest) => more(manifest, count))))
   }
@@ -51,12 +51,12 @@ class Rig {
     return decodeHead(crypto, must(this.bucket.peek(KEY), 'a head'))
   }
 
-  /** Replaces the head by something else, behind everybody's back. */
+  /** Overwrites the head directly in the bucket. */
   async plant(bytes: Uint8Array): Promise<void> {
     await this.run(this.bucket.connect().put(KEY, bytes))
   }
 
-  /** What `work` fails with; the bucket is the same afterwards. */
+  /** Returns the error of `work` and asserts that the bucket is unchanged. */
   async refused(work: () => Promise<unknown>): Promise<OperatingError> {
     const before = this.bucket.snapshot()
     const error = await this.run(
@@ -78,7 +78,7 @@ const more = (manifest: Manifest, count = 1): Manifest => {
 }
 
 describe('PartitionArchive', () => {
-  it('replaces the manifest, and knows it from then on', async () => {
+  it('replaces and caches the manifest', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     expect(await rig.add(archive)).toBe(10)
@@ -107,7 +107,7 @@ describe('PartitionArchive', () => {
       else expect(failure).toMatchObject({ kind: 'retry' })
       const happened = ['lost', 'hang', 'conflict'].includes(fault)
       expect(archiveEnd(rig.stored())).toBe(happened ? 20 : 10)
-      // Whoever continues has to look first.
+      // After a failure the manifest must be reloaded.
       const end = archiveEnd(await rig.run(archive.load()))
       expect(end).toBe(happened ? 20 : 10)
       expect(await rig.add(archive)).toBe(end + 10)
@@ -115,7 +115,7 @@ describe('PartitionArchive', () => {
     },
   )
 
-  it('knows its own success from a rival when a repeat below is refused', async () => {
+  it('recognises its own write when a retry conflicts', async () => {
     const rig = new Rig()
     const inner = rig.bucket.connect()
     const repeating: ObjectStore = {
@@ -139,7 +139,7 @@ describe('PartitionArchive', () => {
     expect(rig.stored().sequence).toBe(2)
   })
 
-  it('of an older epoch stops for good once a newer one has written', async () => {
+  it('is fenced permanently by a newer epoch', async () => {
     const rig = new Rig()
     const old = rig.leader(3)
     await rig.add(old)
@@ -154,7 +154,7 @@ describe('PartitionArchive', () => {
     expect((await rig.refused(() => old.confirm())).kind).toBe('fenced')
     expect(rig.bucket.requests.put).toBe(2 + 1)
     expect(rig.bucket.requestsInAll).toBe(requests + 1)
-    // It may read on.
+    // A fenced leader can still read.
     expect(archiveEnd(await rig.run(old.load()))).toBe(20)
   })
 
@@ -203,7 +203,7 @@ describe('PartitionArchive', () => {
     }
   })
 
-  it('tells a manifest that has vanished, and writes no other', async () => {
+  it('reports a vanished manifest and does not recreate it', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     await rig.add(archive)
@@ -219,7 +219,7 @@ describe('PartitionArchive', () => {
     }
   })
 
-  it('tells a manifest that has vanished from what another process has left', async () => {
+  it('detects a vanished manifest from the cached copy', async () => {
     const rig = new Rig()
     const earlier = rig.leader(3)
     await rig.add(earlier)
@@ -229,7 +229,7 @@ describe('PartitionArchive', () => {
     expect((await rig.refused(() => archive.change(more))).message).toContain('vanished')
   })
 
-  it('tells a manifest that is older than one it has read', async () => {
+  it('detects a rolled-back manifest', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     await rig.add(archive)
@@ -245,7 +245,7 @@ describe('PartitionArchive', () => {
       expect(error.kind).toBe('corrupt')
       expect(error.message).toContain('older than the one that was read before')
     }
-    // Back where it was, all goes on.
+    // Archiving resumes once the head is restored.
     await rig.plant(encodeHead(crypto, must(archive.manifest, 'a manifest')))
     expect(await rig.add(archive)).toBe(30)
   })
@@ -273,7 +273,7 @@ describe('PartitionArchive', () => {
     }
   })
 
-  it('is not confused by reads that a replacement overtakes', async () => {
+  it('ignores a stale read that raced with its own write', async () => {
     for (let seed = 1; seed <= 30; seed++) {
       const rig = new Rig(seed, { requestMs: [5, 500] })
       const archive = rig.leader(3)
@@ -290,7 +290,7 @@ describe('PartitionArchive', () => {
     }
   })
 
-  it('gives up after losing too many races, and says so', async () => {
+  it('fails after too many conflicts', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     await rig.add(archive)
@@ -303,7 +303,7 @@ describe('PartitionArchive', () => {
 })
 
 describe('PartitionArchive with a long history', () => {
-  it('spills into pages that the head names, and reads them back', async () => {
+  it('spills entries into pages and reads them back', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     for (let i = 0; i < 9; i++) await rig.add(archive, 300)
@@ -323,7 +323,7 @@ describe('PartitionArchive with a long history', () => {
     expect(next).toBe(entries[0]?.base)
   })
 
-  it('names no page before it is there', async () => {
+  it('stores a page before referencing it', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     await rig.add(archive, 900)
@@ -337,11 +337,11 @@ describe('PartitionArchive with a long history', () => {
     expect(rig.stored().pages.length).toBe(1)
   })
 
-  it('names no page whose bytes are not what was sent', async () => {
+  it('never references a corrupt page', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     await rig.add(archive, 900)
-    // The page arrives, the head does not; then the page rots before it is put once more.
+    // The page is stored but the head write fails. The page is corrupted before the retry.
     rig.bucket.faults.failNth('put', 1, 'before', '/head')
     await rig.run(archive.change((now) => more(now, 300)).catch(() => null))
     const [key] = rig.bucket.keys().filter((one) => one.includes('/page/'))
@@ -353,7 +353,7 @@ describe('PartitionArchive with a long history', () => {
     expect(page.length).toBe(must(pages[0], 'a page').count)
   })
 
-  it('names no page of a store that does not check, unless it is read back', async () => {
+  it('reads a page back if the store did not verify it', async () => {
     const rig = new Rig(1, { checked: false })
     const archive = rig.leader(3)
     await rig.add(archive, 900)
@@ -372,7 +372,7 @@ describe('PartitionArchive with a long history', () => {
     expect(rig.stored().pages.length).toBe(1)
   })
 
-  it('goes on when pages that are to be joined are missing', async () => {
+  it('continues if the pages to join are missing', async () => {
     const rig = new Rig()
     const archive = rig.leader(1)
     const pages = Array.from({ length: 1_001 }, (_, i) => {
@@ -383,7 +383,7 @@ describe('PartitionArchive with a long history', () => {
     expect(rig.stored().pages.length).toBe(1_001)
   })
 
-  it('forgets what retention has passed, page by page', async () => {
+  it('trims expired pages one by one', async () => {
     const rig = new Rig()
     const archive = rig.leader(3)
     for (let i = 0; i < 4; i++) await rig.add(archive, 700)

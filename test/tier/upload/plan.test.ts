@@ -30,7 +30,7 @@ const plan = (
 const nothing = expect.objectContaining({ from: 0, to: 0, hole: null }) as unknown
 
 describe('planUpload()', () => {
-  it('takes what is sealed, in order, behind what is archived', () => {
+  it('selects the sealed segments after the archive, in order', () => {
     const segments = row(0, 10, 10, 10, '-5')
     expect(plan(segments, {})).toEqual({ from: 0, to: 3, base: 0, hole: null })
     expect(plan(segments, { archivedEnd: 10 })).toEqual({ from: 1, to: 3, base: 10, hole: null })
@@ -45,17 +45,17 @@ describe('planUpload()', () => {
     expect(plan(segments, { limit: 9 })).toMatchObject({ from: 0, to: 0, hole: null })
   })
 
-  it('begins inside of a segment whose borders are others than those of the archive', () => {
+  it('starts inside a segment that overlaps the archive', () => {
     expect(plan(row(0, 10, 10, '-1'), { archivedEnd: 14 })).toMatchObject({ from: 1, base: 14 })
   })
 
-  it('begins at the log start, when that lies behind what is archived', () => {
+  it('starts at the log start if that is past the archive', () => {
     const moment = { logStart: 14, archivedEnd: 5 }
     expect(plan(row(0, 10, 10, '-1'), moment)).toMatchObject({ from: 1, to: 2, base: 14 })
     expect(plan(row(0, 10, 10, '-1'), { logStart: 14 })).toMatchObject({ from: 1, base: 14 })
   })
 
-  it('tells of offsets that neither archive nor disk have', () => {
+  it('reports offsets missing from both archive and disk', () => {
     const segments = row(100, 10, '-1')
     expect(plan(segments, { archivedEnd: 90 }).hole).toEqual({ from: 90, to: 100 })
     expect(plan(segments, { logStart: 50 }).hole).toEqual({ from: 50, to: 100 })
@@ -67,7 +67,7 @@ describe('planUpload()', () => {
     expect(plan(row(0, '-500', 10, '-1'), {})).toEqual(nothing)
   })
 
-  it('gives a run of sealed segments that goes on where the archive ends', () => {
+  it('returns a run of sealed segments contiguous with the archive', () => {
     const lengths = fc.array(
       fc.tuple(fc.integer({ min: 1, max: 9 }), fc.boolean()).map(([n, s]) => (s ? n : `-${n}`)),
       { minLength: 1, maxLength: 8 },

@@ -33,7 +33,7 @@ async function whole(object: SegmentObject, step = object.size): Promise<Uint8Ar
   return joined(parts)
 }
 
-/** What `work` fails with, as text; null when it does not. */
+/** The error of `work` as text, or null if it succeeds. */
 const failureOf = (work: Promise<unknown>): Promise<string | null> => work.then(() => null, String)
 
 describe('SegmentObject', () => {
@@ -51,12 +51,12 @@ describe('SegmentObject', () => {
     expect(all.length).toBe(object.size)
     expect(Buffer.compare(all.subarray(0, dataLength), bytes.subarray(0, dataLength))).toBe(0)
     expect(await verifySegment(crypto, new MemoryFile(all))).toEqual([])
-    // Verified indeed: hashes are looked at.
+    // A wrong hash must fail verification.
     const wrong = await verifySegment(crypto, new MemoryFile(withoutHash(all)))
     expect(wrong.length).toBeGreaterThan(0)
   })
 
-  it('tells the manifest where its batches lie and what its blocks hash to', async () => {
+  it('reports batch positions and block hashes', async () => {
     const object = await open(large.bytes)
     await object.complete()
     const entry: SegmentEntry = object.entry(NAME)
@@ -85,7 +85,7 @@ describe('SegmentObject', () => {
     expect(starts).toEqual([0, 1_400_422, 2_300_564, -1, 4_800_625])
   })
 
-  it('tells which transactions were open at its end', async () => {
+  it('reports transactions open at its end', async () => {
     const parts = emptyParts(50)
     const batches = [0, 1, 2].map((i) => {
       const batch = makeBatch({ base: 50 + i, producerId: i, producerEpoch: 0, sequence: 0 })
@@ -101,7 +101,7 @@ describe('SegmentObject', () => {
     expect(object.entry({ ...NAME, base: offset(50) })).toMatchObject({ end: 53, stable: 51 })
   })
 
-  it('tells whether its trailer lists aborted transactions', async () => {
+  it('reports whether its trailer lists aborted transactions', async () => {
     const object = await open(small)
     await object.complete()
     expect(object.entry({ ...NAME, base: offset(90) }).hasAborted).toBe(true)
@@ -120,7 +120,7 @@ describe('SegmentObject', () => {
           const to = Math.min(from + 1 + prng.below(3 * MiB), object.size)
           const part = await object.read(from, to)
           expect(Buffer.compare(part, expected.subarray(from, to))).toBe(0)
-          // What was given belongs to whoever asked.
+          // The caller owns the returned bytes and may overwrite them.
           part.fill(0)
         })
         await Promise.all(reads)
@@ -149,7 +149,7 @@ describe('SegmentObject', () => {
     expect(Buffer.compare(all, await whole(await open(large.bytes)))).toBe(0)
   })
 
-  it('fails when any byte of its file is not what was sealed', async () => {
+  it('fails if any byte of the file is corrupt', async () => {
     for (let byte = 0; byte < small.length; byte++) {
       const bytes = flipped(small, byte * 8 + (byte % 8))
       const failure = await open(bytes)
@@ -165,14 +165,14 @@ describe('SegmentObject', () => {
     }
   })
 
-  it('fails for good once it has failed', async () => {
+  it('stays failed after an error', async () => {
     const object = await open(flipped(large.bytes, 1_000_000 * 8))
     expect(await failureOf(object.read(0, 2 * MiB))).toContain('CRC')
     expect(await failureOf(object.read(0, MiB))).toContain('CRC')
     expect(await failureOf(object.complete())).toContain('CRC')
   })
 
-  it('gives no bytes again that are others than those it has hashed', async () => {
+  it('rejects a reread that differs from the hashed bytes', async () => {
     const file = new MemoryFile(large.bytes)
     const object = await SegmentObject.open(crypto, file)
     await object.read(0, 2 * MiB)
@@ -180,7 +180,7 @@ describe('SegmentObject', () => {
     expect(await failureOf(object.read(MiB, 2 * MiB))).toContain('block 1 reads differently')
   })
 
-  it('gives no bytes ahead of their turn that are others than those it hashes then', async () => {
+  it('rejects an out-of-order read that differs from the bytes hashed later', async () => {
     const file = new MemoryFile(flipped(large.bytes, 3_500_000 * 8))
     const object = await SegmentObject.open(crypto, file)
     await object.read(3 * MiB, 4 * MiB)
@@ -189,7 +189,7 @@ describe('SegmentObject', () => {
   })
 })
 
-/** An object whose last hash is another. */
+/** The object with its last hash altered. */
 function withoutHash(bytes: Uint8Array): Uint8Array {
   const table = bytes.length - 128 - 24
   const view = new DataView(bytes.buffer, bytes.byteOffset)

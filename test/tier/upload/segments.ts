@@ -1,12 +1,12 @@
-// Sealed segments in memory for the tests of uploads and reads: large enough for several blocks,
-// with batches of any size, each with true headers and CRCs.
+// Builds sealed segments in memory for upload and read tests. They can span several blocks and hold
+// batches of any size, with valid headers and CRCs.
 import { MiB, leaderEpoch, offset } from '../../../src/base/units.ts'
 import { sealTrailer, type CompactedRange } from '../../../src/log/segment/sealed-segment.ts'
 import type { AbortedSpan } from '../../../src/log/state/aborted.ts'
 import { crypto, filler, joined, makeBatch } from '../../log/batches.ts'
 import { emptyParts } from '../../log/segments.ts'
 
-/** A batch to make: bytes behind its header, offsets it has, offsets left out before it. */
+/** A batch to build: payload size, offset count and offsets skipped before it. */
 export interface BatchPlan {
   readonly size: number
   readonly count?: number
@@ -25,7 +25,7 @@ export interface SegmentFile {
 
 const NOISE = filler(4 * MiB, 99)
 
-/** Bytes that look like nothing, and are others from batch to batch. */
+/** Pseudo-random bytes that differ per batch. */
 function noise(size: number, seed: number): Uint8Array {
   const from = (seed * 7_919) % (NOISE.length - size)
   return NOISE.subarray(from, from + size)
