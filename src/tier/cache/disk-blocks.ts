@@ -343,7 +343,7 @@ export class DiskBlocks implements BlockCache {
   #turnOff(error: OperatingError): void {
     if (this.#state !== 'open') return
     this.#state = 'off'
-    this.#writeQueue.clear()
+    for (const key of this.#writeQueue.keys()) this.#dequeue(key)
     this.#slots.clear()
     this.#queues.clear()
     this.#options.telemetry.log('warn', 'block cache is off', { error })

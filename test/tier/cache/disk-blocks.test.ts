@@ -235,6 +235,18 @@ describe('DiskBlocks', () => {
     },
   )
 
+  it('releases every queued block once when a disk error disables it', async () => {
+    const { scheduler, disk } = simulated()
+    const { cache } = await scheduler.settle(open(disk))
+    disk.faults.rates = { writeEio: 1 }
+    const released: number[] = []
+    for (const i of [0, 1, 2]) cache.put(`k#${i}`, blockOf(i + 1), () => released.push(i))
+    await scheduler.settle(cache.idle())
+    expect(cache.isOn).toBe(false)
+    expect(released.sort()).toEqual([0, 1, 2])
+    await scheduler.settle(cache.close())
+  })
+
   it('is off when its files cannot be opened, and leaves none open', async () => {
     for (let nth = 1; nth <= 6; nth++) {
       const { scheduler, disk } = simulated()
