@@ -142,7 +142,7 @@ describe('decodeHead()', () => {
     bytes.set(golden.subarray(0, 8))
     new DataView(bytes.buffer).setUint32(8, bytes.length)
     const blind = { ...crypto, crc32c: () => expect.unreachable('It is not summed') }
-    expect(decodeError((all) => decodeHead(blind, all), bytes)?.message).toContain('larger')
+    expect(decodeError((all) => decodeHead(blind, all), bytes)?.message).toContain('size limit')
   })
 })
 

@@ -44,7 +44,7 @@ describe('Piece', () => {
     expect(memory.freeBytes).toBe(0)
     piece.release()
     expect(memory.freeBytes).toBe(2 * MiB)
-    expect(() => piece.release()).toThrow('let go')
+    expect(() => piece.release()).toThrow('released once')
     expect(() => piece.retain()).toThrow('not retained')
   })
 })
