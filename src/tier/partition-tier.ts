@@ -41,7 +41,7 @@ export interface Chore extends Troubled {
   /** Whether the store is the partition's primary. */
   readonly isOriginal: boolean
   /** Whether tasks of this kind run one at a time per store. */
-  readonly takesTurns: boolean
+  readonly isSerial: boolean
   /** Whether `step` has work. Only offsets below `limit` may be archived. */
   hasWork(limit: Offset): boolean
   step(limit: Offset): Promise<Uploaded>
@@ -98,24 +98,24 @@ export class PartitionTier {
     const done = (work: Promise<void>): Promise<Uploaded> => work.then(() => NOTHING)
     this.#primaryTasks = [
       this.#primaryTask({
-        takesTurns: false,
+        isSerial: false,
         hasWork: (limit) => this.hasWork(limit),
         step: (limit) => this.step(limit),
       }),
       this.#primaryTask({
-        takesTurns: false,
+        isSerial: false,
         hasWork: () => this.#needsCleanup,
         step: () => done(this.tidy()),
       }),
       this.#primaryTask({
-        takesTurns: true,
+        isSerial: true,
         hasWork: () => this.#isWritable && this.#uploader.mergeable,
         step: () => done(this.#merge()),
       }),
     ]
   }
 
-  #primaryTask(work: Pick<Chore, 'takesTurns' | 'hasWork' | 'step'>): Chore {
+  #primaryTask(work: Pick<Chore, 'isSerial' | 'hasWork' | 'step'>): Chore {
     const { log } = this
     const primary = (): Site => this.#primary
     const manifest = (): Manifest | null => this.manifest
@@ -236,7 +236,7 @@ export class PartitionTier {
     if (known !== undefined) return known
     const { at, archive } = worker.site
     const { log } = this
-    const task = {
+    const task: Chore = {
       tier: this,
       at,
       get isGone(): boolean {
@@ -246,7 +246,7 @@ export class PartitionTier {
         return (archive.manifest?.sequence ?? 0) === 0
       },
       isOriginal: false,
-      takesTurns: false,
+      isSerial: false,
       hasWork,
       step,
     }

@@ -34,7 +34,7 @@ export interface ClaimedStoreDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly metrics: StoreMetrics
-  readonly troubles: Troubles
+  readonly backoff: Troubles
   random(): number
   /** Claims the bucket. Throws `refused` if it has another owner. Retried after a failure. */
   claim(store: ObjectStore, name: string): Promise<void>
@@ -81,7 +81,7 @@ export class ClaimedStore implements TierStore, Troubled {
 
   /** Starts a claim, unless one has succeeded, is in flight or is backing off. */
   claim(): void {
-    const { troubles: backoff } = this.#deps
+    const { backoff } = this.#deps
     if (this.#claimed || this.#claiming !== null || backoff.isResting(this)) return
     this.#claiming = this.#deps.claim(this.store, this.name).then(
       () => {
@@ -109,7 +109,7 @@ export class ClaimedStore implements TierStore, Troubled {
     } catch (error) {
       if (!(error instanceof OperatingError) || error.kind !== 'refused') throw error
       this.#claimed = false
-      this.#deps.troubles.add(this, error, { store: this.name })
+      this.#deps.backoff.add(this, error, { store: this.name })
     }
     return this.#claimed
   }

@@ -122,7 +122,7 @@ export class Tier {
     const { background } = deps
     const claim = (store: ObjectStore, name: string): Promise<void> => deps.claim(store, name)
     const confirm = (store: ObjectStore): Promise<void> => deps.confirm(store)
-    const storeDeps = { clock, telemetry, metrics, troubles: this.#backoff, random }
+    const storeDeps = { clock, telemetry, metrics, backoff: this.#backoff, random }
     this.#stores = deps.stores.map(
       (named) => new ClaimedStore({ ...storeDeps, claim, confirm, background }, named),
     )
@@ -237,7 +237,7 @@ export class Tier {
       for (const task of tier.chores()) {
         if (this.#running.has(task) || this.#backoff.isResting(task)) continue
         if (!task.hasWork(limit)) continue
-        if (!task.takesTurns) {
+        if (!task.isSerial) {
           void this.#run(task, partition)
           continue
         }
@@ -289,7 +289,7 @@ export class Tier {
       }
       this.#backoff.end(task)
       // Repeating a step that made no progress would spin, so wait for the next poll.
-      if (task.takesTurns || (segments === 0 && tier.manifest === before)) return
+      if (task.isSerial || (segments === 0 && tier.manifest === before)) return
     } while (!this.#closed && !tier.log.closed && task.hasWork(limit()))
   }
 

@@ -14,8 +14,8 @@ const CHECK_MS = 100
 const PARTITIONS = 5
 
 it('merges every partition in turn without blocking other stores', async () => {
-  const made = await Harness.fresh({ settings: [archived()] })
-  const { scheduler, clock, disk } = made
+  const harness = await Harness.fresh({ settings: [archived()] })
+  const { scheduler, clock, disk } = harness
   const bucketOf = (url: string): SimBucket =>
     new SimBucket(scheduler, new Prng(1), { traits: { url } })
   const tier = new Tier(
@@ -35,7 +35,7 @@ it('merges every partition in turn without blocking other stores', async () => {
   )
   const merges = new Map<string, number>()
   const uploads = new Map<string, number>()
-  const log = made.at(0)
+  const log = harness.at(0)
   const partitionIn = (at: Chore['at'], i: number): TieredPartition => {
     const name = `${at.name} ${i}`
     const step = async (counts: Map<string, number>): Promise<{ segments: 0; bytes: 0 }> => {
@@ -44,13 +44,13 @@ it('merges every partition in turn without blocking other stores', async () => {
       await new Promise<void>((resolve) => void clock.after(CHECK_MS / 2, resolve))
       return { segments: 0, bytes: 0 }
     }
-    const chore = (takesTurns: boolean): Chore => ({
-      ...{ tier: fake as PartitionTier, at, takesTurns },
+    const task = (isSerial: boolean): Chore => ({
+      ...{ tier: fake as PartitionTier, at, isSerial },
       ...{ isGone: false, isUnwritten: false, isOriginal: true, hasWork: () => true },
-      step: () => step(takesTurns ? merges : uploads),
+      step: () => step(isSerial ? merges : uploads),
     })
-    const fake: Partial<PartitionTier> = { log, chores: () => chores }
-    const chores = [chore(false), chore(true)]
+    const fake: Partial<PartitionTier> = { log, chores: () => tasks }
+    const tasks = [task(false), task(true)]
     return { tier: fake as PartitionTier, limit: () => offset(0) }
   }
   const partitions = tier.stores.flatMap((at) =>

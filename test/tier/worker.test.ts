@@ -28,6 +28,6 @@ it.each([
 ])('%s runs in a Worker: it needs nothing of a broker, of Node or of a package', (path) => {
   const closure = [...closureOf(path)]
   expect(closure.length).toBeGreaterThan(2)
-  const floors = ['src/base/', 'src/ports/', 'src/flow/', 'src/tier/']
-  expect(closure.filter((file) => !floors.some((floor) => file.startsWith(floor)))).toEqual([])
+  const layers = ['src/base/', 'src/ports/', 'src/flow/', 'src/tier/']
+  expect(closure.filter((file) => !layers.some((layer) => file.startsWith(layer)))).toEqual([])
 })

@@ -94,7 +94,7 @@ export class RemovedTopics {
   }
 
   async #round(): Promise<void> {
-    const { store, clock, isOurs: ownsBucket } = this.#deps
+    const { store, clock, isOurs } = this.#deps
     if (!this.#resumed) {
       for await (const { key } of listAll(store, GONE_PREFIX)) {
         const topicId = key.substring(GONE_PREFIX.length)
@@ -104,7 +104,7 @@ export class RemovedTopics {
       this.#resumed = true
     }
     const due = [...this.#removals].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
-    if (due.length === 0 || !(await ownsBucket())) return
+    if (due.length === 0 || !(await isOurs())) return
     for (const [topicId, removal] of due) {
       if (this.#closed) return
       await this.#remove(topicId, removal)

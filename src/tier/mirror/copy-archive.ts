@@ -12,7 +12,7 @@ import { Site } from '../archive-replica.ts'
 import type { MirrorParts } from '../tier-parts.ts'
 import { ownStore } from '../tier-store.ts'
 import { PartMemory } from '../upload/part-memory.ts'
-import { Mirror } from './mirror.ts'
+import { Mirror, type MirrorDeps } from './mirror.ts'
 import { Repair } from './repair.ts'
 
 /** Dependencies of `copyArchive`. */
@@ -61,7 +61,7 @@ export async function copyArchive(
   const primary = new Site(context, ownStore('from', from), owner, () => false)
   const pending = new Set<string>()
   const replica = new Site(context, ownStore('to', to), owner, (key) => pending.has(key))
-  const deps = {
+  const deps: MirrorDeps = {
     parts: context,
     local: null,
     original: () => primary,

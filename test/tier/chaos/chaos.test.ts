@@ -9,7 +9,7 @@ import { FLAWS } from './flaws.ts'
 import { live } from './life.ts'
 
 const replayed = process.env['STRATALOG_SEED']
-const LIVES = 22
+const RUNS = 22
 
 /** Seeds that once violated an invariant. */
 const REGRESSION_SEEDS: readonly {
@@ -17,42 +17,42 @@ const REGRESSION_SEEDS: readonly {
   readonly why: string
   readonly like?: string
 }[] = [
-  { seed: 30077, why: 'what an old leader named meanwhile counted as unnamed since long before' },
-  { seed: 31776, why: 'what an old leader named meanwhile counted as unnamed since long before' },
-  { seed: 32389, why: 'what an old leader named meanwhile counted as unnamed since long before' },
+  { seed: 30077, why: 'an object just committed by an old leader counted as an old orphan' },
+  { seed: 31776, why: 'an object just committed by an old leader counted as an old orphan' },
+  { seed: 32389, why: 'an object just committed by an old leader counted as an old orphan' },
   { seed: 47762, why: 'a log was closed while segments were still being removed' },
-  { seed: 48394, why: 'a restored segment was not checked behind its batches' },
-  { seed: 31445, why: 'a bucket was claimed that did not have what says so' },
+  { seed: 48394, why: 'the trailer of a restored segment was not verified' },
+  { seed: 31445, why: 'a bucket was claimed without an owner object' },
   { seed: 1061, why: 'an entry that begins inside its object was counted whole by retention' },
   { seed: 1262, why: 'an entry that begins inside its object was counted whole by retention' },
   {
     seed: 48,
-    why: 'after a power cut an old copy of the manifest answered for what was archived since',
+    why: 'a stale cached manifest served reads after a power cut',
     // Uses this bug's scenario without injecting the bug.
-    like: 'orphans go without a replacement of the head',
+    like: 'orphans are deleted without rewriting the head',
   },
   {
     seed: 27,
-    why: 'an old leader that took the number of a new life replaced the head of a newer one',
-    like: 'orphans go without a replacement of the head',
+    why: 'an old leader adopted the new generation and overwrote a newer head',
+    like: 'orphans are deleted without rewriting the head',
   },
 ]
 
 /** The invariants, by the id that a violation reports. */
 const INVARIANTS: readonly (readonly [string, string])[] = [
-  ['INV-60', 'the head names only what is there and is what it names'],
+  ['INV-60', 'every referenced object exists and is intact'],
   ['INV-61', 'no segment leaves the disk before the head names it'],
   ['INV-62', 'nothing but the head is ever written twice'],
   ['INV-63', 'a deposed leader never replaces the head of a newer one'],
   ['INV-64', 'archive and disk together hold everything from the log start on'],
   ['INV-65', 'retention counts an offset once'],
-  ['INV-67', 'nothing is left in the end that no head names'],
-  ['INV-68', 'reads give what was acknowledged, across the seam and by time'],
+  ['INV-67', 'no orphans remain at the end'],
+  ['INV-68', 'reads by offset and time return the acknowledged records across tiers'],
   ['INV-22', 'an offset names at most one record, whatever was lost and restored since'],
-  ['grace', 'nothing goes that a head has named within the grace'],
+  ['grace', 'no object is deleted within its grace period'],
   ['committed', 'nothing is archived before it is committed'],
   ['head size', 'the head stays small'],
-  ['memory', 'what is read ahead is bounded'],
+  ['memory', 'read-ahead is bounded'],
   ['comes to rest', 'everything is archived once the store is well'],
   ['nothing hangs', 'no open, close or restore takes longer than it may'],
   ['no leak', 'a process that has ended has no open file'],
@@ -83,7 +83,7 @@ async function outcome(seed: number, flaw?: Flaw): Promise<string | null> {
 }
 
 beforeAll(async () => {
-  const seeds = Array.from({ length: LIVES }, (_, i) => i + 1)
+  const seeds = Array.from({ length: RUNS }, (_, i) => i + 1)
   const wanted = replayed === undefined ? seeds : [Number(replayed)]
   for (const seed of wanted) {
     const text = await outcome(seed)
@@ -92,9 +92,9 @@ beforeAll(async () => {
 }, 600_000)
 
 describe('The tier under chaos', () => {
-  test.each(INVARIANTS)('%s: %s', (promise) => {
+  test.each(INVARIANTS)('%s: %s', (invariant) => {
     const texts = broken
-      .filter(({ text }) => text.split('; ').some((one) => one.startsWith(`${promise}: `)))
+      .filter(({ text }) => text.split('; ').some((one) => one.startsWith(`${invariant}: `)))
       .map(({ seed, text }) => {
         const replay = `STRATALOG_SEED=${seed} npx vitest run test/tier/chaos`
         return `seed ${seed}: ${text}; replay: ${replay}`
@@ -108,11 +108,11 @@ describe('The tier under chaos', () => {
     expect(broken.filter(({ text }) => !names.has(nameOf(text)))).toEqual([])
   })
 
-  test.each(REGRESSION_SEEDS)('seed $seed, by which $why', async ({ seed, like }) => {
+  test.each(REGRESSION_SEEDS)('seed $seed: $why', async ({ seed, like }) => {
     expect(await outcome(seed, conditionsOf(like))).toBeNull()
   })
 
-  test.runIf(replayed === undefined)('everything happens in some life', () => {
+  test.runIf(replayed === undefined)('every kind of event occurs in some run', () => {
     console.info(JSON.stringify(counts))
     expect(idle(counts).filter((name) => !RARE.has(name))).toEqual([])
   })
@@ -130,38 +130,38 @@ describe('The tier under chaos', () => {
 /** For each bug, the first seed to try and the invariant it violates. */
 const EXPECTED_VIOLATIONS: Readonly<Record<string, readonly [number, string]>> = {
   'the head is replaced before the data is put': [1, 'INV-60'],
-  'local bytes go before the head names them': [1, 'INV-61'],
-  'an orphan goes at first sight': [1, 'grace'],
-  'orphans go without a replacement of the head': [91, 'INV-60'],
-  'an upload that is under way counts as an orphan': [26, 'INV-60'],
-  'nothing waits for its grace': [1, 'grace'],
+  'local segments are deleted before the head references them': [1, 'INV-61'],
+  'an orphan is deleted on the first scan': [1, 'grace'],
+  'orphans are deleted without rewriting the head': [91, 'INV-60'],
+  'an upload in flight counts as an orphan': [26, 'INV-60'],
+  'the grace period is skipped': [1, 'grace'],
   'a head is put without a condition': [6, 'INV-63'],
-  'objects have the same nonce again': [20, 'comes to rest'],
+  'nonces are reused': [20, 'comes to rest'],
   'a deposed leader ignores the fence': [2, 'INV-63'],
   'the head starts where the log does not durably start yet': [1, 'INV-'],
-  'what is stored is not read back': [1, 'INV-60'],
-  'what exists already is taken for what was sent': [7, 'INV-60'],
-  'a replacement of the head that was refused counts': [1, 'INV-64'],
-  'what is archived and here counts twice': [1, 'INV-65'],
+  'unverified uploads are not read back': [1, 'INV-60'],
+  'an existing object is trusted without verification': [7, 'INV-60'],
+  'a rejected head write counts as a success': [1, 'INV-64'],
+  'retention counts archived local segments twice': [1, 'INV-65'],
   'archived blocks are not verified': [2, 'INV-68'],
-  'what is not committed is archived': [44, 'INV-60'],
-  'where the archive starts is nothing to the log': [113, 'comes to rest'],
-  'a restore leaves alone what has no head': [6, 'committed'],
-  'a restore goes on where the archive ends': [1, 'INV-22'],
+  'uncommitted records are archived': [44, 'INV-60'],
+  'the log ignores the start offset of the archive': [113, 'comes to rest'],
+  'a restore skips partitions without a head': [6, 'committed'],
+  'a restore omits the offset gap': [1, 'INV-22'],
 }
 
 /** Seeds tried per bug. Any timing change in the code changes which seed exposes it. */
 const TRIES = 30
 
-describe.runIf(replayed === undefined)('A planted mistake comes to light', () => {
+describe.runIf(replayed === undefined)('An injected bug is detected', () => {
   test.each(FLAWS)('$name', async (flaw) => {
-    const [first, promise] = must(EXPECTED_VIOLATIONS[flaw.name], 'A seed')
+    const [first, invariant] = must(EXPECTED_VIOLATIONS[flaw.name], 'A seed')
     let seed = first
-    let told = await outcome(seed, flaw)
-    while (told?.includes(promise) !== true && seed < first + TRIES) {
-      told = await outcome(++seed, flaw)
+    let violation = await outcome(seed, flaw)
+    while (violation?.includes(invariant) !== true && seed < first + TRIES) {
+      violation = await outcome(++seed, flaw)
     }
-    expect(told).toContain(promise)
+    expect(violation).toContain(invariant)
     // The same scenario must pass without the bug.
     expect(await outcome(seed, conditionsOf(flaw.name) ?? NONE)).toBeNull()
   })

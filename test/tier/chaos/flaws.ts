@@ -91,7 +91,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'local bytes go before the head names them',
+    name: 'local segments are deleted before the head references them',
     shape: ({ log }) => ({
       log: { ...log, archive: { localRetentionBytes: 1, localRetentionMs: 1, lagMaxMs: 1_000 } },
       sweepMs: 200,
@@ -104,7 +104,7 @@ export const FLAWS: readonly Flaw[] = [
     }),
   },
   {
-    name: 'an orphan goes at first sight',
+    name: 'an orphan is deleted on the first scan',
     shape: () => shortGrace,
     scrubbed: (tier, store) =>
       withOrphanHandler(tier, async (keys) => {
@@ -113,7 +113,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'orphans go without a replacement of the head',
+    name: 'orphans are deleted without rewriting the head',
     shape: () => ({
       ...shortGrace,
       upheaval: 30,
@@ -132,7 +132,7 @@ export const FLAWS: readonly Flaw[] = [
     },
   },
   {
-    name: 'an upload that is under way counts as an orphan',
+    name: 'an upload in flight counts as an orphan',
     shape: ({ rates }) => ({ ...shortGrace, slowMs: 20_000, rates: { ...rates, slow: 0.3 } }),
     plant: () => {
       const { isPending } = Uploader.prototype
@@ -142,7 +142,7 @@ export const FLAWS: readonly Flaw[] = [
       }
     },
   },
-  { name: 'nothing waits for its grace', graceMs: 0, shape: () => ({ graceMs: 8_000 }) },
+  { name: 'the grace period is skipped', graceMs: 0, shape: () => ({ graceMs: 8_000 }) },
   {
     name: 'a head is put without a condition',
     shape: () => ({ upheaval: 12 }),
@@ -155,7 +155,7 @@ export const FLAWS: readonly Flaw[] = [
         ),
       ),
   },
-  { name: 'objects have the same nonce again', crypto: constantRandom(8) },
+  { name: 'nonces are reused', crypto: constantRandom(8) },
   {
     name: 'a deposed leader ignores the fence',
     shape: () => ({ upheaval: 12 }),
@@ -179,7 +179,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'what is stored is not read back',
+    name: 'unverified uploads are not read back',
     shape: () => ({ checked: false, corrupts: 0.2 }),
     store: (store) =>
       withPut(store, async (key, body, options) => {
@@ -188,7 +188,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'what exists already is taken for what was sent',
+    name: 'an existing object is trusted without verification',
     shape: ({ rates }) => ({
       checked: false,
       corrupts: 0.3,
@@ -202,7 +202,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'a replacement of the head that was refused counts',
+    name: 'a rejected head write counts as a success',
     shape: ({ rates }) => ({ upheaval: 12, rates: { ...rates, conflict: 0.2 } }),
     store: (store) =>
       withPut(store, async (key, body, options) => {
@@ -213,7 +213,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'what is archived and here counts twice',
+    name: 'retention counts archived local segments twice',
     shape: ({ log }) => ({
       log: {
         ...log,
@@ -266,12 +266,12 @@ export const FLAWS: readonly Flaw[] = [
     },
   },
   {
-    name: 'what is not committed is archived',
+    name: 'uncommitted records are archived',
     isLimitless: true,
     shape: () => ({ upheaval: 12 }),
   },
   {
-    name: 'where the archive starts is nothing to the log',
+    name: 'the log ignores the start offset of the archive',
     shape: ({ log }) => ({
       upheaval: 20,
       log: { ...log, retentionMs: -1, retentionBytes: 1_500, segmentBytes: 400 },
@@ -279,12 +279,12 @@ export const FLAWS: readonly Flaw[] = [
     log: (log) => withOverrides(log, { advanceLogStart: () => () => Promise.resolve() }),
   },
   {
-    name: 'a restore leaves alone what has no head',
+    name: 'a restore skips partitions without a head',
     skipsEmpty: true,
     shape: () => ({ upheaval: 20, restores: 60, partitions: 2 }),
   },
   {
-    name: 'a restore goes on where the archive ends',
+    name: 'a restore omits the offset gap',
     shape: () => ({ upheaval: 20, restores: 60 }),
     plant: () => {
       const end = must(Object.getOwnPropertyDescriptor(OffsetGap.prototype, 'end'), 'An end')
