@@ -113,7 +113,7 @@ function dying(store: ObjectStore, at: number, isAfter: boolean): ObjectStore {
 }
 
 describe('Drain', () => {
-  it('appends once and in order wherever it is interrupted, and every receipt resolves', async () => {
+  it('appends once, in order and with receipts, wherever it is interrupted', async () => {
     for (const isAfter of [false, true]) {
       // One listing, two operations for each object, and one that removes them all.
       for (let at = 0; at < 1 + OBJECTS * 2 + 1; at++) {

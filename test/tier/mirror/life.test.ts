@@ -194,7 +194,7 @@ describe('a partition that moves between stores', () => {
   // (69, 108, 535), and a read through a stale manifest (269).
   const found = [50, 69, 108, 269, 439, 535]
   for (const seed of [...Array.from({ length: 24 }, (_, i) => i + 1), ...found]) {
-    it(`keeps everything, has one original and ends where it is listed, by seed ${seed}`, async () => {
+    it(`loses nothing, has one primary and converges, seed ${seed}`, async () => {
       const life = await Simulation.begin(seed)
       await life.run(80)
       for (const [what, count] of life.met) met.set(what, (met.get(what) ?? 0) + count)

@@ -66,7 +66,7 @@ describe('ColdReader.read()', () => {
     }
   })
 
-  it('needs two requests the first time, one when it knows the manifest, none when cached', async () => {
+  it('needs two requests at first, one with the manifest and none when cached', async () => {
     const bed = new ArchiveBed()
     await variety(bed)
     const reader = bed.coldReader()
