@@ -1,6 +1,6 @@
-// Mistakes that a life must bring to light, planted around the production code: in the store or the
-// crypto that a process is given, in what retention and scrubber are told, or in a class for the
-// time of one life. Each comes with the conditions under which it would do harm.
+// Bugs that the simulation must detect. Each wraps a process's store or crypto, alters the input of
+// retention or the scrubber, or patches a class for one run. Each also defines the scenario that
+// exposes it.
 import { must } from '../../../src/base/assert.ts'
 import { leaderEpoch, offset, type Offset } from '../../../src/base/units.ts'
 import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
@@ -26,8 +26,8 @@ import type { Flaw } from './flaw.ts'
 
 type Put = (key: string, body: Uint8Array | ObjectSource, options: PutOptions) => Promise<PutResult>
 
-/** `store` with another way to put. */
-const putting = (store: ObjectStore, put: Put): ObjectStore => ({
+/** `store` with `put` replaced. */
+const withPut = (store: ObjectStore, put: Put): ObjectStore => ({
   traits: store.traits,
   put: (key, body, options = {}) => put(key, body, options),
   get: (key, options) => store.get(key, options),
@@ -40,22 +40,22 @@ const putting = (store: ObjectStore, put: Put): ObjectStore => ({
 const isSegment = (key: string): boolean => key.endsWith('.seg')
 const isHead = (key: string): boolean => key.endsWith('/head')
 
-/** `log` with some of its properties answered by `answers`. */
-const disguised = (
+/** `log` with some properties overridden. */
+const withOverrides = (
   log: PartitionLog,
-  answers: Partial<Record<keyof PartitionLog, () => unknown>>,
+  overrides: Partial<Record<keyof PartitionLog, () => unknown>>,
 ): PartitionLog =>
   new Proxy(log, {
     get: (target, name) => {
-      const answer = answers[name as keyof PartitionLog]
-      if (answer !== undefined) return answer()
+      const override = overrides[name as keyof PartitionLog]
+      if (override !== undefined) return override()
       const value: unknown = Reflect.get(target, name, target)
       return typeof value === 'function' ? (value as () => unknown).bind(target) : value
     },
   })
 
-/** Draws the same bytes whenever `count` are wanted. */
-const stuck =
+/** Makes `randomBytes(count)` return a constant. */
+const constantRandom =
   (count: number) =>
   (crypto: Crypto): Crypto => ({
     ...crypto,
@@ -63,21 +63,24 @@ const stuck =
       wanted === count ? new Uint8Array(count).fill(7) : crypto.randomBytes(wanted),
   })
 
-const changes = (tier: PartitionTier, orphans: ScrubbedArchive['orphans']): ScrubbedArchive => ({
+const withOrphanHandler = (
+  tier: PartitionTier,
+  orphans: ScrubbedArchive['orphans'],
+): ScrubbedArchive => ({
   name: tier.name,
   audit: (segment) => tier.audit(segment),
   auditBytes: (at) => tier.auditBytes(at),
   orphans,
 })
 
-const hasty = { graceMs: 300, scrubMs: 200, listLagMs: 0 }
+const shortGrace = { graceMs: 300, scrubMs: 200, listLagMs: 0 }
 
-/** Every mistake that the lives must find. */
+/** All bugs that the simulation must detect. */
 export const FLAWS: readonly Flaw[] = [
   {
     name: 'the head is replaced before the data is put',
     store: (store, scheduler) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         if (!isSegment(key)) return store.put(key, body, options)
         const bytes = body instanceof Uint8Array ? body : await body.read(0, body.size)
         const condition = options.condition
@@ -88,7 +91,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'local bytes go before the head names them',
+    name: 'local segments are deleted before the head references them',
     shape: ({ log }) => ({
       log: { ...log, archive: { localRetentionBytes: 1, localRetentionMs: 1, lagMaxMs: 1_000 } },
       sweepMs: 200,
@@ -101,18 +104,18 @@ export const FLAWS: readonly Flaw[] = [
     }),
   },
   {
-    name: 'an orphan goes at first sight',
-    shape: () => hasty,
+    name: 'an orphan is deleted on the first scan',
+    shape: () => shortGrace,
     scrubbed: (tier, store) =>
-      changes(tier, async (keys) => {
+      withOrphanHandler(tier, async (keys) => {
         await store.delete(keys)
         return keys.length
       }),
   },
   {
-    name: 'orphans go without a replacement of the head',
+    name: 'orphans are deleted without rewriting the head',
     shape: () => ({
-      ...hasty,
+      ...shortGrace,
       upheaval: 30,
       slowMs: 25_000,
       rates: { slow: 0.4, late: 1, mute: 0.1 },
@@ -129,8 +132,8 @@ export const FLAWS: readonly Flaw[] = [
     },
   },
   {
-    name: 'an upload that is under way counts as an orphan',
-    shape: ({ rates }) => ({ ...hasty, slowMs: 20_000, rates: { ...rates, slow: 0.3 } }),
+    name: 'an upload in flight counts as an orphan',
+    shape: ({ rates }) => ({ ...shortGrace, slowMs: 20_000, rates: { ...rates, slow: 0.3 } }),
     plant: () => {
       const { isPending } = Uploader.prototype
       Uploader.prototype.isPending = () => false
@@ -139,12 +142,12 @@ export const FLAWS: readonly Flaw[] = [
       }
     },
   },
-  { name: 'nothing waits for its grace', graceMs: 0, shape: () => ({ graceMs: 8_000 }) },
+  { name: 'the grace period is skipped', graceMs: 0, shape: () => ({ graceMs: 8_000 }) },
   {
     name: 'a head is put without a condition',
     shape: () => ({ upheaval: 12 }),
     store: (store) =>
-      putting(store, (key, body, { condition, ...rest }) =>
+      withPut(store, (key, body, { condition, ...rest }) =>
         store.put(
           key,
           body,
@@ -152,12 +155,12 @@ export const FLAWS: readonly Flaw[] = [
         ),
       ),
   },
-  { name: 'objects have the same nonce again', crypto: stuck(8) },
+  { name: 'nonces are reused', crypto: constantRandom(8) },
   {
     name: 'a deposed leader ignores the fence',
     shape: () => ({ upheaval: 12 }),
     store: (store) => ({
-      ...putting(store, (key, body, options) => store.put(key, body, options)),
+      ...withPut(store, (key, body, options) => store.put(key, body, options)),
       get: async (key, options) => {
         const found = await store.get(key, options)
         if (found === null || !isHead(key)) return found
@@ -170,39 +173,39 @@ export const FLAWS: readonly Flaw[] = [
     name: 'the head starts where the log does not durably start yet',
     deletesLateMs: 2_000,
     log: (log, truth) =>
-      disguised(log, {
+      withOverrides(log, {
         logStart: () => Math.max(log.logStart, Math.min(truth.asked, log.nextOffset)),
         advanceLogStart: () => () => Promise.resolve(),
       }),
   },
   {
-    name: 'what is stored is not read back',
+    name: 'unverified uploads are not read back',
     shape: () => ({ checked: false, corrupts: 0.2 }),
     store: (store) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         const result = await store.put(key, body, options)
         return isSegment(key) && result.outcome === 'ok' ? { ...result, checked: true } : result
       }),
   },
   {
-    name: 'what exists already is taken for what was sent',
+    name: 'an existing object is trusted without verification',
     shape: ({ rates }) => ({
       checked: false,
       corrupts: 0.3,
       rates: { ...rates, lost: 0.2 },
     }),
     store: (store) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         const result = await store.put(key, body, options)
         const isOurs = isSegment(key) && result.outcome === 'exists'
         return isOurs ? { outcome: 'ok', token: 'ours', checked: true } : result
       }),
   },
   {
-    name: 'a replacement of the head that was refused counts',
+    name: 'a rejected head write counts as a success',
     shape: ({ rates }) => ({ upheaval: 12, rates: { ...rates, conflict: 0.2 } }),
     store: (store) =>
-      putting(store, async (key, body, options) => {
+      withPut(store, async (key, body, options) => {
         const result = await store.put(key, body, options)
         if (!isHead(key) || result.outcome === 'ok') return result
         const now = await store.head(key)
@@ -210,7 +213,7 @@ export const FLAWS: readonly Flaw[] = [
       }),
   },
   {
-    name: 'what is archived and here counts twice',
+    name: 'retention counts archived local segments twice',
     shape: ({ log }) => ({
       log: {
         ...log,
@@ -233,8 +236,8 @@ export const FLAWS: readonly Flaw[] = [
         }
         const retentionBytes = Math.max(0, settings.retentionBytes - twice)
         const noPages = (): Promise<never> => Promise.reject(new Error('There are no pages'))
-        const given = { retentionMs: -1, retentionBytes }
-        return expiredTo(manifest, segments, given, nowMs, logStart, noPages)
+        const limits = { retentionMs: -1, retentionBytes }
+        return expiredTo(manifest, segments, limits, nowMs, logStart, noPages)
       },
     }),
   },
@@ -263,25 +266,25 @@ export const FLAWS: readonly Flaw[] = [
     },
   },
   {
-    name: 'what is not committed is archived',
+    name: 'uncommitted records are archived',
     isLimitless: true,
     shape: () => ({ upheaval: 12 }),
   },
   {
-    name: 'where the archive starts is nothing to the log',
+    name: 'the log ignores the start offset of the archive',
     shape: ({ log }) => ({
       upheaval: 20,
       log: { ...log, retentionMs: -1, retentionBytes: 1_500, segmentBytes: 400 },
     }),
-    log: (log) => disguised(log, { advanceLogStart: () => () => Promise.resolve() }),
+    log: (log) => withOverrides(log, { advanceLogStart: () => () => Promise.resolve() }),
   },
   {
-    name: 'a restore leaves alone what has no head',
+    name: 'a restore skips partitions without a head',
     skipsEmpty: true,
     shape: () => ({ upheaval: 20, restores: 60, partitions: 2 }),
   },
   {
-    name: 'a restore goes on where the archive ends',
+    name: 'a restore omits the offset gap',
     shape: () => ({ upheaval: 20, restores: 60 }),
     plant: () => {
       const end = must(Object.getOwnPropertyDescriptor(OffsetGap.prototype, 'end'), 'An end')
