@@ -1,9 +1,8 @@
-// One broker, put together over ports: data directory, metadata, log, groups, listener. It knows
-// the order in which they come up and go down, and what each must hear from the others; every part
-// knows only itself. Which platform is underneath is decided in main.ts.
+// Assembles one broker from its components and controls their startup and shutdown order. It also
+// forwards metadata changes to them. All I/O goes through ports, which main.ts supplies.
 //
-//   open: lock ▶ metadata ▶ recovery ▶ epochs ▶ listener      close: gateway, listener ▶ groups ▶
-// log ▶ metadata
+//   open:  lock ▶ metadata ▶ log recovery ▶ listener ▶ leader epochs ▶ background work
+//   close: gateway, listener ▶ groups ▶ background work ▶ log ▶ metadata ▶ lock
 import { must } from '../base/assert.ts'
 import { KafkaError, OperatingError, asError } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
@@ -33,6 +32,7 @@ import { groupLimits } from './groups/group-limits.ts'
 import { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
 import { namingTopics } from './telemetry/topic-name-logger.ts'
+import { leaderLookup } from './partitions/leader-lookup.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
 import { ProducePath } from './kafka/produce-path.ts'
@@ -44,13 +44,13 @@ import { Upkeep } from './partitions/maintenance.ts'
 import { ListenerView } from './metadata/topic-view.ts'
 import { BrokerUpstream } from './upstream/broker-upstream.ts'
 
-/** Waiting produce requests are looked at this often for their deadline. */
+/** Interval between deadline checks of pending Produce requests. */
 const EXPIRE_EVERY_MS = 100
 const READ_CACHE_BYTES = 32 * MiB
 const INDEX_CACHE_BYTES = 16 * MiB
 const JOURNAL_FILES_TARGET = 4
 
-/** The ports a broker acts through. */
+/** The platform services that a broker needs. */
 export interface BrokerPorts {
   readonly disk: Disk
   readonly network: Network
@@ -59,26 +59,26 @@ export interface BrokerPorts {
   readonly compression: Compression
   readonly telemetry: Telemetry
   /**
-   * Opens the stores where tiered topics are archived, the default first, once the data directory
-   * is known to be ours: one may lie inside. Null when no object store is used.
+   * Opens the object stores, default store first. Null if tiering is off. Called only after the
+   * data directory is locked, because a store may be located inside it.
    */
   readonly openStores: (() => Promise<readonly NamedStore[]>) | null
 }
 
-/** How a broker is asked to run. */
+/** Options of `Broker.open`. */
 export interface BrokerOptions {
   readonly settings: Settings
-  /** Absolute path of the data directory, for those who ask where data lies. */
+  /** Absolute path of the data directory, as reported by DescribeLogDirs. */
   readonly dataDirectory: string
   readonly hostName: string
-  /** What the file descriptors of the process suffice for; no bound if absent. */
+  /** File descriptor budgets. Unlimited if absent. */
   readonly descriptors?: {
     /** Kafka connections. */
     readonly connections: number
     /** Segment files that are open at the same time. */
     readonly segments: number
   }
-  /** The broker can go on no more; the process should stop. Called at most once. */
+  /** Called at most once, on a fatal error. The process should then exit. */
   onFailure(error: Error): void
 }
 
@@ -94,7 +94,7 @@ export class Broker {
   #upstream: BrokerUpstream | null = null
   #partitions: Partitions | null = null
   #cancelExpiry: Cancel = () => undefined
-  #upkeep: Upkeep | null = null
+  #maintenance: Upkeep | null = null
   #tiering: Tiering | null = null
   #address = { host: '', port: 0 }
   #ready = false
@@ -107,7 +107,7 @@ export class Broker {
     this.#options = options
   }
 
-  /** Starts a broker; it serves when this resolves. Throws with a sentence when it cannot. */
+  /** Starts a broker and resolves once it serves clients. Cleans up and throws on failure. */
   static async open(ports: BrokerPorts, options: BrokerOptions): Promise<Broker> {
     const broker = new Broker(ports, options)
     try {
@@ -120,17 +120,17 @@ export class Broker {
     }
   }
 
-  /** Where Kafka clients reach it. */
+  /** The bound address of the Kafka listener. */
   get address(): { readonly host: string; readonly port: number } {
     return this.#address
   }
 
-  /** Null until the data directory told. */
+  /** Null until the data directory is open. */
   get clusterId(): string | null {
     return this.#directory?.clusterId ?? null
   }
 
-  /** How it is: why it cannot go on, why it does not serve, whether its disk is full. */
+  /** The state reported by the health and readiness endpoints. */
   get health(): {
     readonly failure: string | null
     readonly notReady: string | null
@@ -152,7 +152,7 @@ export class Broker {
     return this.#store
   }
 
-  /** This broker for a gateway in the same process; there since it serves. */
+  /** The upstream for a gateway in the same process. */
   get upstream(): Upstream {
     return must(this.#upstream, 'A broker that serves has an upstream')
   }
@@ -172,7 +172,7 @@ export class Broker {
       clock,
       crypto,
       nodeId,
-      onApplied: (records, image, before) => this.#applied(records, image, before),
+      onApplied: (records, image, before) => this.#onMetadataApplied(records, image, before),
       onFailure: (error) => this.#fail(error),
     })
     this.#metadata = metadata
@@ -221,7 +221,7 @@ export class Broker {
       controllerPolicy(settings, () => crypto.uuid()),
       () => new Promise((resolve) => void clock.after(0, resolve)),
     )
-    this.#followBrokerSettings(metadata.image())
+    this.#applyBrokerSettings(metadata.image())
     tellOldSettings(metadata.image(), settings, telemetry)
     await this.#serve(directory, metadata, controller, partitions)
   }
@@ -274,14 +274,15 @@ export class Broker {
     const listener = this.#makeListener(partitions, {
       dispatch: new Dispatch(
         servedApis({
-          nodeId,
+          selfId: nodeId,
           settings,
           controller,
           partitions,
           groups,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
-          dataDirectory,
+          leaders: leaderLookup(partitions),
+          directory: dataDirectory,
           image: () => metadata.image(),
           nowMs: () => clock.wallMs(),
           volume: async () => ({ totalBytes: -1, usableBytes: await disk.freeBytes() }),
@@ -292,18 +293,18 @@ export class Broker {
       ),
     })
     this.#listener = listener
-    const where = settings.broker.listeners[0] ?? { listener: 'PLAINTEXT', host: '', port: 9092 }
-    const told = settings.broker.advertisedListeners[0] ?? where
-    this.#address = await listener.open(network, where, {
-      host: told.host === '' ? hostName : told.host,
-      port: told.port,
+    const endpoint = settings.broker.listeners[0] ?? { listener: 'PLAINTEXT', host: '', port: 9092 }
+    const advertisedEndpoint = settings.broker.advertisedListeners[0] ?? endpoint
+    this.#address = await listener.open(network, endpoint, {
+      host: advertisedEndpoint.host === '' ? hostName : advertisedEndpoint.host,
+      port: advertisedEndpoint.port,
     })
     const { host, port } = listener.advertised
     const registration = {
       id: nodeId,
       clusterId: directory.clusterId,
       incarnation: crypto.uuid(),
-      endpoints: [{ listener: told.listener, host, port }],
+      endpoints: [{ listener: advertisedEndpoint.listener, host, port }],
       rack: settings.broker.rack,
       host: settings.broker.hostLabel ?? hostName,
     }
@@ -314,10 +315,11 @@ export class Broker {
     this.#leadGroups(metadata.image())
     this.#expire(partitions)
     const tools = { crypto, compression }
-    this.#upkeep = new Upkeep(partitions, { clock, telemetry, tools }, () => metadata.image())
-    this.#background('upkeep', this.#upkeep.start(settings))
+    this.#maintenance = new Upkeep(partitions, { clock, telemetry, tools }, () => metadata.image())
+    this.#background('upkeep', this.#maintenance.start(settings))
     this.#tiering?.start(partitions, {
-      ...{ groups, upstream: this.#upstream },
+      groups,
+      upstream: this.#upstream,
       image: () => metadata.image(),
     })
     this.#ready = true
@@ -326,7 +328,7 @@ export class Broker {
   #makeListener(partitions: Partitions, paths: { readonly dispatch: Dispatch }): KafkaListener {
     const { clock, crypto, telemetry } = this.#ports
     const values = this.#options.settings.broker
-    const answers = new ResponseMemory(values.queuedResponseBytesMax)
+    const responseMemory = new ResponseMemory(values.queuedResponseBytesMax)
     return new KafkaListener(
       {
         produce: new ProducePath({ partitions, clock, metrics: produceMetrics(telemetry) }),
@@ -334,7 +336,7 @@ export class Broker {
           partitions,
           sessions: new FetchSessions(crypto, values.fetchSessionsMax),
           clock,
-          memory: answers,
+          memory: responseMemory,
           bytesMax: values.fetchBytesMax,
           archivedWaitMs: () => this.#options.settings.broker.archivedFetchMaxWaitMs,
           metrics: pathMetrics(telemetry, 'fetch'),
@@ -347,7 +349,7 @@ export class Broker {
         dispatch: paths.dispatch,
         log: partitions.store,
         frames: new FrameMemory(values.queuedRequestBytesMax),
-        answers,
+        answers: responseMemory,
         limits: {
           requestBytesMax: values.requestBytesMax,
           requestsInFlightMax: values.connectionRequestsMax,
@@ -365,8 +367,12 @@ export class Broker {
     )
   }
 
-  /** What the other parts must hear of a change to the metadata. */
-  #applied(records: readonly MetadataRecord[], image: ClusterImage, before: ClusterImage): void {
+  /** Forwards committed metadata changes to the other components. */
+  #onMetadataApplied(
+    records: readonly MetadataRecord[],
+    image: ClusterImage,
+    before: ClusterImage,
+  ): void {
     const partitions = this.#partitions
     if (partitions === null) return
     const deleted = new Set<string>()
@@ -383,7 +389,7 @@ export class Broker {
       } else if (record.kind === 'config' && record.owner === 'topic') {
         partitions.configChanged(record.ownerId)
       } else if (record.kind === 'config') {
-        this.#followBrokerSettings(image)
+        this.#applyBrokerSettings(image)
         partitions.defaultsChanged()
       } else if (record.kind === 'partition') {
         const topic = image.topicById(record.topicId)
@@ -393,7 +399,7 @@ export class Broker {
     if (deleted.size > 0) this.#groups?.topicsDeleted(deleted)
   }
 
-  #followBrokerSettings(image: ClusterImage): void {
+  #applyBrokerSettings(image: ClusterImage): void {
     const { settings } = this.#options
     settings.setDynamic({
       own: image.brokerConfigs(String(settings.broker.nodeId)),
@@ -401,7 +407,7 @@ export class Broker {
     })
   }
 
-  /** Takes charge of the groups in the partitions of the offsets topic that are led here. */
+  /** Becomes coordinator for the offsets partitions that this broker leads. */
   #leadGroups(image: ClusterImage): void {
     const partitions = image.topicByName(OFFSETS_TOPIC)?.partitions
     const groups = this.#groups
@@ -431,7 +437,7 @@ export class Broker {
     this.#options.onFailure(error)
   }
 
-  /** Drains, flushes and closes; idempotent. After a failure nothing more is written. */
+  /** Drains, flushes and closes. Idempotent. A failed broker is not marked as cleanly stopped. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -441,7 +447,7 @@ export class Broker {
     this.#ready = false
     this.#cancelExpiry()
     let failure = this.#failure
-    // A part that cannot close keeps no other from it: the process must be able to end.
+    // Keep closing after an error, so that the process can exit.
     const attempt = async (close: () => Promise<void> | undefined): Promise<void> => {
       try {
         await close()
@@ -453,7 +459,7 @@ export class Broker {
     await attempt(() => this.#listener?.close())
     await attempt(() => this.#tiering?.closeSnapshots(failure === null))
     this.#groups?.close()
-    await attempt(() => this.#upkeep?.close())
+    await attempt(() => this.#maintenance?.close())
     await attempt(() => this.#tiering?.close())
     await attempt(() => this.#store?.close())
     await attempt(() => this.#metadata?.close())
@@ -462,7 +468,7 @@ export class Broker {
   }
 }
 
-/** A cluster id as Kafka makes them: 16 random bytes in URL-safe base64, 22 characters. */
+/** Generates 22 random alphanumeric characters, the length of a Kafka cluster id. */
 function newClusterId(crypto: Crypto): string {
   const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'
   let id = ''

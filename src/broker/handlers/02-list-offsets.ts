@@ -1,7 +1,6 @@
-// ListOffsets, versions 1 to 11: where a partition begins and ends, and which record is the first
-// at or after a time. Negative timestamps ask for special places, which came with the versions; a
-// special that the request's version does not know is refused for its partition [L4], and so is a
-// partition that is named twice.
+// ListOffsets returns a partition's start or end offset, or the first record at or after a
+// timestamp. Negative timestamps select special offsets. A partition fails if the request version
+// predates its special timestamp [L4], or if the request lists it twice.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { repeated } from '../../cluster/decision.ts'
@@ -12,10 +11,13 @@ import type {
   ListOffsetsRequest,
   ListOffsetsResponse,
 } from '../../wire/messages/02-list-offsets.ts'
+import { listOffsetsRequest, listOffsetsResponse } from '../../wire/messages/02-list-offsets.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const LATEST = -1
 const EARLIEST = -2
@@ -24,7 +26,7 @@ const EARLIEST_LOCAL = -4
 const LATEST_TIERED = -5
 const EARLIEST_PENDING_UPLOAD = -6
 
-/** First version that knows each special timestamp. */
+/** First version that supports each special timestamp. */
 const SINCE: ReadonlyMap<number, number> = new Map([
   [LATEST, 1],
   [EARLIEST, 1],
@@ -34,40 +36,42 @@ const SINCE: ReadonlyMap<number, number> = new Map([
   [EARLIEST_PENDING_UPLOAD, 11],
 ])
 
-type Answer = Input<ListOffsetsPartitionResponse>
+type Result = Input<ListOffsetsPartitionResponse>
 
-/** Answers ListOffsets. */
-export const listOffsets =
+/** Handles ListOffsets. */
+const listOffsets =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<ListOffsetsRequest, Input<ListOffsetsResponse>> =>
   async ({ topics, isolationLevel }, { version }) => {
-    // A topic, too, may be named more than once.
-    const twice = repeated(
+    // Duplicates can span several entries for the same topic.
+    const duplicates = repeated(
       topics.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex }) => `${name}/${partitionIndex}`),
       ),
     )
     const distinct = distinctPartitions(topics, ({ partitionIndex }) => partitionIndex)
-    const answered = distinct.map(async ({ name, partitions }) => {
-      const answers = partitions.map(async (wish) => {
-        if (twice.has(`${name}/${wish.partitionIndex}`)) {
-          return failed(wish, ErrorCode.INVALID_REQUEST)
+    const topicResults = distinct.map(async ({ name, partitions }) => {
+      const results = partitions.map(async (query) => {
+        if (duplicates.has(`${name}/${query.partitionIndex}`)) {
+          return failed(query, ErrorCode.INVALID_REQUEST)
         }
-        const found = await deps.leaders.byName(name, wish.partitionIndex)
-        if (typeof found === 'number') return failed(wish, found)
-        return look(found, wish, version, isolationLevel === 1 ? 1 : 0).catch((error: unknown) => {
-          // An archive that cannot be reached is no reason to lose the connection.
-          if (error instanceof OperatingError) return failed(wish, ErrorCode.KAFKA_STORAGE_ERROR)
-          throw error
-        })
+        const found = await deps.leaders.byName(name, query.partitionIndex)
+        if (typeof found === 'number') return failed(query, found)
+        return findOffset(found, query, version, isolationLevel === 1 ? 1 : 0).catch(
+          (error: unknown) => {
+            // An unreachable archive fails the partition but keeps the connection open.
+            if (error instanceof OperatingError) return failed(query, ErrorCode.KAFKA_STORAGE_ERROR)
+            throw error
+          },
+        )
       })
-      return { name, partitions: await Promise.all(answers) }
+      return { name, partitions: await Promise.all(results) }
     })
-    return { topics: await Promise.all(answered) }
+    return { topics: await Promise.all(topicResults) }
   }
 
-const failed = ({ partitionIndex }: ListOffsetsPartition, errorCode: number): Answer => ({
+const failed = ({ partitionIndex }: ListOffsetsPartition, errorCode: number): Result => ({
   partitionIndex,
   errorCode,
   timestamp: -1,
@@ -75,37 +79,32 @@ const failed = ({ partitionIndex }: ListOffsetsPartition, errorCode: number): An
   leaderEpoch: -1,
 })
 
-async function look(
+async function findOffset(
   leader: Leader,
-  wish: ListOffsetsPartition,
+  query: ListOffsetsPartition,
   version: number,
   isolation: 0 | 1,
-): Promise<Answer> {
-  const { partitionIndex, currentLeaderEpoch: epoch, timestamp } = wish
-  if (epoch >= 0 && epoch < leader.leaderEpoch) return failed(wish, ErrorCode.FENCED_LEADER_EPOCH)
-  if (epoch > leader.leaderEpoch) return failed(wish, ErrorCode.UNKNOWN_LEADER_EPOCH)
+): Promise<Result> {
+  const { partitionIndex, currentLeaderEpoch: epoch, timestamp } = query
+  if (epoch >= 0 && epoch < leader.leaderEpoch) return failed(query, ErrorCode.FENCED_LEADER_EPOCH)
+  if (epoch > leader.leaderEpoch) return failed(query, ErrorCode.UNKNOWN_LEADER_EPOCH)
   if (timestamp !== EARLIEST) await leader.readable()
   const { offsets } = leader
-  const at = (offset: number): Answer => ({
+  const at = (offset: number): Result => ({
     partitionIndex,
     errorCode: 0,
     timestamp: -1,
     offset,
     leaderEpoch: offset < 0 ? -1 : leader.epochAt(offset),
   })
-  if (timestamp >= 0) {
-    const hit = await leader.findTimestamp(timestamp, isolation)
+  const atRecord = (hit: Awaited<ReturnType<Leader['findTimestamp']>>): Result => {
     if (hit === null) return at(-1)
-    return {
-      partitionIndex,
-      errorCode: 0,
-      timestamp: hit.timestampMs,
-      offset: hit.offset,
-      leaderEpoch: hit.leaderEpoch,
-    }
+    const { timestampMs, offset, leaderEpoch } = hit
+    return { partitionIndex, errorCode: 0, timestamp: timestampMs, offset, leaderEpoch }
   }
+  if (timestamp >= 0) return atRecord(await leader.findTimestamp(timestamp, isolation))
   if (version < (SINCE.get(timestamp) ?? Infinity)) {
-    return failed(wish, ErrorCode.UNSUPPORTED_VERSION)
+    return failed(query, ErrorCode.UNSUPPORTED_VERSION)
   }
   if (timestamp === LATEST) return at(isolation === 1 ? offsets.lastStable : offsets.highWatermark)
   if (timestamp === EARLIEST) return at(offsets.logStart)
@@ -118,13 +117,15 @@ async function look(
     return at(Math.max(end ?? 0, offsets.logStart))
   }
   if (timestamp !== MAX_TIMESTAMP) return at(-1)
-  const hit = await leader.findMaxTimestamp()
-  if (hit === null) return at(-1)
-  return {
-    partitionIndex,
-    errorCode: 0,
-    timestamp: hit.timestampMs,
-    offset: hit.offset,
-    leaderEpoch: hit.leaderEpoch,
-  }
+  return atRecord(await leader.findMaxTimestamp())
 }
+
+/** The ListOffsets API. */
+export const listOffsetsApi: Api = defineApi({
+  key: 2,
+  minVersion: 1,
+  maxVersion: 11,
+  request: listOffsetsRequest,
+  response: listOffsetsResponse,
+  handler: listOffsets,
+})

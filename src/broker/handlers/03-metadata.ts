@@ -1,7 +1,7 @@
-// Metadata (3), versions 0-13: brokers, topics and who leads their partitions.
-// v1 null asks for all topics, [] for none · v4 the client may forbid creation · v5 offline
-// replicas · v7 leader epochs · v8 authorized operations · v9 flexible · v10 topic ids in answers
-// · v11 no cluster operations · v12 topics by id · v13 top-level error.
+// Metadata returns brokers, topics and partition leaders.
+// v1 null selects all topics, [] none · v4 the client can forbid auto-creation · v5 offline
+// replicas · v7 leader epochs · v8 authorized operations · v9 flexible · v10 topic ids in responses
+// · v11 no cluster operations · v12 lookup by id · v13 top-level error.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, topicNameFault } from '../../cluster/topic-name.ts'
@@ -12,6 +12,7 @@ import type {
   MetadataResponsePartition,
   MetadataResponseTopic,
 } from '../../wire/messages/03-metadata.ts'
+import { metadataRequest, metadataResponse } from '../../wire/messages/03-metadata.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
@@ -22,12 +23,14 @@ import {
   OPERATIONS_UNKNOWN,
   TOPIC_OPERATIONS,
 } from '../metadata/topic-view.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the Metadata handler. */
 export interface MetadataDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
-  /** Setting auto.create.topics.enable, as it is now. */
+  /** Current value of `auto.create.topics.enable`. */
   readonly autoCreates: () => boolean
   readonly creator: Pick<TopicCreator, 'create'>
 }
@@ -43,7 +46,7 @@ const partitionOf = (
   const partition = topic.partitions.get(index)
   if (partition === undefined) return null
   const { code, leader, leaderEpoch, replicas, inSync, offline } = view.partition(partition)
-  // Version 0 clients look every replica up among the brokers, so they get no absent ones.
+  // Version 0 clients look up every replica in the broker list, so omit offline replicas.
   const isOldest = version === 0
   const known = (ids: readonly number[]): readonly number[] =>
     isOldest ? ids.filter((id) => !offline.includes(id)) : ids
@@ -64,7 +67,7 @@ const partitionOf = (
   }
 }
 
-const found = (
+const describeTopic = (
   view: ListenerView,
   topic: TopicImage,
   version: number,
@@ -85,21 +88,21 @@ const found = (
   }
 }
 
-const absent = (errorCode: number, name: string | null, topicId = ZERO_UUID): Topic => ({
+const topicError = (errorCode: number, name: string | null, topicId = ZERO_UUID): Topic => ({
   errorCode,
   name,
   topicId,
   isInternal: name !== null && INTERNAL_TOPICS.has(name),
 })
 
-/** Each topic once, however often it is named; a name beside an id does not count. */
+/** Removes duplicate topics. An id takes precedence over a name. */
 const distinct = (topics: readonly MetadataRequestTopic[]): readonly MetadataRequestTopic[] => {
   const keyOf = ({ topicId, name }: MetadataRequestTopic): string =>
     topicId === ZERO_UUID ? `/${name ?? ''}` : topicId
   return [...new Map(topics.map((topic) => [keyOf(topic), topic])).values()]
 }
 
-/** Answers Metadata. */
+/** Handles Metadata. */
 export const metadata =
   (deps: MetadataDeps): Handler<MetadataRequest, Input<MetadataResponse>> =>
   (request, { version, advertised }) => {
@@ -111,29 +114,29 @@ export const metadata =
     const mayCreate = deps.autoCreates() && (version < 4 || request.allowAutoTopicCreation)
     const toCreate: string[] = []
 
-    const answer = ({ topicId, name }: MetadataRequestTopic): Topic => {
+    const lookUp = ({ topicId, name }: MetadataRequestTopic): Topic => {
       const isById = topicId !== ZERO_UUID
-      // Versions 10 and 11 have the fields, but ids came to work with 12 only.
+      // Versions 10 and 11 have the id field, but lookup by id requires version 12.
       if ((isById && version < 12) || (!isById && name === null)) {
-        return absent(ErrorCode.INVALID_REQUEST, name ?? '', topicId)
+        return topicError(ErrorCode.INVALID_REQUEST, name ?? '', topicId)
       }
       const topic = isById ? image.topicById(topicId) : image.topicByName(name ?? '')
-      if (topic !== undefined) return found(view, topic, version, operations)
-      if (isById) return absent(ErrorCode.UNKNOWN_TOPIC_ID, null, topicId)
-      const asked = name ?? ''
-      const isValid = topicNameFault(asked) === null
-      if (isValid && mayCreate) toCreate.push(asked)
+      if (topic !== undefined) return describeTopic(view, topic, version, operations)
+      if (isById) return topicError(ErrorCode.UNKNOWN_TOPIC_ID, null, topicId)
+      const topicName = name ?? ''
+      const isValid = topicNameFault(topicName) === null
+      if (isValid && mayCreate) toCreate.push(topicName)
       const code = isValid
         ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         : ErrorCode.INVALID_TOPIC_EXCEPTION
-      // Rights belong to names, so a name has them whether or not there is such a topic.
-      return { ...absent(code, asked), topicAuthorizedOperations: operations }
+      // Permissions apply to a name even if the topic does not exist.
+      return { ...topicError(code, topicName), topicAuthorizedOperations: operations }
     }
 
     const isAll = request.topics === null || (version === 0 && request.topics.length === 0)
     const topics = isAll
-      ? [...image.allTopics()].map((topic) => found(view, topic, version, operations))
-      : distinct(request.topics ?? []).map(answer)
+      ? [...image.allTopics()].map((topic) => describeTopic(view, topic, version, operations))
+      : distinct(request.topics ?? []).map(lookUp)
     if (toCreate.length > 0) deps.creator.create(toCreate)
     const asksCluster = request.includeClusterAuthorizedOperations
     return {
@@ -144,3 +147,14 @@ export const metadata =
       clusterAuthorizedOperations: asksCluster ? CLUSTER_OPERATIONS : OPERATIONS_UNKNOWN,
     }
   }
+
+/** The Metadata API. */
+export const metadataApi: Api = defineApi({
+  key: 3,
+  minVersion: 0,
+  maxVersion: 13,
+  request: metadataRequest,
+  response: metadataResponse,
+  handler: (deps) =>
+    metadata({ ...deps, autoCreates: () => deps.settings.broker.autoCreatesTopics }),
+})

@@ -1,6 +1,6 @@
-// OffsetCommit (key 8), versions 2 to 10. Version 5 dropped the retention time, 6 added the leader
-// epoch, 7 static members, 9 GROUP_ID_NOT_FOUND, 10 topic ids in place of names. Topics and
-// partitions that do not exist are refused one by one; the others are committed.
+// OffsetCommit stores a group's offsets. Unknown topics and partitions fail individually.
+// v5 drops the retention time · v6 leader epoch · v7 static members · v9 GROUP_ID_NOT_FOUND · v10
+// topic ids replace names.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets } from '../../group/offset-service.ts'
@@ -10,13 +10,16 @@ import type {
   OffsetCommitRequestTopic,
   OffsetCommitResponse,
 } from '../../wire/messages/08-offset-commit.ts'
+import { offsetCommitRequest, offsetCommitResponse } from '../../wire/messages/08-offset-commit.ts'
 import type { Handler } from './shared/handler.ts'
-import { hasPartition, TOPIC_IDS_FROM } from './shared/group-topics.ts'
+import { hasPartition, TOPIC_IDS_FROM, topicLookup } from './shared/group-topics.ts'
 import type { KnownTopic, TopicLookup } from './shared/group-topics.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const GROUP_ID_NOT_FOUND_FROM = 9
 
-/** The handler over a coordinator and the cluster's topics. */
+/** Handles OffsetCommit. */
 export const offsetCommitHandler =
   (
     coordinator: GroupCoordinator,
@@ -76,3 +79,13 @@ function itemsOf(topic: OffsetCommitRequestTopic, known: KnownTopic | undefined)
   }
   return items
 }
+
+/** The OffsetCommit API. */
+export const offsetCommitApi: Api = defineApi({
+  key: 8,
+  minVersion: 2,
+  maxVersion: 10,
+  request: offsetCommitRequest,
+  response: offsetCommitResponse,
+  handler: ({ groups, image }) => offsetCommitHandler(groups, topicLookup(image)),
+})

@@ -1,7 +1,7 @@
-// OffsetFetch (key 9), versions 1 to 10. Version 2 added the code for the whole answer and null for
-// all topics, 5 the leader epoch, 7 require_stable, 8 several groups in one request, 9 a member id
-// and epoch (which classic groups ignore), 10 topic ids. What a group has not committed is offset
-// -1 without an error; what could not be looked up is an error with offset -1.
+// OffsetFetch returns a group's committed offsets. A partition without a commit returns offset -1
+// and no error. A failed lookup returns offset -1 and an error.
+// v2 top-level error, null selects all topics · v5 leader epoch · v7 require_stable · v8 multiple
+// groups · v9 member id and epoch (ignored by classic groups) · v10 topic ids.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { fetchOffsets } from '../../group/offset-service.ts'
@@ -13,15 +13,18 @@ import type {
   OffsetFetchResponseGroup,
   OffsetFetchResponsePartitions,
 } from '../../wire/messages/09-offset-fetch.ts'
+import { offsetFetchRequest, offsetFetchResponse } from '../../wire/messages/09-offset-fetch.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { TOPIC_IDS_FROM } from './shared/group-topics.ts'
+import { TOPIC_IDS_FROM, topicLookup } from './shared/group-topics.ts'
 import type { TopicLookup } from './shared/group-topics.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-const WHOLE_CODE_FROM = 2
+const TOP_LEVEL_ERROR_FROM = 2
 const SEVERAL_GROUPS_FROM = 8
 
-/** The handler over a coordinator and the cluster's topics. */
+/** Handles OffsetFetch. */
 export const offsetFetchHandler =
   (
     coordinator: GroupCoordinator,
@@ -38,13 +41,14 @@ export const offsetFetchHandler =
       return { throttleTimeMs: 0, topics: [], errorCode: ErrorCode.NONE, groups }
     }
     const { groupId, requireStable } = request
-    const asked = request.topics?.map(({ name, partitionIndexes }) =>
-      named(topics, name, partitionIndexes),
+    const requested = request.topics?.map(({ name, partitionIndexes }) =>
+      toFetchTopic(topics, name, partitionIndexes),
     )
-    const reply = await fetchOffsets(coordinator, groupId, asked ?? null, requireStable)
-    // Version 1 has no place for a code of the whole answer: every partition carries it.
+    const reply = await fetchOffsets(coordinator, groupId, requested ?? null, requireStable)
+    // Version 1 has no top-level error code, so every partition repeats it.
     const { code } = reply
-    const found = version < WHOLE_CODE_FROM ? spread(reply, asked ?? []) : reply.topics
+    const found =
+      version < TOP_LEVEL_ERROR_FROM ? withPartitionErrors(reply, requested ?? []) : reply.topics
     return {
       throttleTimeMs: 0,
       topics: found.map(({ topic, partitions }) => ({
@@ -63,10 +67,10 @@ async function byNames(
   requireStable: boolean,
 ): Promise<OffsetFetchResponseGroup> {
   const { groupId } = group
-  const asked = group.topics?.map(({ name, partitionIndexes }) =>
-    named(topics, name, partitionIndexes),
+  const requested = group.topics?.map(({ name, partitionIndexes }) =>
+    toFetchTopic(topics, name, partitionIndexes),
   )
-  const reply = await fetchOffsets(coordinator, groupId, asked ?? null, requireStable)
+  const reply = await fetchOffsets(coordinator, groupId, requested ?? null, requireStable)
   return {
     groupId,
     topics: reply.topics.map(({ topic, partitions }) => ({
@@ -86,17 +90,17 @@ async function byIds(
 ): Promise<OffsetFetchResponseGroup> {
   const { groupId } = group
   const known = group.topics?.map(({ topicId }) => topics.byId(topicId))
-  const asked: FetchTopic[] = []
+  const requested: FetchTopic[] = []
   group.topics?.forEach(({ topicId, partitionIndexes }, i) => {
     const topic = known?.[i]?.topic
-    if (topic !== undefined) asked.push({ topic, topicId, partitions: partitionIndexes })
+    if (topic !== undefined) requested.push({ topic, topicId, partitions: partitionIndexes })
   })
   const isAll = group.topics === null
-  const reply = await fetchOffsets(coordinator, groupId, isAll ? null : asked, requireStable)
+  const reply = await fetchOffsets(coordinator, groupId, isAll ? null : requested, requireStable)
   if (reply.code !== ErrorCode.NONE) return { groupId, topics: [], errorCode: reply.code }
   if (group.topics === null) {
     const found = reply.topics.flatMap(({ topic, partitions }) => {
-      // A topic that is gone has no id to call it by.
+      // Skip deleted topics, which no longer have an id.
       const topicId = topics.byName(topic)?.topicId
       if (topicId === undefined) return []
       return [{ name: topic, topicId, partitions: partitions.map(partitionOf) }]
@@ -114,7 +118,11 @@ async function byIds(
   return { groupId, topics: found, errorCode: ErrorCode.NONE }
 }
 
-const named = (topics: TopicLookup, topic: string, partitions: readonly number[]): FetchTopic => ({
+const toFetchTopic = (
+  topics: TopicLookup,
+  topic: string,
+  partitions: readonly number[],
+): FetchTopic => ({
   topic,
   topicId: topics.byName(topic)?.topicId ?? null,
   partitions,
@@ -128,10 +136,13 @@ const failed = (partition: number, code: number): FetchedOffset => ({
   metadata: '',
 })
 
-const spread = (reply: FetchReply, asked: readonly FetchTopic[]): FetchReply['topics'] =>
+const withPartitionErrors = (
+  reply: FetchReply,
+  requested: readonly FetchTopic[],
+): FetchReply['topics'] =>
   reply.code === ErrorCode.NONE
     ? reply.topics
-    : asked.map(({ topic, partitions }) => ({
+    : requested.map(({ topic, partitions }) => ({
         topic,
         partitions: partitions.map((partition) => failed(partition, reply.code)),
       }))
@@ -142,4 +153,14 @@ const partitionOf = (fetched: FetchedOffset): OffsetFetchResponsePartitions => (
   committedLeaderEpoch: fetched.leaderEpoch,
   metadata: fetched.metadata,
   errorCode: fetched.code,
+})
+
+/** The OffsetFetch API. */
+export const offsetFetchApi: Api = defineApi({
+  key: 9,
+  minVersion: 1,
+  maxVersion: 10,
+  request: offsetFetchRequest,
+  response: offsetFetchResponse,
+  handler: ({ groups, image }) => offsetFetchHandler(groups, topicLookup(image)),
 })

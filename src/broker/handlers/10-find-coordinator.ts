@@ -1,9 +1,9 @@
-// FindCoordinator (10), versions 0-6: which broker keeps a group.
-// v1 kinds of key · v3 flexible · v4 many keys at once (KIP-699) · v6 share groups (KIP-932).
-// A group belongs to the leader of one partition of the offsets topic, found by the hash that
-// Kafka uses. Transactions and share groups are not served: their keys get UNSUPPORTED_VERSION,
-// which clients tell their users at once; COORDINATOR_NOT_AVAILABLE would have them retry for a
-// minute and then speak of a timeout.
+// FindCoordinator returns a group's coordinator: the leader of the offsets partition that the group
+// id hashes to.
+// v1 key types · v3 flexible · v4 batched keys (KIP-699) · v6 share groups (KIP-932).
+//
+// Transaction and share group keys get UNSUPPORTED_VERSION, which clients report immediately.
+// COORDINATOR_NOT_AVAILABLE would make them retry for a minute and then report a timeout.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { partitionFor } from '../../group/hash.ts'
@@ -12,13 +12,19 @@ import type {
   FindCoordinatorRequest,
   FindCoordinatorResponse,
 } from '../../wire/messages/10-find-coordinator.ts'
+import {
+  findCoordinatorRequest,
+  findCoordinatorResponse,
+} from '../../wire/messages/10-find-coordinator.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the FindCoordinator handler. */
 export interface FindCoordinatorDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
@@ -43,15 +49,15 @@ const findGroup = (image: ClusterImage, view: ListenerView, key: string): Coordi
   const partition = topic?.partitions.get(partitionFor(key, topic.partitions.size))
   const broker = partition === undefined ? undefined : view.reach(partition.leader)
   if (broker === undefined) {
-    const why = topic === undefined ? 'is being created' : 'has no leader for it at present'
-    const message = `No coordinator for group ${key}: the offsets topic ${why}`
+    const reason = topic === undefined ? 'is being created' : 'has no leader for it at present'
+    const message = `No coordinator for group ${key}: the offsets topic ${reason}`
     return refused(key, ErrorCode.COORDINATOR_NOT_AVAILABLE, message)
   }
   const { id: nodeId, host, port } = broker
   return { key, nodeId, host, port, errorCode: ErrorCode.NONE, errorMessage: null }
 }
 
-/** Answers FindCoordinator. */
+/** Handles FindCoordinator. */
 export const findCoordinator =
   (deps: FindCoordinatorDeps): Handler<FindCoordinatorRequest, Input<FindCoordinatorResponse>> =>
   (request, { version, advertised }) => {
@@ -76,6 +82,16 @@ export const findCoordinator =
       deps.creator.create([OFFSETS_TOPIC])
     }
     if (version >= 4) return { coordinators: request.coordinatorKeys.map(find) }
-    const { key: _, ...only } = find(request.key)
-    return only
+    const { key: _, ...coordinator } = find(request.key)
+    return coordinator
   }
+
+/** The FindCoordinator API. */
+export const findCoordinatorApi: Api = defineApi({
+  key: 10,
+  minVersion: 0,
+  maxVersion: 6,
+  request: findCoordinatorRequest,
+  response: findCoordinatorResponse,
+  handler: findCoordinator,
+})

@@ -1,15 +1,19 @@
-// JoinGroup (key 11), versions 0 to 9. Version 1 added the rebalance timeout (before, the session
-// timeout counted), 4 MEMBER_ID_REQUIRED (KIP-394), 5 static members, 7 the protocol type and null
-// for no protocol, 8 a reason (for logs only), 9 skip_assignment (KIP-814).
+// JoinGroup adds a member to a group and responds when the join phase of the rebalance ends.
+// v1 rebalance timeout (v0 uses the session timeout) · v4 MEMBER_ID_REQUIRED (KIP-394) · v5 static
+// members · v7 protocol type, nullable protocol · v8 reason (informational) · v9 skip_assignment
+// (KIP-814).
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { JoinGroupRequest, JoinGroupResponse } from '../../wire/messages/11-join-group.ts'
+import { joinGroupRequest, joinGroupResponse } from '../../wire/messages/11-join-group.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const MEMBER_ID_REQUIRED_FROM = 4
 const NULL_PROTOCOL_FROM = 7
 const SKIP_ASSIGNMENT_FROM = 9
 
-/** The handler over a coordinator. */
+/** Handles JoinGroup. */
 export const joinGroupHandler =
   (coordinator: GroupCoordinator): Handler<JoinGroupRequest, JoinGroupResponse> =>
   async (request, { version, clientId, peer }) => {
@@ -46,8 +50,18 @@ export const joinGroupHandler =
     }
   }
 
-/** The peer's address without its port, with the slash that Java puts before an address. */
+/** Formats the peer's address as Java does, with a leading slash and no port. */
 const hostOf = (peer: string): string => {
   const end = peer.lastIndexOf(':')
   return `/${end < 0 ? peer : peer.slice(0, end)}`
 }
+
+/** The JoinGroup API. */
+export const joinGroupApi: Api = defineApi({
+  key: 11,
+  minVersion: 0,
+  maxVersion: 9,
+  request: joinGroupRequest,
+  response: joinGroupResponse,
+  handler: ({ groups }) => joinGroupHandler(groups),
+})

@@ -1,13 +1,27 @@
-// Heartbeat (key 12), versions 0 to 4. Version 3 added static members. The hottest request of a
-// group: answered at once, without a promise.
+// Heartbeat keeps a group member's session alive. It is the most frequent group request, so the
+// handler is synchronous.
+// v3 static members.
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { HeartbeatRequest, HeartbeatResponse } from '../../wire/messages/12-heartbeat.ts'
+import { heartbeatRequest, heartbeatResponse } from '../../wire/messages/12-heartbeat.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** The handler over a coordinator. */
+/** Handles Heartbeat. */
 export const heartbeatHandler =
   (coordinator: GroupCoordinator): Handler<HeartbeatRequest, HeartbeatResponse> =>
   ({ groupId, memberId, groupInstanceId, generationId }) => {
-    const who = { memberId, instanceId: groupInstanceId }
-    return { throttleTimeMs: 0, errorCode: coordinator.heartbeat(groupId, who, generationId) }
+    const member = { memberId, instanceId: groupInstanceId }
+    return { throttleTimeMs: 0, errorCode: coordinator.heartbeat(groupId, member, generationId) }
   }
+
+/** The Heartbeat API. */
+export const heartbeatApi: Api = defineApi({
+  key: 12,
+  minVersion: 0,
+  maxVersion: 4,
+  request: heartbeatRequest,
+  response: heartbeatResponse,
+  handler: ({ groups }) => heartbeatHandler(groups),
+})

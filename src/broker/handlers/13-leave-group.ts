@@ -1,14 +1,17 @@
-// LeaveGroup (key 13), versions 0 to 5. Before version 3 one member leaves and its code is the
-// answer's; since then a batch leaves, by member id or instance id, with a code for each. Version
-// 5 added a reason (for logs only).
+// LeaveGroup removes members from a group. Before v3 a request removes one member and returns its
+// error code at the top level.
+// v3 batches by member id or instance id, with one code each · v5 reason (informational).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { LeaveGroupRequest, LeaveGroupResponse } from '../../wire/messages/13-leave-group.ts'
+import { leaveGroupRequest, leaveGroupResponse } from '../../wire/messages/13-leave-group.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const BATCH_FROM = 3
 
-/** The handler over a coordinator. */
+/** Handles LeaveGroup. */
 export const leaveGroupHandler =
   (coordinator: GroupCoordinator): Handler<LeaveGroupRequest, LeaveGroupResponse> =>
   async (request, { version }) => {
@@ -31,3 +34,13 @@ export const leaveGroupHandler =
     }))
     return { throttleTimeMs: 0, errorCode: code, members }
   }
+
+/** The LeaveGroup API. */
+export const leaveGroupApi: Api = defineApi({
+  key: 13,
+  minVersion: 0,
+  maxVersion: 5,
+  request: leaveGroupRequest,
+  response: leaveGroupResponse,
+  handler: ({ groups }) => leaveGroupHandler(groups),
+})

@@ -1,10 +1,13 @@
-// SyncGroup (key 14), versions 0 to 5. Version 3 added static members, 5 the protocol type and
-// name, which must then be the group's (KIP-559).
+// SyncGroup distributes the group leader's assignments to the members.
+// v3 static members · v5 protocol type and name, which must match the group's (KIP-559).
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { SyncGroupRequest, SyncGroupResponse } from '../../wire/messages/14-sync-group.ts'
+import { syncGroupRequest, syncGroupResponse } from '../../wire/messages/14-sync-group.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** The handler over a coordinator. */
+/** Handles SyncGroup. */
 export const syncGroupHandler =
   (coordinator: GroupCoordinator): Handler<SyncGroupRequest, SyncGroupResponse> =>
   async (request) => {
@@ -29,3 +32,13 @@ export const syncGroupHandler =
       assignment: reply.assignment,
     }
   }
+
+/** The SyncGroup API. */
+export const syncGroupApi: Api = defineApi({
+  key: 14,
+  minVersion: 0,
+  maxVersion: 5,
+  request: syncGroupRequest,
+  response: syncGroupResponse,
+  handler: ({ groups }) => syncGroupHandler(groups),
+})

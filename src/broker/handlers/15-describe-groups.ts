@@ -1,6 +1,6 @@
-// DescribeGroups (key 15), versions 0 to 6. Version 3 added authorized operations, 4 instance ids,
-// 6 GROUP_ID_NOT_FOUND for a group that does not exist (KIP-1043); before, such a group is Dead
-// and there is no error.
+// DescribeGroups returns the state and members of groups. Before v6 an unknown group is reported as
+// Dead without an error.
+// v3 authorized operations · v4 instance ids · v6 GROUP_ID_NOT_FOUND (KIP-1043).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupDescription } from '../../group/classic/types.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
@@ -9,14 +9,18 @@ import type {
   DescribeGroupsRequest,
   DescribeGroupsResponse,
 } from '../../wire/messages/15-describe-groups.ts'
+import {
+  describeGroupsRequest,
+  describeGroupsResponse,
+} from '../../wire/messages/15-describe-groups.ts'
 import type { Handler } from './shared/handler.ts'
+import { GROUP_OPERATIONS, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const NOT_FOUND_FROM = 6
 
-/** "Nobody asked", as Kafka spells it. */
-const NO_OPERATIONS = -2147483648
-
-/** The handler over a coordinator; `operationsOf` gives the bits of what the client may do. */
+/** Handles DescribeGroups. `operationsOf` returns the bit set of authorized operations. */
 export const describeGroupsHandler =
   (
     coordinator: GroupCoordinator,
@@ -44,7 +48,7 @@ function describe(
     protocolType: '',
     protocolData: '',
     members: [],
-    authorizedOperations: NO_OPERATIONS,
+    authorizedOperations: OPERATIONS_UNKNOWN,
   }
   if (typeof group === 'number') return { ...bare, errorCode: group }
   if (group === null) {
@@ -68,3 +72,13 @@ function describe(
     })),
   }
 }
+
+/** The DescribeGroups API. */
+export const describeGroupsApi: Api = defineApi({
+  key: 15,
+  minVersion: 0,
+  maxVersion: 6,
+  request: describeGroupsRequest,
+  response: describeGroupsResponse,
+  handler: ({ groups }) => describeGroupsHandler(groups, () => GROUP_OPERATIONS),
+})

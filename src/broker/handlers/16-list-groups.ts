@@ -1,13 +1,16 @@
-// ListGroups (key 16), versions 0 to 5. Version 4 added a filter by state (KIP-518), 5 one by type
-// (KIP-848). Filters are compared without regard to case; an empty one lets everything through.
+// ListGroups lists the groups on this broker. Filters ignore case. An empty filter matches all.
+// v4 state filter (KIP-518) · v5 type filter (KIP-848).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import type { ListGroupsRequest, ListGroupsResponse } from '../../wire/messages/16-list-groups.ts'
+import { listGroupsRequest, listGroupsResponse } from '../../wire/messages/16-list-groups.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const GROUP_TYPE = 'classic'
 
-/** The handler over a coordinator. */
+/** Handles ListGroups. */
 export const listGroupsHandler =
   (coordinator: GroupCoordinator): Handler<ListGroupsRequest, ListGroupsResponse> =>
   ({ statesFilter, typesFilter }) => {
@@ -30,3 +33,13 @@ function filterOf(names: readonly string[]): (name: string) => boolean {
   const wanted = new Set(names.map((name) => name.toLowerCase()))
   return (name) => wanted.size === 0 || wanted.has(name.toLowerCase())
 }
+
+/** The ListGroups API. */
+export const listGroupsApi: Api = defineApi({
+  key: 16,
+  minVersion: 0,
+  maxVersion: 5,
+  request: listGroupsRequest,
+  response: listGroupsResponse,
+  handler: ({ groups }) => listGroupsHandler(groups),
+})

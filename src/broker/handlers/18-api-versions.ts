@@ -1,29 +1,36 @@
-// ApiVersions (18), versions 0-4: what this broker serves, and the features the cluster agreed on.
-// v1 throttle time · v3 flexible, names the client, features (KIP-584) · v4 features from level 0.
-// The answer to a version that is too new is body v0 with error 35 and the range of this API only,
-// so that the client can ask again; the header of any answer is v0 (KIP-511).
+// ApiVersions returns the supported APIs and the cluster's finalized features.
+// v1 throttle time · v3 flexible, client name, features (KIP-584) · v4 features from level 0.
+//
+// A request with a newer version gets a v0 body with UNSUPPORTED_VERSION and this API's range, so
+// the client can retry. The response header is always v0 (KIP-511).
 import { ErrorCode } from '../../base/error-codes.ts'
+import { FormatError } from '../../base/errors.ts'
+import { Writer } from '../../base/writer.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   ApiVersion,
   ApiVersionsRequest,
   ApiVersionsResponse,
 } from '../../wire/messages/18-api-versions.ts'
+import { apiVersionsRequest, apiVersionsResponse } from '../../wire/messages/18-api-versions.ts'
 import type { Input } from '../../wire/schema.ts'
+import { writeResponseFrame } from '../../wire/frame.ts'
+import { serve } from '../kafka/dispatch.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
 
-const KEY = 18
+const RANGE = { key: 18, minVersion: 0, maxVersion: 4 }
 
-/** A feature and the levels of it that this build knows. */
+/** A feature and the levels that this build supports. */
 export interface SupportedFeature {
   readonly name: string
   readonly minVersion: number
   readonly maxVersion: number
 }
 
-/** What the handler needs. */
+/** Dependencies of the ApiVersions handler. */
 export interface ApiVersionsDeps {
-  /** What is served, as it shall be told: Produce from 0 (KAFKA-18659). */
+  /** Version ranges to advertise. */
   readonly served: readonly ApiVersion[]
   readonly features: readonly SupportedFeature[]
   readonly image: () => ClusterImage
@@ -31,13 +38,13 @@ export interface ApiVersionsDeps {
 
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 
-/** The v0 answer to an ApiVersions request whose version is not served; its body is not decoded. */
+/** Builds the v0 response to an unsupported version. The request body is not decoded. */
 export const tooNewApiVersions = (served: readonly ApiVersion[]): Input<ApiVersionsResponse> => ({
   errorCode: ErrorCode.UNSUPPORTED_VERSION,
-  apiKeys: served.filter(({ apiKey }) => apiKey === KEY),
+  apiKeys: served.filter(({ apiKey }) => apiKey === RANGE.key),
 })
 
-/** Answers ApiVersions. */
+/** Handles ApiVersions. */
 export const apiVersions = (
   deps: ApiVersionsDeps,
 ): Handler<ApiVersionsRequest, Input<ApiVersionsResponse>> => {
@@ -52,7 +59,7 @@ export const apiVersions = (
       apiKeys,
       // Clients before v4 cannot parse a feature that begins at level 0 (KAFKA-17011).
       supportedFeatures: deps.features.filter((f) => version >= 4 || f.minVersion > 0),
-      // Clients take finalized features for known from epoch 0 on.
+      // Clients treat finalized features as valid if the epoch is 0 or greater.
       finalizedFeaturesEpoch: finalized.length === 0 ? -1 : image.version,
       finalizedFeatures: finalized.map((name) => {
         const level = image.state.features.get(name) ?? 0
@@ -60,4 +67,34 @@ export const apiVersions = (
       }),
     }
   }
+}
+
+/** The ApiVersions API. Unlike other APIs, it also responds to newer versions [V1]. */
+export const apiVersionsApi: Api = {
+  ...RANGE,
+  bind({ image }, apis) {
+    const served = apis.map(({ key, minVersion, maxVersion }) => ({
+      apiKey: key,
+      minVersion,
+      maxVersion,
+    }))
+    const handler = apiVersions({ served, features: [], image })
+    const supported = serve(RANGE, apiVersionsRequest, apiVersionsResponse, handler)
+    return {
+      ...supported,
+      handle(request) {
+        const { api, apiVersion, correlationId } = request.header
+        if (apiVersion < 0) throw new FormatError('A version is never negative')
+        if (apiVersion <= supported.maxVersion) return supported.handle(request)
+        const writer = new Writer(64)
+        writeResponseFrame(writer, api, {
+          schema: apiVersionsResponse,
+          apiVersion: 0,
+          correlationId,
+          body: tooNewApiVersions(served),
+        })
+        return writer.bytes()
+      },
+    }
+  },
 }

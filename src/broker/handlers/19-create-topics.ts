@@ -1,6 +1,6 @@
-// CreateTopics (19), versions 2-7. v4 counts may be -1 (KIP-464) · v5 flexible, tells the settings
-// (KIP-525) · v7 tells the topic id. The answer is given when the topics are in the image here;
-// other brokers learn of them a moment later.
+// CreateTopics responds once the topics are in this broker's metadata image. Other brokers may see
+// them slightly later.
+// v4 counts may be -1 (KIP-464) · v5 flexible, returns settings (KIP-525) · v7 returns topic ids.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Controller } from '../../cluster/controller.ts'
@@ -12,13 +12,16 @@ import type {
   CreateTopicsRequest,
   CreateTopicsResponse,
 } from '../../wire/messages/19-create-topics.ts'
+import { createTopicsRequest, createTopicsResponse } from '../../wire/messages/19-create-topics.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import { describedSetting } from '../metadata/config-view.ts'
 import type { Handler } from './shared/handler.ts'
 import { orRefusal } from './shared/request-error.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the CreateTopics handler. */
 export interface CreateTopicsDeps {
   readonly controller: Pick<Controller, 'createTopics'>
   readonly settings: Settings
@@ -39,12 +42,12 @@ const NO_DETAILS = { readOnly: false, synonyms: false, documentation: false }
 
 type Configs = Input<CreatableTopicResult>['configs']
 
-/** Describes the settings of topics; those that have the same ones share the list. */
+/** Returns a memoised function that describes a topic's settings. */
 const describer = (settings: Settings): ((topic: CreatedTopic) => Configs) => {
-  const known = new Map<string, Configs>()
+  const cache = new Map<string, Configs>()
   return ({ configs }) => {
     const key = JSON.stringify([...configs])
-    let described = known.get(key)
+    let described = cache.get(key)
     if (described === undefined) {
       described = settings.describeTopic(configs).map((resolved) => {
         const { name, value, readOnly, configSource, isSensitive } = describedSetting(
@@ -53,7 +56,7 @@ const describer = (settings: Settings): ((topic: CreatedTopic) => Configs) => {
         )
         return { name, value, readOnly, configSource, isSensitive }
       })
-      known.set(key, described)
+      cache.set(key, described)
     }
     return described
   }
@@ -77,7 +80,7 @@ const resultOf = (
   }
 }
 
-/** Answers CreateTopics. */
+/** Handles CreateTopics. */
 export const createTopics =
   ({
     controller,
@@ -96,3 +99,13 @@ export const createTopics =
     const describe = describer(settings)
     return { topics: created.map((topic) => resultOf(describe, topic, validateOnly)) }
   }
+
+/** The CreateTopics API. */
+export const createTopicsApi: Api = defineApi({
+  key: 19,
+  minVersion: 2,
+  maxVersion: 7,
+  request: createTopicsRequest,
+  response: createTopicsResponse,
+  handler: createTopics,
+})

@@ -1,6 +1,6 @@
-// DeleteTopics (20), versions 1-6. v3 may answer that deletion is switched off · v4 flexible · v5
-// messages · v6 by name or by id. A topic is gone for everybody once its removal is applied; its
-// bytes go afterwards, and its name may be used again at once.
+// DeleteTopics removes topics from the metadata. Their names are reusable immediately, and their
+// data is deleted in the background.
+// v3 TOPIC_DELETION_DISABLED · v4 flexible · v5 error messages · v6 by name or id.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Controller } from '../../cluster/controller.ts'
@@ -10,15 +10,18 @@ import type {
   DeleteTopicsRequest,
   DeleteTopicsResponse,
 } from '../../wire/messages/20-delete-topics.ts'
+import { deleteTopicsRequest, deleteTopicsResponse } from '../../wire/messages/20-delete-topics.ts'
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orRefusal } from './shared/request-error.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the DeleteTopics handler. */
 export interface DeleteTopicsDeps {
   readonly controller: Pick<Controller, 'deleteTopics'>
-  /** Setting delete.topic.enable, as it is now. */
+  /** Current value of `delete.topic.enable`. */
   readonly allowsDeletion: () => boolean
 }
 
@@ -39,8 +42,8 @@ const referencesOf = (request: DeleteTopicsRequest, version: number): readonly T
       }))
     : request.topicNames.map((name) => ({ name, topicId: null }))
 
-/** What is wrong with how a topic is named, or null if nothing is. */
-const shapeFault = (topic: TopicReference): Result | null => {
+/** Returns an error unless the reference has exactly one of name and id. */
+const referenceError = (topic: TopicReference): Result | null => {
   const { name, topicId } = topic
   const fault = (text: string): Result => failed(topic, ErrorCode.INVALID_REQUEST, text)
   if (name !== null && topicId !== null) {
@@ -50,7 +53,7 @@ const shapeFault = (topic: TopicReference): Result | null => {
   return fault('Neither topic name nor id were specified.')
 }
 
-/** Answers DeleteTopics. */
+/** Handles DeleteTopics. */
 export const deleteTopics =
   (deps: DeleteTopicsDeps): Handler<DeleteTopicsRequest, Input<DeleteTopicsResponse>> =>
   async (request, { version }) => {
@@ -60,12 +63,12 @@ export const deleteTopics =
       const text = 'Topic deletion is disabled: see setting delete.topic.enable.'
       return { responses: topics.map((topic) => failed(topic, code, text)) }
     }
-    const faults = topics.map(shapeFault)
-    const sound = topics.filter((_, at) => faults[at] === null)
-    const deleted = await orRefusal(deps.controller.deleteTopics(sound))
+    const faults = topics.map(referenceError)
+    const valid = topics.filter((_, at) => faults[at] === null)
+    const deleted = await orRefusal(deps.controller.deleteTopics(valid))
     const results =
       deleted instanceof KafkaError
-        ? sound.map((topic) => failed(topic, deleted.code, deleted.message))
+        ? valid.map((topic) => failed(topic, deleted.code, deleted.message))
         : deleted.map(({ name, topicId, code, message }) => ({
             name,
             topicId: topicId ?? ZERO_UUID,
@@ -74,3 +77,14 @@ export const deleteTopics =
           }))
     return { responses: [...faults.filter((fault) => fault !== null), ...results] }
   }
+
+/** The DeleteTopics API. */
+export const deleteTopicsApi: Api = defineApi({
+  key: 20,
+  minVersion: 1,
+  maxVersion: 6,
+  request: deleteTopicsRequest,
+  response: deleteTopicsResponse,
+  handler: ({ controller, settings }) =>
+    deleteTopics({ controller, allowsDeletion: () => settings.broker.allowsTopicDeletion }),
+})

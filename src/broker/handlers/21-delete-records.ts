@@ -1,5 +1,5 @@
-// DeleteRecords, versions 0 to 2: moves the start of a partition up [A7]. The new start is durable
-// before it is answered. Topics that only compact refuse it: their start moves by nothing else.
+// DeleteRecords advances a partition's log start offset [A7]. The new offset is durable before the
+// response is sent. Compact-only topics reject the request.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
 import type {
@@ -7,42 +7,58 @@ import type {
   DeleteRecordsRequest,
   DeleteRecordsResponse,
 } from '../../wire/messages/21-delete-records.ts'
+import {
+  deleteRecordsRequest,
+  deleteRecordsResponse,
+} from '../../wire/messages/21-delete-records.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Stands for the high watermark. */
+/** Sentinel offset that selects the high watermark. */
 const HIGH_WATERMARK = -1
 
-/** Answers DeleteRecords. */
-export const deleteRecords =
+/** Handles DeleteRecords. */
+const deleteRecords =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<DeleteRecordsRequest, Input<DeleteRecordsResponse>> =>
   async ({ topics }) => {
     const distinct = distinctPartitions(topics, ({ partitionIndex }) => partitionIndex)
-    const answered = distinct.map(async ({ name, partitions }) => {
-      const one = async (
+    const topicResults = distinct.map(async ({ name, partitions }) => {
+      const deleteBefore = async (
         index: number,
-        wanted: number,
+        target: number,
       ): Promise<Input<DeleteRecordsPartitionResult>> => {
-        const answer = (errorCode: number, lowWatermark: number) => ({
+        const result = (errorCode: number, lowWatermark: number) => ({
           partitionIndex: index,
           lowWatermark,
           errorCode,
         })
         const leader = await deps.leaders.byName(name, index)
-        if (typeof leader === 'number') return answer(leader, -1)
-        if (!leader.log.settings.deletes) return answer(ErrorCode.POLICY_VIOLATION, -1)
+        if (typeof leader === 'number') return result(leader, -1)
+        if (!leader.log.settings.deletes) return result(ErrorCode.POLICY_VIOLATION, -1)
         await leader.readable()
         const { highWatermark } = leader.offsets
-        const to = wanted === HIGH_WATERMARK ? highWatermark : offset(wanted)
+        const to = target === HIGH_WATERMARK ? highWatermark : offset(target)
         const { code, logStart } = await leader.deleteRecords(to)
-        return answer(code, logStart)
+        return result(code, logStart)
       }
-      const results = partitions.map((wish) => one(wish.partitionIndex, wish.offset))
+      const results = partitions.map((entry) => deleteBefore(entry.partitionIndex, entry.offset))
       return { name, partitions: await Promise.all(results) }
     })
-    return { topics: await Promise.all(answered) }
+    return { topics: await Promise.all(topicResults) }
   }
+
+/** The DeleteRecords API. */
+export const deleteRecordsApi: Api = defineApi({
+  key: 21,
+  minVersion: 0,
+  maxVersion: 2,
+  request: deleteRecordsRequest,
+  response: deleteRecordsResponse,
+  handler: deleteRecords,
+})

@@ -1,17 +1,25 @@
-// InitProducerId (22), versions 0-5: a fresh id for an idempotent producer, epoch 0, every call.
-// v2 flexible · v3 names the id and epoch it had (KIP-360) · v4 PRODUCER_FENCED. v6 is unstable in
-// Kafka and not served. Transactions are not served: a transactional id gets UNSUPPORTED_VERSION,
-// which no client retries and none takes for a matter of rights.
+// InitProducerId gives an idempotent producer a new id with epoch 0 on every call.
+// v2 flexible · v3 previous id and epoch (KIP-360) · v4 PRODUCER_FENCED · v6 is unstable in Kafka
+// and not supported.
+//
+// A transactional id gets UNSUPPORTED_VERSION. Clients neither retry that error nor mistake it for
+// an authorization failure.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type {
   InitProducerIdRequest,
   InitProducerIdResponse,
 } from '../../wire/messages/22-init-producer-id.ts'
+import {
+  initProducerIdRequest,
+  initProducerIdResponse,
+} from '../../wire/messages/22-init-producer-id.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
 import { orRefusal } from './shared/request-error.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const refused = (errorCode: number): Input<InitProducerIdResponse> => ({
   errorCode,
@@ -19,7 +27,7 @@ const refused = (errorCode: number): Input<InitProducerIdResponse> => ({
   producerEpoch: -1,
 })
 
-/** Answers InitProducerId. */
+/** Handles InitProducerId. */
 export const initProducerId =
   (deps: {
     readonly producerIds: Pick<ProducerIds, 'next'>
@@ -30,7 +38,17 @@ export const initProducerId =
     if (transactionalId !== null) return refused(ErrorCode.UNSUPPORTED_VERSION)
     const next = await orRefusal(deps.producerIds.next())
     if (!(next instanceof KafkaError)) return { producerId: next, producerEpoch: 0 }
-    // Producers know how to wait for a coordinator that is loading, and not what a controller is.
-    const isElsewhere = next.code === ErrorCode.NOT_CONTROLLER
-    return refused(isElsewhere ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : next.code)
+    // Producers retry COORDINATOR_LOAD_IN_PROGRESS but do not handle NOT_CONTROLLER.
+    const isNotController = next.code === ErrorCode.NOT_CONTROLLER
+    return refused(isNotController ? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS : next.code)
   }
+
+/** The InitProducerId API. */
+export const initProducerIdApi: Api = defineApi({
+  key: 22,
+  minVersion: 0,
+  maxVersion: 5,
+  request: initProducerIdRequest,
+  response: initProducerIdResponse,
+  handler: initProducerId,
+})

@@ -1,5 +1,5 @@
-// OffsetForLeaderEpoch, versions 2 to 4: where the records of an epoch end, so that a client can
-// tell whether what it read is still in the log (KIP-320) [E2].
+// OffsetForLeaderEpoch returns the end offset of a leader epoch. Clients use it to detect log
+// truncation (KIP-320) [E2].
 import { ErrorCode } from '../../base/error-codes.ts'
 import { leaderEpoch } from '../../base/units.ts'
 import type {
@@ -7,37 +7,53 @@ import type {
   OffsetForLeaderEpochRequest,
   OffsetForLeaderEpochResponse,
 } from '../../wire/messages/23-offset-for-leader-epoch.ts'
+import {
+  offsetForLeaderEpochRequest,
+  offsetForLeaderEpochResponse,
+} from '../../wire/messages/23-offset-for-leader-epoch.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Answers OffsetForLeaderEpoch. */
-export const offsetForLeaderEpoch =
+/** Handles OffsetForLeaderEpoch. */
+const offsetForLeaderEpoch =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<OffsetForLeaderEpochRequest, Input<OffsetForLeaderEpochResponse>> =>
   async ({ topics }) => {
-    const answered = topics.map(async ({ topic, partitions }) => {
-      const answers = partitions.map(async (wish): Promise<Input<EpochEndOffset>> => {
-        const { partition, currentLeaderEpoch } = wish
-        const answer = (errorCode: number, epoch: number, endOffset: number) => ({
+    const topicResults = topics.map(async ({ topic, partitions }) => {
+      const results = partitions.map(async (query): Promise<Input<EpochEndOffset>> => {
+        const { partition, currentLeaderEpoch } = query
+        const result = (errorCode: number, epoch: number, endOffset: number) => ({
           errorCode,
           partition,
           leaderEpoch: epoch,
           endOffset,
         })
         const leader = await deps.leaders.byName(topic, partition)
-        if (typeof leader === 'number') return answer(leader, -1, -1)
+        if (typeof leader === 'number') return result(leader, -1, -1)
         if (currentLeaderEpoch >= 0 && currentLeaderEpoch < leader.leaderEpoch) {
-          return answer(ErrorCode.FENCED_LEADER_EPOCH, -1, -1)
+          return result(ErrorCode.FENCED_LEADER_EPOCH, -1, -1)
         }
         if (currentLeaderEpoch > leader.leaderEpoch) {
-          return answer(ErrorCode.UNKNOWN_LEADER_EPOCH, -1, -1)
+          return result(ErrorCode.UNKNOWN_LEADER_EPOCH, -1, -1)
         }
-        const found = leader.endOfEpoch(leaderEpoch(wish.leaderEpoch))
-        return found === null ? answer(0, -1, -1) : answer(0, found.epoch, found.end)
+        const found = leader.endOfEpoch(leaderEpoch(query.leaderEpoch))
+        return found === null ? result(0, -1, -1) : result(0, found.epoch, found.end)
       })
-      return { topic, partitions: await Promise.all(answers) }
+      return { topic, partitions: await Promise.all(results) }
     })
-    return { topics: await Promise.all(answered) }
+    return { topics: await Promise.all(topicResults) }
   }
+
+/** The OffsetForLeaderEpoch API. */
+export const offsetForLeaderEpochApi: Api = defineApi({
+  key: 23,
+  minVersion: 2,
+  maxVersion: 4,
+  request: offsetForLeaderEpochRequest,
+  response: offsetForLeaderEpochResponse,
+  handler: offsetForLeaderEpoch,
+})

@@ -1,20 +1,32 @@
-// DescribeAcls (29), versions 1-3. v2 flexible · v3 user resources (KIP-373). Without an authorizer
-// there are no ACLs to tell of, which is an error of its own, as in Kafka: an empty list would read
-// as "nobody may do anything".
+// DescribeAcls fails with SECURITY_DISABLED, as in Kafka without an authorizer. An empty list would
+// suggest that all access is denied.
+// v2 flexible · v3 user resources (KIP-373).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type {
   DescribeAclsRequest,
   DescribeAclsResponse,
 } from '../../wire/messages/29-describe-acls.ts'
+import { describeAclsRequest, describeAclsResponse } from '../../wire/messages/29-describe-acls.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Why all three ACL APIs refuse. */
+/** The error that all three ACL APIs return. */
 export const NO_AUTHORIZER = {
   errorCode: ErrorCode.SECURITY_DISABLED,
   errorMessage: 'No authorizer is configured on this broker.',
 } as const
 
-/** Answers DescribeAcls. */
-export const describeAcls: Handler<DescribeAclsRequest, Input<DescribeAclsResponse>> = () =>
-  NO_AUTHORIZER
+/** Handles DescribeAcls. */
+const describeAcls: Handler<DescribeAclsRequest, Input<DescribeAclsResponse>> = () => NO_AUTHORIZER
+
+/** The DescribeAcls API. */
+export const describeAclsApi: Api = defineApi({
+  key: 29,
+  minVersion: 1,
+  maxVersion: 3,
+  request: describeAclsRequest,
+  response: describeAclsResponse,
+  handler: () => describeAcls,
+})

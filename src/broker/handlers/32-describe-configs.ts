@@ -1,8 +1,8 @@
-// DescribeConfigs (32), versions 1-4: every setting of topics and brokers with its value and where
-// that comes from. v1 sources and synonyms (KIP-226) · v3 types and documentation · v4 flexible.
-// A broker is asked for its own settings only, since what it was started with is known to it alone;
-// the empty name asks for what is altered for all brokers. A topic that is not archived at present,
-// because of an error, has one row more, `tier.error`, which tells it.
+// DescribeConfigs returns the value and source of topic and broker settings.
+// v1 sources and synonyms (KIP-226) · v3 types and documentation · v4 flexible.
+//
+// A broker describes only itself because static settings are local. The empty broker name selects
+// the cluster-wide dynamic settings. A topic that fails to archive has an extra `tier.error` row.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { ResourceType } from '../../cluster/decide-configs.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -16,17 +16,23 @@ import type {
   DescribeConfigsResourceResult,
   DescribeConfigsResponse,
 } from '../../wire/messages/32-describe-configs.ts'
+import {
+  describeConfigsRequest,
+  describeConfigsResponse,
+} from '../../wire/messages/32-describe-configs.ts'
 import type { Input } from '../../wire/schema.ts'
 import { brokerView, topicView } from './shared/config-sources.ts'
 import { describedSetting } from '../metadata/config-view.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the DescribeConfigs handler. */
 export interface DescribeConfigsDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
   readonly settings: Settings
-  /** Why a topic is not archived at present; null when nothing is wrong. */
+  /** Returns the topic's current archiving error, or null. */
   archivingError(topic: string): string | null
 }
 
@@ -75,8 +81,8 @@ const rowsOf = (
 }
 
 /**
- * Each question once: an answer is far longer than the name that asks for it. A resource that is
- * asked for other keys is another question.
+ * Removes duplicate resources, which would let a small request produce a huge response. Entries
+ * with different keys are distinct.
  */
 function distinct(resources: readonly DescribeConfigsResource[]): DescribeConfigsResource[] {
   const known = new Map<string, DescribeConfigsResource>()
@@ -88,7 +94,7 @@ function distinct(resources: readonly DescribeConfigsResource[]): DescribeConfig
   return [...known.values()]
 }
 
-/** Told as a default that nobody can set, so that tools which copy settings leave it out. */
+/** Reports the error as a read-only default, so tools that copy settings skip it. */
 const errorRow = (
   value: string,
   { includeDocumentation }: DescribeConfigsRequest,
@@ -103,7 +109,7 @@ const errorRow = (
   documentation: includeDocumentation ? 'Why the topic is not archived at present.' : null,
 })
 
-/** Answers DescribeConfigs. */
+/** Handles DescribeConfigs. */
 export const describeConfigs =
   (deps: DescribeConfigsDeps): Handler<DescribeConfigsRequest, Input<DescribeConfigsResponse>> =>
   (request) => ({
@@ -132,3 +138,13 @@ export const describeConfigs =
       return { errorCode: ErrorCode.NONE, errorMessage: '', resourceType, resourceName, configs }
     }),
   })
+
+/** The DescribeConfigs API. */
+export const describeConfigsApi: Api = defineApi({
+  key: 32,
+  minVersion: 1,
+  maxVersion: 4,
+  request: describeConfigsRequest,
+  response: describeConfigsResponse,
+  handler: describeConfigs,
+})

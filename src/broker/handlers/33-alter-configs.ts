@@ -1,5 +1,6 @@
-// AlterConfigs (33), versions 0-2: replaces all settings of a resource; those not named return to
-// their defaults, which is why IncrementalAlterConfigs has come to take its place. v2 flexible.
+// AlterConfigs replaces all settings of a resource. Omitted settings revert to their defaults,
+// which is why IncrementalAlterConfigs supersedes it.
+// v2 flexible.
 import { KafkaError } from '../../base/errors.ts'
 import type { Controller } from '../../cluster/controller.ts'
 import type { ConfigChange } from '../../cluster/decide-configs.ts'
@@ -8,16 +9,19 @@ import type {
   AlterConfigsResourceResponse,
   AlterConfigsResponse,
 } from '../../wire/messages/33-alter-configs.ts'
+import { alterConfigsRequest, alterConfigsResponse } from '../../wire/messages/33-alter-configs.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orRefusal } from './shared/request-error.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the AlterConfigs handler. */
 export interface AlterConfigsDeps {
   readonly controller: Pick<Controller, 'alterConfigs'>
 }
 
-/** Changes settings and answers for each resource: what both APIs that alter have in common. */
+/** Applies changes and returns one result per resource. Shared with IncrementalAlterConfigs. */
 export const alter = async (
   { controller }: AlterConfigsDeps,
   changes: readonly ConfigChange[],
@@ -36,7 +40,7 @@ export const alter = async (
   }))
 }
 
-/** Answers AlterConfigs. */
+/** Handles AlterConfigs. */
 export const alterConfigs =
   (deps: AlterConfigsDeps): Handler<AlterConfigsRequest, Input<AlterConfigsResponse>> =>
   async ({ resources, validateOnly }) => {
@@ -47,3 +51,13 @@ export const alterConfigs =
     }))
     return { responses: await alter(deps, changes, validateOnly) }
   }
+
+/** The AlterConfigs API. */
+export const alterConfigsApi: Api = defineApi({
+  key: 33,
+  minVersion: 0,
+  maxVersion: 2,
+  request: alterConfigsRequest,
+  response: alterConfigsResponse,
+  handler: alterConfigs,
+})

@@ -1,25 +1,31 @@
-// AlterReplicaLogDirs (34), versions 1-2: moves replicas between the directories of a broker. v2
-// flexible. A broker has one directory, so a replica is where it shall be or there is no such
-// place.
+// AlterReplicaLogDirs moves replicas between a broker's directories. This broker has one directory.
+// A move to it is a no-op, and any other path fails with LOG_DIR_NOT_FOUND.
+// v2 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   AlterReplicaLogDirsRequest,
   AlterReplicaLogDirsResponse,
 } from '../../wire/messages/34-alter-replica-log-dirs.ts'
+import {
+  alterReplicaLogDirsRequest,
+  alterReplicaLogDirsResponse,
+} from '../../wire/messages/34-alter-replica-log-dirs.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the AlterReplicaLogDirs handler. */
 export interface AlterReplicaLogDirsDeps {
   readonly image: () => ClusterImage
   /** Absolute path of the data directory. */
   readonly directory: string
 }
 
-/** Answers AlterReplicaLogDirs. */
-export const alterReplicaLogDirs =
+/** Handles AlterReplicaLogDirs. */
+const alterReplicaLogDirs =
   ({
     image,
     directory,
@@ -28,7 +34,7 @@ export const alterReplicaLogDirs =
     Input<AlterReplicaLogDirsResponse>
   > =>
   ({ dirs }) => {
-    const wishes = dirs.flatMap(({ path, topics }) =>
+    const moves = dirs.flatMap(({ path, topics }) =>
       topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map((index) => ({ index, path })),
@@ -40,7 +46,7 @@ export const alterReplicaLogDirs =
       return isKnown ? ErrorCode.NONE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     }
     return {
-      results: distinctPartitions(wishes, ({ index }) => index).map(({ name, partitions }) => ({
+      results: distinctPartitions(moves, ({ index }) => index).map(({ name, partitions }) => ({
         topicName: name,
         partitions: partitions.map(({ index, path }) => ({
           partitionIndex: index,
@@ -49,3 +55,13 @@ export const alterReplicaLogDirs =
       })),
     }
   }
+
+/** The AlterReplicaLogDirs API. */
+export const alterReplicaLogDirsApi: Api = defineApi({
+  key: 34,
+  minVersion: 1,
+  maxVersion: 2,
+  request: alterReplicaLogDirsRequest,
+  response: alterReplicaLogDirsResponse,
+  handler: alterReplicaLogDirs,
+})

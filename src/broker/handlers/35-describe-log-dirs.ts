@@ -1,6 +1,5 @@
-// DescribeLogDirs (35), versions 1-5: how many bytes this broker holds of each partition. v2
-// flexible · v3 top-level error · v4 room on the volume · v5 cordoned directories, of which there
-// are none. A broker has one directory.
+// DescribeLogDirs returns the local size of each partition in the broker's single directory.
+// v2 flexible · v3 top-level error · v4 volume capacity · v5 cordoned directories (never set).
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import type { Partition } from '../../replication/partition.ts'
 import type {
@@ -8,22 +7,28 @@ import type {
   DescribeLogDirsRequest,
   DescribeLogDirsResponse,
 } from '../../wire/messages/35-describe-log-dirs.ts'
+import {
+  describeLogDirsRequest,
+  describeLogDirsResponse,
+} from '../../wire/messages/35-describe-log-dirs.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the DescribeLogDirs handler. */
 export interface DescribeLogDirsDeps {
   readonly image: () => ClusterImage
-  /** The partition, opened if need be: one that nobody has used since the start is held too. */
+  /** Returns the partition, opening it if it has not been used since startup. */
   readonly partition: (topicId: string, index: number) => Promise<Partition | undefined>
   /** Absolute path of the data directory. */
   readonly directory: string
-  /** Size of its volume and what is free of it, in bytes; -1 where that cannot be known. */
+  /** Returns the volume's total and free bytes. Unknown values are -1. */
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
 }
 
-const held = async (
+const partitionSizes = async (
   deps: DescribeLogDirsDeps,
   topic: TopicImage,
   wanted: readonly number[] | null,
@@ -39,22 +44,41 @@ const held = async (
   return partitions
 }
 
-/** Answers DescribeLogDirs. */
+/** Handles DescribeLogDirs. */
 export const describeLogDirs =
   (deps: DescribeLogDirsDeps): Handler<DescribeLogDirsRequest, Input<DescribeLogDirsResponse>> =>
   async (request) => {
     const volume = await deps.volume()
     const image = deps.image()
-    const asked = request.topics?.map(({ topic, partitions }) => ({ name: topic, partitions }))
-    const distinct = distinctPartitions(asked ?? [], (index) => index)
+    const requested = request.topics?.map(({ topic, partitions }) => ({ name: topic, partitions }))
+    const distinct = distinctPartitions(requested ?? [], (index) => index)
     const wanted = new Map(distinct.map(({ name, partitions }) => [name, partitions]))
     const names = request.topics === null ? image.topicNames() : [...wanted.keys()]
     const topics: { name: string; partitions: DescribeLogDirsPartition[] }[] = []
     for (const name of names) {
       const topic = image.topicByName(name)
       if (topic === undefined) continue
-      const partitions = await held(deps, topic, wanted.get(name) ?? null)
+      const partitions = await partitionSizes(deps, topic, wanted.get(name) ?? null)
       if (partitions.length > 0) topics.push({ name, partitions })
     }
     return { results: [{ logDir: deps.directory, topics, ...volume }] }
   }
+
+/** The DescribeLogDirs API. */
+export const describeLogDirsApi: Api = defineApi({
+  key: 35,
+  minVersion: 1,
+  maxVersion: 5,
+  request: describeLogDirsRequest,
+  response: describeLogDirsResponse,
+  handler: ({ image, directory, volume, partitions }) =>
+    describeLogDirs({
+      image,
+      directory,
+      volume,
+      partition: async (topicId, index) => {
+        const topic = partitions.byId(topicId)
+        return topic === null ? undefined : partitions.lead(topic, index)
+      },
+    }),
+})

@@ -1,26 +1,33 @@
-// CreatePartitions (37), versions 0-3. v2 flexible. Every topic of the request gets an answer.
+// CreatePartitions adds partitions to existing topics and returns one result per topic.
+// v2 flexible.
 import { KafkaError } from '../../base/errors.ts'
 import type { Controller } from '../../cluster/controller.ts'
 import type {
   CreatePartitionsRequest,
   CreatePartitionsResponse,
 } from '../../wire/messages/37-create-partitions.ts'
+import {
+  createPartitionsRequest,
+  createPartitionsResponse,
+} from '../../wire/messages/37-create-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orRefusal } from './shared/request-error.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Answers CreatePartitions. */
+/** Handles CreatePartitions. */
 export const createPartitions =
   (deps: {
     readonly controller: Pick<Controller, 'createPartitions'>
   }): Handler<CreatePartitionsRequest, Input<CreatePartitionsResponse>> =>
   async ({ topics, validateOnly }) => {
-    const wishes = topics.map(({ name, count, assignments }) => ({
+    const changes = topics.map(({ name, count, assignments }) => ({
       name,
       count,
       assignments: assignments?.map(({ brokerIds }) => brokerIds) ?? null,
     }))
-    const outcome = await orRefusal(deps.controller.createPartitions(wishes, validateOnly))
+    const outcome = await orRefusal(deps.controller.createPartitions(changes, validateOnly))
     if (outcome instanceof KafkaError) {
       const { code: errorCode, message: errorMessage } = outcome
       const names = [...new Set(topics.map(({ name }) => name))]
@@ -34,3 +41,13 @@ export const createPartitions =
       })),
     }
   }
+
+/** The CreatePartitions API. */
+export const createPartitionsApi: Api = defineApi({
+  key: 37,
+  minVersion: 0,
+  maxVersion: 3,
+  request: createPartitionsRequest,
+  response: createPartitionsResponse,
+  handler: createPartitions,
+})

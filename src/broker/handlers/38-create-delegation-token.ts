@@ -1,18 +1,25 @@
-// CreateDelegationToken (38), versions 1-3 (KIP-48). v2 flexible · v3 for another owner (KIP-373).
-// Tokens stand for a user who has proved who he is. There is no authentication, so none are given.
+// CreateDelegationToken (KIP-48) always fails. Tokens require an authenticated user, and the Kafka
+// listener has no authentication.
+// v2 flexible · v3 tokens for another owner (KIP-373).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type {
   CreateDelegationTokenRequest,
   CreateDelegationTokenResponse,
 } from '../../wire/messages/38-create-delegation-token.ts'
+import {
+  createDelegationTokenRequest,
+  createDelegationTokenResponse,
+} from '../../wire/messages/38-create-delegation-token.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** The principal of every client that has not authenticated, as Kafka names it. */
+/** Kafka's principal for unauthenticated clients. */
 const ANONYMOUS = { type: 'User', name: 'ANONYMOUS' }
 
-/** Answers CreateDelegationToken. */
-export const createDelegationToken: Handler<
+/** Handles CreateDelegationToken. */
+const createDelegationToken: Handler<
   CreateDelegationTokenRequest,
   Input<CreateDelegationTokenResponse>
 > = (_, { version }) => ({
@@ -27,4 +34,14 @@ export const createDelegationToken: Handler<
   maxTimestampMs: -1,
   tokenId: '',
   hmac: new Uint8Array(0),
+})
+
+/** The CreateDelegationToken API. */
+export const createDelegationTokenApi: Api = defineApi({
+  key: 38,
+  minVersion: 1,
+  maxVersion: 3,
+  request: createDelegationTokenRequest,
+  response: createDelegationTokenResponse,
+  handler: () => createDelegationToken,
 })

@@ -1,5 +1,6 @@
-// ElectLeaders (43), versions 0-2: gives partitions back to their preferred replica. v1 unclean
-// elections (KIP-460) · v2 flexible. A partition has one replica: that leads, or nothing can.
+// ElectLeaders returns leadership to the preferred replica. Partitions have a single replica, so an
+// election is either unnecessary or impossible.
+// v1 unclean elections (KIP-460) · v2 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
@@ -7,8 +8,11 @@ import type {
   ElectLeadersResponse,
   PartitionResult,
 } from '../../wire/messages/43-elect-leaders.ts'
+import { electLeadersRequest, electLeadersResponse } from '../../wire/messages/43-elect-leaders.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const PREFERRED = 0
 const UNCLEAN = 1
@@ -35,15 +39,15 @@ const electionOf = (
     )
   }
   if (partition.leader !== -1) {
-    return verdict(ErrorCode.ELECTION_NOT_NEEDED, 'The partition has the leader it shall have.')
+    return verdict(ErrorCode.ELECTION_NOT_NEEDED, 'The preferred replica is already the leader.')
   }
   return electionType === PREFERRED
     ? verdict(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'The preferred replica is not available.')
     : verdict(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'No replica is available.')
 }
 
-/** Answers ElectLeaders. */
-export const electLeaders =
+/** Handles ElectLeaders. */
+const electLeaders =
   (deps: {
     readonly image: () => ClusterImage
   }): Handler<ElectLeadersRequest, Input<ElectLeadersResponse>> =>
@@ -59,7 +63,7 @@ export const electLeaders =
         })),
       }
     }
-    // A request for all partitions is told only of those where there was something to elect.
+    // A request for all partitions omits those that need no election.
     if (topicPartitions === null) {
       const replicaElectionResults = [...image.allTopics()].map(({ name: topic, partitions }) => ({
         topic,
@@ -82,3 +86,13 @@ export const electLeaders =
       })),
     }
   }
+
+/** The ElectLeaders API. */
+export const electLeadersApi: Api = defineApi({
+  key: 43,
+  minVersion: 0,
+  maxVersion: 2,
+  request: electLeadersRequest,
+  response: electLeadersResponse,
+  handler: electLeaders,
+})

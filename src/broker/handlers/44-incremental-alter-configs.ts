@@ -1,15 +1,21 @@
-// IncrementalAlterConfigs (44), versions 0-1: sets, deletes, appends to and subtracts from single
-// settings (KIP-339). v1 flexible.
+// IncrementalAlterConfigs sets, deletes, appends to or subtracts from settings (KIP-339).
+// v1 flexible.
 import type {
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
+} from '../../wire/messages/44-incremental-alter-configs.ts'
+import {
+  incrementalAlterConfigsRequest,
+  incrementalAlterConfigsResponse,
 } from '../../wire/messages/44-incremental-alter-configs.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { AlterConfigsDeps } from './33-alter-configs.ts'
 import { alter } from './33-alter-configs.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Answers IncrementalAlterConfigs. */
+/** Handles IncrementalAlterConfigs. */
 export const incrementalAlterConfigs =
   (
     deps: AlterConfigsDeps,
@@ -26,3 +32,13 @@ export const incrementalAlterConfigs =
     }))
     return { responses: await alter(deps, changes, validateOnly) }
   }
+
+/** The IncrementalAlterConfigs API. */
+export const incrementalAlterConfigsApi: Api = defineApi({
+  key: 44,
+  minVersion: 0,
+  maxVersion: 1,
+  request: incrementalAlterConfigsRequest,
+  response: incrementalAlterConfigsResponse,
+  handler: incrementalAlterConfigs,
+})

@@ -1,6 +1,6 @@
-// AlterPartitionReassignments (45), versions 0-1: moves partitions to other brokers (KIP-455), or
-// calls that off where the list of replicas is null. v1 may forbid another number of replicas. A
-// cluster has one broker, so the only valid place is the one where a partition already is.
+// AlterPartitionReassignments moves partitions between brokers (KIP-455). A null replica list
+// cancels a move. A cluster has one broker, so only the current assignment is valid.
+// v1 can forbid a change of replication factor.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, refuse } from '../../cluster/decision.ts'
@@ -10,8 +10,14 @@ import type {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
 } from '../../wire/messages/45-alter-partition-reassignments.ts'
+import {
+  alterPartitionReassignmentsRequest,
+  alterPartitionReassignmentsResponse,
+} from '../../wire/messages/45-alter-partition-reassignments.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const outcomeOf = (
   image: ClusterImage,
@@ -28,15 +34,15 @@ const outcomeOf = (
   }
   const fault = assignmentFault(image, replicas)
   if (fault !== null) return refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
-  const isThere =
+  const isUnchanged =
     replicas.length === partition.replicas.length &&
     replicas.every((id, at) => id === partition.replicas[at])
   const text = 'Partitions cannot be moved between brokers.'
-  return isThere ? OK : refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text)
+  return isUnchanged ? OK : refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text)
 }
 
-/** Answers AlterPartitionReassignments. */
-export const alterPartitionReassignments =
+/** Handles AlterPartitionReassignments. */
+const alterPartitionReassignments =
   (deps: {
     readonly image: () => ClusterImage
   }): Handler<AlterPartitionReassignmentsRequest, Input<AlterPartitionReassignmentsResponse>> =>
@@ -54,3 +60,13 @@ export const alterPartitionReassignments =
       })),
     }
   }
+
+/** The AlterPartitionReassignments API. */
+export const alterPartitionReassignmentsApi: Api = defineApi({
+  key: 45,
+  minVersion: 0,
+  maxVersion: 1,
+  request: alterPartitionReassignmentsRequest,
+  response: alterPartitionReassignmentsResponse,
+  handler: alterPartitionReassignments,
+})

@@ -1,6 +1,5 @@
-// OffsetDelete (key 47), version 0 (KIP-496). Offsets go one partition at a time, except those of
-// topics that a member of the group reads. Partitions that do not exist are refused: their offsets
-// went with their topic.
+// OffsetDelete deletes a group's committed offsets (KIP-496), except for topics that a member
+// subscribes to. Unknown partitions fail because their offsets were deleted with the topic.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { deleteOffsets } from '../../group/offset-service.ts'
@@ -8,19 +7,22 @@ import type {
   OffsetDeleteRequest,
   OffsetDeleteResponse,
 } from '../../wire/messages/47-offset-delete.ts'
+import { offsetDeleteRequest, offsetDeleteResponse } from '../../wire/messages/47-offset-delete.ts'
 import type { Handler } from './shared/handler.ts'
-import { hasPartition } from './shared/group-topics.ts'
+import { hasPartition, topicLookup } from './shared/group-topics.ts'
 import type { TopicLookup } from './shared/group-topics.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** The handler over a coordinator and the cluster's topics. */
+/** Handles OffsetDelete. */
 export const offsetDeleteHandler =
   (
     coordinator: GroupCoordinator,
     topics: TopicLookup,
   ): Handler<OffsetDeleteRequest, OffsetDeleteResponse> =>
-  async ({ groupId, topics: asked }) => {
-    const known = asked.map(({ name }) => topics.byName(name))
-    const partitions = asked.flatMap(({ name, partitions }, i) =>
+  async ({ groupId, topics: requested }) => {
+    const known = requested.map(({ name }) => topics.byName(name))
+    const partitions = requested.flatMap(({ name, partitions }, i) =>
       partitions
         .filter(({ partitionIndex }) => hasPartition(known[i], partitionIndex))
         .map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex })),
@@ -31,7 +33,7 @@ export const offsetDeleteHandler =
     return {
       errorCode: ErrorCode.NONE,
       throttleTimeMs: 0,
-      topics: asked.map(({ name, partitions }, i) => ({
+      topics: requested.map(({ name, partitions }, i) => ({
         name,
         partitions: partitions.map(({ partitionIndex }) => ({
           partitionIndex,
@@ -42,3 +44,13 @@ export const offsetDeleteHandler =
       })),
     }
   }
+
+/** The OffsetDelete API. */
+export const offsetDeleteApi: Api = defineApi({
+  key: 47,
+  minVersion: 0,
+  maxVersion: 0,
+  request: offsetDeleteRequest,
+  response: offsetDeleteResponse,
+  handler: ({ groups, image }) => offsetDeleteHandler(groups, topicLookup(image)),
+})

@@ -1,5 +1,6 @@
-// DescribeClientQuotas (48), versions 0-1: which users, client ids and addresses have quotas
-// (KIP-546). v1 flexible. None has one, but a filter that Kafka refuses is refused here too.
+// DescribeClientQuotas (KIP-546) validates the filter as Kafka does. The broker has no quotas, so a
+// valid filter returns an empty list.
+// v1 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, refuse } from '../../cluster/decision.ts'
@@ -8,14 +9,20 @@ import type {
   DescribeClientQuotasRequest,
   DescribeClientQuotasResponse,
 } from '../../wire/messages/48-describe-client-quotas.ts'
+import {
+  describeClientQuotasRequest,
+  describeClientQuotasResponse,
+} from '../../wire/messages/48-describe-client-quotas.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const EXACT = 0
 const DEFAULT = 1
 const ANY = 2
 
-/** What quotas can be for. */
+/** Entity types that a quota can apply to. */
 export const QUOTA_ENTITIES: readonly string[] = ['user', 'client-id', 'ip']
 
 const componentFault = ({ entityType, matchType, match }: ComponentData): Outcome => {
@@ -36,18 +43,28 @@ const filterFault = (components: readonly ComponentData[]): Outcome => {
   if (fault !== undefined) return fault
   const types = new Set(components.map(({ entityType }) => entityType))
   if (types.size < components.length) {
-    return refuse(ErrorCode.INVALID_REQUEST, 'An entity type stands in the filter twice.')
+    return refuse(ErrorCode.INVALID_REQUEST, 'An entity type appears in the filter twice.')
   }
   return types.has('ip') && types.size > 1
     ? refuse(ErrorCode.INVALID_REQUEST, 'Entity type ip cannot be combined with another.')
     : OK
 }
 
-/** Answers DescribeClientQuotas. */
-export const describeClientQuotas: Handler<
+/** Handles DescribeClientQuotas. */
+const describeClientQuotas: Handler<
   DescribeClientQuotasRequest,
   Input<DescribeClientQuotasResponse>
 > = ({ components }) => {
   const { code: errorCode, message: errorMessage } = filterFault(components)
   return { errorCode, errorMessage, entries: errorCode === ErrorCode.NONE ? [] : null }
 }
+
+/** The DescribeClientQuotas API. */
+export const describeClientQuotasApi: Api = defineApi({
+  key: 48,
+  minVersion: 0,
+  maxVersion: 1,
+  request: describeClientQuotasRequest,
+  response: describeClientQuotasResponse,
+  handler: () => describeClientQuotas,
+})

@@ -1,6 +1,6 @@
-// AlterClientQuotas (49), versions 0-1 (KIP-546). v1 flexible. The broker enforces no quotas, so it
-// takes none: a client that is told of success would rely on it. Removing one that is not there
-// succeeds, as in Kafka.
+// AlterClientQuotas (KIP-546) rejects new quotas because the broker would not enforce them.
+// Removing a nonexistent quota succeeds, as in Kafka.
+// v1 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, refuse, repeated } from '../../cluster/decision.ts'
@@ -10,14 +10,20 @@ import type {
   AlterClientQuotasRequestEntityData as EntityData,
   AlterClientQuotasRequestEntryData as EntryData,
 } from '../../wire/messages/49-alter-client-quotas.ts'
+import {
+  alterClientQuotasRequest,
+  alterClientQuotasResponse,
+} from '../../wire/messages/49-alter-client-quotas.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { QUOTA_ENTITIES } from './48-describe-client-quotas.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const entityFault = (entity: readonly EntityData[]): string | null => {
   if (entity.length === 0) return 'The entity of a quota is empty.'
-  const odd = entity.find(({ entityType }) => !QUOTA_ENTITIES.includes(entityType))
-  if (odd !== undefined) return `Unknown entity type ${odd.entityType}.`
+  const unknown = entity.find(({ entityType }) => !QUOTA_ENTITIES.includes(entityType))
+  if (unknown !== undefined) return `Unknown entity type ${unknown.entityType}.`
   const empty = entity.find(({ entityName }) => entityName === '')
   if (empty !== undefined) return `The ${empty.entityType} of a quota has an empty name.`
   const isMixed = entity.some(({ entityType }) => entityType === 'ip') && entity.length > 1
@@ -32,26 +38,35 @@ const outcomeOf = ({ entity, ops }: EntryData): Outcome => {
     : refuse(ErrorCode.UNSUPPORTED_VERSION, 'This broker does not enforce client quotas.')
 }
 
-/** An entity as one text, whatever the order of its parts. */
+/** Returns a key for the entity that ignores the order of its components. */
 const keyOf = ({ entity }: EntryData): string =>
   entity
     .map(({ entityType, entityName }) => JSON.stringify([entityType, entityName]))
     .sort((a, b) => (a < b ? -1 : 1))
     .join()
 
-/** Answers AlterClientQuotas. */
-export const alterClientQuotas: Handler<
-  AlterClientQuotasRequest,
-  Input<AlterClientQuotasResponse>
-> = ({ entries }) => {
-  const twice = repeated(entries.map(keyOf))
+/** Handles AlterClientQuotas. */
+const alterClientQuotas: Handler<AlterClientQuotasRequest, Input<AlterClientQuotasResponse>> = ({
+  entries,
+}) => {
+  const duplicates = repeated(entries.map(keyOf))
   const distinct = new Map(entries.map((entry) => [keyOf(entry), entry]))
   return {
     entries: [...distinct].map(([key, entry]) => {
-      const { code, message } = twice.has(key)
+      const { code, message } = duplicates.has(key)
         ? refuse(ErrorCode.INVALID_REQUEST, 'An entity is named twice.')
         : outcomeOf(entry)
       return { errorCode: code, errorMessage: message, entity: entry.entity }
     }),
   }
 }
+
+/** The AlterClientQuotas API. */
+export const alterClientQuotasApi: Api = defineApi({
+  key: 49,
+  minVersion: 0,
+  maxVersion: 1,
+  request: alterClientQuotasRequest,
+  response: alterClientQuotasResponse,
+  handler: () => alterClientQuotas,
+})

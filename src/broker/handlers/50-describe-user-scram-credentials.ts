@@ -1,24 +1,30 @@
-// DescribeUserScramCredentials (50), version 0: which users have SCRAM credentials (KIP-554). There
-// is no authentication, so none has any.
+// DescribeUserScramCredentials (KIP-554) finds no credentials because the Kafka listener has no
+// authentication.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { repeated } from '../../cluster/decision.ts'
 import type {
   DescribeUserScramCredentialsRequest,
   DescribeUserScramCredentialsResponse,
 } from '../../wire/messages/50-describe-user-scram-credentials.ts'
+import {
+  describeUserScramCredentialsRequest,
+  describeUserScramCredentialsResponse,
+} from '../../wire/messages/50-describe-user-scram-credentials.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Answers DescribeUserScramCredentials. */
-export const describeUserScramCredentials: Handler<
+/** Handles DescribeUserScramCredentials. */
+const describeUserScramCredentials: Handler<
   DescribeUserScramCredentialsRequest,
   Input<DescribeUserScramCredentialsResponse>
 > = ({ users }) => {
   const names = (users ?? []).map(({ name }) => name)
-  const twice = repeated(names)
+  const duplicates = repeated(names)
   return {
     results: [...new Set(names)].map((user) =>
-      twice.has(user)
+      duplicates.has(user)
         ? {
             user,
             errorCode: ErrorCode.DUPLICATE_RESOURCE,
@@ -32,3 +38,13 @@ export const describeUserScramCredentials: Handler<
     ),
   }
 }
+
+/** The DescribeUserScramCredentials API. */
+export const describeUserScramCredentialsApi: Api = defineApi({
+  key: 50,
+  minVersion: 0,
+  maxVersion: 0,
+  request: describeUserScramCredentialsRequest,
+  response: describeUserScramCredentialsResponse,
+  handler: () => describeUserScramCredentials,
+})

@@ -1,7 +1,6 @@
-// DescribeQuorum (55), versions 0-2: how far the voters of the metadata log are (KIP-595). v1 when
-// each was heard of last (KIP-836) · v2 addresses and directories (KIP-853). This broker is a
-// quorum of one, and its metadata log is the one partition of a topic that Kafka calls by a fixed
-// name.
+// DescribeQuorum returns the replication state of the metadata log (KIP-595). This broker is the
+// only voter. The log appears as partition 0 of Kafka's metadata topic.
+// v1 fetch timestamps (KIP-836) · v2 endpoints and directories (KIP-853).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { METADATA_TOPIC } from '../../cluster/topic-name.ts'
@@ -10,10 +9,16 @@ import type {
   DescribeQuorumResponse,
   DescribeQuorumResponsePartitionData,
 } from '../../wire/messages/55-describe-quorum.ts'
+import {
+  describeQuorumRequest,
+  describeQuorumResponse,
+} from '../../wire/messages/55-describe-quorum.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the DescribeQuorum handler. */
 export interface DescribeQuorumDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
@@ -21,8 +26,8 @@ export interface DescribeQuorumDeps {
   readonly nowMs: () => number
 }
 
-/** Answers DescribeQuorum. */
-export const describeQuorum =
+/** Handles DescribeQuorum. */
+const describeQuorum =
   (deps: DescribeQuorumDeps): Handler<DescribeQuorumRequest, Input<DescribeQuorumResponse>> =>
   ({ topics }, { advertised }) => {
     const { selfId } = deps
@@ -44,12 +49,13 @@ export const describeQuorum =
       ],
     })
     const isMetadata = (name: string, index: number) => name === METADATA_TOPIC && index === 0
-    const isTold = topics.some(({ topicName, partitions }) =>
+    const includesMetadata = topics.some(({ topicName, partitions }) =>
       partitions.some(({ partitionIndex }) => isMetadata(topicName, partitionIndex)),
     )
     const { host, port } = advertised
     const endpoints = image.broker(selfId)?.endpoints ?? []
-    const name = endpoints.find((one) => one.host === host && one.port === port)?.listener ?? ''
+    const name =
+      endpoints.find((entry) => entry.host === host && entry.port === port)?.listener ?? ''
     return {
       topics: topics.map(({ topicName, partitions }) => ({
         topicName,
@@ -59,6 +65,16 @@ export const describeQuorum =
             : { partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION },
         ),
       })),
-      nodes: isTold ? [{ nodeId: selfId, listeners: [{ name, host, port }] }] : [],
+      nodes: includesMetadata ? [{ nodeId: selfId, listeners: [{ name, host, port }] }] : [],
     }
   }
+
+/** The DescribeQuorum API. */
+export const describeQuorumApi: Api = defineApi({
+  key: 55,
+  minVersion: 0,
+  maxVersion: 2,
+  request: describeQuorumRequest,
+  response: describeQuorumResponse,
+  handler: describeQuorum,
+})

@@ -1,17 +1,22 @@
-// UpdateFeatures (57), versions 0-2: agrees on a level of a feature for the whole cluster
-// (KIP-584). v1 kinds of upgrade, validation only · v2 no results of single features. This build
-// has no such features, which ApiVersions tells, so every update is one of a feature that it does
-// not know; one fails the request, as in Kafka.
+// UpdateFeatures sets cluster-wide feature levels (KIP-584). This build supports no features. As in
+// Kafka, one unknown feature fails the whole request.
+// v1 upgrade types, validate-only · v2 no per-feature results.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type {
   UpdateFeaturesRequest,
   UpdateFeaturesResponse,
 } from '../../wire/messages/57-update-features.ts'
+import {
+  updateFeaturesRequest,
+  updateFeaturesResponse,
+} from '../../wire/messages/57-update-features.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Answers UpdateFeatures. */
-export const updateFeatures: Handler<UpdateFeaturesRequest, Input<UpdateFeaturesResponse>> = ({
+/** Handles UpdateFeatures. */
+const updateFeatures: Handler<UpdateFeaturesRequest, Input<UpdateFeaturesResponse>> = ({
   featureUpdates,
 }) => {
   const [first] = featureUpdates
@@ -21,3 +26,13 @@ export const updateFeatures: Handler<UpdateFeaturesRequest, Input<UpdateFeatures
     errorMessage: `No feature was updated: this broker does not know the feature ${first.feature}.`,
   }
 }
+
+/** The UpdateFeatures API. */
+export const updateFeaturesApi: Api = defineApi({
+  key: 57,
+  minVersion: 0,
+  maxVersion: 2,
+  request: updateFeaturesRequest,
+  response: updateFeaturesResponse,
+  handler: () => updateFeatures,
+})

@@ -1,20 +1,26 @@
-// DescribeCluster (60), versions 0-2: the brokers as the listener of the request reaches them.
-// v1 asks for brokers or controllers (KIP-919) · v2 fenced brokers too, if asked (KIP-1073).
-// Controllers have no listener of their own for clients, so nobody is told of them here.
+// DescribeCluster returns the brokers' addresses on the request's listener. Controllers have no
+// client listener and cannot be described.
+// v1 endpoint type (KIP-919) · v2 optionally includes fenced brokers (KIP-1073).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   DescribeClusterRequest,
   DescribeClusterResponse,
 } from '../../wire/messages/60-describe-cluster.ts'
+import {
+  describeClusterRequest,
+  describeClusterResponse,
+} from '../../wire/messages/60-describe-cluster.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { CLUSTER_OPERATIONS, ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const BROKERS = 1
 const CONTROLLERS = 2
 
-/** Answers DescribeCluster. */
+/** Handles DescribeCluster. */
 export const describeCluster =
   (deps: {
     readonly selfId: number
@@ -30,14 +36,14 @@ export const describeCluster =
           ? ErrorCode.MISMATCHED_ENDPOINT_TYPE
           : ErrorCode.UNSUPPORTED_ENDPOINT_TYPE,
         errorMessage: isController
-          ? 'This is a listener of brokers: it does not tell of controllers.'
+          ? 'A broker listener cannot describe controllers.'
           : `Endpoint type ${endpointType} is not known.`,
       }
     }
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
     const brokers = version >= 2 && request.includeFencedBrokers ? view.all() : view.live()
-    const isAsked = request.includeClusterAuthorizedOperations
+    const withOperations = request.includeClusterAuthorizedOperations
     return {
       endpointType: BROKERS,
       clusterId: image.clusterId,
@@ -49,6 +55,16 @@ export const describeCluster =
         rack,
         isFenced: fenced,
       })),
-      clusterAuthorizedOperations: isAsked ? CLUSTER_OPERATIONS : OPERATIONS_UNKNOWN,
+      clusterAuthorizedOperations: withOperations ? CLUSTER_OPERATIONS : OPERATIONS_UNKNOWN,
     }
   }
+
+/** The DescribeCluster API. */
+export const describeClusterApi: Api = defineApi({
+  key: 60,
+  minVersion: 0,
+  maxVersion: 2,
+  request: describeClusterRequest,
+  response: describeClusterResponse,
+  handler: describeCluster,
+})

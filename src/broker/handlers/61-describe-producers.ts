@@ -1,4 +1,4 @@
-// DescribeProducers (61), version 0: the idempotent producers that a partition remembers (KIP-664).
+// DescribeProducers returns the idempotent producer state of partitions (KIP-664).
 import { ErrorCode } from '../../base/error-codes.ts'
 import { topicNameFault } from '../../cluster/topic-name.ts'
 import type {
@@ -6,17 +6,26 @@ import type {
   DescribeProducersResponse,
   PartitionResponse,
 } from '../../wire/messages/61-describe-producers.ts'
+import {
+  describeProducersRequest,
+  describeProducersResponse,
+} from '../../wire/messages/61-describe-producers.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** Answers DescribeProducers. */
-export const describeProducers =
+/** Handles DescribeProducers. */
+const describeProducers =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<DescribeProducersRequest, Input<DescribeProducersResponse>> =>
   async ({ topics }) => {
-    const one = async (name: string, partitionIndex: number): Promise<Input<PartitionResponse>> => {
+    const describe = async (
+      name: string,
+      partitionIndex: number,
+    ): Promise<Input<PartitionResponse>> => {
       const errorMessage = topicNameFault(name)
       if (errorMessage !== null) {
         return { partitionIndex, errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage }
@@ -29,9 +38,19 @@ export const describeProducers =
       }))
       return { partitionIndex, activeProducers }
     }
-    const answered = topics.map(async ({ name, partitionIndexes }) => ({
+    const results = topics.map(async ({ name, partitionIndexes }) => ({
       name,
-      partitions: await Promise.all(partitionIndexes.map((index) => one(name, index))),
+      partitions: await Promise.all(partitionIndexes.map((index) => describe(name, index))),
     }))
-    return { topics: await Promise.all(answered) }
+    return { topics: await Promise.all(results) }
   }
+
+/** The DescribeProducers API. */
+export const describeProducersApi: Api = defineApi({
+  key: 61,
+  minVersion: 0,
+  maxVersion: 0,
+  request: describeProducersRequest,
+  response: describeProducersResponse,
+  handler: describeProducers,
+})

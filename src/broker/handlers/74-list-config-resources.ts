@@ -1,5 +1,5 @@
-// ListConfigResources (74), versions 0-1: what has settings. v0 lists client metrics only, of which
-// there are none · v1 by type (KIP-1142); no types ask for all.
+// ListConfigResources lists the resources that have settings.
+// v0 client metrics only (always empty) · v1 type filter, empty selects all (KIP-1142).
 import { ErrorCode } from '../../base/error-codes.ts'
 import { ResourceType } from '../../cluster/decide-configs.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -8,12 +8,18 @@ import type {
   ListConfigResourcesRequest,
   ListConfigResourcesResponse,
 } from '../../wire/messages/74-list-config-resources.ts'
+import {
+  listConfigResourcesRequest,
+  listConfigResourcesResponse,
+} from '../../wire/messages/74-list-config-resources.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
 const KNOWN: readonly number[] = Object.values(ResourceType)
 
-/** Answers ListConfigResources. */
+/** Handles ListConfigResources. */
 export const listConfigResources =
   (deps: {
     readonly image: () => ClusterImage
@@ -37,3 +43,13 @@ export const listConfigResources =
     }
     return { configResources }
   }
+
+/** The ListConfigResources API. */
+export const listConfigResourcesApi: Api = defineApi({
+  key: 74,
+  minVersion: 0,
+  maxVersion: 1,
+  request: listConfigResourcesRequest,
+  response: listConfigResourcesResponse,
+  handler: listConfigResources,
+})

@@ -1,6 +1,6 @@
-// DescribeTopicPartitions (75), version 0: Metadata in pages (KIP-966). Topics come in the order of
-// their names, partitions in that of their numbers; a cursor names the first that was left out.
-// A page holds at most as many partitions as the client asks for, and as the broker allows.
+// DescribeTopicPartitions returns paginated topic metadata (KIP-966), sorted by topic name and
+// partition index. The cursor points at the first partition of the next page. The page size is the
+// smaller of the client's and the broker's limit.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
@@ -12,15 +12,21 @@ import type {
   DescribeTopicPartitionsResponsePartition,
   DescribeTopicPartitionsResponseTopic,
 } from '../../wire/messages/75-describe-topic-partitions.ts'
+import {
+  describeTopicPartitionsRequest,
+  describeTopicPartitionsResponse,
+} from '../../wire/messages/75-describe-topic-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { ListenerView, TOPIC_OPERATIONS } from '../metadata/topic-view.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
 
-/** What the handler needs. */
+/** Dependencies of the DescribeTopicPartitions handler. */
 export interface DescribeTopicPartitionsDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
-  /** Setting max.request.partition.size.limit, as it is now. */
+  /** Current value of `max.request.partition.size.limit`. */
   readonly partitionsMax: () => number
 }
 
@@ -51,7 +57,7 @@ const partitionsOf = (
   return partitions
 }
 
-/** Where sorted `names` reach `from`: the first that is not below it. */
+/** Returns the index of the first name >= `from`. `names` must be sorted. */
 const firstAtLeast = (names: readonly string[], from: string): number => {
   let low = 0
   let high = names.length
@@ -63,7 +69,7 @@ const firstAtLeast = (names: readonly string[], from: string): number => {
   return low
 }
 
-const absent = (name: string): Input<DescribeTopicPartitionsResponseTopic> => ({
+const topicError = (name: string): Input<DescribeTopicPartitionsResponseTopic> => ({
   errorCode:
     topicNameFault(name) === null
       ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
@@ -73,39 +79,39 @@ const absent = (name: string): Input<DescribeTopicPartitionsResponseTopic> => ({
   topicAuthorizedOperations: TOPIC_OPERATIONS,
 })
 
-/** Answers DescribeTopicPartitions. Throws KafkaError 42 for a cursor that names no partition. */
+/** Handles DescribeTopicPartitions. Throws INVALID_REQUEST for a negative cursor partition. */
 export const describeTopicPartitions =
   (
     deps: DescribeTopicPartitionsDeps,
   ): Handler<DescribeTopicPartitionsRequest, Input<DescribeTopicPartitionsResponse>> =>
-  ({ topics: asked, responsePartitionLimit, cursor }, { advertised }) => {
+  ({ topics: requested, responsePartitionLimit, cursor }, { advertised }) => {
     if (cursor !== null && cursor.partitionIndex < 0) {
       const text = 'DescribeTopicPartitions needs a cursor with a partition of 0 or more'
       throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
     }
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
-    // No names ask for all topics. Names sort by code unit, like the cursor that continues them.
+    // An empty list selects all topics. Names sort by code unit to match the cursor comparison.
     const names =
-      asked.length === 0
+      requested.length === 0
         ? image.topicNames()
-        : [...new Set(asked.map(({ name }) => name))].sort((a, b) => (a < b ? -1 : 1))
-    let room = Math.max(1, Math.min(responsePartitionLimit, deps.partitionsMax()))
+        : [...new Set(requested.map(({ name }) => name))].sort((a, b) => (a < b ? -1 : 1))
+    let remaining = Math.max(1, Math.min(responsePartitionLimit, deps.partitionsMax()))
     const topics: Input<DescribeTopicPartitionsResponseTopic>[] = []
     let nextCursor: DescribeTopicPartitionsResponseCursor | null = null
     for (let at = firstAtLeast(names, cursor?.topicName ?? ''); at < names.length; at++) {
       const name = names[at] ?? ''
       const topic = image.topicByName(name)
       const from = name === cursor?.topicName ? cursor.partitionIndex : 0
-      if (room === 0) {
+      if (remaining === 0) {
         nextCursor = { topicName: name, partitionIndex: from }
         break
       }
       if (topic === undefined) {
-        topics.push(absent(name))
+        topics.push(topicError(name))
         continue
       }
-      const to = Math.min(topic.partitions.size, from + room)
+      const to = Math.min(topic.partitions.size, from + remaining)
       topics.push({
         errorCode: ErrorCode.NONE,
         name,
@@ -114,7 +120,7 @@ export const describeTopicPartitions =
         partitions: partitionsOf(view, topic, from, to),
         topicAuthorizedOperations: TOPIC_OPERATIONS,
       })
-      room -= Math.max(0, to - from)
+      remaining -= Math.max(0, to - from)
       if (to < topic.partitions.size) {
         nextCursor = { topicName: name, partitionIndex: to }
         break
@@ -122,3 +128,17 @@ export const describeTopicPartitions =
     }
     return { topics, nextCursor }
   }
+
+/** The DescribeTopicPartitions API. */
+export const describeTopicPartitionsApi: Api = defineApi({
+  key: 75,
+  minVersion: 0,
+  maxVersion: 0,
+  request: describeTopicPartitionsRequest,
+  response: describeTopicPartitionsResponse,
+  handler: (deps) =>
+    describeTopicPartitions({
+      ...deps,
+      partitionsMax: () => deps.settings.broker.describedPartitionsMax,
+    }),
+})

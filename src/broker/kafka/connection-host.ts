@@ -1,4 +1,4 @@
-// What connections share: limits, memory for partial frames, and the paths their requests take.
+// The interfaces between a connection and the broker: limits, shared memory and request paths.
 import type { Reader } from '../../base/reader.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
@@ -11,52 +11,52 @@ import type { ResponseQueue, ResponseSlot } from './response-queue.ts'
 export interface ConnectionLimits {
   /** Largest request frame, in bytes: `socket.request.max.bytes`. */
   readonly requestBytesMax: number
-  /** Requests read and not yet answered before reading stops. */
+  /** Reading pauses at this many requests in flight. */
   readonly requestsInFlightMax: number
-  /** Bytes of answers that the client has not taken before reading stops; less when crowded. */
+  /** Reading pauses above this many unsent response bytes, or earlier under memory pressure. */
   readonly queuedBytesMax: number
 }
 
-/** Where a produce frame lies. */
+/** The position of a Produce frame in a buffer. */
 export interface ProduceFrame {
   readonly bytes: Uint8Array
-  /** Where the request header begins. */
+  /** Start of the request header. */
   readonly at: number
-  /** Where the body begins. */
+  /** Start of the request body. */
   readonly body: number
   readonly end: number
   readonly version: number
   readonly correlationId: number
 }
 
-/** What the request paths see of a connection. */
+/** The part of a connection that request paths use. */
 export interface RequestSource {
   readonly id: number
   readonly responses: ResponseQueue
   readonly closed: boolean
-  /** A slot of `responses` was filled. */
+  /** Signals that a slot in `responses` was filled. */
   answered(): void
-  /** Closes once what was answered so far has been sent. */
+  /** Closes the connection after sending the completed responses. */
   closeAfterAnswers(): void
 }
 
-/** What a connection asks of the broker. */
+/** The broker services that a connection uses. */
 export interface ConnectionHost {
   readonly clock: Clock
   readonly limits: ConnectionLimits
   readonly frames: FrameMemory
   readonly answers: ResponseMemory
-  /** Address of the listener as clients should reach it. */
+  /** The listener's advertised address. */
   readonly advertised: { readonly host: string; readonly port: number }
-  /** Monotonic time, renewed about once a second. */
+  /** Monotonic time, updated about once a second. */
   readonly coarseNowMs: number
   readonly log: { readonly pressed: boolean; onRelief(run: () => void): void }
   readonly produce: {
-    /** Handles a produce frame; a promise when its partitions must be opened first. */
+    /** Handles a Produce frame. Returns a promise if partitions must be opened first. */
     handle(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null
   }
   readonly fetch: {
-    /** Handles a fetch; null when it was answered at once. */
+    /** Handles a Fetch request. Returns null if it completed synchronously. */
     handle(
       source: RequestSource,
       slot: ResponseSlot,
@@ -65,7 +65,7 @@ export interface ConnectionHost {
     ): Promise<void> | null
   }
   readonly dispatch: {
-    /** Decodes and handles any other request; gives the whole frame of its answer. */
+    /** Handles any other request and returns the response frame. */
     handle(
       header: RequestHeader,
       frame: Uint8Array,
@@ -73,8 +73,8 @@ export interface ConnectionHost {
       context: RequestContext,
     ): Uint8Array | Promise<Uint8Array>
   }
-  /** The connection is gone. */
+  /** Called when a connection has closed. */
   closed(connection: RequestSource & { readonly peer: string }): void
-  /** The connection failed; `expected` when its peer is to blame. */
+  /** Called when a connection fails. `expected` means that the client caused the error. */
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void
 }

@@ -1,9 +1,10 @@
-// One Kafka client's connection: cuts frames, hands requests to their handlers, and sends answers
-// in request order. Produce requests are pipelined; any other request that does not answer at once
-// holds back the ones behind it, as Kafka does. It stops reading when too many requests are
-// unanswered, when the client does not read, or when the log asks producers to wait. Bytes that do
-// not parse close the connection; a handler that throws closes it too, and nobody else notices.
-// What a client had sent whole before it closed is still done: acks=0 and leaving rely on it.
+// One Kafka client connection. It splits input into frames, dispatches requests and sends responses
+// in request order. Produce requests are pipelined. Any other asynchronous request blocks later
+// ones, as in Kafka.
+//
+// Reading pauses when too many requests are in flight, the client stops reading, or the log applies
+// backpressure. A malformed request or a handler exception closes only this connection. Complete
+// requests still run after the client disconnects, which acks=0 and LeaveGroup rely on.
 import { FormatError, KafkaError, UnservedError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { KiB } from '../../base/units.ts'
@@ -15,26 +16,28 @@ import type { RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
 import type { ConnectionHost } from './connection-host.ts'
+import { fetchApi } from './fetch-path.ts'
+import { FIRST_PRODUCE_VERSION, produceApi } from './produce-path.ts'
 
-const PRODUCE = 0
-const FETCH = 1
+const PRODUCE = produceApi.key
+const FETCH = fetchApi.key
 /** Bytes of a request header up to and including the client id's length. */
 const FIXED_HEADER_BYTES = 10
 const FIRST_FLEXIBLE_PRODUCE = 9
 /**
- * Elements of all lists of one request that is decoded, which is any but Produce. The largest
- * honest ones name as many partitions as one broker can lead.
+ * Maximum total array elements in a request other than Produce. The largest legitimate requests
+ * list every partition that one broker can lead.
  */
 export const DECODED_ELEMENTS_MAX = 250_000
-/** Bytes of answers made for one client in one turn, so that the others get theirs. */
+/** Response bytes generated per connection per turn. Keeps connections fair. */
 const TURN_BYTES_MAX = 256 * KiB
-/** Bytes that a client may leave unread, while the broker is crowded, before reading stops. */
-const CROWDED_QUEUED_BYTES_MAX = 64 * KiB
-/** While others wait for memory: how long a client may take none of its answers. */
+/** Under memory pressure, reading pauses above this many unsent response bytes. */
+const PRESSURE_QUEUED_BYTES_MAX = 64 * KiB
+/** Under memory pressure, a client that reads nothing for this long is disconnected. */
 const STALLED_MS = 10_000
 /**
- * While any wait for memory: how long the parts of one frame may take, waiting included, so that
- * those who came before the shortage go all at once and those who came after are served.
+ * Time limit for receiving one frame while frame memory is exhausted. It includes time spent
+ * waiting for memory, so older stalled connections close together and newer ones get served.
  */
 const FRAME_MS = 5000
 
@@ -48,25 +51,25 @@ export class KafkaConnection implements ConnectionHandler {
   readonly #clientIds: ClientIdCache = clientIdCache()
   #flushing = false
   #waitingForLog = false
-  /** A request that is not answered yet and lets no other begin. */
+  /** An asynchronous request is blocking later requests. */
   #muted = false
   #closed = false
   #ending = false
-  /** Closed, and nothing that was received is left to do. */
+  /** The connection is closed and has no received requests left to run. */
   #done = false
   /** Coarse time of the last request, for the idle limit. */
   lastRequestMs: number
   /** The next produce frame waits for its partitions to be opened. */
   #opening = false
-  /** It has produced: it stops when the log asks producers to wait. Consumers go on. */
-  #produces = false
-  /** Bytes of answers that wait for the end of the turn, but those of Produce and Fetch. */
+  /** Set by the first Produce request. Log backpressure pauses only producers. */
+  #isProducer = false
+  /** Response bytes awaiting this turn's flush, excluding Produce and Fetch. */
   #unsentBytes = 0
-  /** Of this connection's queue, what the memory of answers knows. */
+  /** Queue size last reported to ResponseMemory. */
   #countedBytes = 0
   #writtenBytes = 0
   #sentBytes = 0
-  /** When the peer was last seen to take an answer, or to complete a frame. */
+  /** When the peer last made progress reading responses (#sentMs) or sending a frame. */
   #sentMs: number
   #frameMs: number
   readonly #onMemory = (): void => this.#memoryFreed()
@@ -91,14 +94,15 @@ export class KafkaConnection implements ConnectionHandler {
     return this.#connection.peer
   }
 
-  /** No request is being answered, and the client has all answers. */
+  /** True if no request is in flight and all responses have been sent. */
   get idle(): boolean {
     return this.responses.length === 0 && this.#connection.queuedBytes === 0
   }
 
   /**
-   * Whether it should be closed: it has been silent, or has taken none of its answers, for longer
-   * than `idleMaxMs` (-1 for never), or it keeps memory that others wait for. Asked every second.
+   * Returns true if the connection should be closed: it was idle or read no responses for
+   * `idleMaxMs` (-1 disables this), or it stalls while holding contended memory. Called every
+   * second.
    */
   overdue(nowMs: number, idleMaxMs: number): boolean {
     const { frames, answers } = this.#host
@@ -106,9 +110,9 @@ export class KafkaConnection implements ConnectionHandler {
     const sent = this.#writtenBytes - queued
     if (queued === 0 || sent !== this.#sentBytes) this.#sentMs = nowMs
     this.#sentBytes = sent
-    // While the log is pressed the wait is the broker's, not the peer's.
-    const waits = !this.#input.gathering || this.#host.log.pressed
-    if (waits || this.lastRequestMs > this.#frameMs) this.#frameMs = nowMs
+    // Time under log backpressure does not count against the peer.
+    const isExempt = !this.#input.gathering || this.#host.log.pressed
+    if (isExempt || this.lastRequestMs > this.#frameMs) this.#frameMs = nowMs
     if (answers.crowded && nowMs - this.#sentMs > STALLED_MS) return true
     if (frames.starving && nowMs - this.#frameMs > FRAME_MS) return true
     if (idleMaxMs <= 0) return false
@@ -133,8 +137,8 @@ export class KafkaConnection implements ConnectionHandler {
   }
 
   onDrain(): void {
-    this.#recount()
-    this.#goOn()
+    this.#reportQueuedBytes()
+    this.#resume()
   }
 
   onClose(): void {
@@ -145,11 +149,11 @@ export class KafkaConnection implements ConnectionHandler {
     this.#host.answers.queued(-this.#countedBytes)
     this.#countedBytes = 0
     this.#host.closed(this)
-    this.#goOn()
+    this.#resume()
     this.#finish()
   }
 
-  /** After the close: gives the memory back unless requests that were received still wait. */
+  /** Releases input memory after the close, once no received requests remain. */
   #finish(): void {
     this.responses.clear()
     if (this.#done) return
@@ -158,20 +162,20 @@ export class KafkaConnection implements ConnectionHandler {
     this.#input.close()
   }
 
-  /** Closes at once; what is queued is dropped. */
+  /** Closes immediately and drops queued responses. */
   destroy(): void {
     this.#ending = true
     this.#connection.destroy()
   }
 
-  /** Says that a slot was filled: it leaves at the end of this turn. */
+  /** Schedules a flush of completed responses at the end of this turn. */
   answered(): void {
     if (this.#flushing || this.#closed || !this.responses.ready) return
     this.#flushing = true
     this.#host.clock.turn(() => this.#flush())
   }
 
-  /** Closes after what was answered so far has been sent: how acks=0 is told of an error. */
+  /** Closes after sending the completed responses. This signals an error to acks=0 clients. */
   closeAfterAnswers(): void {
     this.#ending = true
     if (!this.#flushing) this.#connection.end()
@@ -192,21 +196,21 @@ export class KafkaConnection implements ConnectionHandler {
           for (const release of releases) release()
         })
       }
-      this.#recount()
+      this.#reportQueuedBytes()
     }
     if (this.#ending) this.#connection.end()
-    else if (this.#input.stopped) this.#goOn()
+    else if (this.#input.stopped) this.#resume()
   }
 
-  /** Tells the memory of answers what the client has not taken. */
-  #recount(): void {
+  /** Reports the socket's queue size to ResponseMemory. */
+  #reportQueuedBytes(): void {
     const queued = this.#connection.queuedBytes
     if (queued !== this.#countedBytes) this.#host.answers.queued(queued - this.#countedBytes)
     this.#countedBytes = queued
   }
 
-  /** Whether the next request may be looked at. */
-  #mayGoOn(): boolean {
+  /** Returns true if the next request may be processed. */
+  #canProceed(): boolean {
     const { limits, answers } = this.#host
     if (this.#muted || this.#opening || this.#ending) return false
     if (!this.#closed) {
@@ -214,33 +218,28 @@ export class KafkaConnection implements ConnectionHandler {
       const queued = this.#connection.queuedBytes
       if (queued + this.#unsentBytes > limits.queuedBytesMax) return false
       if (this.#unsentBytes > TURN_BYTES_MAX) return false
-      if (queued > CROWDED_QUEUED_BYTES_MAX && answers.crowded) return false
+      if (queued > PRESSURE_QUEUED_BYTES_MAX && answers.crowded) return false
     }
-    return !this.#produces || this.#logTakes()
+    return !this.#isProducer || this.#logAccepts()
   }
 
-  /** Whether the log takes another request; else this connection goes on when it does. */
-  #logTakes(): boolean {
+  /** Returns true if the log accepts appends. Otherwise arranges to resume when it does. */
+  #logAccepts(): boolean {
     const { log } = this.#host
     if (!log.pressed) return true
     if (!this.#waitingForLog) {
       this.#waitingForLog = true
       log.onRelief(() => {
         this.#waitingForLog = false
-        this.#goOn()
+        this.#resume()
       })
     }
     return false
   }
 
-  #goOn(): void {
-    if (this.#done || !this.#input.stopped || !this.#mayGoOn()) return
-    try {
-      this.#input.resume()
-    } catch (error) {
-      this.#fail(error)
-      return
-    }
+  #resume(): void {
+    if (this.#done || !this.#input.stopped || !this.#canProceed()) return
+    if (!this.#resumeInput()) return
     if (this.#closed) this.#finish()
     else if (this.#input.starved) this.#waitForMemory()
     else if (!this.#input.stopped) this.#connection.resume()
@@ -251,14 +250,20 @@ export class KafkaConnection implements ConnectionHandler {
     this.#host.frames.onFreed(this.#onMemory)
   }
 
-  #memoryFreed(): void {
-    if (this.#closed || !this.#input.starved) return
+  /** Delivers buffered frames. Returns false if one of them failed the connection. */
+  #resumeInput(): boolean {
     try {
       this.#input.resume()
+      return true
     } catch (error) {
       this.#fail(error)
-      return
+      return false
     }
+  }
+
+  #memoryFreed(): void {
+    if (this.#closed || !this.#input.starved) return
+    if (!this.#resumeInput()) return
     if (this.#input.starved) this.#waitForMemory()
     else if (!this.#input.stopped) this.#connection.resume()
   }
@@ -269,13 +274,15 @@ export class KafkaConnection implements ConnectionHandler {
     const apiKey = ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
     if (apiKey !== PRODUCE) this.#request(bytes, at, end)
     else if (!this.#produce(bytes, at, end)) return 'later'
-    return this.#mayGoOn() ? 'more' : 'stop'
+    return this.#canProceed() ? 'more' : 'stop'
   }
 
-  /** Appends what a produce frame holds; false when it must wait, and is to be offered again. */
+  /** Handles a Produce frame. Returns false if the frame must be redelivered later. */
   #produce(bytes: Uint8Array, at: number, end: number): boolean {
     const version = ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
-    if (version < 3 || version > 13) throw new UnservedError('Produce', PRODUCE, version)
+    if (version < FIRST_PRODUCE_VERSION || version > produceApi.maxVersion) {
+      throw new UnservedError('Produce', PRODUCE, version)
+    }
     const correlationId =
       ((bytes[at + 4] as number) << 24) |
       ((bytes[at + 5] as number) << 16) |
@@ -290,8 +297,8 @@ export class KafkaConnection implements ConnectionHandler {
       body = reader.at
     }
     if (body > end) throw new FormatError('A request is shorter than its header')
-    this.#produces = true
-    if (!this.#logTakes()) return false
+    this.#isProducer = true
+    if (!this.#logAccepts()) return false
     const opening = this.#host.produce.handle(this, {
       bytes,
       at,
@@ -302,11 +309,11 @@ export class KafkaConnection implements ConnectionHandler {
     })
     if (opening === null) return true
     this.#opening = true
-    const again = (): void => {
+    const onOpened = (): void => {
       this.#opening = false
-      this.#goOn()
+      this.#resume()
     }
-    opening.then(again, (error: unknown) => this.#fail(error))
+    opening.then(onOpened, (error: unknown) => this.#fail(error))
     return false
   }
 
@@ -330,12 +337,12 @@ export class KafkaConnection implements ConnectionHandler {
       if (waiting !== null) this.#mute(waiting)
       return
     }
-    const answer = this.#host.dispatch.handle(header, bytes, reader, context)
+    const response = this.#host.dispatch.handle(header, bytes, reader, context)
     const slot = this.responses.take(apiVersion, correlationId)
-    if (answer instanceof Uint8Array) this.#fill(slot, answer)
+    if (response instanceof Uint8Array) this.#fill(slot, response)
     else {
       this.#mute(
-        answer.then((frame) => {
+        response.then((frame) => {
           this.#fill(slot, frame)
         }),
       )
@@ -355,7 +362,7 @@ export class KafkaConnection implements ConnectionHandler {
     waiting.then(
       () => {
         this.#muted = false
-        this.#goOn()
+        this.#resume()
       },
       (error: unknown) => {
         this.#muted = false
@@ -364,7 +371,7 @@ export class KafkaConnection implements ConnectionHandler {
     )
   }
 
-  /** The wall of a connection: whatever went wrong ends it and nothing else. */
+  /** The connection's error boundary. Any error closes this connection only. */
   #fail(error: unknown): void {
     this.#ending = true
     if (this.#closed) {

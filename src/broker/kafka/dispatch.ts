@@ -1,7 +1,7 @@
-// From a request's key to its handler and back to a frame. The table of served APIs is the one
-// place that says what this broker speaks; what is not in it is not advertised, and asking for it
-// closes the connection, as Kafka does. Only ApiVersions is answered in versions it does not have.
-import { KafkaError, UnservedError } from '../../base/errors.ts'
+// Routes a request to its handler by API key and encodes the response. An unsupported key or
+// version closes the connection, as in Kafka. ApiVersions is the exception and responds to newer
+// versions too. The supported APIs are listed in ../apis.ts.
+import { UnservedError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import type { Histogram, Telemetry } from '../../ports/telemetry.ts'
@@ -13,74 +13,61 @@ import type { RequestHeader } from '../../wire/headers.ts'
 import type { Input, Schema } from '../../wire/schema.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 
-/** One served API. */
-export interface ServedApi {
+/** An API key and its advertised versions, both inclusive. */
+export interface ApiRange {
   readonly key: number
   readonly minVersion: number
   readonly maxVersion: number
-  /** Decodes, decides and encodes; a promise when deciding takes time. */
+}
+
+/** An API bound to a running broker. */
+export interface ServedApi extends ApiRange {
+  /** Decodes the request, runs the handler and returns the response frame. */
   handle(request: DispatchedRequest): Uint8Array | Promise<Uint8Array>
 }
 
-/** A request on its way. */
+/** A request with a parsed header and an undecoded body. */
 export interface DispatchedRequest {
   readonly header: RequestHeader
   readonly reader: Reader
   readonly context: RequestContext
-  /** Lets others have their turn while a long answer is encoded. */
+  /** Yields to the event loop while a large response is encoded. */
   readonly pause: () => Promise<void>
 }
 
-/** A key with its first and last version. */
-export const apiRange = (
-  key: number,
-  minVersion: number,
-  maxVersion: number,
-): Pick<ServedApi, 'key' | 'minVersion' | 'maxVersion'> => ({ key, minVersion, maxVersion })
-
-/** Binds tables and a handler to one entry of the served APIs. */
+/** Combines a handler with its request and response schemas. */
 export function serve<Request, Response>(
-  api: { readonly key: number; readonly minVersion: number; readonly maxVersion: number },
+  api: ApiRange,
   request: Schema<Request>,
   response: Schema<Response>,
   handler: (body: Request, context: RequestContext) => Input<Response> | Promise<Input<Response>>,
-  /** The body of an answer that fails the whole request, for APIs that have such a field. */
-  failure?: (code: number, body: Request) => Input<Response>,
 ): ServedApi {
   return {
     ...api,
     handle({ header, reader, context, pause }) {
-      // Handlers may keep what they decode, and the receive buffer does not last.
-      const own = new Reader(Uint8Array.from(reader.raw(reader.left)))
-      own.elementsLeft = reader.elementsLeft
-      // Bytes behind the body are skipped, as in Kafka: librdkafka 2.16 leaves some in Metadata.
-      const body = decode(request, header.apiVersion, own)
+      // Copy the body. Handlers may retain decoded bytes, and the receive buffer is reused.
+      const copy = new Reader(Uint8Array.from(reader.raw(reader.left)))
+      copy.elementsLeft = reader.elementsLeft
+      // Ignore trailing bytes, as Kafka does. librdkafka 2.16 sends some in Metadata.
+      const body = decode(request, header.apiVersion, copy)
       const encode = (body: Input<Response>): Uint8Array | Promise<Uint8Array> => {
         const writer = new Writer(256)
         const { apiVersion, correlationId } = header
-        const answer = { schema: response, apiVersion, correlationId, body }
+        const result = { schema: response, apiVersion, correlationId, body }
         if (isLong(body as object)) {
-          const written = writeLongResponseFrame(writer, header.api, answer, pause)
+          const written = writeLongResponseFrame(writer, header.api, result, pause)
           return written.then(() => writer.bytes())
         }
-        writeResponseFrame(writer, header.api, answer)
+        writeResponseFrame(writer, header.api, result)
         return writer.bytes()
       }
-      const fail = (error: unknown): Uint8Array | Promise<Uint8Array> => {
-        if (!(error instanceof KafkaError) || failure === undefined) throw error
-        return encode(failure(error.code, body))
-      }
-      try {
-        const answer = handler(body, context)
-        return answer instanceof Promise ? answer.then(encode, fail) : encode(answer)
-      } catch (error) {
-        return fail(error)
-      }
+      const result = handler(body, context)
+      return result instanceof Promise ? result.then(encode) : encode(result)
     },
   }
 }
 
-/** The served APIs by key. */
+/** Dispatches requests by API key and records their latency. */
 export class Dispatch {
   readonly #apis = new Map<number, ServedApi>()
   readonly #clock: Clock
@@ -96,7 +83,7 @@ export class Dispatch {
         api.key,
         telemetry.histogram(
           'stratalog_request_seconds',
-          'Time from a request to its answer, by API key.',
+          'Request latency by API key.',
           LATENCY_BUCKETS_S,
           { api: String(api.key) },
         ),
@@ -104,7 +91,7 @@ export class Dispatch {
     }
   }
 
-  /** Handles a request; throws UnservedError, or FormatError if it does not parse. */
+  /** Handles a request. Throws UnservedError if unsupported and FormatError if malformed. */
   handle(
     header: RequestHeader,
     _frame: Uint8Array,
@@ -115,16 +102,16 @@ export class Dispatch {
     const { apiVersion } = header
     const unserved = () => new UnservedError(header.api.name, header.apiKey, apiVersion)
     if (api === undefined) throw unserved()
-    const known = apiVersion >= api.minVersion && apiVersion <= api.maxVersion
-    if (!known && header.apiKey !== API_VERSIONS) throw unserved()
+    const isSupported = apiVersion >= api.minVersion && apiVersion <= api.maxVersion
+    if (!isSupported && header.apiKey !== API_VERSIONS) throw unserved()
     const startMs = this.#clock.monotonicMs()
-    const answer = api.handle({ header, reader, context, pause: this.#pause })
+    const result = api.handle({ header, reader, context, pause: this.#pause })
     const seconds = this.#seconds.get(header.apiKey)
-    if (answer instanceof Uint8Array) {
+    if (result instanceof Uint8Array) {
       seconds?.observe((this.#clock.monotonicMs() - startMs) / 1000)
-      return answer
+      return result
     }
-    return answer.then((frame) => {
+    return result.then((frame) => {
       seconds?.observe((this.#clock.monotonicMs() - startMs) / 1000)
       return frame
     })

@@ -1,8 +1,6 @@
-// The way of a fetch request: reads what every partition has, answers at once if that is enough,
-// and else waits for any of them to grow, for the wait to expire, or for the connection to close.
-// Records go out from where they lie. What happens to one request between is fetch-task.ts's
-// charge. Fetch sessions are a matter of their own (fetch-session.ts); here a request is the full
-// list of partitions it speaks of.
+// The Fetch request path. It decodes the request, resolves its session (fetch-session.ts), runs a
+// FetchTask (fetch-task.ts) and encodes the response without copying records. A fetch with too
+// little data waits for new records, its deadline or a disconnect.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { UnservedError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -18,23 +16,25 @@ import type { RequestContext } from '../handlers/shared/handler.ts'
 import { LateReads } from './late-reads.ts'
 import { FIRST_TOPIC_ID, FetchTask, type FetchTaskDeps, type Part } from './fetch-task.ts'
 import type { ResponseSlot } from './response-queue.ts'
+import type { ApiRange } from './dispatch.ts'
 
-const FIRST_VERSION = 4
-const LAST_VERSION = 18
-/** Up to here clients do not know the storage error [F20]. */
+/** The Fetch API. */
+export const fetchApi: ApiRange = { key: 1, minVersion: 4, maxVersion: 18 }
+
+/** Last version whose clients do not understand KAFKA_STORAGE_ERROR [F20]. */
 const LAST_WITHOUT_STORAGE_ERROR = 5
 
-/** What the path works with. */
+/** Dependencies of FetchPath. */
 export interface FetchDeps extends Omit<FetchTaskDeps, 'late'> {
   readonly sessions: FetchSessions
-  /** Most bytes of one answer: `fetch.max.bytes`. */
+  /** Maximum response size: `fetch.max.bytes`. */
   readonly bytesMax: number
   readonly metrics: { readonly requests: Counter; readonly bytes: Counter }
-  /** A live broker as clients of the listener that is advertised so reach it. */
+  /** Returns a live broker's address on the listener identified by `advertised`. */
   reach(id: number, advertised: RequestContext['advertised']): NodeAddress | undefined
 }
 
-/** Where a broker is. */
+/** A broker's address and rack. */
 export interface NodeAddress {
   readonly host: string
   readonly port: number
@@ -49,7 +49,7 @@ export class FetchPath {
     this.#deps = { ...deps, late: new LateReads() }
   }
 
-  /** Answers into `slot`; null when that was possible at once. */
+  /** Writes the response into `slot`. Returns null if it completed synchronously. */
   handle(
     source: RequestSource,
     slot: ResponseSlot,
@@ -57,11 +57,11 @@ export class FetchPath {
     context: RequestContext,
   ): Promise<void> | null {
     const { version } = context
-    if (version < FIRST_VERSION || version > LAST_VERSION) {
+    if (version < fetchApi.minVersion || version > fetchApi.maxVersion) {
       throw new UnservedError('Fetch', context.apiKey, version)
     }
     const request = decodeFetchRequest(version, reader)
-    // Bytes behind the body are skipped, as in Kafka.
+    // Trailing bytes are ignored, as in Kafka.
     this.#deps.metrics.requests.value++
     const session = this.#deps.sessions.begin(request, version >= FIRST_TOPIC_ID)
     if (session.code !== 0) {
@@ -80,8 +80,8 @@ export class FetchPath {
       this.#send(source, slot, session, parts, task.reservedBytes, context)
       return null
     }
-    return parts.then((late) =>
-      this.#send(source, slot, session, late, task.reservedBytes, context),
+    return parts.then((resolved) =>
+      this.#send(source, slot, session, resolved, task.reservedBytes, context),
     )
   }
 
@@ -97,23 +97,23 @@ export class FetchPath {
     const topics: FetchedTopic[] = []
     const releases: (() => void)[] = []
     let bytes = 0
-    let open: { topic: string; topicId: string; partitions: FetchedPartition[] } | null = null
+    let current: { topic: string; topicId: string; partitions: FetchedPartition[] } | null = null
     for (const part of parts) {
-      const told = answerOf(part, slot.version)
+      const result = toResponse(part, slot.version)
       if (part.read !== null) {
         releases.push(part.read.release)
         bytes += part.read.bytes
       }
-      if (!session.tells(part, told)) continue
-      if (open === null || open.topicId !== part.topicId || open.topic !== part.topic) {
-        open = { topic: part.topic, topicId: part.topicId, partitions: [] }
-        topics.push(open)
+      if (!session.tells(part, result)) continue
+      if (current === null || current.topicId !== part.topicId || current.topic !== part.topic) {
+        current = { topic: part.topic, topicId: part.topicId, partitions: [] }
+        topics.push(current)
       }
-      open.partitions.push(told)
+      current.partitions.push(result)
     }
     memory.give(reservedBytes - bytes)
     const release = (): void => {
-      for (const one of releases) one()
+      for (const releaseRead of releases) releaseRead()
       memory.give(bytes)
     }
     if (source.closed) {
@@ -134,7 +134,7 @@ export class FetchPath {
     source.answered()
   }
 
-  /** The addresses of leaders that parts tell of, each once. */
+  /** Returns the distinct endpoints of the leaders that `parts` redirect to. */
   #endpoints(parts: readonly Part[], { advertised }: RequestContext): NodeEndpoint[] {
     const endpoints: NodeEndpoint[] = []
     for (const { currentLeader } of parts) {
@@ -149,8 +149,8 @@ export class FetchPath {
   }
 }
 
-/** What a partition is answered with. */
-function answerOf(part: Part, version: number): FetchedPartition {
+/** Builds the response for one partition. */
+function toResponse(part: Part, version: number): FetchedPartition {
   const { leader, read } = part
   let code = part.code !== 0 ? part.code : (read?.code ?? 0)
   if (code === ErrorCode.KAFKA_STORAGE_ERROR && version <= LAST_WITHOUT_STORAGE_ERROR) {

@@ -1,7 +1,6 @@
-// Fetch sessions (KIP-227): a client that fetches the same thousand partitions again and again
-// names only what changed, and is told only what changed. The cache is bounded; a client whose
-// session was evicted is told so and starts anew. One class holds the cache, one a session's
-// partitions; what a partition has to say is decided by the fetch path.
+// Incremental fetch sessions (KIP-227). Within a session, requests and responses list only the
+// partitions that changed. Sessions live in a bounded LRU cache. A client whose session was evicted
+// gets FETCH_SESSION_ID_NOT_FOUND and starts a new one.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { FetchPartition, FetchRequest } from '../../wire/messages/01-fetch.ts'
@@ -11,29 +10,29 @@ const INITIAL_EPOCH = 0
 const FINAL_EPOCH = -1
 const EPOCH_MAX = 2147483647
 
-/** A partition that a fetch asks for. */
-export interface FetchWish extends FetchPartition {
+/** A requested partition with its topic. */
+export interface FetchTarget extends FetchPartition {
   readonly topic: string
   readonly topicId: string
 }
 
-/** What a fetch asks for, once its session has been looked up. */
+/** A fetch request resolved against its session. */
 export interface SessionFetch {
   /** 0, or the error that fails the whole fetch. */
   readonly code: number
-  /** Session to name in the answer; 0 for none. */
+  /** Session id for the response, or 0 for none. */
   readonly id: number
   /** Partitions to read, in the client's order. */
-  readonly wishes: readonly FetchWish[]
-  /** Whether the answer names this partition: always but in an incremental one without news. */
+  readonly targets: readonly FetchTarget[]
+  /** Returns false if an incremental response should omit this unchanged partition. */
   tells(
     key: { readonly topic: string; readonly topicId: string; readonly index: number },
-    told: FetchedPartition,
+    result: FetchedPartition,
   ): boolean
 }
 
-interface Remembered {
-  wish: FetchWish
+interface CachedPartition {
+  target: FetchTarget
   highWatermark: number
   logStart: number
 }
@@ -42,8 +41,8 @@ interface Session {
   readonly id: number
   readonly usesIds: boolean
   nextEpoch: number
-  /** In the order in which they were named. */
-  readonly partitions: Map<string, Remembered>
+  /** In read order. */
+  readonly partitions: Map<string, CachedPartition>
 }
 
 const keyOf = (topic: string, topicId: string, index: number, usesIds: boolean): string =>
@@ -63,21 +62,21 @@ export class FetchSessions {
     this.#sessionsMax = sessionsMax
   }
 
-  /** Sessions held. */
+  /** Number of cached sessions. */
   get size(): number {
     return this.#sessions.size
   }
 
-  /** Looks up or makes the session of a request and tells what it asks for. */
+  /** Finds or creates the request's session and returns the partitions to read. */
   begin(request: FetchRequest, usesIds: boolean): SessionFetch {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
       this.#sessions.delete(sessionId)
-      const wishes = wishesOf(request)
-      if (sessionEpoch === FINAL_EPOCH || wishes.length === 0) {
-        return { code: 0, id: 0, wishes, tells: always }
+      const targets = targetsOf(request)
+      if (sessionEpoch === FINAL_EPOCH || targets.length === 0) {
+        return { code: 0, id: 0, targets, tells: always }
       }
-      return this.#create(wishes, usesIds)
+      return this.#create(targets, usesIds)
     }
     const session = this.#sessions.get(sessionId)
     if (session === undefined) return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
@@ -89,8 +88,8 @@ export class FetchSessions {
     return this.#continue(session, request)
   }
 
-  #create(wishes: readonly FetchWish[], usesIds: boolean): SessionFetch {
-    if (this.#sessionsMax <= 0) return { code: 0, id: 0, wishes, tells: always }
+  #create(targets: readonly FetchTarget[], usesIds: boolean): SessionFetch {
+    if (this.#sessionsMax <= 0) return { code: 0, id: 0, targets, tells: always }
     for (const oldest of this.#sessions.keys()) {
       if (this.#sessions.size < this.#sessionsMax) break
       this.#sessions.delete(oldest)
@@ -101,14 +100,14 @@ export class FetchSessions {
       nextEpoch: 1,
       partitions: new Map(),
     }
-    for (const wish of wishes) remember(session, wish)
+    for (const target of targets) upsert(session, target)
     this.#sessions.set(session.id, session)
     return {
       code: 0,
       id: session.id,
-      wishes,
-      tells: (key, told) => {
-        note(session, key, told)
+      targets,
+      tells: (key, result) => {
+        recordResult(session, key, result)
         return true
       },
     }
@@ -120,13 +119,13 @@ export class FetchSessions {
         session.partitions.delete(keyOf(topic, topicId, index, session.usesIds))
       }
     }
-    for (const wish of wishesOf(request)) remember(session, wish)
+    for (const target of targetsOf(request)) upsert(session, target)
     if (session.partitions.size === 0) this.#sessions.delete(session.id)
     return {
       code: 0,
       id: session.partitions.size === 0 ? 0 : session.id,
-      wishes: [...session.partitions.values()].map(({ wish }) => wish),
-      tells: (key, told) => note(session, key, told),
+      targets: [...session.partitions.values()].map(({ target }) => target),
+      tells: (key, result) => recordResult(session, key, result),
     }
   }
 
@@ -140,24 +139,24 @@ export class FetchSessions {
   }
 }
 
-const failed = (code: number): SessionFetch => ({ code, id: 0, wishes: [], tells: always })
+const failed = (code: number): SessionFetch => ({ code, id: 0, targets: [], tells: always })
 
-/** The partitions of a request, each once; of one that is named twice the last wish counts. */
-function wishesOf(request: FetchRequest): FetchWish[] {
-  const wishes: FetchWish[] = []
+/** Returns the request's distinct partitions. The last duplicate wins. */
+function targetsOf(request: FetchRequest): FetchTarget[] {
+  const targets: FetchTarget[] = []
   for (const { topic, topicId, partitions } of request.topics) {
-    for (const partition of partitions) wishes.push({ ...partition, topic, topicId })
+    for (const partition of partitions) targets.push({ ...partition, topic, topicId })
   }
-  if (!hasRepeats(request)) return wishes
-  const distinct = new Map<string, FetchWish>()
-  for (const wish of wishes) {
-    distinct.set(`${wish.topicId}/${wish.topic}/${wish.partition}`, wish)
+  if (!hasDuplicates(request)) return targets
+  const distinct = new Map<string, FetchTarget>()
+  for (const target of targets) {
+    distinct.set(`${target.topicId}/${target.topic}/${target.partition}`, target)
   }
   return [...distinct.values()]
 }
 
-/** Whether a topic may be named twice, or a partition of one; costs no string per partition. */
-function hasRepeats({ topics }: FetchRequest): boolean {
+/** Detects duplicate topics or partitions without allocating a string per partition. */
+function hasDuplicates({ topics }: FetchRequest): boolean {
   if (topics.length > 1) {
     const names = new Set(topics.map(({ topic, topicId }) => `${topicId}/${topic}`))
     if (names.size < topics.length) return true
@@ -169,37 +168,37 @@ function hasRepeats({ topics }: FetchRequest): boolean {
   )
 }
 
-/** Adds a partition to a session, or changes what it asks for. */
-function remember(session: Session, wish: FetchWish): void {
-  const key = keyOf(wish.topic, wish.topicId, wish.partition, session.usesIds)
-  const known = session.partitions.get(key)
-  if (known === undefined) session.partitions.set(key, { wish, highWatermark: -1, logStart: -1 })
-  else known.wish = wish
+/** Adds a partition to the session or updates its fetch parameters. */
+function upsert(session: Session, target: FetchTarget): void {
+  const key = keyOf(target.topic, target.topicId, target.partition, session.usesIds)
+  const cached = session.partitions.get(key)
+  if (cached === undefined) session.partitions.set(key, { target, highWatermark: -1, logStart: -1 })
+  else cached.target = target
 }
 
-/** Notes what a partition is told, and says whether that is news. */
-function note(
+/** Records a partition's result. Returns true if the response must include it. */
+function recordResult(
   session: Session,
   key: { readonly topic: string; readonly topicId: string; readonly index: number },
-  told: FetchedPartition,
+  result: FetchedPartition,
 ): boolean {
   const name = keyOf(key.topic, key.topicId, key.index, session.usesIds)
-  const known = session.partitions.get(name)
-  if (known === undefined) return true
-  const news =
-    told.bytes > 0 ||
-    told.errorCode !== 0 ||
-    told.divergingEpoch !== null ||
-    told.preferredReadReplica !== -1 ||
-    told.highWatermark !== known.highWatermark ||
-    told.logStartOffset !== known.logStart
-  // After an error the watermark is forgotten, so that the next good state is told again.
-  known.highWatermark = told.errorCode === 0 ? told.highWatermark : -1
-  known.logStart = told.logStartOffset
-  if (told.bytes > 0) {
-    // Partitions with data go to the end, so that a full answer does not starve the others.
+  const cached = session.partitions.get(name)
+  if (cached === undefined) return true
+  const hasChanged =
+    result.bytes > 0 ||
+    result.errorCode !== 0 ||
+    result.divergingEpoch !== null ||
+    result.preferredReadReplica !== -1 ||
+    result.highWatermark !== cached.highWatermark ||
+    result.logStartOffset !== cached.logStart
+  // Reset the high watermark after an error, so the next successful result is sent.
+  cached.highWatermark = result.errorCode === 0 ? result.highWatermark : -1
+  cached.logStart = result.logStartOffset
+  if (result.bytes > 0) {
+    // Move partitions with data to the end, so full responses do not starve the others.
     session.partitions.delete(name)
-    session.partitions.set(name, known)
+    session.partitions.set(name, cached)
   }
-  return news
+  return hasChanged
 }

@@ -1,9 +1,10 @@
-// One fetch between its request and its answer: looks at every partition it speaks of, reads if
-// that is enough, and else waits until something changes. Records that are only archived are read
-// side by side, beside those that are here, and hold nobody up for long.
-// The conditions that end a wait are those of Kafka's ReplicaManager and DelayedFetch. A partition
-// that the metadata does not have when the request comes ends none: a consumer that still asks for
-// a deleted topic would otherwise be answered thousands of times a second.
+// Executes one fetch. The task checks its partitions, reads if enough data is available, and
+// otherwise waits for a change. Archive reads run concurrently with local reads and delay them only
+// briefly.
+//
+// The completion conditions match Kafka's ReplicaManager and DelayedFetch. A partition that is
+// unknown when the request arrives does not end the wait. Otherwise a consumer that still lists a
+// deleted topic would poll thousands of times a second.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -18,24 +19,24 @@ import type { ResponseSlot } from './response-queue.ts'
 
 /** First version that names topics by their ids. */
 export const FIRST_TOPIC_ID = 13
-/** From here on an answer says who leads in place of whom the client asked (KIP-951). */
+/** First version whose response redirects the client to the current leader (KIP-951). */
 const FIRST_LEADER = 16
-/** Archived partitions of one fetch that are read at the same time; the others wait their turn. */
-const ARCHIVED_AT_ONCE = 16
-/** How long records that are there wait for archived ones, in ms: those may come from a cache. */
+/** Maximum archived partitions read per fetch. The rest are left to later fetches. */
+const ARCHIVE_READS_MAX = 16
+/** How long available local records wait for archive reads, which may hit the cache. */
 const RECORDS_WAIT_MS = 50
 
-/** What a fetch works with. */
+/** Dependencies of FetchTask. */
 export interface FetchTaskDeps {
   readonly partitions: Partitions
   readonly clock: Clock
   readonly memory: ResponseMemory
-  /** Longest that a fetch waits for archived records, in ms: `remote.fetch.max.wait.ms`. */
+  /** Maximum wait for archive reads: `remote.fetch.max.wait.ms`. */
   archivedWaitMs(): number
   readonly late: LateReads
 }
 
-/** What a fetch asks for, in sum. */
+/** Request-wide fetch parameters. */
 export interface FetchLimits {
   readonly version: number
   readonly isolation: Isolation
@@ -44,15 +45,15 @@ export interface FetchLimits {
   readonly maxWaitMs: number
 }
 
-type FetchWish = SessionFetch['wishes'][number]
+type FetchTarget = SessionFetch['targets'][number]
 
-/** How much an answer has room for, and whether it has nothing yet. */
-interface Room {
+/** The bytes left in a response, and whether it is still empty. */
+interface Budget {
   readonly left: number
   readonly empty: boolean
 }
 
-/** One partition of a fetch while it is being answered. */
+/** The state of one partition during a fetch. */
 export interface Part {
   readonly topic: string
   readonly topicId: string
@@ -63,24 +64,22 @@ export interface Part {
   /** An error that was found before reading. */
   readonly code: number
   readonly diverging: { readonly epoch: number; readonly endOffset: number } | null
-  /** Who leads the partition, for a client that did not know. */
+  /** The current leader, set if the client's metadata is stale. */
   readonly currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | null
   read: ReadOutcome | null
 }
 
-/** One fetch from the first look to its answer. */
+/** One fetch in flight. */
 export class FetchTask {
   readonly #deps: FetchTaskDeps
   readonly #source: RequestSource
   readonly #slot: ResponseSlot
   readonly #limits: FetchLimits
-  /** Partitions that existed when the request came. */
-  #wishes: readonly FetchWish[]
-  /** The answers for all others; they come last. */
+  /** Partitions that existed when the request arrived. */
+  #targets: readonly FetchTarget[]
+  /** Results for unknown partitions. They come last in the response. */
   #absent: readonly Part[] = []
-  /**
-   * Reserved of the memory of answers once the parts are known; whoever gets them gives it back.
-   */
+  /** Bytes reserved in ResponseMemory. The caller of `run` must release them. */
   reservedBytes = 0
 
   constructor(
@@ -93,18 +92,18 @@ export class FetchTask {
     this.#deps = deps
     this.#source = source
     this.#slot = slot
-    this.#wishes = session.wishes
+    this.#targets = session.targets
     this.#limits = limits
   }
 
   run(): readonly Part[] | Promise<readonly Part[]> {
     const opening = this.#open()
     const absent = this.#absent
-    if (absent.length > 0 && this.#wishes.length === 0) return absent
+    if (absent.length > 0 && this.#targets.length === 0) return absent
     const parts =
       opening === null
-        ? this.#look(this.#deadline())
-        : opening.then(() => this.#look(this.#deadline()))
+        ? this.#tryComplete(this.#deadline())
+        : opening.then(() => this.#tryComplete(this.#deadline()))
     if (absent.length === 0) return parts
     return parts instanceof Promise
       ? parts.then((late) => [...late, ...absent])
@@ -116,56 +115,56 @@ export class FetchTask {
   }
 
   /**
-   * Opens partitions that nobody has used yet, and sets aside those that do not exist; null when
-   * nothing is to be opened.
+   * Opens closed partitions and moves unknown ones to `#absent`. Returns null if none needs
+   * opening.
    */
   #open(): Promise<unknown> | null {
     const { partitions } = this.#deps
     let opening: Promise<unknown>[] | null = null
-    let absent: Map<FetchWish, Part> | null = null
-    for (const wish of this.#wishes) {
-      const topic = this.#topic(wish)
-      if (topic?.leaders[wish.partition] !== undefined) continue
-      if (topic === null || partitions.describe(topic.id, wish.partition) === undefined) {
+    let absent: Map<FetchTarget, Part> | null = null
+    for (const target of this.#targets) {
+      const topic = this.#topic(target)
+      if (topic?.leaders[target.partition] !== undefined) continue
+      if (topic === null || partitions.describe(topic.id, target.partition) === undefined) {
         absent ??= new Map()
-        absent.set(wish, partOf(wish, null, this.#absence(topic)))
-      } else if (partitions.isClosed(topic, wish.partition)) {
+        absent.set(target, partOf(target, null, this.#unknownCode(topic)))
+      } else if (partitions.isClosed(topic, target.partition)) {
         opening ??= []
-        opening.push(partitions.lead(topic, wish.partition))
+        opening.push(partitions.lead(topic, target.partition))
       }
     }
     if (absent !== null) {
       const known = absent
-      this.#wishes = this.#wishes.filter((wish) => !known.has(wish))
+      this.#targets = this.#targets.filter((target) => !known.has(target))
       this.#absent = [...absent.values()]
     }
     return opening === null ? null : Promise.all(opening)
   }
 
-  /** The code for a partition that does not exist, of a topic that may exist. */
-  #absence(topic: TopicEntry | null): number {
+  /** Returns the error code for an unknown topic or partition. */
+  #unknownCode(topic: TopicEntry | null): number {
     return topic === null && this.#limits.version >= FIRST_TOPIC_ID
       ? ErrorCode.UNKNOWN_TOPIC_ID
       : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   }
 
-  #topic(wish: FetchWish): TopicEntry | null {
+  #topic(target: FetchTarget): TopicEntry | null {
     const { partitions } = this.#deps
     return this.#limits.version >= FIRST_TOPIC_ID
-      ? partitions.byId(wish.topicId)
-      : partitions.byName(wish.topic)
+      ? partitions.byId(target.topicId)
+      : partitions.byName(target.topic)
   }
 
-  /** Reads if enough is there; else waits until something changes and looks again. */
-  #look(deadlineMs: number): readonly Part[] | Promise<readonly Part[]> {
-    const parts = this.#wishes.map((wish) => this.#part(wish))
+  /** Reads if enough data is available. Otherwise waits for a change and tries again. */
+  #tryComplete(deadlineMs: number): readonly Part[] | Promise<readonly Part[]> {
+    const parts = this.#targets.map((target) => this.#part(target))
     const { clock, memory } = this.#deps
     const nowMs = clock.monotonicMs()
     const last = nowMs >= deadlineMs
-    const ready = last || this.#enough(parts)
+    const ready = last || this.#canComplete(parts)
     if (ready) {
       this.reservedBytes = memory.reserve(this.#limits.maxBytes)
-      // Without memory the last look answers without records, and so does one that tells of errors.
+      // Without memory, respond with no records at the deadline or if a partition has an error.
       if (this.reservedBytes > 0 || last || parts.some(({ code }) => code !== 0)) {
         return this.#read(parts, deadlineMs)
       }
@@ -179,7 +178,7 @@ export class FetchTask {
         for (const cancel of cancels) cancel()
         resolve()
       }
-      // A connection that closes drops its slots: nobody waits for them any longer.
+      // A closing connection releases its slots, which ends this wait.
       this.#slot.release = wake
       cancels.push(clock.after(deadlineMs - nowMs, wake))
       if (ready) {
@@ -188,8 +187,8 @@ export class FetchTask {
       }
       for (const part of parts) {
         if (part.leader === null) continue
-        // Tells the reader's place, so that the read after the wake needs no search.
-        this.#touch(part)
+        // Cache the read position, so the read after the wake-up needs no search.
+        this.#primeCursor(part)
         cancels.push(part.leader.watch(wake))
         if (this.#isLate(part)) {
           cancels.push(this.#deps.late.watch(part.leader, part.offset, wake))
@@ -198,11 +197,11 @@ export class FetchTask {
     })
     return waiting.then(() => {
       this.#slot.release = null
-      return this.#source.closed ? [] : this.#look(deadlineMs)
+      return this.#source.closed ? [] : this.#tryComplete(deadlineMs)
     })
   }
 
-  #touch(part: Part): void {
+  #primeCursor(part: Part): void {
     if (part.leader === null) return
     const at = offset(part.offset)
     if (at !== part.leader.offsets.highWatermark) return
@@ -210,43 +209,41 @@ export class FetchTask {
     if (!(read instanceof Promise)) read.release()
   }
 
-  #part(wish: FetchWish): Part {
+  #part(target: FetchTarget): Part {
     const { partitions } = this.#deps
-    const topic = this.#topic(wish)
-    // The topic was deleted since the request came. Kafka tells that by this code in all versions.
-    if (topic === null) return partOf(wish, null, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    const topic = this.#topic(target)
+    // The topic was deleted during the fetch. Kafka uses this code in all versions.
+    if (topic === null) return partOf(target, null, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const refuse = (code: number): Part =>
-      partOf(wish, null, code, null, this.#leaderFor(code, topic, wish.partition))
-    const leader = topic.leaders[wish.partition]
+      partOf(target, null, code, null, this.#leaderFor(code, topic, target.partition))
+    const leader = topic.leaders[target.partition]
     if (leader === undefined) {
-      if (partitions.describe(topic.id, wish.partition) === undefined) {
+      if (partitions.describe(topic.id, target.partition) === undefined) {
         return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       }
-      const broken = partitions.isBroken(topic.id, wish.partition)
+      const broken = partitions.isBroken(topic.id, target.partition)
       return refuse(broken ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
-    const epoch = wish.currentLeaderEpoch
+    const epoch = target.currentLeaderEpoch
     if (epoch >= 0 && epoch < leader.leaderEpoch) return refuse(ErrorCode.FENCED_LEADER_EPOCH)
     if (epoch > leader.leaderEpoch) return refuse(ErrorCode.UNKNOWN_LEADER_EPOCH)
     const { logStart, logEnd } = leader.offsets
-    if (wish.lastFetchedEpoch >= 0) {
-      const known = leader.endOfEpoch(leaderEpoch(wish.lastFetchedEpoch))
-      // Nothing is known of that epoch here: there is no place to name from which to go on.
-      if (known === null) return partOf(wish, leader, ErrorCode.OFFSET_OUT_OF_RANGE)
-      if (known.epoch < wish.lastFetchedEpoch || known.end < wish.fetchOffset) {
+    if (target.lastFetchedEpoch >= 0) {
+      const known = leader.endOfEpoch(leaderEpoch(target.lastFetchedEpoch))
+      // The epoch is unknown, so there is no divergence point to return.
+      if (known === null) return partOf(target, leader, ErrorCode.OFFSET_OUT_OF_RANGE)
+      if (known.epoch < target.lastFetchedEpoch || known.end < target.fetchOffset) {
         const diverging = { epoch: known.epoch, endOffset: known.end }
-        return partOf(wish, leader, 0, diverging)
+        return partOf(target, leader, 0, diverging)
       }
     }
-    if (wish.fetchOffset < logStart || wish.fetchOffset > logEnd) {
-      return partOf(wish, leader, ErrorCode.OFFSET_OUT_OF_RANGE)
+    if (target.fetchOffset < logStart || target.fetchOffset > logEnd) {
+      return partOf(target, leader, ErrorCode.OFFSET_OUT_OF_RANGE)
     }
-    return partOf(wish, leader, 0)
+    return partOf(target, leader, 0)
   }
 
-  /**
-   * Who leads, where `code` says that the client was wrong about it and its version can be told.
-   */
+  /** Returns the current leader if `code` indicates stale metadata and the version supports it. */
   #leaderFor(code: number, topic: TopicEntry, index: number): Part['currentLeader'] {
     if (this.#limits.version < FIRST_LEADER) return null
     if (code !== ErrorCode.NOT_LEADER_OR_FOLLOWER && code !== ErrorCode.FENCED_LEADER_EPOCH) {
@@ -258,10 +255,10 @@ export class FetchTask {
   }
 
   /**
-   * Whether the answer need not wait: an error, enough bytes, nothing to wait for, or a reader that
-   * is a segment or more behind the end.
+   * Returns true if the fetch can complete: it has an error or enough bytes, it does not ask to
+   * wait, or the consumer is at least one segment behind.
    */
-  #enough(parts: readonly Part[]): boolean {
+  #canComplete(parts: readonly Part[]): boolean {
     const { minBytes, maxBytes, maxWaitMs, isolation } = this.#limits
     const wanted = Math.min(minBytes, maxBytes)
     if (maxWaitMs <= 0 || parts.length === 0 || wanted <= 0) return true
@@ -269,20 +266,20 @@ export class FetchTask {
     for (const part of parts) {
       if (part.code !== 0 || part.diverging !== null || part.leader === null) return true
       if (this.#isLate(part)) continue
-      const there = part.leader.readableBytes(offset(part.offset), isolation)
-      bytes += Math.min(there, Math.max(part.bytesMax, 1))
+      const available = part.leader.readableBytes(offset(part.offset), isolation)
+      bytes += Math.min(available, Math.max(part.bytesMax, 1))
       if (bytes >= wanted && bytes > 0) return true
-      if (there > 0 && isSegmentBehind(part.leader, part.offset, isolation)) return true
+      if (available > 0 && isSegmentBehind(part.leader, part.offset, isolation)) return true
     }
     return false
   }
 
-  /** Whether an earlier fetch has begun to read this and could not wait for it. */
+  /** Returns true if an earlier fetch left an archive read in flight at this offset. */
   #isLate(part: Part): boolean {
     return isArchived(part) && part.leader !== null && this.#deps.late.has(part.leader, part.offset)
   }
 
-  /** Reads partition after partition until the answer is full. */
+  /** Reads partitions in order until the response is full. */
   #read(parts: Part[], deadlineMs: number): readonly Part[] | Promise<readonly Part[]> {
     if (parts.some(isArchived)) return this.#readArchived(parts, deadlineMs)
     let left = Math.min(this.#limits.maxBytes, this.reservedBytes)
@@ -300,18 +297,18 @@ export class FetchTask {
     return parts
   }
 
-  /** Goes on with the part at `from`, whose read is `pending` if that has begun. */
+  /** Continues reading at index `from`. `pending` is that part's read, if already started. */
   async #readRest(
     parts: Part[],
     from: number,
-    room: Room,
+    budget: Budget,
     pending: Promise<ReadOutcome> | null = null,
   ): Promise<readonly Part[]> {
-    let { left, empty } = room
+    let { left, empty } = budget
     for (let i = from; i < parts.length; i++) {
       const part = parts[i] as Part
-      const begun = i === from ? pending : null
-      const outcome = await (begun ?? this.#readOne(part, { left, empty }))
+      const started = i === from ? pending : null
+      const outcome = await (started ?? this.#readOne(part, { left, empty }))
       part.read = outcome
       if (outcome !== null && outcome.bytes > 0) {
         left -= outcome.bytes
@@ -322,72 +319,72 @@ export class FetchTask {
   }
 
   /**
-   * With archived partitions among them: those are asked for side by side, the others are read
-   * meanwhile. All that is slow has the same short time; it goes on, and comes with a later fetch.
-   * A client that goes away ends its reads.
+   * Reads archived partitions concurrently while reading local ones. The archive reads share one
+   * deadline. A read that misses it continues and fills the cache for a later fetch. A disconnect
+   * during the wait aborts the reads.
    */
   async #readArchived(parts: Part[], deadlineMs: number): Promise<readonly Part[]> {
     const { clock, memory, late } = this.#deps
-    const gone = new AbortController()
-    this.#slot.release = () => gone.abort()
-    const room = { left: Math.min(this.#limits.maxBytes, this.reservedBytes), empty: true }
+    const disconnect = new AbortController()
+    this.#slot.release = () => disconnect.abort()
+    const budget = { left: Math.min(this.#limits.maxBytes, this.reservedBytes), empty: true }
     const archived = parts.filter(isArchived).filter((part) => !this.#isLate(part))
-    const slow = archived.filter((_, i) => i < ARCHIVED_AT_ONCE)
-    const coming = slow.map((part) => this.#readOne(part, room, gone.signal))
-    const quick = parts.filter((part) => !isArchived(part))
-    await this.#readRest(quick, 0, { ...room, empty: this.reservedBytes > 0 })
-    let left = room.left
-    for (const { read } of quick) left -= read?.bytes ?? 0
+    const remote = archived.filter((_, i) => i < ARCHIVE_READS_MAX)
+    const inFlight = remote.map((part) => this.#readOne(part, budget, disconnect.signal))
+    const local = parts.filter((part) => !isArchived(part))
+    await this.#readRest(local, 0, { ...budget, empty: this.reservedBytes > 0 })
+    let left = budget.left
+    for (const { read } of local) left -= read?.bytes ?? 0
     const mayWaitMs = this.#deps.archivedWaitMs()
-    const isEmpty = left === room.left
+    const isEmpty = left === budget.left
     const untilMs =
       clock.monotonicMs() + (isEmpty ? mayWaitMs : Math.min(RECORDS_WAIT_MS, mayWaitMs))
-    const reads = await Promise.all(coming.map((outcome) => this.#inTime(outcome, untilMs)))
+    const reads = await Promise.all(inFlight.map((outcome) => this.#awaitUntil(outcome, untilMs)))
     let isNewlyLate = false
-    for (const [i, part] of slow.entries()) {
+    for (const [i, part] of remote.entries()) {
       const read = reads[i] ?? null
-      const outcome = coming[i] ?? null
+      const outcome = inFlight[i] ?? null
       if (read === null && outcome instanceof Promise && part.leader !== null) {
         late.add(part.leader, part.offset, outcome)
         isNewlyLate = true
       }
-      // What has no room any more is in the cache when it is asked for again.
-      const fits = read !== null && (read.bytes <= left || left === room.left)
+      // A read that does not fit is dropped. The next fetch finds it in the cache.
+      const fits = read !== null && (read.bytes <= left || left === budget.left)
       if (read !== null && !fits) read.release()
       part.read = fits ? read : null
       if (fits) left -= read.bytes
     }
     this.#slot.release = null
-    const hasNews = ({ code, diverging, read }: Part): boolean =>
+    const hasResult = ({ code, diverging, read }: Part): boolean =>
       code !== 0 || diverging !== null || (read !== null && (read.code !== 0 || read.bytes > 0))
-    const isOver = clock.monotonicMs() >= deadlineMs
-    if (!isNewlyLate || isOver || parts.some(hasNews)) return parts
-    // Other partitions may get records before the archive answers.
+    const isExpired = clock.monotonicMs() >= deadlineMs
+    if (!isNewlyLate || isExpired || parts.some(hasResult)) return parts
+    // Wait again, because other partitions may get records before the archive responds.
     for (const { read } of parts) read?.release()
     memory.give(this.reservedBytes)
     this.reservedBytes = 0
-    return this.#look(deadlineMs)
+    return this.#tryComplete(deadlineMs)
   }
 
-  /** What `outcome` gives, or null when it takes too long: then it goes on. */
-  async #inTime(
+  /** Awaits `outcome` until `untilMs`, then returns null without cancelling the read. */
+  async #awaitUntil(
     outcome: ReadOutcome | Promise<ReadOutcome> | null,
     untilMs: number,
   ): Promise<ReadOutcome | null> {
     if (!(outcome instanceof Promise)) return outcome
     const { clock } = this.#deps
     let cancel: Cancel = () => undefined
-    const tooLate = new Promise<null>((resolve) => {
+    const timeout = new Promise<null>((resolve) => {
       cancel = clock.after(Math.max(untilMs - clock.monotonicMs(), 0), () => resolve(null))
     })
-    const first = await Promise.race([outcome, tooLate])
+    const first = await Promise.race([outcome, timeout])
     cancel()
     return first
   }
 
   #readOne(
     part: Part,
-    { left, empty }: Room,
+    { left, empty }: Budget,
     signal?: AbortSignal,
   ): ReadOutcome | Promise<ReadOutcome> | null {
     if (part.leader === null || part.code !== 0 || part.diverging !== null) return null
@@ -402,17 +399,17 @@ export class FetchTask {
 }
 
 const partOf = (
-  wish: FetchWish,
+  target: FetchTarget,
   leader: Leader | null,
   code: number,
   diverging: Part['diverging'] = null,
   currentLeader: Part['currentLeader'] = null,
 ): Part => ({
-  topic: wish.topic,
-  topicId: wish.topicId,
-  index: wish.partition,
-  offset: wish.fetchOffset,
-  bytesMax: wish.partitionMaxBytes,
+  topic: target.topic,
+  topicId: target.topicId,
+  index: target.partition,
+  offset: target.fetchOffset,
+  bytesMax: target.partitionMaxBytes,
   leader,
   code,
   diverging,
@@ -420,7 +417,7 @@ const partOf = (
   read: null,
 })
 
-/** Whether the last record that a reader may see lies in a later segment than the one at `from`. */
+/** Returns true if the last visible record is in a later segment than `from`. */
 const isSegmentBehind = (leader: Leader, from: number, isolation: Isolation): boolean => {
   const { log } = leader
   if (from >= log.active.base) return false
@@ -430,6 +427,6 @@ const isSegmentBehind = (leader: Leader, from: number, isolation: Isolation): bo
   return last !== undefined && from < last.base
 }
 
-/** Whether what is wanted of a partition lies only in its archive. */
+/** Returns true if the fetch offset exists only in the archive. */
 const isArchived = ({ leader, offset: at, code, diverging }: Part): boolean =>
   leader !== null && code === 0 && diverging === null && at < leader.log.localStart

@@ -1,118 +1,119 @@
-// Cuts one connection's bytes into frames. A frame that lies whole in the receive buffer is handed
-// out where it is; one in pieces is gathered in a room of FrameMemory, into which the transport
-// writes directly once the room is there. The consumer may stop between frames, or put a frame off
-// until it resumes; what is left of the receive buffer is then kept aside, and the room of a frame
-// that was put off stays counted. A bad length is a FormatError before anything is allocated.
-// Room goes back whatever becomes of its frame: a frame that fails must not cost the others.
+// Splits a connection's bytes into length-prefixed frames. A complete frame in the receive buffer
+// is delivered in place. A partial frame is assembled in a FrameMemory buffer, which the transport
+// can write into directly. An invalid length throws FormatError before that much is allocated.
+//
+// The callback can stop between frames or defer a frame. Unprocessed input then goes to a backlog,
+// and a deferred frame keeps its buffer. A buffer is released even if the callback throws.
 import { assert } from '../../base/assert.ts'
+import { concatBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { KiB } from '../../base/units.ts'
 import { FRAME_ROOM_MIN } from './frame-memory.ts'
 import type { FrameMemory } from './frame-memory.ts'
 
 const PREFIX_BYTES = 4
-/** A room at least this much short of its frame is worth receiving into. */
+/** The transport receives directly into the buffer if at least this many bytes are missing. */
 const DIRECT_BYTES_MIN = 16 * KiB
-/** Room given at once to a peer that has completed a frame of such a size before. */
+/** Growth factor of a full buffer. */
 const GROWTH = 4
-/** Where all connections receive while memory is short; consumed before the next read. */
-const smallPieces = new Uint8Array(8 * KiB)
+/** Shared receive buffer for use while memory is low. It is consumed before the next read. */
+const smallReceiveBuffer = new Uint8Array(8 * KiB)
 
 /**
- * What becomes of a frame: `more` to go on, `stop` to keep the rest for `resume`, `later` when the
- * frame was not taken and `resume` is to hand it out again.
+ * Receives a frame. Returns `more` to continue, `stop` to pause after this frame, or `later` to
+ * have `resume` deliver the same frame again.
  */
 export type FrameTaker = (bytes: Uint8Array, at: number, end: number) => 'more' | 'stop' | 'later'
 
-/** The frames of one connection. */
+/** Assembles the frames of one connection. */
 export class FrameInput {
   readonly #memory: FrameMemory
   readonly #bytesMax: number
-  readonly #take: FrameTaker
-  #room: Uint8Array | null = null
-  #have = 0
-  /** Bytes of prefix and frame; 4 while the prefix is incomplete, 0 with nothing pending. */
-  #want = 0
-  /** The largest frame this peer has completed. */
+  readonly #onFrame: FrameTaker
+  #buffer: Uint8Array | null = null
+  #received = 0
+  /** Size of prefix plus frame. It is 4 while the prefix is incomplete and 0 between frames. */
+  #expected = 0
+  /** The peer's largest assembled frame. Frames up to this size get a full buffer up front. */
   #largest = 0
-  #rest: Uint8Array | null = null
-  /** The rest that is being handed out. */
-  #kept: Uint8Array | null = null
+  #backlog: Uint8Array | null = null
+  /** The backlog that `resume` is currently delivering. */
+  #draining: Uint8Array | null = null
   #stopped = false
-  /** Waits for frame memory: the transport should be paused. */
+  /** True while waiting for frame memory. The transport should pause. */
   starved = false
 
-  constructor(memory: FrameMemory, bytesMax: number, take: FrameTaker) {
+  constructor(memory: FrameMemory, bytesMax: number, onFrame: FrameTaker) {
     this.#memory = memory
     this.#bytesMax = bytesMax
-    this.#take = take
+    this.#onFrame = onFrame
   }
 
-  /** Whether bytes are kept aside because the consumer stopped. */
+  /** True if the callback has paused delivery. */
   get stopped(): boolean {
     return this.#stopped
   }
 
-  /** Whether it holds part of a frame in shared memory, or waits for such memory. */
+  /** True while a partial frame holds or waits for shared memory. */
   get gathering(): boolean {
     if (this.starved) return true
-    return !this.#stopped && this.#room !== null && this.#room.length > FRAME_ROOM_MIN
+    return !this.#stopped && this.#buffer !== null && this.#buffer.length > FRAME_ROOM_MIN
   }
 
-  /** Where the transport may put the next bytes; null for its own buffer. */
+  /** Returns the buffer for the next socket read, or null to use the transport's own. */
   target(): Uint8Array | null {
-    const room = this.#room
-    if (room !== null && !this.#stopped && this.#want - this.#have >= DIRECT_BYTES_MIN) {
-      const end = Math.min(room.length, this.#want)
-      if (end - this.#have >= DIRECT_BYTES_MIN) return room.subarray(this.#have, end)
+    const buffer = this.#buffer
+    if (buffer !== null && !this.#stopped && this.#expected - this.#received >= DIRECT_BYTES_MIN) {
+      const end = Math.min(buffer.length, this.#expected)
+      if (end - this.#received >= DIRECT_BYTES_MIN) return buffer.subarray(this.#received, end)
     }
-    return this.#memory.short ? smallPieces : null
+    return this.#memory.short ? smallReceiveBuffer : null
   }
 
-  /** Takes bytes that arrived; `view` may be the target. */
+  /** Consumes received bytes. `view` may point into the buffer from `target`. */
   push(view: Uint8Array): void {
     if (this.#stopped || this.starved) {
-      this.#keep(view, 0)
+      this.#addToBacklog(view, 0)
       return
     }
-    const room = this.#room
+    const buffer = this.#buffer
     if (
-      room !== null &&
-      view.buffer === room.buffer &&
-      view.byteOffset === room.byteOffset + this.#have
+      buffer !== null &&
+      view.buffer === buffer.buffer &&
+      view.byteOffset === buffer.byteOffset + this.#received
     ) {
-      this.#have += view.length
-      if (this.#have === this.#want) this.#complete()
+      this.#received += view.length
+      if (this.#received === this.#expected) this.#complete()
       else this.#grow()
       return
     }
     this.#run(view, 0)
   }
 
-  /** Goes on after the consumer stopped or memory was short. */
+  /** Resumes delivery after a pause or a wait for memory. */
   resume(): void {
     this.#stopped = false
     this.starved = false
-    if (this.#room !== null && this.#want > PREFIX_BYTES) {
-      if (this.#have === this.#want) this.#complete()
+    if (this.#buffer !== null && this.#expected > PREFIX_BYTES) {
+      if (this.#received === this.#expected) this.#complete()
       else this.#grow()
       if (this.#stopped || this.starved) return
     }
-    const rest = this.#rest
-    if (rest === null) return
-    this.#rest = null
-    this.#memory.takeUp(rest.length)
-    this.#kept = rest
-    this.#run(rest, 0)
-    this.#kept = null
+    const backlog = this.#backlog
+    if (backlog === null) return
+    this.#backlog = null
+    this.#memory.takeUp(backlog.length)
+    this.#draining = backlog
+    this.#run(backlog, 0)
+    this.#draining = null
   }
 
-  /** Gives all memory back. */
+  /** Releases all memory. */
   close(): void {
-    if (this.#room !== null) this.#memory.give(this.#room)
-    if (this.#rest !== null) this.#memory.takeUp(this.#rest.length)
-    this.#room = null
-    this.#rest = null
+    if (this.#buffer !== null) this.#memory.give(this.#buffer)
+    if (this.#backlog !== null) this.#memory.takeUp(this.#backlog.length)
+    this.#buffer = null
+    this.#backlog = null
     this.#stopped = true
   }
 
@@ -120,116 +121,113 @@ export class FrameInput {
     let at = from
     while (at < bytes.length) {
       if (this.#stopped || this.starved) {
-        this.#keep(bytes, at)
+        this.#addToBacklog(bytes, at)
         return
       }
-      at = this.#room === null ? this.#whole(bytes, at) : this.#gather(bytes, at)
+      at = this.#buffer === null ? this.#startFrame(bytes, at) : this.#gather(bytes, at)
     }
   }
 
-  /** Hands out the frame at `at` if it is all there, else begins to gather it. */
-  #whole(bytes: Uint8Array, at: number): number {
+  /** Delivers the frame at `at` if it is complete. Otherwise starts assembling it. */
+  #startFrame(bytes: Uint8Array, at: number): number {
     const left = bytes.length - at
     if (left >= PREFIX_BYTES) {
       const length = this.#lengthAt(bytes, at)
       const end = at + PREFIX_BYTES + length
       if (end <= bytes.length) {
-        const verdict = this.#take(bytes, at + PREFIX_BYTES, end)
+        const verdict = this.#onFrame(bytes, at + PREFIX_BYTES, end)
         if (verdict !== 'more') this.#stopped = true
         return verdict === 'later' ? at : end
       }
     }
-    this.#have = 0
-    this.#want = PREFIX_BYTES
-    this.#room = this.#memory.take(0)
+    this.#received = 0
+    this.#expected = PREFIX_BYTES
+    this.#buffer = this.#memory.take(0)
     return this.#gather(bytes, at)
   }
 
   #gather(bytes: Uint8Array, from: number): number {
-    const room = this.#room
-    assert(room !== null, 'A partial frame has a room')
+    const buffer = this.#buffer
+    assert(buffer !== null, 'A partial frame has a buffer')
     let at = from
-    if (this.#want === PREFIX_BYTES) {
+    if (this.#expected === PREFIX_BYTES) {
       at = this.#copy(bytes, at)
-      if (this.#have < PREFIX_BYTES) return at
-      this.#want = PREFIX_BYTES + this.#lengthAt(room, 0)
-      if (this.#have < this.#want && !this.#grow()) return at
+      if (this.#received < PREFIX_BYTES) return at
+      this.#expected = PREFIX_BYTES + this.#lengthAt(buffer, 0)
+      if (this.#received < this.#expected && !this.#grow()) return at
     }
     at = this.#copy(bytes, at)
-    if (this.#have === this.#want) this.#complete()
+    if (this.#received === this.#expected) this.#complete()
     else this.#grow()
     return at
   }
 
-  /** Copies as much as the room and the frame take. */
+  /** Copies bytes up to the end of the buffer or the frame. */
   #copy(bytes: Uint8Array, at: number): number {
-    const room = this.#room
-    assert(room !== null, 'A partial frame has a room')
-    const end = Math.min(room.length, this.#want)
-    const count = Math.min(end - this.#have, bytes.length - at)
-    room.set(bytes.subarray(at, at + count), this.#have)
-    this.#have += count
+    const buffer = this.#buffer
+    assert(buffer !== null, 'A partial frame has a buffer')
+    const end = Math.min(buffer.length, this.#expected)
+    const count = Math.min(end - this.#received, bytes.length - at)
+    buffer.set(bytes.subarray(at, at + count), this.#received)
+    this.#received += count
     return at + count
   }
 
-  /** Makes the room larger when it is full; false, and starved, when there is no memory. */
+  /** Grows the buffer if needed. Sets `starved` and returns false if memory is exhausted. */
   #grow(): boolean {
-    const room = this.#room
-    assert(room !== null, 'A partial frame has a room')
-    if (this.#want <= room.length) return true
-    const trusted = this.#want <= this.#largest
-    if (this.#have < room.length && !trusted) return true
+    const buffer = this.#buffer
+    assert(buffer !== null, 'A partial frame has a buffer')
+    if (this.#expected <= buffer.length) return true
+    const trusted = this.#expected <= this.#largest
+    if (this.#received < buffer.length && !trusted) return true
     const size = trusted
-      ? this.#want
-      : Math.min(this.#want, Math.max(room.length, this.#have) * GROWTH)
+      ? this.#expected
+      : Math.min(this.#expected, Math.max(buffer.length, this.#received) * GROWTH)
     const larger = this.#memory.take(size)
     if (larger === null) {
-      if (this.#have < room.length) return true
+      if (this.#received < buffer.length) return true
       this.starved = true
       return false
     }
-    larger.set(room.subarray(0, this.#have))
-    this.#memory.give(room)
-    this.#room = larger
+    larger.set(buffer.subarray(0, this.#received))
+    this.#memory.give(buffer)
+    this.#buffer = larger
     return true
   }
 
   #complete(): void {
-    const room = this.#room
-    assert(room !== null, 'A partial frame has a room')
-    const end = this.#want
-    this.#room = null
-    this.#want = 0
-    this.#have = 0
+    const buffer = this.#buffer
+    assert(buffer !== null, 'A partial frame has a buffer')
+    const end = this.#expected
+    this.#buffer = null
+    this.#expected = 0
+    this.#received = 0
     if (end > this.#largest) this.#largest = end
     let verdict: ReturnType<FrameTaker> = 'stop'
     try {
-      verdict = this.#take(room, PREFIX_BYTES, end)
+      verdict = this.#onFrame(buffer, PREFIX_BYTES, end)
       if (verdict !== 'more') this.#stopped = true
     } finally {
-      if (verdict !== 'later') this.#memory.give(room)
+      if (verdict !== 'later') this.#memory.give(buffer)
     }
     if (verdict !== 'later') return
-    this.#room = room
-    this.#want = end
-    this.#have = end
+    this.#buffer = buffer
+    this.#expected = end
+    this.#received = end
   }
 
-  #keep(bytes: Uint8Array, at: number): void {
+  #addToBacklog(bytes: Uint8Array, at: number): void {
     const left = bytes.subarray(at)
     if (left.length === 0) return
     if (!this.#memory.setAside(left.length)) {
-      throw new OperatingError('closed', 'Too many bytes of all connections wait to be handled')
+      throw new OperatingError('closed', 'Cannot buffer more requests: the shared backlog is full')
     }
-    if (this.#rest === null) {
-      // What was kept before is ours: many frames may be taken from it one at a time.
-      this.#rest = bytes === this.#kept ? left : Uint8Array.from(left)
+    if (this.#backlog === null) {
+      // The backlog is already a private copy. Avoid copying it again for every frame.
+      this.#backlog = bytes === this.#draining ? left : Uint8Array.from(left)
       return
     }
-    const joined = new Uint8Array(this.#rest.length + left.length)
-    joined.set(this.#rest)
-    joined.set(left, this.#rest.length)
-    this.#rest = joined
+    this.#backlog = concatBytes([this.#backlog, left])
   }
 
   #lengthAt(bytes: Uint8Array, at: number): number {

@@ -1,30 +1,30 @@
-// Memory for what connections have received and not yet handled, of all of them together. What a
-// peer announces costs nothing; room grows with what has arrived, and all rooms above the smallest
-// share one budget. A connection that finds it used up stops reading until some is given back; one
-// at a time may go over it, so that a broker full of half frames still finishes them one by one.
-// Whole frames that must wait are kept aside, outside that budget and under a limit of their own.
-// Buffers of common sizes are kept for reuse, because fresh pages cost more than the copy into
-// them.
+// Bounds the memory for unprocessed input across all connections. Buffers grow with the bytes
+// received, so announcing a large frame costs nothing. Buffers above the minimum size share a
+// budget, and a connection stops reading when it is exhausted. One allocation at a time may exceed
+// the budget, so that partial frames can still complete.
+//
+// The backlog of paused connections has a separate limit. Common buffer sizes are pooled because
+// faulting in fresh pages costs more than the copy.
 import { assert } from '../../base/assert.ts'
 import { KiB, MiB } from '../../base/units.ts'
 
-/** The room every partial frame begins with, outside the budget, in bytes. */
+/** Initial buffer size of a partial frame. It does not count against the budget. */
 export const FRAME_ROOM_MIN = 4 * KiB
-/** Buffers kept for reuse, in bytes, and the largest one kept. */
-const KEPT_BYTES_MAX = 16 * MiB
-const KEPT_SIZE_MAX = 4 * MiB
-/** Bytes set aside by connections that wait, in budgets; whoever goes over it is closed. */
-const ASIDE_BUDGETS = 4
-/** Share of the budget from which on connections receive in small pieces. */
-const SHORT_SHARE = 3 / 4
+/** Maximum total size of the pool, and maximum size of a pooled buffer. */
+const POOL_BYTES_MAX = 16 * MiB
+const POOLED_SIZE_MAX = 4 * MiB
+/** Backlog limit as a multiple of the budget. A connection that exceeds it is closed. */
+const BACKLOG_FACTOR = 4
+/** Above this fraction of the budget, connections use small socket reads. */
+const LOW_MEMORY_RATIO = 3 / 4
 
-/** Rooms for partial frames under one budget. */
+/** Allocates buffers for partial frames from a shared budget. */
 export class FrameMemory {
   readonly #budgetBytes: number
   #usedBytes = 0
-  readonly #kept = new Map<number, Uint8Array[]>()
-  #keptBytes = 0
-  #asideBytes = 0
+  readonly #pool = new Map<number, Uint8Array[]>()
+  #pooledBytes = 0
+  #backlogBytes = 0
   #waiting = new Set<() => void>()
   #overdrawn = false
 
@@ -33,40 +33,40 @@ export class FrameMemory {
     this.#budgetBytes = budgetBytes
   }
 
-  /** Bytes in rooms above the smallest size. */
+  /** Bytes in buffers above the minimum size. */
   get usedBytes(): number {
     return this.#usedBytes
   }
 
-  /** Bytes kept aside by connections that wait. */
+  /** Total backlog of paused connections. */
   get asideBytes(): number {
-    return this.#asideBytes
+    return this.#backlogBytes
   }
 
-  /** Most of the budget is used: receive little at a time. */
+  /** True if most of the budget is in use. */
   get short(): boolean {
-    return this.#usedBytes > this.#budgetBytes * SHORT_SHARE
+    return this.#usedBytes > this.#budgetBytes * LOW_MEMORY_RATIO
   }
 
-  /** Connections wait for memory. */
+  /** True if any connection is waiting for memory. */
   get starving(): boolean {
     return this.#waiting.size > 0
   }
 
-  /** Counts `bytes` more as kept aside; false, and not counted, when that is too much. */
+  /** Reserves backlog space. Returns false if that would exceed the limit. */
   setAside(bytes: number): boolean {
-    if (this.#asideBytes + bytes > this.#budgetBytes * ASIDE_BUDGETS) return false
-    this.#asideBytes += bytes
+    if (this.#backlogBytes + bytes > this.#budgetBytes * BACKLOG_FACTOR) return false
+    this.#backlogBytes += bytes
     return true
   }
 
-  /** Bytes that were kept aside have been handled, or dropped. */
+  /** Releases backlog space. */
   takeUp(bytes: number): void {
-    this.#asideBytes -= bytes
-    assert(this.#asideBytes >= 0, 'No more is taken up than was set aside')
+    this.#backlogBytes -= bytes
+    assert(this.#backlogBytes >= 0, 'The backlog size is not negative')
   }
 
-  /** A room of at least `size` bytes, or null when the budget is used up. Holds old bytes. */
+  /** Returns a buffer of at least `size` bytes, not zeroed, or null if over budget. */
   take(size: number): Uint8Array | null {
     if (size <= FRAME_ROOM_MIN) return new Uint8Array(FRAME_ROOM_MIN)
     const rounded = roundUp(size)
@@ -75,23 +75,23 @@ export class FrameMemory {
       this.#overdrawn = true
     }
     this.#usedBytes += rounded
-    const kept = this.#kept.get(rounded)?.pop()
-    if (kept === undefined) return new Uint8Array(rounded)
-    this.#keptBytes -= rounded
-    return kept
+    const pooled = this.#pool.get(rounded)?.pop()
+    if (pooled === undefined) return new Uint8Array(rounded)
+    this.#pooledBytes -= rounded
+    return pooled
   }
 
-  /** Gives a room back; its bytes may be overwritten at once. */
-  give(room: Uint8Array): void {
-    const size = room.length
+  /** Releases a buffer. It may be reused immediately. */
+  give(buffer: Uint8Array): void {
+    const size = buffer.length
     if (size <= FRAME_ROOM_MIN) return
     this.#usedBytes -= size
-    assert(this.#usedBytes >= 0, 'No more frame memory comes back than was taken')
-    if (size <= KEPT_SIZE_MAX && this.#keptBytes + size <= KEPT_BYTES_MAX) {
-      let kept = this.#kept.get(size)
-      if (kept === undefined) this.#kept.set(size, (kept = []))
-      kept.push(room)
-      this.#keptBytes += size
+    assert(this.#usedBytes >= 0, 'Used frame memory is not negative')
+    if (size <= POOLED_SIZE_MAX && this.#pooledBytes + size <= POOL_BYTES_MAX) {
+      let pooled = this.#pool.get(size)
+      if (pooled === undefined) this.#pool.set(size, (pooled = []))
+      pooled.push(buffer)
+      this.#pooledBytes += size
     }
     if (this.#usedBytes > this.#budgetBytes) return
     this.#overdrawn = false
@@ -101,18 +101,18 @@ export class FrameMemory {
     for (const run of waiting) run()
   }
 
-  /** Calls `run` once, when memory has come back; the same function is kept once. */
+  /** Calls `run` once when memory is released. Duplicate registrations are ignored. */
   onFreed(run: () => void): void {
     this.#waiting.add(run)
   }
 
-  /** Forgets one that waits. */
+  /** Removes a callback registered with `onFreed`. */
   cancel(run: () => void): void {
     this.#waiting.delete(run)
   }
 }
 
-/** The next power of two, so that rooms are reusable; whole MiB above 4 MiB. */
+/** Rounds up to a power of two for pooling, or to a whole MiB above 4 MiB. */
 function roundUp(size: number): number {
   if (size > 4 * MiB) return Math.ceil(size / MiB) * MiB
   let rounded = 8 * KiB

@@ -1,7 +1,6 @@
-// Archived reads that were too slow for the fetch that began them. Each goes on, so that what it
-// brings is in the cache when its consumer asks again. Until then fetches neither begin it anew nor
-// count its partition as one with something to give: they wait for their other partitions, or for
-// the read to end, and a store that does not answer holds up nobody else.
+// Tracks archive reads that outlived their fetch. Each read continues and fills the cache for the
+// consumer's next request. Until it ends, fetches do not repeat it and treat its partition as
+// having no data. An unresponsive object store therefore does not delay other partitions.
 import type { Cancel } from '../../ports/clock.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { ReadOutcome } from '../../replication/partition.ts'
@@ -10,12 +9,12 @@ import type { ReadOutcome } from '../../replication/partition.ts'
 export class LateReads {
   readonly #reads = new WeakMap<Leader, Map<number, Set<() => void>>>()
 
-  /** Whether a read from `offset` on is late. */
+  /** Returns true if a late read at `offset` is in flight. */
   has(leader: Leader, offset: number): boolean {
     return this.#reads.get(leader)?.has(offset) === true
   }
 
-  /** Takes over a read that nobody waits for any more. */
+  /** Takes ownership of a read whose fetch stopped waiting. */
   add(leader: Leader, offset: number, reading: Promise<ReadOutcome>): void {
     const reads = this.#reads.get(leader) ?? new Map<number, Set<() => void>>()
     this.#reads.set(leader, reads)
@@ -28,7 +27,7 @@ export class LateReads {
     })
   }
 
-  /** Calls `wake` when the late read from `offset` on has ended, until that is cancelled. */
+  /** Calls `wake` when the late read at `offset` ends. Returns a cancel function. */
   watch(leader: Leader, offset: number, wake: () => void): Cancel {
     const watchers = this.#reads.get(leader)?.get(offset)
     watchers?.add(wake)

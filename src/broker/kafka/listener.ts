@@ -1,7 +1,6 @@
-// The Kafka listener: accepts connections up to its limits, keeps the list of those that are open,
-// and closes the ones that have been idle for too long or keep memory that others wait for. Where
-// the process has fewer file descriptors than `max.connections`, the connection that has been idle
-// longest gives way to a new one: its client connects again when it has something to ask.
+// The Kafka listener. It accepts connections up to its limits and closes those that are idle or
+// stall while holding contended memory. If file descriptors run out before `max.connections` is
+// reached, a new connection evicts the longest-idle one. That client reconnects on demand.
 import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Connection, ConnectionHandler, Listener, Network } from '../../ports/network.ts'
@@ -11,20 +10,20 @@ import { KafkaConnection } from './connection.ts'
 import { UnservedLog } from './unserved-log.ts'
 
 const SWEEP_MS = 1000
-/** Time for clients to take their last answers when the broker closes. */
+/** Time allowed for sending the last responses at shutdown. */
 const DRAIN_MS = 2000
 
-/** A connection that was silent for this long gives its descriptor to a new one. */
-const GIVES_WAY_MS = 2000
+/** Minimum idle time before a connection can be evicted. */
+const EVICTION_IDLE_MS = 2000
 
 /** Limits of one listener. */
 export interface ListenerLimits {
-  /** `max.connections`: what comes beyond it is refused. */
+  /** `max.connections`. Further connections are rejected. */
   readonly connectionsMax: number
-  /** How many connections the process has file descriptors for. */
+  /** File descriptors available for connections. */
   readonly descriptorsMax: number
   readonly connectionsPerIpMax: number
-  /** -1 for never. */
+  /** Idle timeout, or -1 for none. */
   readonly idleMaxMs: number
 }
 
@@ -47,11 +46,11 @@ export class KafkaListener implements ConnectionHost {
   #advertised: { readonly host: string; readonly port: number } = { host: '', port: 0 }
   readonly #unserved = new UnservedLog()
   readonly #telemetry: Telemetry
-  readonly #accepts: ListenerLimits
+  readonly #acceptLimits: ListenerLimits
   readonly #connections = new Map<number, KafkaConnection>()
   readonly #perIp = new Map<string, number>()
-  /** Connections that were told to give way and are not gone yet. */
-  readonly #leaving = new Set<number>()
+  /** Evicted connections that have not closed yet. */
+  readonly #evicted = new Set<number>()
   #listener: Listener | null = null
   #nextId = 1
   #cancelSweep: Cancel = () => undefined
@@ -59,7 +58,7 @@ export class KafkaListener implements ConnectionHost {
   readonly #failures: { value: number }
   readonly #refusals: { value: number }
 
-  constructor(paths: Paths, clock: Clock, telemetry: Telemetry, accepts: ListenerLimits) {
+  constructor(paths: Paths, clock: Clock, telemetry: Telemetry, acceptLimits: ListenerLimits) {
     this.clock = clock
     this.coarseNowMs = clock.monotonicMs()
     this.limits = paths.limits
@@ -70,14 +69,14 @@ export class KafkaListener implements ConnectionHost {
     this.fetch = paths.fetch
     this.dispatch = paths.dispatch
     this.#telemetry = telemetry
-    this.#accepts = accepts
+    this.#acceptLimits = acceptLimits
     this.#failures = telemetry.counter(
       'stratalog_connections_failed_total',
-      'Connections closed because of what their client sent.',
+      'Connections closed because a request was invalid or failed.',
     )
     this.#refusals = telemetry.counter(
       'stratalog_connections_refused_total',
-      'Connections closed at once because there were too many.',
+      'Connections rejected by a connection limit.',
     )
     telemetry.gauge(
       'stratalog_connections',
@@ -91,12 +90,12 @@ export class KafkaListener implements ConnectionHost {
     )
     telemetry.gauge(
       'stratalog_answers_fetched_bytes',
-      'Records in answers on their way.',
+      'Bytes reserved for records in fetch responses.',
       () => this.answers.usedBytes,
     )
     telemetry.gauge(
       'stratalog_answers_queued_bytes',
-      'Bytes of answers that clients have not taken.',
+      'Response bytes waiting for clients to read them.',
       () => this.answers.queuedBytes,
     )
   }
@@ -105,7 +104,7 @@ export class KafkaListener implements ConnectionHost {
     return this.#advertised
   }
 
-  /** Binds the address; clients are accepted from now on. Returns what was bound. */
+  /** Starts accepting connections and returns the bound address. */
   async open(
     network: Network,
     address: { readonly host: string; readonly port: number },
@@ -122,9 +121,9 @@ export class KafkaListener implements ConnectionHost {
   #accept(connection: Connection): ConnectionHandler {
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const fromIp = this.#perIp.get(ip) ?? 0
-    const full = this.#connections.size >= this.#accepts.connectionsMax
-    const tooMany = full || fromIp >= this.#accepts.connectionsPerIpMax
-    if (this.#closing || tooMany || !this.#hasDescriptor()) {
+    const full = this.#connections.size >= this.#acceptLimits.connectionsMax
+    const tooMany = full || fromIp >= this.#acceptLimits.connectionsPerIpMax
+    if (this.#closing || tooMany || !this.#ensureDescriptor()) {
       this.#refusals.value++
       connection.destroy()
       return refused
@@ -135,24 +134,24 @@ export class KafkaListener implements ConnectionHost {
     return accepted
   }
 
-  /** Whether a descriptor is left for one more, or a client that is idle gives up its own. */
-  #hasDescriptor(): boolean {
-    if (this.#connections.size - this.#leaving.size < this.#accepts.descriptorsMax) return true
+  /** Returns true if a descriptor is free or an idle connection was evicted to free one. */
+  #ensureDescriptor(): boolean {
+    if (this.#connections.size - this.#evicted.size < this.#acceptLimits.descriptorsMax) return true
     let oldest: KafkaConnection | null = null
     for (const connection of this.#connections.values()) {
-      if (!connection.idle || this.#leaving.has(connection.id)) continue
+      if (!connection.idle || this.#evicted.has(connection.id)) continue
       if (oldest === null || connection.lastRequestMs < oldest.lastRequestMs) oldest = connection
     }
     const idleMs = oldest === null ? 0 : this.coarseNowMs - oldest.lastRequestMs
-    if (oldest === null || idleMs < GIVES_WAY_MS) return false
-    this.#leaving.add(oldest.id)
+    if (oldest === null || idleMs < EVICTION_IDLE_MS) return false
+    this.#evicted.add(oldest.id)
     oldest.destroy()
     return true
   }
 
   closed(connection: RequestSource & { readonly peer: string }): void {
     this.#connections.delete(connection.id)
-    this.#leaving.delete(connection.id)
+    this.#evicted.delete(connection.id)
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const left = (this.#perIp.get(ip) ?? 1) - 1
     if (left > 0) this.#perIp.set(ip, left)
@@ -171,14 +170,14 @@ export class KafkaListener implements ConnectionHost {
 
   #sweep(): void {
     this.coarseNowMs = this.clock.monotonicMs()
-    const { idleMaxMs } = this.#accepts
+    const { idleMaxMs } = this.#acceptLimits
     for (const connection of this.#connections.values()) {
       if (connection.overdue(this.coarseNowMs, idleMaxMs)) connection.destroy()
     }
     this.#cancelSweep = this.clock.after(SWEEP_MS, () => this.#sweep())
   }
 
-  /** Stops accepting; requests already read are answered, then connections are closed. */
+  /** Stops accepting, waits up to DRAIN_MS for requests in flight, then closes all connections. */
   async close(): Promise<void> {
     if (this.#closing) return
     this.#closing = true

@@ -1,6 +1,6 @@
-// The way of a produce request: read where it lies, each partition's batch appended before the next
-// request is looked at, answered when every partition has what its acks ask for. The usual request,
-// one partition, costs no list and no object but a slot that is used again.
+// The Produce request path. It parses a request in place and appends every batch before the next
+// request is read. The response is sent once all partitions satisfy `acks`. Single-partition
+// requests, the common case, use a pooled response slot and build no result lists.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -13,21 +13,30 @@ import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/prod
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
+import type { ApiRange } from './dispatch.ts'
+
+/**
+ * The Produce API. It is advertised from version 0 because older librdkafka otherwise disables
+ * compression (KAFKA-18659).
+ */
+export const produceApi: ApiRange = { key: 0, minVersion: 0, maxVersion: 13 }
+/** Oldest Produce version that the broker accepts. */
+export const FIRST_PRODUCE_VERSION = 3
 
 const FIRST_TOPIC_ID = 13
-/** Topics and partitions of one request: each costs an answer even if it does not exist. */
+/** Maximum topics plus partitions per request. Even unknown ones need a response entry. */
 export const NAMED_MAX = 100_000
 const ADMIN_CLIENT = '__admin_client'
-const text = new TextDecoder()
+const decoder = new TextDecoder()
 
-/** Counters that every produce request touches. */
+/** Counters for Produce requests. */
 export interface ProduceMetrics {
   readonly requests: Counter
   readonly bytes: Counter
   readonly refused: Counter
 }
 
-/** What the path works with. */
+/** Dependencies of ProducePath. */
 export interface ProduceDeps {
   readonly partitions: Partitions
   readonly clock: Clock
@@ -40,8 +49,8 @@ export class ProducePath {
   readonly #clock: Clock
   readonly #metrics: ProduceMetrics
   readonly #cursor = new ProduceRequestCursor()
-  /** The topic named last: the next request nearly always names the same. */
-  #last: TopicEntry | null = null
+  /** Caches the last topic, since consecutive requests usually share it. */
+  #lastTopic: TopicEntry | null = null
 
   constructor(deps: ProduceDeps) {
     this.#partitions = deps.partitions
@@ -49,10 +58,13 @@ export class ProducePath {
     this.#metrics = deps.metrics
   }
 
-  /** Appends what the frame holds; a promise when partitions must be opened first. */
+  /**
+   * Appends the frame's batches and returns null. If partitions must be opened first, returns a
+   * promise, and the caller redelivers the frame after it resolves.
+   */
   handle(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
-    // Bytes behind the body are skipped, as in Kafka.
+    // Trailing bytes are ignored, as in Kafka.
     cursor.reset(frame.bytes, frame.body, frame.end, frame.version)
     if (cursor.topicCount + cursor.partitionCount > NAMED_MAX) {
       throw new FormatError('A produce request names too many partitions')
@@ -62,12 +74,12 @@ export class ProducePath {
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
     cursor.reset(frame.bytes, frame.body, frame.end, frame.version)
-    if (cursor.partitionCount === 1) this.#single(source, frame)
-    else this.#many(source, frame)
+    if (cursor.partitionCount === 1) this.#appendSingle(source, frame)
+    else this.#appendMany(source, frame)
     return null
   }
 
-  /** Steps over all partitions; null when every one that exists is open. */
+  /** Opens the request's closed partitions. Returns null if there are none. */
   #openAll(frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
     let missing: Promise<unknown>[] | null = null
@@ -85,7 +97,7 @@ export class ProducePath {
 
   #topic(frame: ProduceFrame): TopicEntry | null {
     const { topicAt, topicEnd, version } = this.#cursor
-    const last = this.#last
+    const last = this.#lastTopic
     if (last !== null && !last.dead) {
       const key = version >= FIRST_TOPIC_ID ? last.idBytes : last.nameBytes
       if (key.length === topicEnd - topicAt && isSame(frame.bytes, topicAt, key)) return last
@@ -94,11 +106,11 @@ export class ProducePath {
       version >= FIRST_TOPIC_ID
         ? this.#partitions.byIdBytes(frame.bytes, topicAt)
         : this.#partitions.byNameBytes(frame.bytes, topicAt, topicEnd)
-    if (found !== null) this.#last = found
+    if (found !== null) this.#lastTopic = found
     return found
   }
 
-  #single(source: RequestSource, frame: ProduceFrame): void {
+  #appendSingle(source: RequestSource, frame: ProduceFrame): void {
     const cursor = this.#cursor
     const { acks, timeoutMs } = cursor
     while (cursor.nextTopic()) {
@@ -106,15 +118,15 @@ export class ProducePath {
       while (cursor.nextPartition()) {
         const partition = cursor.partition
         const leader = topic?.leaders[partition]
-        const code = this.#refusal(frame, topic, leader)
+        const code = this.#validate(frame, topic, leader)
         if (code !== 0 || leader === undefined || topic === null) {
-          this.#answerOne(source, frame, refusedPartition(partition, code, null))
+          this.#rejectSingle(source, frame, partitionError(partition, code, null))
           return
         }
         const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
         const outcome = leader.append(batch, frame.version)
         if (outcome.code !== 0) {
-          this.#answerOne(source, frame, toldPartition(partition, outcome, leader))
+          this.#rejectSingle(source, frame, partitionResult(partition, outcome, leader))
           return
         }
         if (acks === 0) return
@@ -149,15 +161,15 @@ export class ProducePath {
     const done = (code: number): void => {
       if (source.closed) return
       if (code === 0) slot.state = 1
-      else this.#fillOne(slot, key, refusedPartition(to.partition, code, null))
+      else this.#fillOne(slot, key, partitionError(to.partition, code, null))
       source.answered()
     }
     if (to.acks === 1) leader.appended(outcome.endOffset, done)
     else leader.acknowledged(outcome.endOffset, this.#clock.monotonicMs() + to.timeoutMs, done)
   }
 
-  /** Why the current partition is refused before its batch is looked at; 0 when it is not. */
-  #refusal(frame: ProduceFrame, topic: TopicEntry | null, leader: Leader | undefined): number {
+  /** Runs the checks that precede batch validation. Returns an error code or 0. */
+  #validate(frame: ProduceFrame, topic: TopicEntry | null, leader: Leader | undefined): number {
     const { acks, partition, recordsAt, version } = this.#cursor
     if (acks < -1 || acks > 1) return ErrorCode.INVALID_REQUIRED_ACKS
     if (topic === null) {
@@ -179,8 +191,8 @@ export class ProducePath {
     return 0
   }
 
-  /** One refused partition: acks=0 learns of it by the connection closing. */
-  #answerOne(source: RequestSource, frame: ProduceFrame, partition: ProducedPartition): void {
+  /** Rejects a single-partition request. With acks=0 it closes the connection instead. */
+  #rejectSingle(source: RequestSource, frame: ProduceFrame, partition: ProducedPartition): void {
     const { acks, topicAt, topicEnd } = this.#cursor
     this.#metrics.refused.value++
     if (acks === 0) {
@@ -204,7 +216,7 @@ export class ProducePath {
     slot.state = 2
   }
 
-  #many(source: RequestSource, frame: ProduceFrame): void {
+  #appendMany(source: RequestSource, frame: ProduceFrame): void {
     const cursor = this.#cursor
     const { acks, timeoutMs, partitionCount } = cursor
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
@@ -232,23 +244,23 @@ export class ProducePath {
         const index = cursor.partition
         const at = partitions.length
         const leader = topic?.leaders[index]
-        const code = this.#refusal(frame, topic, leader)
+        const code = this.#validate(frame, topic, leader)
         if (code !== 0 || leader === undefined) {
-          partitions.push(refusedPartition(index, code, null))
+          partitions.push(partitionError(index, code, null))
           failed = true
           settle()
           continue
         }
         const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
         const outcome = leader.append(batch, frame.version)
-        partitions.push(toldPartition(index, outcome, leader))
+        partitions.push(partitionResult(index, outcome, leader))
         if (outcome.code !== 0) {
           failed = true
           settle()
           continue
         }
-        const done = (late: number): void => {
-          if (late !== 0) partitions[at] = refusedPartition(index, late, null)
+        const done = (ackCode: number): void => {
+          if (ackCode !== 0) partitions[at] = partitionError(index, ackCode, null)
           settle()
         }
         if (acks === 1) leader.appended(outcome.endOffset, done)
@@ -273,10 +285,10 @@ function isSame(bytes: Uint8Array, at: number, key: Uint8Array): boolean {
 function clientIdOf(frame: ProduceFrame): string {
   const at = frame.at + 8
   const length = (((frame.bytes[at] as number) << 24) >> 16) | (frame.bytes[at + 1] as number)
-  return length <= 0 ? '' : text.decode(frame.bytes.subarray(at + 2, at + 2 + length))
+  return length <= 0 ? '' : decoder.decode(frame.bytes.subarray(at + 2, at + 2 + length))
 }
 
-function refusedPartition(index: number, code: number, message: string | null): ProducedPartition {
+function partitionError(index: number, code: number, message: string | null): ProducedPartition {
   return {
     index,
     errorCode: code,
@@ -289,7 +301,7 @@ function refusedPartition(index: number, code: number, message: string | null): 
   }
 }
 
-function toldPartition(index: number, outcome: AppendOutcome, leader: Leader): ProducedPartition {
+function partitionResult(index: number, outcome: AppendOutcome, leader: Leader): ProducedPartition {
   return {
     index,
     errorCode: outcome.code,

@@ -1,87 +1,85 @@
-// Memory of answers that are on their way, of all connections together. A fetch asks before it
-// reads and may take an eighth of what is left, so that many slow readers get ever smaller answers
-// instead of ever more memory; with too little left it waits. What clients have not taken is
-// counted too. While either is short the broker is "crowded": it reads on only from clients that
-// take their answers, and those that take nothing are closed by the listener. It knows no records
-// and no sockets.
+// Bounds the memory of unsent responses across all connections. A fetch reserves memory before
+// reading and gets at most an eighth of the free budget. Many slow consumers therefore get smaller
+// responses, and eventually wait. Bytes in socket queues are counted separately.
+//
+// If either count reaches its limit, the broker is under memory pressure. It then stops reading
+// from slow clients, and the listener closes stalled ones.
 import { assert } from '../../base/assert.ts'
 import { KiB, MiB } from '../../base/units.ts'
 
-/** Largest share of what is left that one answer may take. */
+/** One response may reserve at most 1/SHARE of the free budget. */
 const SHARE = 8
-/**
- * Reserved at least while reading, because a reader gets a whole batch even if it asks for less.
- */
+/** Smaller requests are rounded up to this, because a read returns at least one whole batch. */
 const RESERVED_MIN = MiB
-/** Below this much for one answer, fetches wait. */
+/** Fetches wait if less than this can be granted. */
 const GRANT_MIN = 64 * KiB
-/** Waiting fetches that are woken by each answer that has left. */
-const WOKEN_AT_ONCE = 8
+/** Maximum waiters woken per release. */
+const WAKEUPS_MAX = 8
 
-/** The bytes of answers that have not left the broker. */
+/** Accounts for the memory of unsent responses. */
 export class ResponseMemory {
   readonly budgetBytes: number
   #usedBytes = 0
   #queuedBytes = 0
   readonly #waiting = new Set<() => void>()
 
-  /** `budgetBytes` for records of fetches; the last answers may exceed it by a batch each. */
+  /** `budgetBytes` limits fetched records. Each response may exceed its share by one batch. */
   constructor(budgetBytes: number) {
-    assert(budgetBytes >= MiB, 'The budget of answers holds at least one common batch')
+    assert(budgetBytes >= MiB, 'The response budget holds at least one common batch')
     this.budgetBytes = budgetBytes
   }
 
-  /** Bytes reserved for or held by answers to fetches. */
+  /** Bytes reserved for or held by fetch responses. */
   get usedBytes(): number {
     return this.#usedBytes
   }
 
-  /** Bytes of all answers that clients have not taken. */
+  /** Response bytes in socket queues. */
   get queuedBytes(): number {
     return this.#queuedBytes
   }
 
-  /** Whether whoever does not take its answers is in the way of others. */
+  /** True under memory pressure, when slow clients delay others. */
   get crowded(): boolean {
-    return this.#left() < GRANT_MIN || this.#queuedBytes > this.budgetBytes
+    return this.#grantMax() < GRANT_MIN || this.#queuedBytes > this.budgetBytes
   }
 
-  /** Most bytes that one answer may have now. */
-  #left(): number {
+  /** Returns the largest reservation currently allowed. */
+  #grantMax(): number {
     return Math.floor((this.budgetBytes - this.#usedBytes) / SHARE)
   }
 
-  /** Reserves memory for an answer of at most `wanted` bytes; 0 when it has to wait. */
+  /** Reserves memory for a response. Returns the bytes granted, or 0 if the caller must wait. */
   reserve(wanted: number): number {
-    const left = this.#left()
+    const left = this.#grantMax()
     if (left < GRANT_MIN) return 0
     const granted = Math.min(Math.max(wanted, RESERVED_MIN), left)
     this.#usedBytes += granted
     return granted
   }
 
-  /** Gives back what was reserved and not used; negative for a batch larger than was reserved. */
+  /** Releases reserved bytes. A negative value charges for a batch that exceeded its grant. */
   give(bytes: number): void {
     this.#usedBytes -= bytes
-    assert(this.#usedBytes >= 0, 'No more memory of answers comes back than was reserved')
+    assert(this.#usedBytes >= 0, 'Used response memory is not negative')
     if (bytes <= 0 || this.#waiting.size === 0) return
-    let left = WOKEN_AT_ONCE
+    let left = WAKEUPS_MAX
     for (const run of this.#waiting) {
-      if (left-- === 0 || this.#left() < GRANT_MIN) return
+      if (left-- === 0 || this.#grantMax() < GRANT_MIN) return
       this.#waiting.delete(run)
       run()
     }
   }
 
-  /** Calls `run` once when there may be memory; returns how to forget it. */
+  /** Calls `run` once when memory may be available. Returns a cancel function. */
   onFreed(run: () => void): () => void {
     this.#waiting.add(run)
     return () => this.#waiting.delete(run)
   }
 
-  /** A connection's queue has grown, or shrunk, by `bytes`. */
+  /** Adjusts the total socket queue size by `bytes`, which may be negative. */
   queued(bytes: number): void {
     this.#queuedBytes += bytes
-    assert(this.#queuedBytes >= 0, 'No more leaves the queues than went into them')
+    assert(this.#queuedBytes >= 0, 'The queued byte count is not negative')
   }
 }

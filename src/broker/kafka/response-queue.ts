@@ -1,16 +1,16 @@
-// The answers of one connection, in the order of its requests. A slot is taken when a request is
-// read and filled whenever its answer is known; what leaves the connection is the filled front of
-// the queue, once a turn, in as few writes as there are gaps between records that are sent from
-// where they lie. Slots are reused: an acknowledged produce costs no allocation but its bytes.
+// Keeps a connection's responses in request order. Each request takes a slot, and slots can be
+// filled in any order. Once per turn the connection sends the filled prefix of the queue.
+// Consecutive Produce acknowledgements share one buffer, and records are sent without copying.
+// Slots are pooled, so an acknowledgement allocates only its bytes.
 import { assert, must } from '../../base/assert.ts'
 import type { ProduceAck } from '../../wire/fast/produce-response.ts'
 import { produceAckBytes, writeProduceAck } from '../../wire/fast/produce-response.ts'
 
 const EMPTY = new Uint8Array(0)
 
-/** One answer: nothing yet, an acknowledged partition, or bytes. */
+/** Holds one response. */
 export class ResponseSlot implements ProduceAck {
-  /** What it holds: 0 not known yet, 1 the acknowledgement in its fields, 2 `parts`. */
+  /** 0: pending. 1: a Produce acknowledgement in the fields below. 2: encoded in `parts`. */
   state: 0 | 1 | 2 = 0
   source: Uint8Array = EMPTY
   start = 0
@@ -23,27 +23,27 @@ export class ResponseSlot implements ProduceAck {
   logStartOffset = -1
   throttleTimeMs = 0
   parts: readonly Uint8Array[] = []
-  /** Gives back the memory of `parts` once they were sent or dropped. */
+  /** Releases the memory of `parts` after they are sent or dropped. */
   release: (() => void) | null = null
 }
 
-/** Slots kept for reuse, of all connections. */
-const SPARE_MAX = 4096
-const spare: ResponseSlot[] = []
+/** Size of the slot pool that all connections share. */
+const POOL_MAX = 4096
+const pool: ResponseSlot[] = []
 
 /** The queue of one connection. */
 export class ResponseQueue {
   #slots: ResponseSlot[] = []
   #head = 0
 
-  /** Requests read and not yet answered. */
+  /** Number of requests in flight. */
   get length(): number {
     return this.#slots.length - this.#head
   }
 
-  /** The slot of the next request. */
+  /** Appends a slot for the next request. */
   take(version: number, correlationId: number): ResponseSlot {
-    const slot = spare.pop() ?? new ResponseSlot()
+    const slot = pool.pop() ?? new ResponseSlot()
     slot.state = 0
     slot.version = version
     slot.correlationId = correlationId
@@ -51,14 +51,14 @@ export class ResponseQueue {
     return slot
   }
 
-  /** Whether the oldest request is answered, so that a flush would send something. */
+  /** True if the oldest slot is filled. */
   get ready(): boolean {
     return this.#head < this.#slots.length && must(this.#slots[this.#head], 'slot').state !== 0
   }
 
   /**
-   * Takes the answered front of the queue as parts to be written. `releases` receives what must be
-   * called once they were sent.
+   * Moves the filled prefix of the queue into `parts`. The caller must run the functions added to
+   * `releases` after sending.
    */
   drain(parts: Uint8Array[], releases: (() => void)[]): void {
     let acks = 0
@@ -90,8 +90,7 @@ export class ResponseQueue {
   }
 
   /**
-   * Drops everything: the connection is gone. Slots not yet answered are left to whoever fills
-   * them.
+   * Drops all slots after a disconnect. They are not pooled because handlers may still fill them.
    */
   clear(): void {
     for (let i = this.#head; i < this.#slots.length; i++) {
@@ -109,7 +108,7 @@ export class ResponseQueue {
     for (let i = from; i < to; i++) {
       at = writeProduceAck(bytes, at, must(this.#slots[i], 'slot'))
     }
-    assert(at === size, 'Acknowledgements are as long as was measured')
+    assert(at === size, 'Acknowledgements have the computed size')
     return bytes
   }
 }
@@ -118,5 +117,5 @@ function recycle(slot: ResponseSlot): void {
   slot.parts = []
   slot.release = null
   slot.source = EMPTY
-  if (spare.length < SPARE_MAX) spare.push(slot)
+  if (pool.length < POOL_MAX) pool.push(slot)
 }

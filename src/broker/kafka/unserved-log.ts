@@ -1,22 +1,21 @@
-// Tells of requests for APIs or versions that are not served, once each: a client that asks again
-// and again fills no log, and a client that asks for everything fills little of it.
+// Logs each unsupported API version once. The total is capped, so clients cannot flood the log.
 import { UnservedError } from '../../base/errors.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 
-/** APIs and versions that the log tells of, at most. */
+/** Maximum distinct API versions logged. */
 const REPORTS_MAX = 100
 
-/** What the log has told of. */
+/** Deduplicates warnings about unsupported requests. */
 export class UnservedLog {
-  /** As key/version. */
-  readonly #told = new Set<string>()
+  /** Entries have the form `key/version`. */
+  readonly #logged = new Set<string>()
 
-  /** Takes note of what ended a connection. */
+  /** Logs `error` if it is the first UnservedError for its API version. */
   note(telemetry: Pick<Telemetry, 'log'>, peer: string, error: unknown): void {
     if (!(error instanceof UnservedError)) return
-    const asked = `${error.apiKey}/${error.apiVersion}`
-    if (this.#told.has(asked) || this.#told.size >= REPORTS_MAX) return
-    this.#told.add(asked)
+    const key = `${error.apiKey}/${error.apiVersion}`
+    if (this.#logged.has(key) || this.#logged.size >= REPORTS_MAX) return
+    this.#logged.add(key)
     const event = 'closed a connection: a client asked for what is not served'
     telemetry.log('warn', event, { peer, reason: error.message })
   }

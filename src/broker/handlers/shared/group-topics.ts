@@ -1,6 +1,7 @@
-// What the offset handlers ask of the cluster's metadata: which topics there are.
+// Topic lookup for the OffsetCommit, OffsetFetch and OffsetDelete handlers.
+import type { ClusterImage } from '../../../cluster/image.ts'
 
-/** A topic as the metadata has it. */
+/** A topic that exists in the metadata. */
 export interface KnownTopic {
   readonly topic: string
   readonly topicId: string
@@ -8,7 +9,7 @@ export interface KnownTopic {
   readonly partitions: number
 }
 
-/** Topics by name and by id; undefined when there is none. */
+/** Finds topics by name or id. Returns undefined for an unknown topic. */
 export interface TopicLookup {
   byName(topic: string): KnownTopic | undefined
   byId(topicId: string): KnownTopic | undefined
@@ -22,3 +23,15 @@ export const hasPartition = (
 
 /** First version of OffsetCommit and OffsetFetch that names topics by id (KIP-848). */
 export const TOPIC_IDS_FROM = 10
+
+/** Creates a lookup over the current metadata image. */
+export function topicLookup(image: () => ClusterImage): TopicLookup {
+  const known = (topic: ReturnType<ClusterImage['topicById']>) =>
+    topic === undefined
+      ? undefined
+      : { topic: topic.name, topicId: topic.id, partitions: topic.partitions.size }
+  return {
+    byName: (name) => known(image().topicByName(name)),
+    byId: (id) => known(image().topicById(id)),
+  }
+}

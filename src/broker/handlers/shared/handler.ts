@@ -1,21 +1,21 @@
-// The shape of one API's handler. A handler decides; decoding, ordering, throttling and encoding
-// are the connection's charge. One file per API under handlers/, named NN-name.ts by its key.
+// The signature of a Kafka API handler. A handler maps a decoded request to a response body. The
+// connection and the dispatcher do the decoding, ordering, backpressure and encoding.
 
-/** What a handler may know of the request besides its body. */
+/** Header and connection details of a request. */
 export interface RequestContext {
   readonly apiKey: number
   readonly version: number
-  /** Never null: a null client id reads as "". */
+  /** A null client id becomes the empty string. */
   readonly clientId: string
-  /** Identifies the connection for the life of the process. */
+  /** Unique within this process. */
   readonly connectionId: number
   /** Peer address as host:port. */
   readonly peer: string
-  /** Address of this broker as clients of the request's listener should reach it. */
+  /** This broker's advertised address on the request's listener. */
   readonly advertised: { readonly host: string; readonly port: number }
 }
 
-/** Decides one request. A KafkaError thrown fails the whole request with its code. */
+/** Handles one request. An exception closes the connection. */
 export type Handler<Request, Response> = (
   request: Request,
   context: RequestContext,

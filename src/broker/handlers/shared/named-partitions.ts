@@ -1,22 +1,22 @@
-// Requests may name a topic or a partition more than once. Kafka gathers most of them by topic and
-// partition first, so that each partition is handled and answered once; so do the handlers here.
+// Deduplicates the topics and partitions of a request. Kafka does this for most APIs, so that each
+// partition is handled once and gets one result.
 
-/** A topic of a request with what is asked of its partitions. */
-export interface NamedPartitions<Wish> {
+/** A topic in a request, with its per-partition entries. */
+export interface NamedPartitions<Entry> {
   readonly name: string
-  readonly partitions: readonly Wish[]
+  readonly partitions: readonly Entry[]
 }
 
-/** Each topic once, and each partition of it once: of several wishes for one the last counts. */
-export const distinctPartitions = <Wish>(
-  topics: readonly NamedPartitions<Wish>[],
-  indexOf: (wish: Wish) => number,
-): readonly NamedPartitions<Wish>[] => {
-  const known = new Map<string, Map<number, Wish>>()
+/** Merges duplicate topics and partitions. The last entry for a partition wins. */
+export const distinctPartitions = <Entry>(
+  topics: readonly NamedPartitions<Entry>[],
+  indexOf: (entry: Entry) => number,
+): readonly NamedPartitions<Entry>[] => {
+  const byTopic = new Map<string, Map<number, Entry>>()
   for (const { name, partitions } of topics) {
-    const wishes = known.get(name) ?? new Map<number, Wish>()
-    known.set(name, wishes)
-    for (const wish of partitions) wishes.set(indexOf(wish), wish)
+    const entries = byTopic.get(name) ?? new Map<number, Entry>()
+    byTopic.set(name, entries)
+    for (const entry of partitions) entries.set(indexOf(entry), entry)
   }
-  return [...known].map(([name, wishes]) => ({ name, partitions: [...wishes.values()] }))
+  return [...byTopic].map(([name, entries]) => ({ name, partitions: [...entries.values()] }))
 }

@@ -1,0 +1,54 @@
+// Declares a Kafka API: its key, versions, schemas and handler. Each handlers/NN-name.ts file
+// exports one declaration, and apis.ts lists them.
+import type { Controller } from '../../../cluster/controller.ts'
+import type { ClusterImage } from '../../../cluster/image.ts'
+import type { Settings } from '../../../config/settings.ts'
+import type { GroupCoordinator } from '../../../group/coordinator.ts'
+import type { Input, Schema } from '../../../wire/schema.ts'
+import type { ProducerIds } from '../../metadata/producer-ids.ts'
+import type { TopicCreator } from '../../metadata/topic-creator.ts'
+import type { LeaderLookup } from '../../partitions/leader-lookup.ts'
+import type { Partitions } from '../../partitions/partitions.ts'
+import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
+import { serve } from '../../kafka/dispatch.ts'
+import type { Handler } from './handler.ts'
+
+/** The broker components available to handlers. */
+export interface ApiDeps {
+  /** This broker's node id. */
+  readonly selfId: number
+  readonly settings: Settings
+  readonly controller: Controller
+  readonly partitions: Partitions
+  readonly leaders: LeaderLookup
+  readonly groups: GroupCoordinator
+  readonly producerIds: ProducerIds
+  readonly creator: TopicCreator
+  /** Absolute path of the data directory. */
+  readonly directory: string
+  readonly image: () => ClusterImage
+  /** Returns the wall-clock time. */
+  readonly nowMs: () => number
+  readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
+  /** Returns the topic's current archiving error, or null. */
+  readonly archivingError: (topic: string) => string | null
+}
+
+/** A Kafka API that is not yet bound to a broker. */
+export interface Api extends ApiRange {
+  /** Creates the handler for one broker. `apis` lists every advertised API. */
+  bind(deps: ApiDeps, apis: readonly ApiRange[]): ServedApi
+}
+
+interface ApiDefinition<Request, Response> extends ApiRange {
+  readonly request: Schema<Request>
+  readonly response: Schema<Response>
+  /** Creates the handler. Called once per broker. */
+  readonly handler: (deps: ApiDeps) => Handler<Request, Input<Response>>
+}
+
+/** Declares an API whose requests and responses are coded by schemas. */
+export function defineApi<Request, Response>(definition: ApiDefinition<Request, Response>): Api {
+  const { request, response, handler, ...range } = definition
+  return { ...range, bind: (deps) => serve(range, request, response, handler(deps)) }
+}
