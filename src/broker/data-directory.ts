@@ -1,23 +1,24 @@
-// The root of a data directory: who it belongs to, in which format, and whether the last run closed
-// it. Opened before anything else and locked against a second process; a directory of another node,
-// another cluster or a newer version is refused with a sentence, and nothing in it is touched.
+// Locks the data directory and maintains meta.json, which records the owner, the format and whether
+// the last shutdown was clean. The broker opens it before anything else. A directory from another
+// node, another cluster or a newer version is rejected without being modified.
 import { OperatingError } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
 import { makeJournalRoom } from '../log/journal/make-room.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
+import { replaceFile } from '../flow/whole-file.ts'
 
 const NAME = 'meta.json'
-/** What Kafka's brokers put into their log directories. */
+/** This file identifies an Apache Kafka log directory. */
 const KAFKA_NAME = 'meta.properties'
 const FORMAT = 1
-/** As 1, with a stop file that older versions would not read: they must refuse the directory. */
+/** Format 1 plus a stop file. Older versions would ignore that file, so they must not start. */
 const FORMAT_STOP_FILE = 2
 const META_BYTES_MAX = 65536
-/** Free disk space that a start needs before reads can be served. */
+/** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
 
-/** What meta.json says. */
+/** The contents of meta.json. */
 export interface DirectoryMeta {
   readonly format: number
   readonly clusterId: string
@@ -26,12 +27,12 @@ export interface DirectoryMeta {
   readonly clean: boolean
 }
 
-/** Who wants to use the directory. */
+/** The identity of the broker that opens the directory. */
 export interface DirectoryOwner {
   readonly nodeId: number
-  /** Null takes whatever cluster the directory belongs to. */
+  /** Null accepts the directory's existing cluster id. */
   readonly clusterId: string | null
-  /** For a directory that is new. */
+  /** Generates the cluster id for a new directory. */
   newClusterId(): string
 }
 
@@ -42,7 +43,7 @@ export class DataDirectory {
   #format: number
   readonly clusterId: string
   readonly nodeId: number
-  /** Whether the run before this one closed cleanly; true for a new directory. */
+  /** True if the last shutdown was clean or the directory is new. */
   readonly wasClean: boolean
 
   private constructor(disk: Disk, release: () => Promise<void>, meta: DirectoryMeta) {
@@ -54,12 +55,12 @@ export class DataDirectory {
     this.wasClean = meta.clean
   }
 
-  /** Locks the directory and marks it in use. Throws `refused` when it is not ours to use. */
+  /** Locks the directory and marks it in use. Throws `refused` if it has another owner. */
   static async open(disk: Disk, owner: DirectoryOwner): Promise<DataDirectory> {
-    // Looked at before it is locked, because the lock is a file too; what counts is what is read
-    // under the lock.
-    const seen = await readMeta(disk)
-    if (seen !== null) check(seen, owner)
+    // Check before locking, because locking creates a file. The check under the lock is the
+    // authoritative one.
+    const existing = await readMeta(disk)
+    if (existing !== null) check(existing, owner)
     const release = await disk.lock('lock')
     try {
       const found = await readMeta(disk)
@@ -72,10 +73,10 @@ export class DataDirectory {
       check(meta, owner)
       const directory = new DataDirectory(disk, release, meta)
       if (found !== null) await makeJournalRoom(disk, found.clean, START_BYTES)
-      // A stop file of this format comes from a stop that did not end: the journal has the same
-      // frames. An older version may have run since then, which neither reads nor replaces it.
+      // In format 1, a stop file is left over from an interrupted shutdown, and the journal has the
+      // same frames. It may be stale if an older version has run since.
       if (meta.format === FORMAT) await disk.remove(STOP_FILE_PATH)
-      await directory.#mark(false)
+      await directory.#writeMeta(false)
       return directory
     } catch (error) {
       await release()
@@ -83,28 +84,19 @@ export class DataDirectory {
     }
   }
 
-  /** Gives the directory up; `clean` when everything was flushed, maybe to a stop file. */
+  /** Unlocks the directory. Pass `clean` if all data was flushed, possibly to a stop file. */
   async close(clean: boolean, hasStopFile = false): Promise<void> {
     if (clean) {
       this.#format = hasStopFile ? FORMAT_STOP_FILE : FORMAT
-      await this.#mark(true)
+      await this.#writeMeta(true)
     }
     await this.#release()
   }
 
-  async #mark(clean: boolean): Promise<void> {
+  async #writeMeta(clean: boolean): Promise<void> {
     const { clusterId, nodeId } = this
     const text = JSON.stringify({ format: this.#format, clusterId, nodeId, clean }, null, 2)
-    await this.#disk.remove(`${NAME}.new`)
-    const file = await this.#disk.open(`${NAME}.new`, { mode: 'create' })
-    try {
-      await file.writeBehind(0, new TextEncoder().encode(`${text}\n`))
-      await file.sync()
-    } finally {
-      await file.close()
-    }
-    await this.#disk.rename(`${NAME}.new`, NAME)
-    await this.#disk.syncDirectory('')
+    await replaceFile(this.#disk, NAME, new TextEncoder().encode(`${text}\n`), { durable: true })
   }
 }
 
@@ -114,15 +106,15 @@ async function readMeta(disk: Disk): Promise<DirectoryMeta | null> {
     if (names.includes(KAFKA_NAME)) {
       throw new OperatingError(
         'refused',
-        `The data directory is one of Apache Kafka (${KAFKA_NAME}), which cannot be read here: ` +
+        `The data directory belongs to Apache Kafka (${KAFKA_NAME}) and cannot be read: ` +
           'name another with --data-dir, and copy the topics with MirrorMaker',
       )
     }
-    const strange = names.filter((name) => name === 'journal/' || name === 'topics/')
-    if (strange.length === 0) return null
+    const dataFolders = names.filter((name) => name === 'journal/' || name === 'topics/')
+    if (dataFolders.length === 0) return null
     throw new OperatingError(
       'refused',
-      `The data directory holds ${strange.join(', ')} but no ${NAME}: restore ${NAME}, or start ` +
+      `The data directory holds ${dataFolders.join(', ')} but no ${NAME}: restore ${NAME}, or start ` +
         'with an empty directory',
     )
   }
@@ -136,7 +128,7 @@ async function readMeta(disk: Disk): Promise<DirectoryMeta | null> {
   }
 }
 
-/** What the text of meta.json says. Throws `corrupt` when it is not one. */
+/** Parses meta.json. Throws `corrupt` if it is invalid. */
 export function parseMeta(text: string): DirectoryMeta {
   let value: unknown
   try {

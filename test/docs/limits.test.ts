@@ -1,4 +1,4 @@
-// docs/limits.md tells the settings and numbers by which clients are refused.
+// Checks the settings, error names and numbers in docs/limits.md against the code.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { groupLimits } from '../../src/broker/groups/group-limits.ts'
@@ -14,10 +14,10 @@ import { TEXT_BYTES_MAX } from '../../src/group/records.ts'
 const text = readFileSync(new URL('../../docs/limits.md', import.meta.url), 'utf8')
 const rows = text
   .split('\n')
-  .filter((line) => line.startsWith('| ') && !/^\| (setting|what) \|/.test(line))
+  .filter((line) => line.startsWith('| ') && !/^\| (setting|resource) \|/.test(line))
   .map((line) => line.split('|').map((cell) => cell.trim()))
 
-test('docs/limits.md names settings that there are', () => {
+test('docs/limits.md names settings that exist', () => {
   const names = rows.flatMap((row) => row[1]?.match(/(?<=`)[a-z.]+(?=`)/g) ?? [])
   expect(names.length).toBeGreaterThan(10)
   for (const name of names) {
@@ -25,16 +25,16 @@ test('docs/limits.md names settings that there are', () => {
   }
 })
 
-test('docs/limits.md names errors that there are', () => {
+test('docs/limits.md names errors that exist', () => {
   const errors = rows.flatMap((row) => row[3]?.match(/(?<=`)[A-Z_]+(?=`)/g) ?? [])
   expect(errors.length).toBeGreaterThan(8)
   for (const error of errors) expect(Object.keys(ErrorCode)).toContain(error)
 })
 
-test('docs/limits.md has the numbers that hold', () => {
+test('docs/limits.md matches the fixed limits', () => {
   const groups = groupLimits(new Settings(new Map()))
-  const told = rows.flatMap((row) => (/^[\d,]+$/.test(row[2] ?? '') ? [row[2]] : []))
-  const held = [
+  const documented = rows.flatMap((row) => (/^[\d,]+$/.test(row[2] ?? '') ? [row[2]] : []))
+  const actual = [
     groups.groupsMax,
     groups.pendingJoinsMax,
     groups.queuedRecordsMax,
@@ -43,5 +43,5 @@ test('docs/limits.md has the numbers that hold', () => {
     DECODED_ELEMENTS_MAX,
     PARTITIONS_PER_REQUEST_MAX,
   ]
-  expect(told).toEqual(held.map((limit) => limit.toLocaleString('en-US')))
+  expect(documented).toEqual(actual.map((limit) => limit.toLocaleString('en-US')))
 })

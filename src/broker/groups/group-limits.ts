@@ -1,9 +1,8 @@
-// The bounds of the group coordinator, from the broker's settings where users may set them, else
-// from the numbers here.
+// Limits of the group coordinator. Some come from broker settings and the rest are fixed here.
 import type { Settings } from '../../config/settings.ts'
 import type { GroupLimits } from '../../group/options.ts'
 
-/** The coordinator's bounds and delays. */
+/** Returns the coordinator's limits and delays. */
 export function groupLimits(settings: Settings): GroupLimits {
   const values = settings.broker
   return {

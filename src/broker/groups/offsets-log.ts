@@ -1,5 +1,5 @@
-// The partitions of `__consumer_offsets` as the group coordinator needs them: appends that resolve
-// once they are acknowledged, whole reads, and trimming of what was rewritten.
+// Implements the group coordinator's log on the partitions of `__consumer_offsets`. Appends resolve
+// once acknowledged. Reads run to the high watermark. Trimming deletes records that were rewritten.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
@@ -8,8 +8,9 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
+import { concatBytes } from '../../base/bytes.ts'
 
-/** What may change while the log is in use. */
+/** Settings that can change at runtime. */
 export interface OffsetsLogSettings {
   /** How long an append waits for its acknowledgement. */
   timeoutMs(): number
@@ -17,7 +18,7 @@ export interface OffsetsLogSettings {
   batchBytesMax(): number
 }
 
-/** The log of group state, on the partitions of this broker. */
+/** Creates the offsets log over this broker's partitions. */
 export const offsetsLog = (
   partitions: Partitions,
   clock: Clock,
@@ -27,11 +28,11 @@ export const offsetsLog = (
   append: async (index, batch) => {
     const leader = await leaderOf(partitions, index)
     const { code, baseOffset, endOffset } = leader.appendOwn(batch)
-    if (code !== 0) throw refusal(code)
+    if (code !== 0) throw toError(code)
     await new Promise<void>((resolve, reject) => {
-      leader.acknowledged(endOffset, clock.monotonicMs() + timeoutMs(), (late) => {
-        if (late === 0) resolve()
-        else reject(refusal(late))
+      leader.acknowledged(endOffset, clock.monotonicMs() + timeoutMs(), (ackCode) => {
+        if (ackCode === 0) resolve()
+        else reject(toError(ackCode))
       })
     })
     return { offset: baseOffset }
@@ -50,7 +51,7 @@ async function leaderOf(partitions: Partitions, index: number): Promise<Leader> 
   throw new OperatingError('fenced', `Partition ${index} of ${OFFSETS_TOPIC} is not led here`)
 }
 
-const refusal = (code: number): OperatingError =>
+const toError = (code: number): OperatingError =>
   new OperatingError(
     code === ErrorCode.NOT_LEADER_OR_FOLLOWER ? 'fenced' : 'retry',
     `Cannot append to ${OFFSETS_TOPIC}: ${errorName(code)}`,
@@ -64,30 +65,20 @@ async function* readAll(
   const leader = await leaderOf(partitions, index)
   const { highWatermark: end, logEnd } = leader.offsets
   if (end < logEnd) {
-    // An append that its caller gave up may still become part of the log: whoever read only what is
-    // committed now would know less than whoever reads it after the next start.
+    // A timed-out append may still commit. Loading now would miss a record that a later restart
+    // would see.
     throw new OperatingError('retry', `Cannot read ${OFFSETS_TOPIC}-${index} before it is settled`)
   }
   let at = offset(Math.max(from, leader.offsets.logStart))
   while (at < end) {
     const read = await leader.read(at, { maxBytes: MiB, atLeastOne: true, isolation: 0 })
     try {
-      if (read.code !== 0) throw refusal(read.code)
+      if (read.code !== 0) throw toError(read.code)
       if (read.bytes === 0) return
-      yield join(read.parts, read.bytes)
+      yield concatBytes(read.parts)
       at = read.nextOffset
     } finally {
       read.release()
     }
   }
-}
-
-function join(parts: readonly Uint8Array[], size: number): Uint8Array {
-  const bytes = new Uint8Array(size)
-  let at = 0
-  for (const part of parts) {
-    bytes.set(part, at)
-    at += part.length
-  }
-  return bytes
 }

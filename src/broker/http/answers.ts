@@ -1,9 +1,9 @@
-// How this port says no: one JSON shape for every error of every route, with a word for programs
-// and a sentence for people. What was asked is never repeated in it.
+// The JSON error format of the broker's own HTTP routes: a machine-readable code and a message.
+// Errors never echo request content.
 import type { Context } from 'hono'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 
-/** An error answer: `{"error":{"code":"not_found","message":"…"}}`. */
+/** Builds an error response: `{"error":{"code":"not_found","message":"…"}}`. */
 export const jsonError = (
   context: Context,
   status: ContentfulStatusCode,

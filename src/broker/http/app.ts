@@ -1,7 +1,6 @@
-// The HTTP port as one Hono app: is the process well, does it serve, what does it count. Pure: from
-// a Request to a Response, through the few functions it is given, so that the same app runs under
-// every runtime's server and in tests without one. Other routes are mounted into it by whoever
-// has them; what they answer is theirs.
+// The broker's HTTP app: index, health, readiness and metrics. It does no I/O of its own, so it
+// runs under every runtime's server and in tests without one. Callers mount further routes, such as
+// the gateway's.
 import { Hono } from 'hono'
 import type { Context, MiddlewareHandler } from 'hono'
 import { accepts } from 'hono/accepts'
@@ -9,17 +8,17 @@ import { jsonError } from './answers.ts'
 import { metricsFormat, METRICS_TYPES } from './metrics-format.ts'
 import type { MetricsFormat } from './metrics-format.ts'
 
-/** How the broker is, at this moment. Texts are for operators: no secrets. */
+/** The broker's current state. The texts are public and must not contain secrets. */
 export interface Health {
-  /** Why the broker can not go on and has to be started anew; null while it is well. */
+  /** The fatal error that requires a restart, or null. */
   readonly failure: string | null
-  /** Why it does not serve clients now: starting, draining; null while it serves. */
+  /** Why the broker is not serving (starting or stopping), or null if it is. */
   readonly notReady: string | null
-  /** Whether the disk is below its reserve: producers are refused, everything else goes on. */
+  /** True if free disk space is below the reserve. Produce requests are then rejected. */
   readonly diskFull: boolean
 }
 
-/** What the index page says of this process. */
+/** Process details for the index page. */
 export interface About {
   readonly version: string
   readonly nodeId: number
@@ -27,36 +26,36 @@ export interface About {
   readonly clusterId: string | null
 }
 
-/** What the app is made of. */
+/** Dependencies of the HTTP app. */
 export interface HttpDeps {
   about(): About
-  /** Sees every request first, and may answer it. */
+  /** Middleware that runs before every route and may respond itself. */
   readonly before?: MiddlewareHandler
-  /** Answers `/` to a browser; it gets the same JSON as everybody, if absent. */
+  /** Serves `/` to browsers. Without it they get the JSON index. */
   page?(context: Context): Response | Promise<Response>
   health(): Health
   /** All metrics as text. */
   metrics(format: MetricsFormat): string
-  /** Told of an exception that a route did not handle; the client gets a bare 500. */
+  /** Reports an unhandled route exception. The client gets a generic 500. */
   failed(error: unknown, method: string, path: string): void
 }
 
-/** What a server tells of a connection; see the platform's HTTP server. */
+/** Connection details supplied by the platform's HTTP server. */
 export interface HttpBindings {
-  /** Address of the client, or of the proxy before it; null when unknown. */
+  /** Returns the address of the client or its proxy, or null if unknown. */
   remoteAddress(): string | null
 }
 
-/** The type of the app and of what is mounted into it. */
+/** The type of the app and its mounted sub-apps. */
 export type HttpApp = Hono<{ Bindings: HttpBindings }>
 
-/** The app with its own routes. */
+/** Creates the app with the built-in routes. */
 export function createHttpApp(deps: HttpDeps): HttpApp {
   const app: HttpApp = new Hono()
   app.use(async (context, next) => {
     await next()
     context.res.headers.set('x-content-type-options', 'nosniff')
-    // What a route says of caching stands; silence means no.
+    // Disable caching unless the route sets its own policy.
     if (!context.res.headers.has('cache-control')) {
       context.res.headers.set('cache-control', 'no-store')
     }
@@ -94,26 +93,26 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
   return app
 }
 
-/** What there is to see, for whoever opens the port in a browser. */
+/** Describes the process and lists the built-in routes. */
 function index(context: Context, deps: HttpDeps): Response {
   return context.json({
     name: 'stratalog',
     ...deps.about(),
     paths: {
-      '/healthz': '200 while the process is well, else 503',
-      '/readyz': '200 while it serves clients, else 503 and why',
-      '/metrics': 'Prometheus text, or OpenMetrics to whom accepts it',
+      '/healthz': '200 while the process is healthy, else 503',
+      '/readyz': '200 while it serves clients, else 503 with the reason',
+      '/metrics': 'Prometheus text, or OpenMetrics if the Accept header prefers it',
     },
   })
 }
 
-/** For whoever restarts a process that can not go on. */
+/** Liveness probe. A 503 means that the process must be restarted. */
 function healthz(context: Context, health: Health): Response {
   if (health.failure === null) return context.json({ status: 'ok' })
   return context.json({ status: 'failed', reason: health.failure }, 503)
 }
 
-/** For whoever sends clients here. A full disk is told and does not turn them away: reads work. */
+/** Readiness probe. A broker with a full disk stays ready because reads still work. */
 function readyz(context: Context, health: Health): Response {
   const { diskFull } = health
   const reason = health.failure ?? health.notReady

@@ -1,5 +1,5 @@
-// Which text a scraper wants: OpenMetrics to whom asks for it by name and prefers it, else
-// Prometheus text 0.0.4, which everybody reads, browsers and people with curl among them.
+// Content negotiation for /metrics. A client gets OpenMetrics only if it explicitly prefers it. All
+// others, including browsers and curl, get Prometheus text 0.0.4.
 
 /** `text` is Prometheus text 0.0.4, `openmetrics` is OpenMetrics 1.0. */
 export type MetricsFormat = 'text' | 'openmetrics'
@@ -10,7 +10,7 @@ export const METRICS_TYPES: Readonly<Record<MetricsFormat, string>> = {
   openmetrics: 'application/openmetrics-text; version=1.0.0; charset=utf-8',
 }
 
-/** Ranges of an Accept header that are looked at: no scraper sends more. */
+/** Maximum media ranges parsed from an Accept header. Real scrapers send fewer. */
 const RANGES_MAX = 20
 
 /** The format for an Accept header (RFC 9110, 12.5.1). */
@@ -23,7 +23,7 @@ export function metricsFormat(accept: string | undefined): MetricsFormat {
     const quality = qualityOf(parameters)
     const version = parameters.find((parameter) => parameter.startsWith('version='))
     if (type === 'application/openmetrics-text') {
-      // 0.0.1 is its draft, which reads 1.0 as well; Prometheus names both.
+      // Clients of the 0.0.1 draft can read 1.0. Prometheus lists both.
       if (version === undefined || /^version="?(1\.0\.0|0\.0\.1)"?$/.test(version)) {
         open = Math.max(open, quality)
       }

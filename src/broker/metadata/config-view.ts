@@ -1,5 +1,5 @@
-// How settings look in DescribeConfigs and CreateTopics answers, and what the controller is told
-// about them. Both read the same layers as the broker itself.
+// Adapts the broker's settings for DescribeConfigs and CreateTopics responses and for the
+// controller's validation. Also warns about invalid stored settings.
 import type { ControllerPolicy } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { ResolvedSetting, Settings } from '../../config/settings.ts'
@@ -8,7 +8,7 @@ import { SettingTypeCode } from '../../config/setting.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { DescribeConfigsResourceResult } from '../../wire/messages/32-describe-configs.ts'
 
-/** One setting as Kafka describes it. A secret has no value. */
+/** Converts a setting to Kafka's format. Secret values become null. */
 export const describedSetting = (
   resolved: ResolvedSetting,
   options: {
@@ -19,18 +19,18 @@ export const describedSetting = (
 ): DescribeConfigsResourceResult => {
   const { setting, source, layers } = resolved
   const isSensitive = setting.type === 'password'
-  const shown = (value: string | null): string | null => (isSensitive ? null : value)
+  const redact = (value: string | null): string | null => (isSensitive ? null : value)
   const note = setting.noEffect === undefined ? '' : ` Has no effect: ${setting.noEffect}`
   return {
     name: setting.name,
-    value: shown(resolved.value),
+    value: redact(resolved.value),
     readOnly: options.readOnly,
     configSource: source,
     isSensitive,
     synonyms: options.synonyms
       ? layers.map((layer) => ({
           name: layer.name,
-          value: shown(layer.value),
+          value: redact(layer.value),
           source: layer.source,
         }))
       : [],
@@ -39,12 +39,12 @@ export const describedSetting = (
   }
 }
 
-/** Topics named one by one whose settings are told at a start. */
-const TOLD_MAX = 20
+/** Maximum topics that get their own warning at startup. */
+const WARNINGS_MAX = 20
 
 /**
- * Tells which stored settings are refused when they are set today: earlier versions took them. They
- * hold as their nearest valid reading.
+ * Warns about stored settings that an earlier version accepted and this one rejects. The broker
+ * uses the nearest valid value.
  */
 export const tellOldSettings = (
   image: ClusterImage,
@@ -55,16 +55,17 @@ export const tellOldSettings = (
   let count = 0
   for (const { name: topic, configs } of image.allTopics()) {
     const [about] = settings.topicFaults(configs)
-    if (about !== undefined && ++count <= TOLD_MAX) telemetry.log('warn', event, { topic, about })
+    if (about !== undefined && ++count <= WARNINGS_MAX)
+      telemetry.log('warn', event, { topic, about })
   }
-  if (count > TOLD_MAX) telemetry.log('warn', event, { topics: count })
+  if (count > WARNINGS_MAX) telemetry.log('warn', event, { topics: count })
   for (const broker of ['', String(settings.broker.nodeId)]) {
     const about = brokerConfigFault(image.brokerConfigs(broker))
     if (about !== null) telemetry.log('warn', event, { broker, about })
   }
 }
 
-/** What the controller needs to know about settings. */
+/** Returns the controller's topic defaults and setting validators. */
 export const controllerPolicy = (
   settings: Settings,
   newTopicId: () => string,

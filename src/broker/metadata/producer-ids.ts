@@ -1,8 +1,8 @@
-// Hands out producer ids from a block that the controller gave to this broker alone. Ids left over
-// at the end of the process are lost, which costs nothing: there are 2^53.
+// Allocates producer ids from blocks that the controller reserves for this broker. Unused ids are
+// lost on shutdown, which is harmless with 2^53 ids available.
 import type { ProducerIdBlock } from '../../cluster/decide-brokers.ts'
 
-/** Gives producer ids, each once in the life of the cluster. */
+/** Allocates producer ids that are unique within the cluster. */
 export class ProducerIds {
   readonly #allocate: () => Promise<ProducerIdBlock>
   #next = 0
@@ -14,7 +14,7 @@ export class ProducerIds {
     this.#allocate = allocate
   }
 
-  /** The next id. Fails as `allocate` does. All callers who wait share one refill. */
+  /** Returns the next id. Concurrent callers share one refill and its errors. */
   async next(): Promise<number> {
     while (this.#next >= this.#end) {
       this.#refill ??= this.#fill()

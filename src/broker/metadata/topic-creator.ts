@@ -1,7 +1,6 @@
-// Creates topics because somebody asked for them: user topics if that is switched on, and the
-// topics the broker itself keeps. It runs in the background; a Kafka client gets "unknown" and asks
-// again, others may wait. A topic that is being created is not created twice, and how many run at
-// once is bounded.
+// Auto-creates user topics and the offsets topic in the background. Kafka clients get a retriable
+// error in the meantime, while gateways await the result. Concurrent requests for a topic share one
+// creation, and the number in flight is bounded.
 import type { Controller } from '../../cluster/controller.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide-topics.ts'
 import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
@@ -10,15 +9,15 @@ import type { BrokerSettings } from '../../config/broker-values.ts'
 /** The topic that holds the offsets of groups. */
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
-/** Topics in creation at once; what comes beyond is left to the client's next request. */
+/** Maximum creations in flight. Further topics are skipped until the client retries. */
 export const CREATIONS_MAX = 100
 
-/** What creation needs. */
+/** Dependencies of TopicCreator. */
 export interface TopicCreatorDeps {
   readonly controller: Pick<Controller, 'createTopics'>
   readonly settings: () => BrokerSettings
   readonly liveBrokers: () => number
-  /** Takes charge of a promise: a failure is logged under this name, and stops nothing. */
+  /** Supervises a promise. A failure is logged under `name` and is not fatal. */
   readonly background: (name: string, work: Promise<unknown>) => void
 }
 
@@ -32,24 +31,24 @@ export class TopicCreator {
   }
 
   /**
-   * Begins to create the topics unless they are being created. Names must be legal; of the internal
-   * topics only that of the offsets is made, since nothing keeps anything in the others.
+   * Starts creating the topics that are not already pending. Names must be valid. Internal topics
+   * other than the offsets topic are unused and are skipped.
    */
   create(names: readonly string[]): void {
     const wanted = names.filter(
       (name) => !this.#pending.has(name) && (name === OFFSETS_TOPIC || !INTERNAL_TOPICS.has(name)),
     )
-    const begun = wanted.slice(0, Math.max(0, CREATIONS_MAX - this.#pending.size))
-    if (begun.length === 0) return
-    const topics = begun.map((name) => this.#spec(name))
+    const started = wanted.slice(0, Math.max(0, CREATIONS_MAX - this.#pending.size))
+    if (started.length === 0) return
+    const topics = started.map((name) => this.#spec(name))
     const work = this.#deps.controller.createTopics(topics, false).finally(() => {
-      for (const name of begun) this.#pending.delete(name)
+      for (const name of started) this.#pending.delete(name)
     })
-    for (const name of begun) this.#pending.set(name, work)
+    for (const name of started) this.#pending.set(name, work)
     this.#deps.background('auto-create topics', work)
   }
 
-  /** Creates one as `create` does and tells how that went; null when too many are in creation. */
+  /** Creates one topic and returns the result, or null if too many creations are in flight. */
   async createOne(name: string): Promise<CreatedTopic | null> {
     this.create([name])
     const created = await this.#pending.get(name)
@@ -68,7 +67,7 @@ export class TopicCreator {
         { name: 'cleanup.policy', value: 'compact' },
         { name: 'compression.type', value: 'producer' },
         { name: 'segment.bytes', value: String(settings.offsetsSegmentBytes) },
-        // Offsets are as durable as can be, whatever the defaults for users' topics.
+        // Offsets are always fsynced, regardless of the default for user topics.
         { name: 'ack.after', value: 'fsync' },
       ],
     }

@@ -1,12 +1,11 @@
-// How brokers and partitions look to a client of one listener: Metadata, DescribeTopicPartitions,
-// DescribeCluster and FindCoordinator tell the same things from here. Addresses are those of the
-// listener that the request came in on; which that is, is told by the address under which this
-// broker is advertised there, so a broker without that listener is one the client cannot reach.
+// Describes brokers and partitions to the clients of one listener. Metadata,
+// DescribeTopicPartitions, DescribeCluster and FindCoordinator share this view. The request's
+// advertised address identifies the listener. Brokers without that listener count as unreachable.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { BrokerImage, ClusterImage, PartitionImage } from '../../cluster/image.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 
-/** A broker as a client reaches it. */
+/** A broker with its address on the client's listener. */
 export interface BrokerView {
   readonly id: number
   readonly host: string
@@ -19,28 +18,28 @@ export interface BrokerView {
 export interface PartitionView {
   /** 0, 5 LEADER_NOT_AVAILABLE or 72 LISTENER_NOT_FOUND. */
   readonly code: number
-  /** -1 with a code other than 0. */
+  /** -1 if `code` is not 0. */
   readonly leader: number
   readonly leaderEpoch: number
   readonly replicas: readonly number[]
   /**
-   * Replicas in sync. Metadata does not track lag, so these are the live replicas; W of them hold
-   * all that was acknowledged.
+   * The metadata does not track lag, so this lists the live replicas. A write quorum of them holds
+   * every acknowledged record.
    */
   readonly inSync: readonly number[]
   readonly offline: readonly number[]
 }
 
-/** Bits of all operations on a topic, for when nobody is kept from any (KIP-430). */
+/** Bit set that authorizes all topic operations (KIP-430). */
 export const TOPIC_OPERATIONS = 0b1101_1111_1000
-/** Bits of all operations on a group. */
+/** Bit set that authorizes all group operations. */
 export const GROUP_OPERATIONS = 0b1101_0100_1000
-/** Bits of all operations on the cluster. */
+/** Bit set that authorizes all cluster operations. */
 export const CLUSTER_OPERATIONS = 0b1_1111_1010_0000
-/** Says that operations were not asked for. */
+/** Kafka's value for authorized operations that were not requested. */
 export const OPERATIONS_UNKNOWN = -2147483648
 
-/** What one image looks like from one listener. Made for one request. */
+/** A per-request view of the metadata image from one listener. */
 export class ListenerView {
   readonly #image: ClusterImage
   readonly #brokers = new Map<number, BrokerView>()
@@ -52,8 +51,8 @@ export class ListenerView {
       .broker(selfId)
       ?.endpoints.find((endpoint) => endpoint.host === host && endpoint.port === port)?.listener
     for (const { id, rack, fenced, endpoints } of image.brokers()) {
-      const there = endpoints.find((endpoint) => endpoint.listener === listener)
-      const address = id === selfId ? advertised : there
+      const match = endpoints.find((endpoint) => endpoint.listener === listener)
+      const address = id === selfId ? advertised : match
       if (address === undefined) continue
       this.#brokers.set(id, { id, host: address.host, port: address.port, rack, fenced })
     }
@@ -75,12 +74,14 @@ export class ListenerView {
     return broker?.fenced === false ? broker : undefined
   }
 
-  /** A partition, with the reason why a client cannot use it, if it cannot. */
+  /** Describes a partition. Sets an error code if its leader is unreachable. */
   partition(partition: PartitionImage): PartitionView {
     const { replicas, leaderEpoch } = partition
     const isReachable = this.reach(partition.leader) !== undefined
     return {
-      code: isReachable ? ErrorCode.NONE : this.#absence(this.#image.broker(partition.leader)),
+      code: isReachable
+        ? ErrorCode.NONE
+        : this.#unreachableCode(this.#image.broker(partition.leader)),
       leader: isReachable ? partition.leader : -1,
       leaderEpoch,
       replicas,
@@ -89,7 +90,7 @@ export class ListenerView {
     }
   }
 
-  #absence(leader: BrokerImage | undefined): number {
+  #unreachableCode(leader: BrokerImage | undefined): number {
     return leader?.fenced === false ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE
   }
 }

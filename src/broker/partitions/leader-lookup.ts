@@ -1,5 +1,5 @@
-// Finds the leader of a partition for handlers that may wait until its log is open, or the error
-// code to answer with.
+// Resolves a topic name and partition to a leader or a Kafka error code. The lookup is asynchronous
+// because it opens the partition's log on demand.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { Partitions } from './partitions.ts'
@@ -7,12 +7,13 @@ import type { Partitions } from './partitions.ts'
 /** Leaders by topic name and partition. */
 export interface LeaderLookup {
   /**
-   * The leader, or 3 when there is no such partition, 6 when it is led elsewhere, 56 when broken.
+   * Returns the leader, or UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER or
+   * KAFKA_STORAGE_ERROR.
    */
   byName(topic: string, index: number): Promise<Leader | number>
 }
 
-/** A look-up over the partitions of this broker. */
+/** Creates a lookup over this broker's partitions. */
 export const leaderLookup = (partitions: Partitions): LeaderLookup => ({
   byName: async (name, index) => {
     const topic = partitions.byName(name)

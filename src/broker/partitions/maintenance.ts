@@ -1,6 +1,5 @@
-// What a broker does when nobody asks: opens the partitions that were there before this process,
-// one after the other so that clients come first, then keeps all of them within their retention,
-// compacts those that ask for it and lets go of what has not been read for a while.
+// Background maintenance of partitions. After startup it opens existing partitions one at a time,
+// yielding to clients. It then runs retention, compaction and the release of idle logs' resources.
 import type { ClusterImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -15,14 +14,14 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Partitions } from './partitions.ts'
 
-/** What upkeep acts through. */
+/** Dependencies of Maintenance. */
 export interface UpkeepPorts {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly tools: CleanerTools
 }
 
-/** Partitions opened in the background between two pauses, and how long those are. */
+/** Background opening pauses for PAUSE_MS after this many partitions. */
 const OPENED_MAX = 16
 const PAUSE_MS = 5
 
@@ -40,7 +39,7 @@ export class Upkeep {
     this.#image = image
   }
 
-  /** Opens what is closed, then begins to sweep and to compact as the settings say. */
+  /** Opens all partitions, then starts the sweepers and, if enabled, the compactor. */
   async start(settings: Settings): Promise<void> {
     let opened = 0
     for (const topic of [...this.#image().allTopics()]) {
@@ -57,7 +56,7 @@ export class Upkeep {
     const { store } = this.#partitions
     const background = (name: string, work: Promise<void>): void => store.background(name, work)
     const partitions = (): Iterable<SweptPartition> =>
-      swept(this.#partitions, stampedTopics(this.#image(), settings))
+      sweptPartitions(this.#partitions, stampedTopics(this.#image(), settings))
     const sweeper = new RetentionSweeper({ clock, telemetry, background, partitions }, { checkMs })
     const idle = new IdleSweeper({ clock, background, logs: () => store.logs() })
     const compactor = new Compactor(
@@ -70,14 +69,14 @@ export class Upkeep {
     if (settings.broker.isCompactionEnabled) compactor.start()
   }
 
-  /** Begins nothing more and waits for what runs. */
+  /** Stops scheduling work and waits for running tasks. */
   async close(): Promise<void> {
     this.#closed = true
     for (const sweeper of this.#sweepers) await sweeper.close()
   }
 }
 
-/** The settings as they are whenever the compactor asks: they may be altered while it runs. */
+/** Uses getters so that the compactor sees dynamic setting changes. */
 const compactorOptions = (settings: Settings): CompactorOptions => ({
   get backoffMs(): number {
     return settings.broker.compactionBackoffMs
@@ -93,7 +92,7 @@ const compactorOptions = (settings: Settings): CompactorOptions => ({
   },
 })
 
-/** Ids of the topics whose records this broker stamps by its own clock. */
+/** Returns the ids of topics whose record timestamps come from this broker's clock. */
 function stampedTopics(image: ClusterImage, settings: Settings): ReadonlySet<string> {
   const stamped = new Set<string>()
   for (const { id, name, configs } of image.allTopics()) {
@@ -103,8 +102,11 @@ function stampedTopics(image: ClusterImage, settings: Settings): ReadonlySet<str
   return stamped
 }
 
-/** The partitions that are open, as retention looks after them. */
-function* swept(partitions: Partitions, stamped: ReadonlySet<string>): Generator<SweptPartition> {
+/** Adapts the open partitions for retention and compaction. */
+function* sweptPartitions(
+  partitions: Partitions,
+  stamped: ReadonlySet<string>,
+): Generator<SweptPartition> {
   for (const leader of partitions.open()) {
     yield {
       log: leader.log,

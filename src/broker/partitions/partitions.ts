@@ -1,10 +1,10 @@
-// The partitions that this broker leads, by topic name, id or the bytes of either as they stand in
-// a request. Logs are opened when somebody first asks for them, so that ten thousand quiet ones
-// cost nothing at start. It follows the metadata image: removed topics resign, changed settings
-// apply.
+// The registry of partitions that this broker leads. Topics can be looked up by name, by id, or by
+// the raw request bytes of either. Logs open on first use, so idle partitions do not slow startup.
+// The registry follows the metadata: it applies setting changes and removes deleted topics.
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
+import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { Reader } from '../../base/reader.ts'
 import { MiB, leaderEpoch, type LeaderEpoch } from '../../base/units.ts'
@@ -18,68 +18,61 @@ import { Leader } from '../../replication/leader.ts'
 import type { Tier } from '../../tier/tier.ts'
 import type { TopicRules } from '../../replication/topic-rules.ts'
 
-/** Topics that only the broker writes. */
-const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
-  '__consumer_offsets',
-  '__transaction_state',
-  '__share_group_state',
-])
-
-/** Bytes that one produced batch may decompress to, at least. */
+/** Lower bound of the limit on a produced batch's decompressed size. */
 const DECOMPRESSED_MIN = 64 * MiB
 
-/** How long a partition that failed to open is refused before it is tried again. */
+/** Backoff after a partition fails to open. */
 const RETRY_OPEN_MS = 5000
 
-/** Partitions opened at the same time, and how many may wait for that. */
-const OPENINGS_AT_ONCE = 16
+/** Maximum concurrent and queued partition opens. */
+const OPEN_CONCURRENCY = 16
 const OPENINGS_MAX = 1_000_000
-/** How long partitions are opened without a pause. */
+/** Opening yields to the event loop after this long. */
 const OPENING_MS = 10
-/** Topics whose files are removed at the same time. */
-const REMOVALS_AT_ONCE = 2
-/** Topics whose removal may wait; the files of others go at the next start. */
+/** Maximum concurrent topic removals. */
+const REMOVAL_CONCURRENCY = 2
+/** Maximum queued removals. Files of further topics are removed at the next startup. */
 const REMOVALS_MAX = 1_000_000
 
 const utf8 = new TextEncoder()
-const text = new TextDecoder()
+const decoder = new TextDecoder()
 
-/** A topic as the request paths see it. */
+/** A topic with its open leaders, cached for the request paths. */
 export interface TopicEntry {
   readonly id: string
   readonly name: string
   readonly nameBytes: Uint8Array
   readonly idBytes: Uint8Array
   readonly internal: boolean
-  /** By partition; undefined while not open. */
+  /** Indexed by partition. Undefined until the partition is open. */
   readonly leaders: (Leader | undefined)[]
-  /** The topic is gone: look it up anew. */
+  /** Set when the topic is deleted. Holders must look it up again. */
   dead: boolean
 }
 
-/** What the registry works with. */
+/** Dependencies of Partitions. */
 export interface PartitionsDeps {
   readonly store: LogStore
   readonly tools: RecordTools
   readonly settings: Settings
   readonly nodeId: number
-  /** Where tiered topics are archived; null when no object store is used. */
+  /** Null if no object store is configured. */
   readonly tier: Tier | null
   /** The current metadata. */
   image(): ClusterImage
 }
 
-/** Partitions led here. */
+/** The partitions that this broker leads. */
 export class Partitions {
   readonly #deps: PartitionsDeps
   readonly #topics = new Map<string, TopicEntry>()
   readonly #opening = new Map<string, Promise<Leader | undefined>>()
-  /** When opening a partition failed last, in monotonic ms. */
+  /** Monotonic time of each partition's last failed open. */
   readonly #failed = new Map<string, number>()
-  readonly #openings = new Semaphore({ unitsMax: OPENINGS_AT_ONCE, waitersMax: OPENINGS_MAX })
-  /** When openings last gave others their turn. */
+  readonly #openings = new Semaphore({ unitsMax: OPEN_CONCURRENCY, waitersMax: OPENINGS_MAX })
+  /** When opening last yielded to the event loop. */
   #pausedMs = 0
-  readonly #removals = new Semaphore({ unitsMax: REMOVALS_AT_ONCE, waitersMax: REMOVALS_MAX })
+  readonly #removals = new Semaphore({ unitsMax: REMOVAL_CONCURRENCY, waitersMax: REMOVALS_MAX })
 
   constructor(deps: PartitionsDeps) {
     this.#deps = deps
@@ -87,7 +80,7 @@ export class Partitions {
 
   /** The topic named by `bytes[at, end)`, or null. */
   byNameBytes(bytes: Uint8Array, at: number, end: number): TopicEntry | null {
-    return this.byName(text.decode(bytes.subarray(at, end)))
+    return this.byName(decoder.decode(bytes.subarray(at, end)))
   }
 
   /** The topic whose id is `bytes[at, at + 16)`, or null. */
@@ -122,7 +115,7 @@ export class Partitions {
     return entry
   }
 
-  /** How the partition stands in the metadata; undefined when it does not exist. */
+  /** Returns the partition's metadata, or undefined if it does not exist. */
   describe(topicId: string, index: number): PartitionImage | undefined {
     return this.#deps.image().partition(topicId, index)
   }
@@ -132,7 +125,7 @@ export class Partitions {
     return this.#topics.get(topicId)?.leaders[index]
   }
 
-  /** Fails produce requests that waited too long. */
+  /** Fails Produce requests that are past their deadline. */
   expire(nowMs: number): void {
     for (const { leaders } of this.#topics.values()) {
       for (let i = 0; i < leaders.length; i++) leaders[i]?.expire(nowMs)
@@ -153,7 +146,7 @@ export class Partitions {
     return partition?.leader === this.#deps.nodeId && !this.isBroken(topic.id, index)
   }
 
-  /** Whether opening the partition has failed just now: its bytes cannot be trusted. */
+  /** Returns true if the partition failed to open within the last RETRY_OPEN_MS. */
   isBroken(topicId: string, index: number): boolean {
     const failedMs = this.#failed.get(`${topicId}/${index}`)
     if (failedMs === undefined) return false
@@ -161,7 +154,8 @@ export class Partitions {
   }
 
   /**
-   * The leader, opened if need be; undefined when the partition does not exist or is led elsewhere.
+   * Returns the leader, opening its log if needed. Returns undefined if the partition is unknown,
+   * is led by another broker or fails to open.
    */
   async lead(topic: TopicEntry, index: number): Promise<Leader | undefined> {
     const open = topic.leaders[index]
@@ -174,7 +168,7 @@ export class Partitions {
       if (this.isBroken(topic.id, index)) return undefined
       const open = async (): Promise<Leader | undefined> => {
         await this.#pause()
-        return this.#openOne(topic, partition)
+        return this.#openLeader(topic, partition)
       }
       opening = this.#openings.with(1, open).then(
         (leader) => {
@@ -194,9 +188,9 @@ export class Partitions {
     return opening
   }
 
-  async #openOne(topic: TopicEntry, partition: PartitionImage): Promise<Leader | undefined> {
+  async #openLeader(topic: TopicEntry, partition: PartitionImage): Promise<Leader | undefined> {
     const { store, tools, nodeId } = this.#deps
-    const values = this.#values(topic.id)
+    const values = this.#topicSettings(topic.id)
     if (values === null) return undefined
     const identity = { topicId: topic.id, index: partition.index }
     const log = await store.open(identity, logSettings(values, this.#deps.settings))
@@ -222,7 +216,7 @@ export class Partitions {
     return leader
   }
 
-  /** New partitions open without any I/O: others get their turn after some milliseconds. */
+  /** Yields periodically. New partitions open without I/O and would block the event loop. */
   async #pause(): Promise<void> {
     const { clock } = this.#deps.store
     if (clock.monotonicMs() - this.#pausedMs < OPENING_MS) return
@@ -230,7 +224,7 @@ export class Partitions {
     this.#pausedMs = clock.monotonicMs()
   }
 
-  /** Gives a leader its archive, if its topic is tiered or has been. */
+  /** Attaches the archive to a leader whose topic is or was tiered. */
   async #openTier(leader: Leader, epoch: LeaderEpoch): Promise<void> {
     const { log } = leader
     const wanted = log.settings.archive !== null || log.logStart < log.localStart
@@ -244,12 +238,12 @@ export class Partitions {
     leader.tier = await this.#deps.tier.open(owner, log)
   }
 
-  #values(topicId: string): TopicSettings | null {
+  #topicSettings(topicId: string): TopicSettings | null {
     const topic = this.#deps.image().topicById(topicId)
     return topic === undefined ? null : this.#deps.settings.topic(topic.configs)
   }
 
-  /** Settings of a partition's log, for recovery; null when the metadata does not know it. */
+  /** Returns a partition's log settings for recovery, or null if it is not in the metadata. */
   static logSettingsOf(
     image: ClusterImage,
     settings: Settings,
@@ -265,7 +259,7 @@ export class Partitions {
     return this.#deps.store
   }
 
-  /** Removes the files of topics that the metadata no longer knows: a removal was cut short. */
+  /** Removes topic directories left behind by an interrupted deletion. */
   async removeStrangers(): Promise<void> {
     const { store } = this.#deps
     for (const name of await store.disk.list('topics')) {
@@ -274,7 +268,7 @@ export class Partitions {
     }
   }
 
-  /** Whether the bucket may have something of a topic, as it stood in `image`. */
+  /** Returns true if the topic, as of `image`, may have data in the object store. */
   wasTiered(image: ClusterImage, topicId: string): boolean {
     const topic = image.topicById(topicId)
     if (topic === undefined) return false
@@ -284,7 +278,7 @@ export class Partitions {
     return isOpen === true || this.#deps.settings.topic(topic.configs).isArchiving
   }
 
-  /** A topic was removed: its leaders resign and its files go. */
+  /** Resigns a deleted topic's leaders and removes its files. */
   async topicRemoved(topicId: string): Promise<void> {
     const topic = this.#topics.get(topicId)
     this.#topics.delete(topicId)
@@ -292,17 +286,17 @@ export class Partitions {
     const leaders = (topic?.leaders ?? []).filter((leader) => leader !== undefined)
     for (const leader of leaders) leader.resign(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const { store } = this.#deps
-    // Thousands of removals at once would keep the disk from those who produce.
+    // Limit concurrency so that mass deletion does not starve producers of disk I/O.
     await this.#removals.with(1, async () => {
       for (const { index } of leaders) await store.remove({ topicId, index })
       await store.removeTopic(topicId)
     })
   }
 
-  /** A topic's settings changed. */
+  /** Applies a topic's current settings to its open partitions. */
   configChanged(topicId: string): void {
     const topic = this.#topics.get(topicId)
-    const values = this.#values(topicId)
+    const values = this.#topicSettings(topicId)
     if (topic === undefined || values === null) return
     for (const leader of topic.leaders) {
       if (leader === undefined) continue
@@ -312,7 +306,7 @@ export class Partitions {
     }
   }
 
-  /** The broker's own settings changed, which topics may inherit. */
+  /** Reapplies all topic settings after the broker's defaults change. */
   defaultsChanged(): void {
     for (const id of this.#topics.keys()) this.configChanged(id)
   }
@@ -323,7 +317,7 @@ function logSettings(values: TopicSettings, settings: Settings): LogSettings {
   return {
     ackAfter: values.ackAfter,
     segmentBytes: values.segmentBytes,
-    // The active segment is never compacted, so it may not grow older than what must be.
+    // The active segment is never compacted, so it must roll within the maximum compaction lag.
     segmentMs: isCompacting ? Math.min(values.segmentMs, maxCompactionLagMs) : values.segmentMs,
     retentionBytes: values.retentionBytes,
     retentionMs: values.retentionMs,

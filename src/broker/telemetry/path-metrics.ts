@@ -1,20 +1,20 @@
-// Counters of the two hot paths, whichever port their requests come in by: what a gateway appends
-// is produced like any other, and whoever gives way to producers listens to one number.
+// Produce and fetch counters, shared by the Kafka listener and the gateway. Background work watches
+// the produce counter to yield to producers on either port.
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 
-/** Requests of one path and the bytes that they moved. */
+/** Request and byte counters of one path. */
 export interface PathMetrics {
   readonly requests: Counter
   readonly bytes: Counter
 }
 
-/** The counters of `produce` or `fetch`; the same ones when asked again. */
+/** Returns a path's counters. Repeated calls return the same counters. */
 export const pathMetrics = (telemetry: Telemetry, path: 'produce' | 'fetch'): PathMetrics => ({
   requests: telemetry.counter('stratalog_requests_total', 'Requests by path.', { path }),
   bytes: telemetry.counter('stratalog_bytes_total', 'Bytes by path.', { path }),
 })
 
-/** The counters of `produce` and how many of its requests had a refused partition. */
+/** Returns the produce counters, including requests with a rejected partition. */
 export const produceMetrics = (
   telemetry: Telemetry,
 ): PathMetrics & { readonly refused: Counter } => ({

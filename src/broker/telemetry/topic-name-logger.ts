@@ -1,26 +1,26 @@
-// A log for people. Most of a broker knows topics by their ids alone, and objects in a store by
-// keys that are made of them; people know topics by their names. So each line that speaks of an id
-// is given the name here, and for a key the partition and the offset as well.
+// Adds topic names to log lines. Most components identify topics only by id, but operators know
+// them by name. A line that contains an object key also gets the partition and base offset.
 import type { Telemetry } from '../../ports/telemetry.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A key of an archived object: topic, partition and, for a segment, its first offset. */
+/** Matches an object key. Captures the topic id, the partition and a segment's base offset. */
 const KEY =
   /\b[0-9a-f]{2}\/([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\/(\d+)\/(?:seg\/0*(\d+)-)?/
 
-/** `telemetry`, with the names of topics in its log; `nameOf` knows those that there are. */
+/** Wraps `telemetry` so that log lines include the topic names that `nameOf` resolves. */
 export const namingTopics = (
   telemetry: Telemetry,
   nameOf: (topicId: string) => string | undefined,
 ): Telemetry => ({
-  counter: (...given) => telemetry.counter(...given),
-  histogram: (...given) => telemetry.histogram(...given),
-  gauge: (...given) => telemetry.gauge(...given),
-  log: (level, event, fields) => telemetry.log(level, event, fields && named(fields, nameOf)),
+  counter: (...args) => telemetry.counter(...args),
+  histogram: (...args) => telemetry.histogram(...args),
+  gauge: (...args) => telemetry.gauge(...args),
+  log: (level, event, fields) =>
+    telemetry.log(level, event, fields && withTopicName(fields, nameOf)),
 })
 
-function named(fields: Fields, nameOf: (topicId: string) => string | undefined): Fields {
+function withTopicName(fields: Fields, nameOf: (topicId: string) => string | undefined): Fields {
   const { topicId, ...others } = fields
   if (typeof topicId === 'string') {
     const topic = nameOf(topicId)
@@ -32,7 +32,8 @@ function named(fields: Fields, nameOf: (topicId: string) => string | undefined):
     const topic = id === undefined ? undefined : nameOf(id)
     if (topic === undefined) continue
     return {
-      ...{ topic, partition: Number(partition) },
+      topic,
+      partition: Number(partition),
       ...(offset !== undefined && { offset: Number(offset) }),
       ...fields,
     }

@@ -1,6 +1,5 @@
-// What the archive costs, as metrics: for each topic what its bytes come to in a month, and what
-// its requests have come to since this process began, by the list prices of the store's kind. A
-// store that nobody sends a bill for has none.
+// Estimates archive costs per topic from list prices: monthly storage cost and request cost since
+// startup. Stores without a price list export no cost metrics.
 import type { StoreId } from '../../tier/cost/prices.ts'
 import { PRICES } from '../../tier/cost/prices.ts'
 import { storageCost, usageCost } from '../../tier/cost/cost.ts'
@@ -17,15 +16,15 @@ const PRICED: Readonly<Partial<Record<StoreTraits['kind'], StoreId>>> = {
   r2: 'r2',
 }
 
-/** What costs are told of. */
+/** Inputs of the cost metrics. */
 export interface CostSources {
   readonly stores: readonly { readonly name: string; readonly meter: MeteredStore }[]
   image(): ClusterImage
-  /** Manifests of the partitions led here, by store, as far as they are known. */
+  /** Returns the loaded manifests of this broker's partitions, with their stores. */
   manifests(): Iterable<{ readonly store: string; readonly manifest: Manifest }>
 }
 
-/** Registers the metrics of the stores that have prices; does nothing where none has. */
+/** Registers cost metrics for the stores that have a price list. */
 export function registerCosts(telemetry: Telemetry, sources: CostSources): void {
   const priced = sources.stores.flatMap(({ name, meter }) => {
     const id = PRICED[meter.traits.kind]
@@ -34,7 +33,7 @@ export function registerCosts(telemetry: Telemetry, sources: CostSources): void 
   if (priced.length === 0) return
   telemetry.gauge(
     'stratalog_tier_storage_dollars_per_month',
-    'What the archived bytes of a topic cost in a month, by list prices and store.',
+    'Monthly archive storage cost at list prices, by topic and store.',
     () => {
       const rows: (readonly [Labels, number])[] = []
       for (const { store, prices } of priced) {
@@ -47,13 +46,13 @@ export function registerCosts(telemetry: Telemetry, sources: CostSources): void 
   )
   telemetry.gauge(
     'stratalog_tier_request_dollars',
-    'What requests to object stores have cost since the start, by list prices.',
+    'Cost of object store requests since startup, at list prices.',
     () => {
       const rows: (readonly [Labels, number])[] = []
       for (const { store, meter, prices } of priced) {
         for (const [scope, counts] of meter.scopes()) {
           const topic = sources.image().topicById(scope)?.name ?? scope
-          // Within the region; what leaves it costs egress on top, which only its owner knows.
+          // Assume same-region traffic. The broker cannot know whether egress fees apply.
           const { puts, gets } = usageCost(counts, prices, 0)
           rows.push([{ topic, store, what: 'puts' }, puts], [{ topic, store, what: 'gets' }, gets])
         }
@@ -63,11 +62,11 @@ export function registerCosts(telemetry: Telemetry, sources: CostSources): void 
   )
 }
 
-/** Bytes of archived objects in a store, by the topic's name. */
+/** Returns a store's archived bytes by topic name. */
 function bytesIn(store: string, sources: CostSources): Map<string, number> {
   const bytes = new Map<string, number>()
-  for (const { store: where, manifest } of sources.manifests()) {
-    if (where !== store) continue
+  for (const { store: storeName, manifest } of sources.manifests()) {
+    if (storeName !== store) continue
     const { objectBytes } = archiveSize(manifest)
     const { topicName } = manifest
     bytes.set(topicName, (bytes.get(topicName) ?? 0) + objectBytes)

@@ -1,6 +1,6 @@
-// What gateways took while no broker answered, brought in by this one: every bucket that is ours is
-// looked at again and again, and receipts are forgotten after a while. A bucket that cannot be read
-// is complained of once, like any other trouble of the tier.
+// Drains the intake, where gateways store records while no broker is reachable. The broker polls
+// every claimed bucket, appends the records and deletes expired receipts. A failing bucket is
+// logged once, like other tier failures.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -15,7 +15,7 @@ import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { BrokerUpstream } from '../upstream/broker-upstream.ts'
 
-/** What the drains act through. */
+/** Dependencies of IntakeDrains. */
 export interface IntakeDrainsDeps {
   readonly stores: readonly ClaimedStore[]
   readonly clock: Clock
@@ -27,27 +27,25 @@ export interface IntakeDrainsDeps {
   background(name: string, work: Promise<void>): void
 }
 
-/** How often there is a look, and how long receipts are kept, in ms. */
+/** The poll interval and the retention of receipts. */
 export interface IntakeDrainsOptions {
   readonly everyMs: number
   readonly receiptsMs: number
 }
 
-/** The first look comes soon: gateways have taken what came while this broker was away. */
-const FIRST_MS = 500
-/**
- * What gateways could not send has been put, and was looked for, when a broker is back for so long.
- */
+/** The first poll runs early because records may have accumulated while the broker was down. */
+const FIRST_POLL_MS = 500
+/** After this much uptime, intake writes caused by the outage have finished and been polled. */
 const SETTLED_MS = 20_000
 
-/** The drains of all buckets of one broker. */
+/** Runs one drain per bucket. */
 export class IntakeDrains {
   readonly #deps: IntakeDrainsDeps
   readonly #options: IntakeDrainsOptions
   readonly #rounds: readonly Rounds[]
   readonly #committed: Counter
   readonly #rejected: Counter
-  /** Names of the stores in which something waited when they were looked at last. */
+  /** Names of the stores whose intake was not empty at the last poll. */
   readonly #waiting = new Set<string>()
   #startedMs = Infinity
 
@@ -55,69 +53,70 @@ export class IntakeDrains {
     const { clock, telemetry, background } = deps
     this.#deps = deps
     this.#options = options
-    const what = 'Requests that gateways took while no broker answered, by what became of them.'
+    const help = 'Requests drained from the intake, by outcome.'
     const counter = (outcome: string): Counter =>
-      telemetry.counter('stratalog_intake_total', what, { outcome })
+      telemetry.counter('stratalog_intake_total', help, { outcome })
     this.#committed = counter('committed')
     this.#rejected = counter('rejected')
-    this.#rounds = deps.stores.map((one) => {
+    this.#rounds = deps.stores.map((bucket) => {
       const { everyMs } = options
-      const name = `intake of ${one.name}`
-      return new Rounds(clock, { name, everyMs, pauseMs: 1, background }, this.#slice(one))
+      const name = `intake of ${bucket.name}`
+      return new Rounds(clock, { name, everyMs, pauseMs: 1, background }, this.#poller(bucket))
     })
   }
 
   start(): void {
     const { everyMs } = this.#options
     this.#startedMs = this.#deps.clock.monotonicMs()
-    for (const rounds of this.#rounds) rounds.start(Math.min(everyMs, FIRST_MS))
+    for (const rounds of this.#rounds) rounds.start(Math.min(everyMs, FIRST_POLL_MS))
   }
 
   /**
-   * Whether records may wait that gateways took while no broker answered. Of a store that does not
-   * answer nobody knows: it holds up nobody for long.
+   * True if the intake may hold undrained records. A store that has never responded counts only
+   * until SETTLED_MS after startup.
    */
   get mayBeBehind(): boolean {
     const upMs = this.#deps.clock.monotonicMs() - this.#startedMs
     return this.#waiting.size > 0 || !(upMs > SETTLED_MS)
   }
 
-  /** Begins nothing more and waits for what runs. */
+  /** Stops polling and waits for running drains. */
   async close(): Promise<void> {
     await Promise.all(this.#rounds.map((rounds) => rounds.close()))
   }
 
-  /** One look at a bucket. */
-  #slice(one: ClaimedStore): () => Promise<boolean | number> {
+  /** Returns the function that polls one bucket. */
+  #poller(bucket: ClaimedStore): () => Promise<boolean | number> {
     const { clock, crypto, complaints } = this.#deps
-    const { store } = one
-    const isOurs = (): Promise<boolean> => one.confirm()
+    const { store } = bucket
+    const isOurs = (): Promise<boolean> => bucket.confirm()
     const append = (topicId: string, batch: IntakeBatch): Promise<Appended> =>
       this.#append(topicId, batch)
     const drain = new Drain({ store, clock, crypto, isOurs, append })
     const { everyMs, receiptsMs } = this.#options
-    let forgottenMs = clock.wallMs()
+    let prunedMs = clock.wallMs()
     return async () => {
-      if (!one.claimed) return Math.min(everyMs, FIRST_MS)
-      let isMoving = false
+      if (!bucket.claimed) return Math.min(everyMs, FIRST_POLL_MS)
+      let madeProgress = false
       try {
         const { committed, rejected, left } = await drain.round()
-        if (committed + rejected + left > 0) this.#waiting.add(one.name)
-        else this.#waiting.delete(one.name)
+        if (committed + rejected + left > 0) this.#waiting.add(bucket.name)
+        else this.#waiting.delete(bucket.name)
         this.#committed.value += committed
         this.#rejected.value += rejected
-        // Who has sent these may have sent more meanwhile, and waits for them to be in order.
-        isMoving = committed + rejected > 0
-        if (clock.wallMs() - forgottenMs > receiptsMs / 24) {
-          forgottenMs = clock.wallMs()
-          await drain.forget(forgottenMs - receiptsMs)
+        // Poll again at once. These producers may have written more, which must be appended in
+        // order.
+        madeProgress = committed + rejected > 0
+        if (clock.wallMs() - prunedMs > receiptsMs / 24) {
+          prunedMs = clock.wallMs()
+          await drain.forget(prunedMs - receiptsMs)
         }
         complaints.over(drain)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
-        if (error.kind !== 'closed') complaints.of(drain, error, { intake: one.name })
+        if (error.kind !== 'closed') complaints.of(drain, error, { intake: bucket.name })
       }
-      return isMoving
+      return madeProgress
     }
   }
 

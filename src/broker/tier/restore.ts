@@ -1,10 +1,11 @@
-// Builds a data directory from a bucket: the cluster that wrote it goes on here, in a new life.
-// What comes back is what the bucket has: topics and settings, the offsets of groups, every
-// archived record, which is read from the bucket as before. Whoever still runs in the old life is
-// shut out first. What was acknowledged and not archived is gone, but its offsets stay taken: each
-// partition goes on behind a gap, and groups that had read everything go on there with it.
+// Rebuilds a data directory from a bucket as a new incarnation of the cluster. It first fences the
+// old incarnation. It then restores topics, settings and group offsets. Archived records stay in
+// the bucket.
 //
-//   snapshot read ▶ bucket taken over ▶ partitions ▶ metadata ▶ offsets ▶ directory marked clean
+// Records that were acknowledged but not archived are lost, and their offsets are never reused.
+// Each partition resumes after an offset gap. Groups that had caught up move past the gap.
+//
+//   read snapshot ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
@@ -38,7 +39,7 @@ import { Partitions } from '../partitions/partitions.ts'
 import { saveLife } from './tiering.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 
-/** What a restore acts through. */
+/** The ports that a restore needs. */
 export interface RestorePorts {
   readonly disk: Disk
   readonly clock: Clock
@@ -48,32 +49,32 @@ export interface RestorePorts {
   readonly store: ObjectStore
 }
 
-/** What a restore has brought back. */
+/** Summary of a completed restore. */
 export interface Restored {
   readonly clusterId: string
-  /** When the snapshot was made, in ms since 1970. */
+  /** Creation time of the snapshot, in Unix milliseconds. */
   readonly snapshotMs: number
   readonly topics: number
   readonly partitions: number
   /** Archived records that can be read again. */
   readonly records: number
-  /** Records of groups: offsets, and groups themselves. */
+  /** Number of restored offset and group records. */
   readonly groupRecords: number
-  /** Topics that were not archived: they are there, and empty. */
+  /** Topics that had no archive and were recreated empty. */
   readonly emptyTopics: readonly string[]
 }
 
-const PARTITIONS_AT_ONCE = 8
-/** Producer ids that may have been given out behind the snapshot. */
+const RESTORE_CONCURRENCY = 8
+/** Skips producer ids that may have been allocated after the snapshot. */
 const PRODUCER_IDS_SKIPPED = 1_000_000
 const RECORDS_PER_PROPOSAL = 500
 const BATCH_BYTES = MiB
 
-/** Restores into `ports.disk`, which must be empty. `told` hears what is damaged and skipped. */
+/** Restores into `ports.disk`, which must be empty. Calls `warn` for each damaged snapshot. */
 export async function restoreCluster(
   ports: RestorePorts,
   settings: Settings,
-  told: (sentence: string) => void,
+  warn: (message: string) => void,
 ): Promise<Restored> {
   const { disk, store, crypto } = ports
   if ((await disk.list('')).length > 0) {
@@ -82,7 +83,7 @@ export async function restoreCluster(
       'Cannot restore: the data directory is not empty; give a new one',
     )
   }
-  const snapshot = await readSnapshot(ports, told)
+  const snapshot = await readSnapshot(ports, warn)
   const { clusterId } = snapshot
   const image = decodeSnapshot(snapshot.metadata)
   const { life, generation } = await takeOver(store, crypto)
@@ -92,7 +93,7 @@ export async function restoreCluster(
     clusterId,
     newClusterId: () => clusterId,
   })
-  let isWhole = false
+  let isComplete = false
   try {
     await saveLife(disk, { life, generation })
     const found = await restorePartitions({ ...ports, generation }, image)
@@ -104,9 +105,9 @@ export async function restoreCluster(
     })
     try {
       const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto })
-      const groups = snapshot.groups.map((one) => movedOffset(one, node.image(), found))
+      const groups = snapshot.groups.map((entry) => movedOffset(entry, node.image(), found))
       const groupRecords = await writeGroups(ports, settings, node.image(), groups)
-      isWhole = true
+      isComplete = true
       return {
         clusterId,
         snapshotMs: snapshot.madeMs,
@@ -120,13 +121,13 @@ export async function restoreCluster(
       await node.close()
     }
   } finally {
-    await directory.close(isWhole)
+    await directory.close(isComplete)
   }
 }
 
 async function readSnapshot(
   { store, crypto }: RestorePorts,
-  told: (sentence: string) => void,
+  warn: (message: string) => void,
 ): Promise<ClusterSnapshot> {
   const { url } = store.traits
   const owner = await readOwner(store)
@@ -138,7 +139,7 @@ async function readSnapshot(
     )
   }
   const snapshot = await newestSnapshot(store, crypto, (key, error) => {
-    told(`Snapshot ${key} is damaged and skipped: ${error.message}`)
+    warn(`Snapshot ${key} is damaged and skipped: ${error.message}`)
   })
   if (snapshot === null) {
     throw new OperatingError(
@@ -152,7 +153,7 @@ async function readSnapshot(
 
 const keyOf = (topicId: string, index: number): string => `${topicId}/${index}`
 
-/** Brings back every partition that the bucket knows, by topic and index. */
+/** Restores every archived partition. The result is keyed by `keyOf`. */
 async function restorePartitions(
   ports: RestorePorts & { readonly generation: number },
   image: ClusterImage,
@@ -168,11 +169,11 @@ async function restorePartitions(
     partition: partition.index,
     epoch: leaderEpoch(partition.leaderEpoch),
   })
-  await eachAtOnce(wanted, PARTITIONS_AT_ONCE, async (one) => {
-    const restored = await restorePartition(ports, ownerOf(one))
-    if (restored !== null) found.set(keyOf(one.topic.id, one.partition.index), restored)
+  await eachAtOnce(wanted, RESTORE_CONCURRENCY, async (entry) => {
+    const restored = await restorePartition(ports, ownerOf(entry))
+    if (restored !== null) found.set(keyOf(entry.topic.id, entry.partition.index), restored)
   })
-  // A topic that goes on under its id goes on with all its partitions.
+  // A topic that keeps its id also needs its unarchived partitions initialised.
   const kept = new Set(
     wanted
       .filter(({ topic, partition }) => found.has(keyOf(topic.id, partition.index)))
@@ -181,20 +182,23 @@ async function restorePartitions(
   const missing = wanted.filter(
     ({ topic, partition }) => kept.has(topic.id) && !found.has(keyOf(topic.id, partition.index)),
   )
-  await eachAtOnce(missing, PARTITIONS_AT_ONCE, async (one) => {
-    found.set(keyOf(one.topic.id, one.partition.index), await beginPartition(ports, ownerOf(one)))
+  await eachAtOnce(missing, RESTORE_CONCURRENCY, async (entry) => {
+    found.set(
+      keyOf(entry.topic.id, entry.partition.index),
+      await beginPartition(ports, ownerOf(entry)),
+    )
   })
   return found
 }
 
-/** Writes the image anew, led by this node; returns the topics of which the bucket has nothing. */
+/** Writes the metadata with this node as leader. Returns the topics that have no archive. */
 async function writeMetadata(
   node: MetadataNode,
   image: ClusterImage,
   found: ReadonlyMap<string, RestoredPartition>,
   { nodeId, crypto }: { readonly nodeId: number; readonly crypto: Crypto },
 ): Promise<string[]> {
-  // The records of a topic that is gone: under its old id the same offsets would name others.
+  // Empty topics get new ids. Under the old id, reused offsets would refer to different records.
   const ids = new Map<string, string>()
   const empty: string[] = []
   for (const topic of image.allTopics()) {
@@ -211,13 +215,13 @@ async function writeMetadata(
     if (next !== null) records.push(next)
   }
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
-    const some = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
-    await node.propose(encodeEntry(some))
+    const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
+    await node.propose(encodeEntry(chunk))
   }
   return empty.sort()
 }
 
-/** What becomes of a record of the old life in the new one; null when it is of no use there. */
+/** Adapts a metadata record to the new incarnation. Returns null to drop it. */
 function restoredRecord(
   record: MetadataRecord,
   ids: ReadonlyMap<string, string>,
@@ -253,9 +257,9 @@ function restoredRecord(
 }
 
 /**
- * A group's record as it has to be now. A group that had read all that came back, or more, goes on
- * where new records begin, which for a topic that came back empty is 0: it is not behind then, and
- * misses none of them. Any other place names the record that it did.
+ * Moves a committed offset at or beyond the archive's end to the partition's next offset, which is
+ * 0 for an empty topic. The group then has no false lag and misses no new records. Earlier offsets
+ * remain valid.
  */
 function movedOffset(
   stored: KeyValue,
@@ -269,14 +273,14 @@ function movedOffset(
   const { archivedEnd = 0, nextOffset = 0 } = found.get(keyOf(topic.id, record.partition)) ?? {}
   const { committed } = record
   if (committed.offset < archivedEnd) return stored
-  // The epoch of what was read last is one of records that are gone: clients would go back to it.
+  // Clear the leader epoch. It refers to lost records and would make clients rewind.
   const moved = { ...committed, offset: nextOffset, leaderEpoch: -1, topicId: topic.id }
   return encodeRecord({ ...record, committed: moved })
 }
 
 /**
- * Writes what groups had committed to the partitions that keep it; returns how many records. A
- * snapshot may have the same offset from several partitions: the latest commit counts.
+ * Writes group state to the offsets topic and returns the record count. If the snapshot has the
+ * same offset key from several partitions, the latest commit wins.
  */
 async function writeGroups(
   ports: RestorePorts,

@@ -1,10 +1,9 @@
-// Snapshots of the cluster in its buckets: topics with their settings, and the offsets of groups.
-// A change to a topic is in the buckets within two seconds, because segments without the topic's
-// name are of no use to a restore or a gateway. Committed offsets change all the time and wait for
-// the interval. All changes of a moment share one write.
+// Writes cluster snapshots (topics, settings and group offsets) to every bucket. Topic changes are
+// written within two seconds, because restores and gateways cannot use segments without the topic's
+// name. Offsets change constantly and wait for the regular interval.
 //
-//   resting ──topics changed: SOON_MS, else everyMs──▶ writing ──done──▶ resting
-//                                                         └──failed──▶ backing off ──▶ writing
+//   idle ──SOON_MS after a topic change, else everyMs──▶ writing ──done──▶ idle
+//                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { MetadataRecord } from '../../cluster/records.ts'
@@ -24,20 +23,20 @@ import {
 import type { Complaints } from '../../flow/complaints.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 
-/** From a change to the write that has it; further changes meanwhile are in the same write. */
+/** Delay between a topic change and the write. Changes in this window share one snapshot. */
 const SOON_MS = 500
-/** Short, so that a topic is in the bucket soon after a store is back. */
+/** Kept short so that new topics reach the bucket soon after an outage. */
 const BACKOFF = { firstMs: 500, waitMsMax: 5_000 }
-/** Longest that a broker that stops waits for its last snapshot. */
-const LAST_MS = 2_000
+/** Maximum wait for the final snapshot at shutdown. */
+const FINAL_WAIT_MS = 2_000
 
-/** What snapshots are made of. */
+/** The state that a snapshot captures. */
 export interface SnapshotSources {
   image(): ClusterImage
   readonly groups: Pick<GroupCoordinator, 'partitions' | 'partitionFor' | 'unloaded'>
 }
 
-/** What snapshots are written through. */
+/** Dependencies of Snapshots. */
 export interface SnapshotsDeps {
   readonly clock: Clock
   readonly crypto: Crypto
@@ -47,7 +46,7 @@ export interface SnapshotsDeps {
   background(name: string, work: Promise<void>): void
 }
 
-/** Keeps the newest snapshot in every bucket that is ours. */
+/** Keeps a current snapshot in every claimed bucket. */
 export class Snapshots {
   readonly #deps: SnapshotsDeps
   readonly #everyMs: number
@@ -57,10 +56,10 @@ export class Snapshots {
   #dueMs = Infinity
   #running: Promise<void> | null = null
   /** Topics have changed since the running write began. */
-  #isBehind = false
+  #isDirty = false
   #failures = 0
   #closed = false
-  /** What the newest snapshot of each store was made of, by the store's name. */
+  /** Fingerprint of the last snapshot written, by store name. */
   readonly #written = new Map<string, string>()
 
   /** Writes at least every `everyMs`, if anything has changed. */
@@ -69,47 +68,47 @@ export class Snapshots {
     this.#everyMs = everyMs
   }
 
-  /** Begins to write; the first one soon, because a broker may have ended before its last. */
+  /** Schedules an early first snapshot, since the previous run may have missed its final one. */
   start(sources: SnapshotSources): void {
     this.#sources = sources
     this.soon()
   }
 
-  /** Takes what was committed to the metadata log. */
+  /** Schedules a snapshot if committed metadata records change a topic or setting. */
   applied(records: readonly MetadataRecord[]): void {
     if (records.some(({ kind }) => TOPIC_RECORDS.has(kind))) this.soon()
   }
 
-  /** Has a snapshot written soon. */
+  /** Schedules a snapshot within SOON_MS. */
   soon(): void {
-    this.#isBehind = true
-    // A store that has just failed is left alone until its backoff is over.
-    if (this.#running === null && this.#failures === 0) this.#plan(SOON_MS)
+    this.#isDirty = true
+    // Do not cut a backoff short.
+    if (this.#running === null && this.#failures === 0) this.#schedule(SOON_MS)
   }
 
   /**
-   * Ends. With `isLast` what has changed is written before, unless that takes long. To be called
-   * while the groups are still there: the newest snapshot would else have no offsets.
+   * Stops. With `writeFinal`, first waits up to FINAL_WAIT_MS for a final snapshot. Call this
+   * before closing the group coordinator, or that snapshot will have no offsets.
    */
-  async close(isLast: boolean): Promise<void> {
+  async close(writeFinal: boolean): Promise<void> {
     this.#closed = true
     this.#cancel()
-    const last = this.#last(isLast)
+    const last = this.#finish(writeFinal)
     this.#deps.background('last snapshot of the cluster', last)
     const timeUp = new AbortController()
-    const late = sleep(this.#deps.clock, LAST_MS, timeUp.signal).catch(() => undefined)
-    await Promise.race([last, late])
+    const timeout = sleep(this.#deps.clock, FINAL_WAIT_MS, timeUp.signal).catch(() => undefined)
+    await Promise.race([last, timeout])
     timeUp.abort()
     this.#sources = null
   }
 
-  async #last(isWanted: boolean): Promise<void> {
+  async #finish(isWanted: boolean): Promise<void> {
     await this.#running
     if (isWanted && this.#failures === 0) await this.#write()
   }
 
-  /** Plans the next write, unless one is due before. */
-  #plan(delayMs: number): void {
+  /** Schedules the next write unless an earlier one is pending. */
+  #schedule(delayMs: number): void {
     const { clock, background } = this.#deps
     const dueMs = clock.monotonicMs() + Math.min(delayMs, this.#everyMs)
     if (this.#closed || this.#sources === null || dueMs >= this.#dueMs) return
@@ -119,7 +118,7 @@ export class Snapshots {
       this.#dueMs = Infinity
       this.#running = this.#write().finally(() => {
         this.#running = null
-        this.#plan(this.#pauseMs())
+        this.#schedule(this.#pauseMs())
       })
       background('snapshot of the cluster', this.#running)
     })
@@ -128,12 +127,12 @@ export class Snapshots {
   #pauseMs(): number {
     const { crypto } = this.#deps
     if (this.#failures > 0) return backoffMs(this.#failures, BACKOFF, () => crypto.random())
-    return this.#isBehind ? SOON_MS : this.#everyMs
+    return this.#isDirty ? SOON_MS : this.#everyMs
   }
 
   async #write(): Promise<void> {
     const { complaints } = this.#deps
-    this.#isBehind = false
+    this.#isDirty = false
     try {
       await this.#writeAll()
       this.#failures = 0
@@ -141,25 +140,25 @@ export class Snapshots {
     } catch (error) {
       this.#failures++
       if (!(error instanceof OperatingError)) throw error
-      // The same trouble is met by partitions; the log hears of it once for all.
+      // Partitions hit the same store failure. The shared failure log reports it once.
       if (error.kind !== 'closed') complaints.of(this, error, { snapshot: true })
     }
   }
 
-  /** Puts a snapshot to every store that does not have the newest one. */
+  /** Writes the snapshot to every store whose copy is out of date. */
   async #writeAll(): Promise<void> {
     const { clock, crypto, stores } = this.#deps
     const ready = stores.filter(({ claimed }) => claimed)
     const [first] = ready
     if (first === undefined || this.#sources === null) return
-    const snapshot = await this.#take(this.#sources, first.store)
+    const snapshot = await this.#capture(this.#sources, first.store)
     const digest = fingerprint(crypto, snapshot)
     const failures: unknown[] = []
-    for (const one of ready) {
-      const { name, store } = one
+    for (const bucket of ready) {
+      const { name, store } = bucket
       if (digest === this.#written.get(name)) continue
       try {
-        if (!(await one.confirm())) continue
+        if (!(await bucket.confirm())) continue
         await putSnapshot(store, crypto, { ...snapshot, madeMs: clock.wallMs() })
         this.#written.set(name, digest)
       } catch (error) {
@@ -169,7 +168,7 @@ export class Snapshots {
     if (failures.length > 0) throw failures[0]
   }
 
-  async #take(
+  async #capture(
     { image, groups }: SnapshotSources,
     store: ObjectStore,
   ): Promise<Omit<ClusterSnapshot, 'madeMs'>> {
@@ -183,8 +182,8 @@ export class Snapshots {
   }
 
   /**
-   * What the newest snapshot has of groups that are not loaded at present: their offsets would
-   * else be missing from the next one.
+   * Returns the previous snapshot's records for groups that are not loaded. The next snapshot would
+   * otherwise lose their offsets.
    */
   async #unloaded(
     groups: SnapshotSources['groups'],
@@ -200,7 +199,7 @@ export class Snapshots {
   }
 }
 
-/** Records of topics, their partitions and settings. */
+/** Record kinds that trigger an early snapshot. */
 const TOPIC_RECORDS: ReadonlySet<MetadataRecord['kind']> = new Set([
   'topic',
   'removeTopic',
@@ -208,7 +207,7 @@ const TOPIC_RECORDS: ReadonlySet<MetadataRecord['kind']> = new Set([
   'config',
 ])
 
-/** Tells two snapshots apart. */
+/** Returns a digest that changes with the snapshot's content. */
 function fingerprint(
   crypto: Pick<Crypto, 'crc32c' | 'sha256'>,
   { metadata, groups }: Pick<ClusterSnapshot, 'metadata' | 'groups'>,

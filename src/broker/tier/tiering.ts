@@ -1,6 +1,6 @@
-// The tier as one broker uses it: made from its settings, fed with the partitions that it leads,
-// and with the metadata and the groups' offsets, of which snapshots go to the bucket. Which life of
-// the cluster this is, as the bucket has it, is remembered on disk.
+// Connects a broker to its object stores. It runs the tier, cluster snapshots, the scrubber, intake
+// drains and the cleanup of deleted topics. It also claims the buckets and records the cluster's
+// incarnation on disk.
 import { OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -30,10 +30,12 @@ import type { Partitions } from '../partitions/partitions.ts'
 import { registerCosts } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { Snapshots, type SnapshotSources } from './snapshots.ts'
+import { replaceFile } from '../../flow/whole-file.ts'
+import { pathMetrics } from '../telemetry/path-metrics.ts'
 
-const LIFE_FILE = 'store-life'
-const LIFE_BYTES_MAX = 64
-/** Who has produced within so many ms is taken for one who still does. */
+const INCARNATION_FILE = 'store-life'
+const INCARNATION_BYTES_MAX = 64
+/** Producers count as active for this long after a request. */
 const PRODUCING_MS = 200
 
 /** The ports of a broker that its tier uses. */
@@ -42,26 +44,26 @@ export type TieringPorts = Omit<
   'background' | 'cache' | 'claim' | 'confirm' | 'generation' | 'isBusy'
 >
 
-/** What the tier uses of a broker that serves. */
+/** The parts of a running broker that tiering uses. */
 export interface TieringSources extends SnapshotSources {
   image(): ClusterImage
   readonly upstream: IntakeDrainsDeps['upstream']
 }
 
-/** The object store of one broker and what goes there. */
+/** Owns all of a broker's object store activity. */
 export class Tiering {
   readonly tier: Tier
   readonly #ports: TieringPorts
   readonly #settings: Settings
   readonly #clusterId: string
   readonly #background: TierDeps['background']
-  /** By store, as everything is that a bucket has once. */
+  /** Cleanup of deleted topics, by store name. */
   readonly #removed: ReadonlyMap<string, RemovedTopics>
   #scrubber: Scrubber | null = null
   readonly #snapshots: Snapshots
   #intake: IntakeDrains | null = null
-  #life: Life | null = null
-  /** Stores in which archives of deleted topics are looked for. */
+  #incarnation: Incarnation | null = null
+  /** Stores whose cleanup of deleted topics has started. */
   readonly #removing = new Set<string>()
   #claiming: Promise<unknown> = Promise.resolve()
 
@@ -74,7 +76,7 @@ export class Tiering {
   ) {
     const { stores, disk, clock, crypto, telemetry } = ports
     const values = settings.broker
-    const busy = producing(telemetry)
+    const busy = producerActivity(telemetry)
     this.#ports = ports
     this.#settings = settings
     this.#clusterId = clusterId
@@ -88,10 +90,10 @@ export class Tiering {
         telemetry,
         background,
         cache,
-        claim: (store, name) => this.#claimInTurn(store, name),
+        claim: (store, name) => this.#claimSerially(store, name),
         confirm: (store) => this.#confirm(store),
         isBusy: () => busy(clock.monotonicMs()),
-        generation: () => this.#life?.generation ?? null,
+        generation: () => this.#incarnation?.generation ?? null,
       },
       {
         checkMs: values.tierCheckMs,
@@ -102,22 +104,25 @@ export class Tiering {
     )
     this.#snapshots = new Snapshots(
       {
-        ...{ clock, crypto, clusterId, background },
+        clock,
+        crypto,
+        clusterId,
+        background,
         stores: this.tier.stores,
         complaints: this.tier.complaints,
       },
       values.tierSnapshotMs,
     )
     this.#removed = new Map(
-      this.tier.stores.map((one) => {
-        const isOurs = (): Promise<boolean> => one.confirm()
-        const deps = { store: one.store, clock, telemetry, background, isOurs }
-        return [one.name, new RemovedTopics(deps, values.tierGraceMs)]
+      this.tier.stores.map((bucket) => {
+        const isOurs = (): Promise<boolean> => bucket.confirm()
+        const deps = { store: bucket.store, clock, telemetry, background, isOurs }
+        return [bucket.name, new RemovedTopics(deps, values.tierGraceMs)]
       }),
     )
   }
 
-  /** The tier over the broker's object stores; null when it uses none. Asks nothing of them. */
+  /** Creates the tier without contacting any store. Returns null if there are no stores. */
   static async open(
     ports: TieringPorts,
     settings: Settings,
@@ -129,7 +134,7 @@ export class Tiering {
     return new Tiering(ports, settings, clusterId, background, cache)
   }
 
-  /** Begins to archive the partitions that are led here, and the cluster's snapshots. */
+  /** Starts archiving, snapshots, scrubbing and intake drains. */
   start(partitions: Partitions, sources: TieringSources): void {
     const { clock } = this.#ports
     this.#snapshots.start(sources)
@@ -158,7 +163,11 @@ export class Tiering {
     const { upstream } = sources
     this.#intake = new IntakeDrains(
       {
-        ...{ clock, crypto, telemetry, upstream, background },
+        clock,
+        crypto,
+        telemetry,
+        upstream,
+        background,
         stores: this.tier.stores,
         complaints: this.tier.complaints,
         image: () => sources.image(),
@@ -168,12 +177,12 @@ export class Tiering {
     this.#intake.start()
   }
 
-  /** Whether buckets may have records that gateways took before this broker was there. */
+  /** True if the intake may hold undrained records. */
   get mayBeBehind(): boolean {
     return this.#intake?.mayBeBehind ?? true
   }
 
-  /** Why partitions of a topic that are led here are not archived; null when nothing is wrong. */
+  /** Returns the topic's current archiving error on this broker, or null. */
   errorOf(topicName: string, partitions: Partitions): string | null {
     const errors: string[] = []
     for (const { tier } of tieredPartitions(partitions)) {
@@ -185,25 +194,25 @@ export class Tiering {
     return errors.length < 2 ? first : `${String(first)} (${errors.length} partitions have errors)`
   }
 
-  /** Takes what was committed to the metadata log. */
+  /** Receives committed metadata records. */
   applied(records: readonly MetadataRecord[]): void {
     this.#snapshots.applied(records)
   }
 
   /**
-   * Ends the snapshots, with a last one if `isLast`. Comes before `close`, and before the groups
-   * end.
+   * Stops snapshots, after a final one if `writeFinal`. Call this before `close` and before closing
+   * the group coordinator.
    */
-  closeSnapshots(isLast: boolean): Promise<void> {
-    return this.#snapshots.close(isLast)
+  closeSnapshots(writeFinal: boolean): Promise<void> {
+    return this.#snapshots.close(writeFinal)
   }
 
-  /** A topic was deleted: what is archived of it goes. */
+  /** Schedules the removal of a deleted topic's archive. */
   topicRemoved(topicId: string): void {
     for (const removed of this.#removed.values()) removed.add(topicId)
   }
 
-  /** Begins nothing more and waits for what runs. */
+  /** Stops scheduling work and waits for running tasks. */
   async close(): Promise<void> {
     const scrubber = this.#scrubber?.close()
     const removals = Array.from(this.#removed.values(), (removed) => removed.close())
@@ -211,8 +220,8 @@ export class Tiering {
     await Promise.all([this.tier.close(), ...parts])
   }
 
-  /** One bucket after the other, because the first may tell which life this is. */
-  #claimInTurn(store: ObjectStore, name: string): Promise<void> {
+  /** Claims buckets one at a time, because the first claim may determine the incarnation. */
+  #claimSerially(store: ObjectStore, name: string): Promise<void> {
     const claim = this.#claiming.then(() => this.#claim(store, name))
     this.#claiming = claim.catch(() => undefined)
     return claim
@@ -220,46 +229,44 @@ export class Tiering {
 
   async #claim(store: ObjectStore, name: string): Promise<void> {
     const { crypto, disk } = this.#ports
-    this.#life ??= await readLife(disk)
+    this.#incarnation ??= await readIncarnation(disk)
     const owner = await claimBucket(store, crypto, this.#own)
-    const isNew = owner.life !== this.#life?.life
-    this.#life = { life: owner.life, generation: owner.generation }
-    if (isNew) await saveLife(disk, this.#life)
+    const isNew = owner.life !== this.#incarnation?.life
+    this.#incarnation = { life: owner.life, generation: owner.generation }
+    if (isNew) await saveLife(disk, this.#incarnation)
     this.#snapshots.soon()
     if (this.#removing.has(name)) return
     this.#removing.add(name)
     this.#removed.get(name)?.start(this.#settings.broker.tierCheckMs)
   }
 
-  /** Throws `refused` when somebody else has the bucket by now. */
+  /** Throws `refused` if this incarnation no longer owns the bucket. */
   async #confirm(store: ObjectStore): Promise<void> {
     const { url } = store.traits
     const owner = await readOwner(store)
     if (owner === null) {
       throw new OperatingError(
         'refused',
-        `Cannot archive to ${url}: its ${CLUSTER_KEY} is gone; it is made anew`,
+        `Cannot archive to ${url}: its ${CLUSTER_KEY} is missing and will be recreated`,
       )
     }
     checkOwner(url, owner, this.#own)
   }
 
   get #own(): OwnLife {
-    const { life = null, generation = 0 } = this.#life ?? {}
+    const { life = null, generation = 0 } = this.#incarnation ?? {}
     return { clusterId: this.#clusterId, life, generation }
   }
 }
 
-/**
- * Where archived blocks that were read are kept: in memory, and behind it on disk if that is set.
- */
+/** Opens the cache of archived blocks: in memory, backed by disk if configured. */
 async function openCache(ports: TieringPorts, settings: Settings): Promise<BlockCache> {
   const { disk, crypto, telemetry } = ports
   const { tierCacheBytes, tierCacheMemoryBytes, diskReserveBytes } = settings.broker
   const metrics = new CacheMetrics(telemetry)
   const memory = new MemoryBlocks({ bytesMax: tierCacheMemoryBytes, metrics, name: 'memory' })
   if (tierCacheBytes === 0) return memory
-  const below = await openDiskBlocks({
+  const diskCache = await openDiskBlocks({
     disk,
     directory: 'cache',
     bytesMax: tierCacheBytes,
@@ -274,10 +281,10 @@ async function openCache(ports: TieringPorts, settings: Settings): Promise<Block
       telemetry.log('error', 'background work failed', { name: task, error: String(error) })
     }),
   })
-  return new LayeredBlocks(memory, below)
+  return new LayeredBlocks(memory, diskCache)
 }
 
-/** The partitions led here whose topics are archived now. */
+/** Yields the open partitions that have archiving enabled. */
 function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
   for (const leader of partitions.open()) {
     const { tier, log } = leader
@@ -290,34 +297,33 @@ function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
   }
 }
 
-/** Manifests of the partitions led here, by store, as far as they are known. */
+/** Yields the loaded manifests of open partitions, with their stores. */
 function* knownManifests(
   partitions: Partitions,
 ): Generator<{ readonly store: string; readonly manifest: Manifest }> {
   for (const { tier } of partitions.open()) if (tier !== null) yield* tier.named()
 }
 
-/** Tells whether producers have been heard of within the last moments. */
-function producing(telemetry: TieringPorts['telemetry']): (nowMs: number) => boolean {
-  const labels = { path: 'produce' }
-  const requests = telemetry.counter('stratalog_requests_total', 'Requests by path.', labels)
-  let known = requests.value
-  let heardMs = -Infinity
+/** Returns a function that reports whether producers were active within PRODUCING_MS. */
+function producerActivity(telemetry: TieringPorts['telemetry']): (nowMs: number) => boolean {
+  const { requests } = pathMetrics(telemetry, 'produce')
+  let lastCount = requests.value
+  let lastActiveMs = -Infinity
   return (nowMs) => {
-    if (requests.value !== known) heardMs = nowMs
-    known = requests.value
-    return nowMs - heardMs < PRODUCING_MS
+    if (requests.value !== lastCount) lastActiveMs = nowMs
+    lastCount = requests.value
+    return nowMs - lastActiveMs < PRODUCING_MS
   }
 }
 
-/** Which life of its cluster a data directory belongs to. */
-type Life = Pick<BucketOwner, 'life' | 'generation'>
+/** The cluster incarnation that a data directory belongs to. */
+type Incarnation = Pick<BucketOwner, 'life' | 'generation'>
 
-async function readLife(disk: Disk): Promise<Life | null> {
-  if (!(await disk.list('')).includes(LIFE_FILE)) return null
-  const file = await disk.open(LIFE_FILE, { mode: 'read' })
+async function readIncarnation(disk: Disk): Promise<Incarnation | null> {
+  if (!(await disk.list('')).includes(INCARNATION_FILE)) return null
+  const file = await disk.open(INCARNATION_FILE, { mode: 'read' })
   try {
-    const bytes = new Uint8Array(LIFE_BYTES_MAX)
+    const bytes = new Uint8Array(INCARNATION_BYTES_MAX)
     const count = await file.read(0, bytes)
     const text = new TextDecoder().decode(bytes.subarray(0, count))
     const [, life, generation = '0'] = /^([0-9a-f]{32})(?: (\d{1,5}))?$/.exec(text) ?? []
@@ -327,16 +333,8 @@ async function readLife(disk: Disk): Promise<Life | null> {
   }
 }
 
-/** Remembers durably which life of its cluster this directory belongs to. */
-export async function saveLife(disk: Disk, { life, generation }: Life): Promise<void> {
-  await disk.remove(`${LIFE_FILE}.new`)
-  const file = await disk.open(`${LIFE_FILE}.new`, { mode: 'create' })
-  try {
-    await file.writeBehind(0, new TextEncoder().encode(`${life} ${generation}`))
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await disk.rename(`${LIFE_FILE}.new`, LIFE_FILE)
-  await disk.syncDirectory('')
+/** Durably records the data directory's incarnation. */
+export async function saveLife(disk: Disk, { life, generation }: Incarnation): Promise<void> {
+  const bytes = new TextEncoder().encode(`${life} ${generation}`)
+  await replaceFile(disk, INCARNATION_FILE, bytes, { durable: true })
 }

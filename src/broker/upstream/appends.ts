@@ -1,7 +1,6 @@
-// Appends for a gateway: the same validation, de-duplication and acknowledgement as for a Kafka
-// client with acks=all, and the same waiting while the log has no memory for more. Once the leader
-// has taken a batch, no failure can say any more that it was not appended: then the outcome is
-// unknown, and a repeat by the same producer finds out.
+// Appends batches for the in-process gateway. Validation, deduplication, backpressure and
+// acknowledgement match a Kafka client with acks=all. A failure after the leader accepts a batch
+// leaves the outcome unknown. An idempotent retry resolves it.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -15,14 +14,14 @@ import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import { leaderOf } from './places.ts'
 import type { Waits } from './waits.ts'
 
-/** Longest that an append takes, from the first look to the write quorum's acknowledgement. */
+/** Time limit for an append, including backpressure and the write quorum's acknowledgement. */
 const APPEND_MAX_MS = 30_000
-/** How long the broker waits for appends under way when it stops, as for its Kafka clients. */
+/** Time allowed for appends in flight at shutdown. Matches the Kafka listener. */
 const DRAIN_MS = 2_000
-/** The rules of the newest Produce request hold: all codecs are allowed. */
+/** Validate as the newest Produce version, which allows all codecs. */
 const PRODUCE_VERSION = 13
 
-/** What appends work with. */
+/** Dependencies of Appends. */
 export interface AppendsDeps {
   readonly partitions: Partitions
   readonly clock: Clock
@@ -32,31 +31,31 @@ export interface AppendsDeps {
     readonly bytes: Counter
     readonly refused: Counter
   }
-  /** Whether buckets may have records that gateways took before this broker was there. */
+  /** Returns true if the intake may hold undrained records. */
   mayBeBehind(): boolean
 }
 
-/** How a batch is appended. */
+/** Options of one append. */
 export interface AppendOptions extends Call {
-  /** It comes from such a bucket, in its turn. */
+  /** Set by the intake drain, which already delivers batches in order. */
   readonly isTakenIn?: boolean
 }
 
-/** What a refusal means for whoever sent the batch, where the leader has no sentence. */
-const SENTENCES: Readonly<Record<number, string>> = {
+/** Fallback messages for errors that the leader does not explain. */
+const MESSAGES: Readonly<Record<number, string>> = {
   [ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER]:
-    'The sequence does not follow on the last one of this producer: send what is missing first',
+    'The sequence number is out of order for this producer: send the missing records first',
   [ErrorCode.INVALID_PRODUCER_EPOCH]:
     'A producer with the same id and a newer epoch has taken over: stop this one',
-  [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'This broker leads the partition no more: send it again',
+  [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'This broker no longer leads the partition: retry',
 }
 
-/** Appends batches to the partitions led here. */
+/** Appends batches to the partitions that this broker leads. */
 export class Appends {
   readonly #deps: AppendsDeps
-  /** The header of the batch in hand, as it came. */
+  /** Scratch copy of the current batch's original header. */
   readonly #header = new Uint8Array(HEADER_BYTES)
-  /** Who waits for the write quorum. */
+  /** Callbacks waiting for the write quorum. */
   readonly #pending = new Set<(code: number) => void>()
   #drained: () => void = () => undefined
 
@@ -64,7 +63,7 @@ export class Appends {
     this.#deps = deps
   }
 
-  /** Appends one batch, which is as it was when this resolves or fails. */
+  /** Appends one batch and leaves the caller's bytes unchanged. */
   async append(
     topic: TopicEntry,
     index: number,
@@ -75,35 +74,35 @@ export class Appends {
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
     const found = leaderOf(partitions, topic, index)
     const leader = found instanceof Promise ? await found : found
-    // Asked again right before the append: others that waited may have filled the cache meanwhile.
-    while (partitions.store.pressed) await this.#relief(deadlineMs, signal)
+    // Check again after each wait. Other waiters may have refilled the write cache.
+    while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
     waits.check(signal)
-    if (!isTakenIn && hasNamedBefore(batch)) this.#checkBefore(leader, batch)
+    if (!isTakenIn && hasNamedBefore(batch)) this.#checkIntakeOrder(leader, batch)
     metrics.requests.value++
     metrics.bytes.value += batch.length
     const outcome = this.#append(leader, batch)
     if (outcome.code !== 0) {
       metrics.refused.value++
-      throw refusal(outcome)
+      throw rejectionError(outcome)
     }
-    // The outcome is the leader's, who uses it again.
+    // Copy the fields before awaiting, because the leader reuses the outcome object.
     const { baseOffset, endOffset, isDuplicate } = outcome
     const code = await this.#acknowledged(leader, endOffset, deadlineMs)
-    if (code !== 0) throw lateRefusal(code)
+    if (code !== 0) throw unacknowledgedError(code)
     return { baseOffset, endOffset, isDuplicate }
   }
 
   /**
-   * A log takes what an unknown producer sends first for its beginning. What it sent before may
-   * still be on its way, and would come too late.
+   * Rejects an unknown producer while its earlier batches may be in the intake. The log would
+   * accept this batch as the producer's first and then reject the earlier ones.
    */
-  #checkBefore({ log }: Leader, batch: Uint8Array): void {
+  #checkIntakeOrder({ log }: Leader, batch: Uint8Array): void {
     if (log.state.producers.knows(producerId(batch, 0)) || !this.#deps.mayBeBehind()) return
-    const text = 'What this producer sent before may still come from the bucket: send it again'
+    const text = 'Earlier records of this producer may still be in the intake: retry later'
     throw new OperatingError('retry', text)
   }
 
-  /** Leaders stamp the header in place; whoever sends the batch again needs it as it was. */
+  /** Appends and restores the header. The leader modifies it, but a retry needs the original. */
   #append(leader: Leader, batch: Uint8Array): AppendOutcome {
     const header = this.#header
     const size = Math.min(HEADER_BYTES, batch.length)
@@ -113,13 +112,13 @@ export class Appends {
     return outcome
   }
 
-  /** Waits until memory or journal are no longer short. */
-  async #relief(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
+  /** Waits for write cache or journal backpressure to ease. */
+  async #awaitCapacity(deadlineMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { partitions, clock, waits } = this.#deps
     const { store } = partitions
     waits.check(signal)
     if (clock.monotonicMs() >= deadlineMs) {
-      throw new OperatingError('retry', 'The broker has more to write than it can: try later')
+      throw new OperatingError('retry', 'The broker is overloaded with writes: retry later')
     }
     await waits.until(deadlineMs, signal, (wake) => {
       store.onRelief(wake)
@@ -127,7 +126,7 @@ export class Appends {
     })
   }
 
-  /** The code with which the write quorum's acknowledgement came, or did not. */
+  /** Resolves to 0 when the write quorum acknowledges, or to an error code. */
   #acknowledged(leader: Leader, end: AppendOutcome['endOffset'], deadlineMs: number) {
     return new Promise<number>((resolve) => {
       const done = (code: number): void => {
@@ -140,7 +139,7 @@ export class Appends {
     })
   }
 
-  /** Lets appends under way end; tells those that do not that nobody knows. */
+  /** Waits up to DRAIN_MS for appends in flight. The rest fail with an unknown outcome. */
   async close(): Promise<void> {
     if (this.#pending.size > 0) {
       let cancel: Cancel = () => undefined
@@ -154,17 +153,17 @@ export class Appends {
   }
 }
 
-/** Nothing was appended, and this is why. */
-function refusal({ code, message, badRecordIndexes }: AppendOutcome): KafkaError {
-  const text = message ?? SENTENCES[code] ?? `The broker refuses the batch: ${errorName(code)}`
+/** Builds the error for a batch that was not appended. */
+function rejectionError({ code, message, badRecordIndexes }: AppendOutcome): KafkaError {
+  const text = message ?? MESSAGES[code] ?? `The broker refuses the batch: ${errorName(code)}`
   const [first] = badRecordIndexes
   return new KafkaError(code, first === undefined ? text : `${text} (record ${first} of the batch)`)
 }
 
-/** The batch was taken, but its acknowledgement did not come. */
-function lateRefusal(code: number): KafkaError | OperatingError {
+/** Builds the error for a batch that was appended but not acknowledged. */
+function unacknowledgedError(code: number): KafkaError | OperatingError {
   if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
-    return new KafkaError(code, 'The topic was deleted meanwhile, and the records with it')
+    return new KafkaError(code, 'The topic and its records were deleted during the append')
   }
   return new OperatingError(
     'fenced',

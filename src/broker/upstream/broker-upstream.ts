@@ -1,6 +1,6 @@
-// This broker as the upstream of a gateway in the same process: topics by the controller and the
-// metadata image, records by the leaders of partitions, with no Kafka frames between. What another
-// broker leads is refused with its code; asking that one is for whoever knows the brokers.
+// Implements the Upstream port for a gateway in the broker's process. It calls the controller and
+// the partition leaders directly, without the Kafka protocol. It does not forward requests: a
+// partition led by another broker fails with NOT_LEADER_OR_FOLLOWER.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import type { Controller } from '../../cluster/controller.ts'
@@ -31,7 +31,7 @@ import { Reads, boundsOf, inTime } from './reads.ts'
 import type { ReadsDeps } from './reads.ts'
 import { Waits } from './waits.ts'
 
-/** What the upstream is made of. */
+/** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps
   extends Pick<GroupsDeps, 'groups' | 'partitions' | 'clock'>, Pick<ReadsDeps, 'memory'> {
   readonly controller: Pick<Controller, 'createTopics' | 'deleteTopics'>
@@ -41,7 +41,7 @@ export interface BrokerUpstreamDeps
   readonly mayBeBehind: AppendsDeps['mayBeBehind']
   image(): ClusterImage
   settings(): BrokerSettings
-  /** Settings that topics have from the broker, where they differ from the defaults. */
+  /** Returns the non-default settings that topics inherit from the broker. */
   inherited(): TopicInfo['settings']
 }
 
@@ -84,49 +84,51 @@ export class BrokerUpstream implements Upstream {
   async createTopic(topic: NewTopicInfo, { signal }: Call = {}): Promise<TopicInfo> {
     this.#waits.check(signal)
     const { name, partitions = -1, settings } = topic
-    refuseInternal(name)
+    rejectInternal(name)
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
-    const wish = { name, partitions, replicas: -1, assignments: [], configs }
-    const [created] = await changed(this.#deps.controller.createTopics([wish], false))
-    throwRefusal(created)
+    const spec = { name, partitions, replicas: -1, assignments: [], configs }
+    const [created] = await metadataChange(this.#deps.controller.createTopics([spec], false))
+    throwIfFailed(created)
     const info = this.#info(name)
     if (info === null) throw unknownTopic()
     return info
   }
 
   async autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null> {
-    refuseInternal(name)
-    const there = await this.topic(name, call)
+    rejectInternal(name)
+    const existing = await this.topic(name, call)
     const { creator, settings } = this.#deps
-    if (there !== null || !settings().autoCreatesTopics) return there
+    if (existing !== null || !settings().autoCreatesTopics) return existing
     if (topicNameFault(name) !== null) {
       const text = 'A topic is named with 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_", "-"'
       throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
     }
-    const created = await changed(creator.createOne(name))
+    const created = await metadataChange(creator.createOne(name))
     if (created === null) {
       const text = 'Too many topics are being created: try again later'
       throw new KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, text)
     }
-    // Somebody else may have been faster.
-    if (created.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throwRefusal(created)
+    // A concurrent request may have created the topic.
+    if (created.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throwIfFailed(created)
     return this.topic(name, call)
   }
 
   async deleteTopic(name: string, { signal }: Call = {}): Promise<void> {
     this.#waits.check(signal)
-    refuseInternal(name)
+    rejectInternal(name)
     if (!this.#deps.settings().allowsTopicDeletion) {
       const text = 'Topics cannot be deleted here: see the setting delete.topic.enable'
       throw new KafkaError(ErrorCode.TOPIC_DELETION_DISABLED, text)
     }
-    const [deleted] = await changed(this.#deps.controller.deleteTopics([{ name, topicId: null }]))
-    throwRefusal(deleted)
+    const [deleted] = await metadataChange(
+      this.#deps.controller.deleteTopics([{ name, topicId: null }]),
+    )
+    throwIfFailed(deleted)
   }
 
   async append(to: Place, batch: Uint8Array, options: AppendOptions = {}): Promise<Appended> {
     this.#waits.check(options.signal)
-    refuseInternal(to.topic)
+    rejectInternal(to.topic)
     const topic = topicNamed(this.#deps.partitions, to.topic)
     return this.#appends.append(topic, to.partition, batch, options)
   }
@@ -176,7 +178,7 @@ export class BrokerUpstream implements Upstream {
     return this.#groups.commit(group, offsets, signal)
   }
 
-  /** Ends whoever waits, lets appends under way end, and takes no more. Idempotent. */
+  /** Rejects new calls, wakes all waiters and drains appends in flight. Idempotent. */
   async close(): Promise<void> {
     this.#waits.close()
     await this.#appends.close()
@@ -196,19 +198,19 @@ const infoOf = (
         settings: { ...inherited, ...Object.fromEntries(topic.configs) },
       }
 
-function refuseInternal(name: string): void {
+function rejectInternal(name: string): void {
   if (!INTERNAL_TOPICS.has(name)) return
-  const text = 'This topic is kept by the brokers themselves: choose another name'
+  const text = 'This name is reserved for an internal topic: choose another name'
   throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
 }
 
-function throwRefusal(outcome: Outcome | undefined): void {
+function throwIfFailed(outcome: Outcome | undefined): void {
   if (outcome === undefined || outcome.code === 0) return
-  throw new KafkaError(outcome.code, outcome.message ?? 'The cluster refuses it')
+  throw new KafkaError(outcome.code, outcome.message ?? 'The controller rejected the request')
 }
 
-/** A change of the metadata. Where this node cannot decide now, nothing was changed: `retry`. */
-const changed = <T>(work: Promise<T>): Promise<T> =>
+/** Awaits a metadata change. NOT_CONTROLLER becomes `retry`, since nothing was changed. */
+const metadataChange = <T>(work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => {
     if (!(error instanceof KafkaError) || error.code !== ErrorCode.NOT_CONTROLLER) throw error
     throw new OperatingError('retry', error.message, error)

@@ -1,6 +1,6 @@
-// Where consumer groups are, for a gateway: the coordinator's own path of OffsetCommit and
-// OffsetFetch, asked as Kafka's tools ask it, by nobody who is a member. The topic that keeps
-// offsets is made for the first commit, and whoever comes while a coordinator loads waits.
+// Reads and commits group offsets for the in-process gateway. It calls the coordinator as a
+// non-member, like Kafka's admin tools. The first commit creates the offsets topic. Calls wait
+// while the coordinator is loading.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
@@ -17,12 +17,12 @@ import { leaderOf, topicNamed, unknownPartition, unknownTopic } from './places.t
 import { boundsOf } from './reads.ts'
 import type { Waits } from './waits.ts'
 
-/** Longest wait for a coordinator that loads its groups. */
+/** Maximum wait for the coordinator to load. */
 const LOADING_MAX_MS = 5_000
-/** How often it is looked at meanwhile. */
-const LOOK_MS = 20
+/** Poll interval during that wait. */
+const POLL_MS = 20
 
-/** What positions of groups are made of. */
+/** Dependencies of Groups. */
 export interface GroupsDeps {
   readonly groups: GroupCoordinator
   readonly creator: Pick<TopicCreator, 'createOne'>
@@ -32,27 +32,24 @@ export interface GroupsDeps {
   image(): ClusterImage
 }
 
-/** What a refusal means for whoever is no member. */
-const SENTENCES: Readonly<Record<number, string>> = {
+/** Error messages, worded for a caller outside the group. */
+const MESSAGES: Readonly<Record<number, string>> = {
   [ErrorCode.UNKNOWN_MEMBER_ID]:
-    'Members of the group are reading, and commit themselves: stop them first, or name another one',
+    'The group has active members: stop them first, or use another group',
   [ErrorCode.INVALID_GROUP_ID]: 'The name of the group is too long',
   [ErrorCode.OFFSET_METADATA_TOO_LARGE]:
     'The metadata of an offset is too long: see the setting offset.metadata.max.bytes',
-  [ErrorCode.NOT_COORDINATOR]: 'Another broker keeps this group: ask that one',
+  [ErrorCode.NOT_COORDINATOR]: 'Another broker coordinates this group: send the request there',
 }
 
-const refusal = (code: number): KafkaError =>
-  new KafkaError(
-    code,
-    SENTENCES[code] ?? `The group cannot be asked now: try again (${errorName(code)})`,
-  )
+const groupError = (code: number): KafkaError =>
+  new KafkaError(code, MESSAGES[code] ?? `The group is unavailable: try again (${errorName(code)})`)
 
-const wholeOf = ({ name, id, partitions }: TopicImage): FetchTopic => {
+const allPartitions = ({ name, id, partitions }: TopicImage): FetchTopic => {
   return { topic: name, topicId: id, partitions: [...partitions.keys()] }
 }
 
-/** Positions of the groups that this broker keeps. */
+/** Offsets of the groups that this broker coordinates. */
 export class Groups {
   readonly #deps: GroupsDeps
 
@@ -60,18 +57,18 @@ export class Groups {
     this.#deps = deps
   }
 
-  /** See the port. */
+  /** Implements `Upstream.groupOffsets`. */
   async offsets(
     group: string,
     topic: string | null,
     signal: AbortSignal | undefined,
   ): Promise<readonly GroupPosition[]> {
-    const asked = topic === null ? null : [wholeOf(this.#topic(topic))]
-    // Whoever only asks makes nothing.
+    const requested = topic === null ? null : [allPartitions(this.#topic(topic))]
+    // A read must not create the offsets topic.
     if (this.#deps.image().topicByName(OFFSETS_TOPIC) === undefined) return []
-    await this.#coordinator(group, signal)
-    const { code, topics } = await fetchOffsets(this.#deps.groups, group, asked, false)
-    if (code !== ErrorCode.NONE) throw refusal(code)
+    await this.#awaitCoordinator(group, signal)
+    const { code, topics } = await fetchOffsets(this.#deps.groups, group, requested, false)
+    if (code !== ErrorCode.NONE) throw groupError(code)
     const positions: GroupPosition[] = []
     for (const { topic: name, partitions } of topics) {
       for (const { partition, offset, metadata } of partitions) {
@@ -85,7 +82,7 @@ export class Groups {
     )
   }
 
-  /** See the port. */
+  /** Implements `Upstream.commitOffsets`. */
   async commit(
     groupId: string,
     offsets: readonly GroupOffset[],
@@ -94,21 +91,21 @@ export class Groups {
     if (offsets.length === 0) return
     const { creator, image } = this.#deps
     if (image().topicByName(OFFSETS_TOPIC) === undefined) await creator.createOne(OFFSETS_TOPIC)
-    await this.#coordinator(groupId, signal)
+    await this.#awaitCoordinator(groupId, signal)
     const codes = await commitOffsets(this.#deps.groups, {
       groupId,
       who: { memberId: '', instanceId: null },
       generation: -1,
       retentionMs: -1,
       unknownGroupCode: ErrorCode.GROUP_ID_NOT_FOUND,
-      items: offsets.map((one) => {
-        const topic = this.#topic(one.topic)
-        if (!topic.partitions.has(one.partition)) throw unknownPartition()
-        return { ...one, topicId: topic.id, leaderEpoch: -1 }
+      items: offsets.map((entry) => {
+        const topic = this.#topic(entry.topic)
+        if (!topic.partitions.has(entry.partition)) throw unknownPartition()
+        return { ...entry, topicId: topic.id, leaderEpoch: -1 }
       }),
     })
-    const code = codes.find((one) => one !== ErrorCode.NONE)
-    if (code !== undefined) throw refusal(code)
+    const code = codes.find((result) => result !== ErrorCode.NONE)
+    if (code !== undefined) throw groupError(code)
   }
 
   #topic(name: string): TopicImage {
@@ -117,8 +114,8 @@ export class Groups {
     return topic
   }
 
-  /** Resolves once this broker can answer for the group. Throws its code when it does not. */
-  async #coordinator(group: string, signal: AbortSignal | undefined): Promise<void> {
+  /** Waits until the group's coordinator is loaded here. Throws a KafkaError otherwise. */
+  async #awaitCoordinator(group: string, signal: AbortSignal | undefined): Promise<void> {
     const { groups, clock, waits } = this.#deps
     const deadlineMs = clock.monotonicMs() + LOADING_MAX_MS
     for (;;) {
@@ -127,13 +124,13 @@ export class Groups {
       if (typeof found !== 'number') return
       const nowMs = clock.monotonicMs()
       if (found !== ErrorCode.COORDINATOR_LOAD_IN_PROGRESS || nowMs >= deadlineMs) {
-        throw refusal(found)
+        throw groupError(found)
       }
-      await waits.until(nowMs + LOOK_MS, signal, () => () => undefined)
+      await waits.until(nowMs + POLL_MS, signal, () => () => undefined)
     }
   }
 
-  /** Null where another broker leads the partition, or the topic is gone. */
+  /** Returns the high watermark, or null if the partition is not available on this broker. */
   async #endOf({ topic, partition }: Place): Promise<number | null> {
     const { partitions } = this.#deps
     try {

@@ -1,25 +1,25 @@
-// Finds the leader of a partition for a gateway, or says with a sentence why there is none here.
-// Topics that the broker keeps for itself do not exist for whoever asks this way.
+// Looks up topics and partition leaders for the in-process gateway. Failures are KafkaErrors with
+// user-facing messages. Internal topics are reported as unknown.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 
-/** The refusal of a topic that is not there. */
+/** Builds the error for an unknown topic. */
 export const unknownTopic = (): KafkaError =>
   new KafkaError(
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     'There is no topic of this name: create it first',
   )
 
-/** The refusal of a partition that its topic does not have. */
+/** Builds the error for an unknown partition of an existing topic. */
 export const unknownPartition = (): KafkaError =>
   new KafkaError(
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
     'The topic has no partition of this number: they are numbered from 0',
   )
 
-/** The topic of that name. Throws KafkaError 3 when clients know none. */
+/** Returns the topic. Throws UNKNOWN_TOPIC_OR_PARTITION if it is unknown or internal. */
 export function topicNamed(partitions: Partitions, name: string): TopicEntry {
   const topic = partitions.byName(name)
   if (topic === null || topic.internal) throw unknownTopic()
@@ -27,8 +27,8 @@ export function topicNamed(partitions: Partitions, name: string): TopicEntry {
 }
 
 /**
- * The leader of a partition, at once when it is open. Throws KafkaError 3 when there is no such
- * partition, 6 when another broker leads it, 56 when its files cannot be used.
+ * Returns a partition's leader, synchronously if it is open. Throws UNKNOWN_TOPIC_OR_PARTITION,
+ * NOT_LEADER_OR_FOLLOWER or KAFKA_STORAGE_ERROR.
  */
 export function leaderOf(
   partitions: Partitions,
@@ -52,6 +52,6 @@ async function openLeader(
     const text = 'The files of this partition cannot be used: the log of the broker says why'
     throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text)
   }
-  const text = 'Another broker leads this partition, or none does now: ask again'
+  const text = 'This broker does not lead the partition: retry'
   throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text)
 }

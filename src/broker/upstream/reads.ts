@@ -1,6 +1,6 @@
-// Reads for a gateway: whole batches from an offset on, wherever they lie, or a wait for the first
-// one that comes. Their memory has a budget of its own, so that HTTP clients that take their
-// answers slowly are in each other's way and not in that of Kafka's.
+// Reads whole batches for the in-process gateway, from the local log or the archive. A read at the
+// end of the log waits for new records. These reads have their own memory budget, so slow HTTP
+// clients cannot starve Kafka consumers.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
@@ -23,10 +23,10 @@ import { leaderOf } from './places.ts'
 import type { Waits } from './waits.ts'
 import { wholeBatches } from '../../record/whole-batches.ts'
 
-/** A read waits for memory at least so long before it is sent away. */
+/** A read fails after waiting this long for memory. */
 const MEMORY_WAIT_MS = 1_000
 
-/** What reads work with. */
+/** Dependencies of Reads. */
 export interface ReadsDeps {
   readonly partitions: Partitions
   readonly clock: Clock
@@ -35,13 +35,13 @@ export interface ReadsDeps {
   readonly metrics: { readonly requests: Counter; readonly bytes: Counter }
 }
 
-/** What readers may see of a partition now. */
+/** Returns the partition's readable offset range. */
 export const boundsOf = ({ offsets }: Leader): Bounds => ({
   start: offsets.logStart,
   end: offsets.highWatermark,
 })
 
-/** Reads batches of the partitions led here. */
+/** Reads batches from the partitions that this broker leads. */
 export class Reads {
   readonly #deps: ReadsDeps
 
@@ -49,7 +49,7 @@ export class Reads {
     this.#deps = deps
   }
 
-  /** See the port. A topic that is deleted while this waits is unknown, whatever has its name. */
+  /** Implements `Upstream.read`. Fails if the topic is deleted, even if its name is reused. */
   async read(
     topic: TopicEntry,
     index: number,
@@ -71,16 +71,16 @@ export class Reads {
         const batches = await this.#batches(leader, from, request.bytesMax, call)
         if (batches !== null) return batches
       }
-      if (clock.monotonicMs() >= deadlineMs) return nothingAt(leader, from)
-      // What came while the disk was read would wake nobody.
+      if (clock.monotonicMs() >= deadlineMs) return emptyBatches(leader, from)
+      // Records that arrived during the read would not trigger the watcher below.
       if (leader.offsets.highWatermark !== highWatermark) continue
-      // Tells the reader's place, so that the read after the wake needs no search.
-      if (from === highWatermark) touch(leader, from)
+      // Cache the read position, so the read after the wake-up needs no search.
+      if (from === highWatermark) primeCursor(leader, from)
       await waits.until(deadlineMs, signal, (wake) => leader.watch(wake))
     }
   }
 
-  /** What lies at `from` or behind it; null when compaction has left nothing there. */
+  /** Reads batches at or after `from`. Returns null if compaction removed them all. */
   async #batches(
     leader: Leader,
     from: Offset,
@@ -122,7 +122,7 @@ export class Reads {
     return { ...boundsOf(leader), parts: wholeBatches(parts), nextOffset, release }
   }
 
-  /** Reads what the object store has, as long as the caller waits for it. */
+  /** Reads from the archive within the caller's deadline. */
   #archived(leader: Leader, from: Offset, limits: FetchLimits, call: Call): Promise<ReadOutcome> {
     return inTime(this.#deps.clock, leader, call, async (signal) => {
       const read = await leader.read(from, { ...limits, signal })
@@ -131,7 +131,7 @@ export class Reads {
     })
   }
 
-  /** Memory for an answer, once there is some. */
+  /** Reserves response memory, waiting if necessary. */
   async #reserve(bytesMax: number, signal: AbortSignal | undefined): Promise<number> {
     const { memory, clock, waits } = this.#deps
     const deadlineMs = clock.monotonicMs() + MEMORY_WAIT_MS
@@ -139,7 +139,7 @@ export class Reads {
       const reserved = memory.reserve(bytesMax)
       if (reserved > 0) return reserved
       if (clock.monotonicMs() >= deadlineMs) {
-        throw new OperatingError('retry', 'Too many answers wait to be taken: try again later')
+        throw new OperatingError('retry', 'Response memory is exhausted: try again later')
       }
       await waits.until(deadlineMs, signal, (wake) => memory.onFreed(wake))
       waits.check(signal)
@@ -147,21 +147,21 @@ export class Reads {
   }
 }
 
-const nothingAt = (leader: Leader, from: Offset): Batches => ({
+const emptyBatches = (leader: Leader, from: Offset): Batches => ({
   ...boundsOf(leader),
   parts: [],
   nextOffset: from,
   release: () => undefined,
 })
 
-function touch(leader: Leader, at: Offset): void {
+function primeCursor(leader: Leader, at: Offset): void {
   const read = leader.read(at, { maxBytes: 0, atLeastOne: false, isolation: 0 })
   if (!(read instanceof Promise)) read.release()
 }
 
 function outOfRange(leader: Leader): KafkaError {
   const { start, end } = boundsOf(leader)
-  const text = `Offsets from ${start} to ${end} can be asked for; at ${end} the next record will be`
+  const text = `Offsets from ${start} to ${end} are valid; the next record will have offset ${end}`
   return new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, text)
 }
 
@@ -169,16 +169,16 @@ const unreadable = (code: number, why = 'the log of the broker says why'): Kafka
   new KafkaError(code, `The records cannot be read now: ${why}`)
 
 /**
- * What `ask` gets from the archive of a partition. Throws `retry`, with the name of the store, when
- * that has not answered by the caller's deadline.
+ * Runs an archive operation within the caller's deadline. On timeout, throws `retry` with the
+ * archive's name.
  */
 export function inTime<T>(
   clock: Clock,
   { tier }: Leader,
   { signal, deadlineMs = Infinity }: Call,
-  ask: (signal: AbortSignal) => Promise<T>,
+  operation: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const who = `The archive of ${tier?.name ?? 'this partition'}`
   const untilMs = Math.min(deadlineMs, clock.monotonicMs() + ANSWER_MS)
-  return attemptWithin({ clock, who, untilMs, signal }, ask)
+  return attemptWithin({ clock, who, untilMs, signal }, operation)
 }

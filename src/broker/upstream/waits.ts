@@ -1,6 +1,6 @@
-// Callers that wait for something to happen: for records, for memory, for the write quorum. Each is
-// woken by what it waits for, by its deadline, by its own signal, or because the broker stops; it
-// then looks again at why. So nobody is left waiting, and nothing is left behind by who has gone.
+// Cancellable waits for the in-process gateway's calls. A wait ends on its event, its deadline, its
+// abort signal or broker shutdown. The caller then checks its condition again. Timers and listeners
+// are removed in every case.
 import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 
@@ -14,20 +14,20 @@ export class Waits {
     this.#clock = clock
   }
 
-  /** Throws OperatingError `closed` once the caller has gone or the broker stops. */
+  /** Throws OperatingError `closed` if the call was aborted or the broker is stopping. */
   check(signal: AbortSignal | undefined): void {
-    if (this.#closed) throw new OperatingError('closed', 'The broker stops: ask another, or later')
-    if (signal?.aborted === true) throw new OperatingError('closed', 'The request was given up')
+    if (this.#closed) throw new OperatingError('closed', 'The broker is stopping: retry later')
+    if (signal?.aborted === true) throw new OperatingError('closed', 'The request was aborted')
   }
 
   /**
-   * Resolves when `begin`'s callback is called, at the deadline (monotonic ms), or when `check`
-   * would throw. `begin` returns how to forget the callback, and may call it at once.
+   * Resolves on the subscribed event, at the monotonic deadline, or when `check` would throw.
+   * `subscribe` returns a cancel function and may call `wake` synchronously.
    */
   until(
     deadlineMs: number,
     signal: AbortSignal | undefined,
-    begin: (wake: () => void) => Cancel,
+    subscribe: (wake: () => void) => Cancel,
   ): Promise<void> {
     return new Promise((resolve) => {
       const cancels: Cancel[] = []
@@ -40,7 +40,7 @@ export class Waits {
       this.#wakes.add(wake)
       signal?.addEventListener('abort', wake)
       cancels.push(this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), wake))
-      const cancel = begin(wake)
+      const cancel = subscribe(wake)
       if (this.#wakes.has(wake)) cancels.push(cancel)
       else cancel()
     })
