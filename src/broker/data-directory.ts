@@ -110,11 +110,11 @@ async function readMeta(disk: Disk): Promise<DirectoryMeta | null> {
           'name another with --data-dir, and copy the topics with MirrorMaker',
       )
     }
-    const dataFolders = names.filter((name) => name === 'journal/' || name === 'topics/')
-    if (dataFolders.length === 0) return null
+    const folders = names.filter((name) => name === 'journal/' || name === 'topics/')
+    if (folders.length === 0) return null
     throw new OperatingError(
       'refused',
-      `The data directory holds ${dataFolders.join(', ')} but no ${NAME}: restore ${NAME}, or start ` +
+      `The data directory holds ${folders.join(', ')} but no ${NAME}: restore ${NAME}, or start ` +
         'with an empty directory',
     )
   }

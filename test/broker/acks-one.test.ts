@@ -1,5 +1,5 @@
-// What acks=1 promises on a partition without followers: it is answered before the sync after which
-// the records may be read, and yet who asks afterwards where the log ends is told of them.
+// With acks=1 and no followers, the response precedes the sync that makes records readable. A later
+// request for the end offset must still include those records.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Broker } from '../../src/broker/broker.ts'
 import { createClock } from '../../src/platform/clock.ts'

@@ -1,6 +1,5 @@
-// The APIs of administration tools whose answer is small here, over the wire and in every version.
-// The codes are those that Apache Kafka 4.3.1 gives to the same requests where it has no
-// authorizer, no quotas and no transactions, and one broker.
+// Tests the minimal admin APIs over the wire in every version. The expected codes are those of a
+// single Apache Kafka 4.3.1 broker without an authorizer, quotas or transactions.
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { UnservedError } from '../../src/base/errors.ts'
@@ -45,7 +44,7 @@ describe('without an authorizer', () => {
   const filter = { resourceTypeFilter: 1, operation: 1, permissionType: 1 }
   const SECURITY_DISABLED = 54
 
-  test('ACLs are neither told nor changed [A8]', async () => {
+  test('ACLs cannot be described or changed [A8]', async () => {
     for (const one of await inAll(Api.describeAcls, filter)) {
       expect(one).toMatchObject({ errorCode: SECURITY_DISABLED, resources: [] })
     }
@@ -129,7 +128,7 @@ describe('with one broker', () => {
     }
   })
 
-  test('ListPartitionReassignments tells of none [A9]', async () => {
+  test('ListPartitionReassignments reports none [A9]', async () => {
     const named = [{ name: 'known', partitionIndexes: [0, 9] }]
     for (const topics of [null, [], named]) {
       const answers = await inAll(Api.listPartitionReassignments, { topics })
@@ -153,7 +152,7 @@ describe('with one broker', () => {
     }
   })
 
-  test('DescribeQuorum tells of one voter, which has everything', async () => {
+  test('DescribeQuorum reports one caught-up voter', async () => {
     const body = { topics: [{ topicName: '__cluster_metadata', partitions: [0, 1] }] }
     const topics = body.topics.map(({ topicName, partitions }) => ({
       topicName,
@@ -221,7 +220,7 @@ describe('client quotas', () => {
   })
 })
 
-test('UpdateFeatures knows no feature, as ApiVersions tells', async () => {
+test('UpdateFeatures supports no feature, matching ApiVersions', async () => {
   const api = Api.updateFeatures
   const featureUpdates = [{ feature: 'metadata.version', maxVersionLevel: 1 }]
   const refused = await inAll(api, { featureUpdates })
@@ -230,7 +229,7 @@ test('UpdateFeatures knows no feature, as ApiVersions tells', async () => {
   expect(none.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0])
 })
 
-test('DescribeProducers tells of those that a partition remembers', async () => {
+test('DescribeProducers reports the producers of a partition', async () => {
   const producerId = await newProducer(client)
   const numbered = { producerId, producerEpoch: 0, baseSequence: 0 }
   await produce(client, topic, batchOf(['a', 'b'], { ...numbered, timestampMs: 5000 }))
@@ -285,7 +284,7 @@ describe('without transactions', () => {
   })
 })
 
-test('what is not served closes the connection and is logged once [W6]', async () => {
+test('an unsupported request closes the connection and is logged once [W6]', async () => {
   const telemetry = createTelemetry({ level: 'silent', processMetrics: false })
   const log = vi.spyOn(telemetry, 'log')
   const broker = await openBroker({ telemetry })

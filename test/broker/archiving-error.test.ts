@@ -1,4 +1,4 @@
-// Why a topic is not archived: everybody who describes it is told, as long as it is so.
+// Describing a topic reports its archiving error until archiving recovers.
 import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { OperatingError } from '../../src/base/errors.ts'
@@ -15,7 +15,7 @@ const SETTINGS = new Settings(
 )
 const TIERED = { 'remote.storage.enable': 'true', 'segment.bytes': String(1024 * 1024) }
 
-test('topic describe tells why a topic is not archived, until it is', async () => {
+test('topic describe reports why a topic is not archived, until it is', async () => {
   const bucket = keptOpen(openMemoryStore())
   let isFull = true
   const store = {

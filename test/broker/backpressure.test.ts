@@ -1,6 +1,6 @@
-// Producers that send more than the disk takes are held back by their sockets, never refused: any
-// size of batch and request, any number of producers and partitions, over Kafka's protocol and
-// through the upstream of gateways. The disk is healthy and slow, the write cache small.
+// Producers that outpace the disk must get backpressure, never errors. The tests vary batch size,
+// producer count and partition count, over Kafka and the gateway upstream. They use a slow disk and
+// a small write cache.
 import { afterEach, describe, expect, test } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
 import type { Broker } from '../../src/broker/broker.ts'
@@ -63,7 +63,7 @@ const LOADS: Readonly<Record<string, Load>> = {
   },
 }
 
-describe('A slow disk refuses nobody', () => {
+describe('a slow disk causes no produce errors', () => {
   let broker: Broker
   const clients: Client[] = []
   afterEach(async () => {

@@ -1,5 +1,4 @@
-// A broker as a process of its own, for tests of what the system lets it have: file descriptors,
-// disk space.
+// Runs a broker as a child process, for tests of file descriptor and disk space limits.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -13,13 +12,13 @@ export interface BrokerProcess {
   readonly bootstrap: string
   readonly http: string
   readonly child: ChildProcess
-  /** What it has said on standard error so far. */
+  /** Returns the standard error output so far. */
   said(): string
   /** Sends the signal; resolves with the exit code, or null, once the process has ended. */
   end(signal: 'SIGTERM' | 'SIGKILL'): Promise<number | null>
 }
 
-/** Starts a broker on free ports; rejects with what it said when it ends instead. */
+/** Starts a broker on free ports. Rejects with its output if it exits instead. */
 export function startProcess(
   dataDir: string,
   { files = null, flags = [] }: { files?: number | null; flags?: readonly string[] } = {},

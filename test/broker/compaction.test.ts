@@ -1,5 +1,5 @@
-// Compacted topics as clients see them: what is left, in which order, at which offsets, while they
-// go on producing and reading, and after a restart.
+// Tests the records, order and offsets that clients see in compacted topics, during concurrent use
+// and after a restart.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -27,13 +27,13 @@ beforeEach(async () => {
 })
 afterEach(() => lab.close())
 
-/** Every append begins a segment, and whatever is sealed is compacted at once. */
+/** Rolls a segment on every append and compacts sealed segments immediately. */
 const eager = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'retention.ms': '-1' }
 
 const compactedTopic = (configs: Record<string, string> = {}): Promise<TopicRef> =>
   createTopic(client, { configs: { 'cleanup.policy': 'compact', ...eager, ...configs } })
 
-/** Appends one record; its time is ahead of the one before, so that a segment begins with it. */
+/** Record timestamps increase so that every append rolls a segment. */
 let clock = Date.now() - 1_000_000
 async function put(
   topic: TopicRef,
@@ -48,7 +48,7 @@ async function put(
   return answer.baseOffset
 }
 
-/** Everything from an offset on; one fetch gives no more than one segment has. */
+/** Reads to the end of the log. One fetch returns at most one segment. */
 async function read(topic: TopicRef, from = 0): Promise<[number, string | null][]> {
   const seen: [number, string | null][] = []
   for (let at = from; ;) {

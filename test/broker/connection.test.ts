@@ -1,4 +1,4 @@
-// The connection as a client meets it: frames, headers, the order of answers, and what ends it.
+// Tests a Kafka connection from the client's side: framing, headers, response order and closing.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -39,7 +39,7 @@ const isServed = async (): Promise<boolean> => {
   return errorCode === 0
 }
 
-/** Sends bytes and waits until the broker hangs up; it must say nothing. */
+/** Sends bytes and expects the broker to disconnect without responding. */
 const hangsUp = async (bytes: Uint8Array): Promise<void> => {
   const other = await lab.client()
   other.write(bytes)
@@ -244,13 +244,13 @@ describe('ApiVersions', () => {
       expect(reader.left).toBe(0)
       expect(body.errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION)
       expect(body.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 4 }])
-      // The connection goes on: the client asks again in a version that is known.
+      // The connection stays open, so the client can retry with a supported version.
       expect((await client.call(Api.apiVersions, 0, {})).errorCode).toBe(0)
       await client.close()
     },
   )
 
-  test('tells of exactly what is served, Produce from 0 [V3, V7, V8, V9]', async () => {
+  test('reports exactly what is served, Produce from 0 [V3, V7, V8, V9]', async () => {
     client = await lab.client()
     const { apiKeys } = await client.call(Api.apiVersions, 4, {
       clientSoftwareName: 'test',
@@ -268,7 +268,7 @@ describe('ApiVersions', () => {
     await client.close()
   })
 
-  test('tells clients with fixed demands what they need [V10, V11]', async () => {
+  test('advertises the versions that clients with fixed requirements need [V10, V11]', async () => {
     client = await lab.client()
     const { apiKeys } = await client.call(Api.apiVersions, 0, {})
     const needs = [
@@ -333,7 +333,7 @@ describe('answers', () => {
       client.call(Api.apiVersions, 0, {}, { correlationId: 5 }),
     ]
     await answers[0]
-    // The fetch waits: the requests behind it have no answer until somebody else wakes it.
+    // The waiting fetch blocks later requests until another client produces.
     await produce(other, topic, batchOf(['theirs']))
     await Promise.all(answers)
     expect(client.order.slice(-5)).toEqual([1, 2, 3, 4, 5])
@@ -380,7 +380,7 @@ describe('answers', () => {
     await client.close()
   })
 
-  test('are not made for acks=0, and nobody waits for one [W11]', async () => {
+  test('are not sent for acks=0 [W11]', async () => {
     client = await lab.client()
     const own = await createTopic(client)
     for (let version = 3; version <= 13; version++) {
@@ -393,7 +393,7 @@ describe('answers', () => {
     await client.close()
   })
 
-  test('are not made for acks=0 that fails: the connection ends instead [W11]', async () => {
+  test('are replaced by a disconnect when acks=0 fails [W11]', async () => {
     const own = await createTopic(await lab.client())
     const absent = { name: 'absent', topicId: '11111111-1111-1111-1111-111111111111' }
     const spoiled = batchOf(['x'])

@@ -1,5 +1,5 @@
-// A broker whose cluster was restored elsewhere while it still runs: it goes on for its clients,
-// says once why it archives no more, and touches nothing in the bucket.
+// Tests a running broker whose cluster was restored elsewhere. It must keep serving clients, log
+// the takeover once and stop modifying the bucket.
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import type { Broker } from '../../src/broker/broker.ts'
@@ -99,14 +99,14 @@ test.each(['goes on to produce', 'creates a topic', 'deletes the topic'])(
     if (what === 'deletes the topic') {
       await client.call(Api.deleteTopics, 6, { topics: [{ name: topic.name }], timeoutMs: 1000 })
     }
-    // It is claimed again after a while, and that says nothing new.
+    // A later attempt to claim the bucket logs nothing new.
     await until(
       () => Promise.resolve(failures()),
       (count) => count >= 2,
     )
     const after = await keys()
     expect(after).toEqual(expect.arrayContaining(before))
-    // Data goes first: what it had begun to upload is an orphan, which the new life removes.
+    // An upload already in flight leaves an orphan, which the new incarnation removes.
     const added = after.filter((key) => !before.includes(key))
     expect(added.filter((key) => what !== 'goes on to produce' || !ORPHAN.test(key))).toEqual([])
     expect(said).toHaveLength(1)

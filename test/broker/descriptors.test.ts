@@ -1,4 +1,4 @@
-// A broker with fewer file descriptors than clients and partitions: it goes on, and starts again.
+// A broker must run and restart with fewer file descriptors than clients and partitions.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'

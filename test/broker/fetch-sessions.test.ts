@@ -1,5 +1,5 @@
-// Fetch sessions (KIP-227) over the wire, by name and by id: what the client must repeat, what it
-// is told again, and how it recovers when the broker has forgotten it.
+// Tests fetch sessions (KIP-227) over the wire, by topic name and id: incremental requests,
+// incremental responses and recovery after eviction.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -19,7 +19,7 @@ beforeAll(async () => {
 })
 afterAll(() => lab.close())
 
-/** Speaks to the broker within one session. */
+/** The client side of one fetch session. */
 class Session {
   readonly #topic: TopicRef
   readonly #version: number
@@ -31,7 +31,7 @@ class Session {
     this.#version = version
   }
 
-  /** Fetches what is named here, [partition, offset] each, and what the session remembers. */
+  /** Fetches the given [partition, offset] pairs and those cached in the session. */
   async fetch(
     wishes: readonly (readonly [number, number])[],
     options: { forget?: readonly number[]; maxWaitMs?: number; version?: number } = {},
@@ -69,8 +69,8 @@ class Session {
   }
 }
 
-/** What an answer says, as partition and values. */
-const told = ({ responses }: FetchResponse): [number, (string | null)[]][] =>
+/** Returns a response's partitions and values. */
+const contentsOf = ({ responses }: FetchResponse): [number, (string | null)[]][] =>
   responses.flatMap(({ partitions }) =>
     partitions.map(({ partitionIndex, records }): [number, (string | null)[]] => [
       partitionIndex,
@@ -79,40 +79,40 @@ const told = ({ responses }: FetchResponse): [number, (string | null)[]][] =>
   )
 
 describe.each([7, 11, 12, 13, 18])('a session in version %i', (version) => {
-  test('begins with a full fetch and goes on with what changed [S1, S4, S7]', async () => {
+  test('starts with a full fetch and continues incrementally [S1, S4, S7]', async () => {
     const topic = await createTopic(client, { partitions: 3 })
     const session = new Session(topic, version)
     const first = await session.fetch([[0, 0], [1, 0], [2, 0]]) // prettier-ignore
     expect(first.sessionId).not.toBe(0)
-    expect(told(first)).toEqual([[0, []], [1, []], [2, []]]) // prettier-ignore
-    expect(told(await session.fetch([]))).toEqual([])
+    expect(contentsOf(first)).toEqual([[0, []], [1, []], [2, []]]) // prettier-ignore
+    expect(contentsOf(await session.fetch([]))).toEqual([])
     await produce(client, topic, batchOf(['a']), { partition: 1 })
     const second = await session.fetch([])
     expect(second.sessionId).toBe(session.id)
-    expect(told(second)).toEqual([[1, ['a']]])
+    expect(contentsOf(second)).toEqual([[1, ['a']]])
     // The offset stays until the client moves it [S6].
-    expect(told(await session.fetch([]))).toEqual([[1, ['a']]])
-    expect(told(await session.fetch([[1, 1]]))).toEqual([])
-    expect(told(await session.fetch([[0, 0]]))).toEqual([])
+    expect(contentsOf(await session.fetch([]))).toEqual([[1, ['a']]])
+    expect(contentsOf(await session.fetch([[1, 1]]))).toEqual([])
+    expect(contentsOf(await session.fetch([[0, 0]]))).toEqual([])
   })
 
-  test('tells of a changed log start, of errors and of their end [S4, S5]', async () => {
+  test('reports log start changes, errors and recovery [S4, S5]', async () => {
     const topic = await createTopic(client)
     await produce(client, topic, batchOf(['a', 'b']))
     const session = new Session(topic, version)
     await session.fetch([[0, 2]])
-    expect(told(await session.fetch([]))).toEqual([])
+    expect(contentsOf(await session.fetch([]))).toEqual([])
     await deleteRecords(client, topic, 1)
     const moved = await session.fetch([])
     expect(moved.responses[0]?.partitions[0]).toMatchObject({ errorCode: 0, logStartOffset: 1 })
-    expect(told(await session.fetch([]))).toEqual([])
+    expect(contentsOf(await session.fetch([]))).toEqual([])
     const bad = await session.fetch([[0, 9]])
     expect(bad.responses[0]?.partitions[0]?.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
     const still = await session.fetch([])
     expect(still.responses[0]?.partitions[0]?.errorCode).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
     const good = await session.fetch([[0, 2]])
     expect(good.responses[0]?.partitions[0]).toMatchObject({ errorCode: 0, highWatermark: 2 })
-    expect(told(await session.fetch([]))).toEqual([])
+    expect(contentsOf(await session.fetch([]))).toEqual([])
   })
 
   test('forgets partitions, takes new ones and ends with the last [S6, S8]', async () => {
@@ -121,13 +121,13 @@ describe.each([7, 11, 12, 13, 18])('a session in version %i', (version) => {
     await produce(client, topic, batchOf(['b']), { partition: 1 })
     const session = new Session(topic, version)
     await session.fetch([[0, 0]])
-    expect(told(await session.fetch([[1, 0]], { forget: [0] }))).toEqual([[1, ['b']]])
+    expect(contentsOf(await session.fetch([[1, 0]], { forget: [0] }))).toEqual([[1, ['b']]])
     const last = await session.fetch([], { forget: [1] })
     expect([last.errorCode, last.sessionId, last.responses]).toEqual([0, 0, []])
     expect((await session.fetch([])).errorCode).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
   })
 
-  test('fails whole for a strange id or epoch, and goes on after [S2]', async () => {
+  test('rejects an unknown id or wrong epoch and stays usable [S2]', async () => {
     const topic = await createTopic(client)
     const session = new Session(topic, version)
     await session.fetch([[0, 0]])
@@ -146,14 +146,14 @@ describe.each([7, 11, 12, 13, 18])('a session in version %i', (version) => {
     expect((await session.fetch([])).errorCode).toBe(0)
   })
 
-  test('waits for news like any fetch [S4]', async () => {
+  test('waits for new records like any fetch [S4]', async () => {
     const topic = await createTopic(client, { partitions: 2 })
     const session = new Session(topic, version)
     await session.fetch([[0, 0], [1, 0]]) // prettier-ignore
     const other = await lab.client()
     const waiting = session.fetch([], { maxWaitMs: 15_000 })
     await produce(other, topic, batchOf(['news']), { partition: 1 })
-    expect(told(await waiting)).toEqual([[1, ['news']]])
+    expect(contentsOf(await waiting)).toEqual([[1, ['news']]])
     await other.close()
   })
 })
@@ -188,7 +188,7 @@ test('a fetch without a session has none, and a full one replaces the old [S1, S
   }
 })
 
-test('the cache is bounded, and who was evicted begins anew [S9]', async () => {
+test('the cache is bounded, and an evicted client starts a new session [S9]', async () => {
   const topic = await createTopic(client)
   await produce(client, topic, batchOf(['a']))
   const sessions = Array.from({ length: SLOTS + 1 }, () => new Session(topic, 13))
@@ -198,5 +198,5 @@ test('the cache is bounded, and who was evicted begins anew [S9]', async () => {
   for (const session of sessions.slice(1)) expect((await session.fetch([])).errorCode).toBe(0)
   evicted.epoch = 0
   evicted.id = 0
-  expect(told(await evicted.fetch([[0, 0]]))).toEqual([[0, ['a']]])
+  expect(contentsOf(await evicted.fetch([[0, 0]]))).toEqual([[0, ['a']]])
 })

@@ -1,6 +1,5 @@
-// Fetch over the wire: what is in range, when it answers and when it waits, what fits, and what
-// stands beside the records. Waiting is seen by order, never by the clock: a request that waits is
-// answered after the event that wakes it.
+// Tests Fetch over the wire: offset ranges, long polling, size limits and response metadata.
+// Waiting is verified by the order of events, not by elapsed time.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -107,7 +106,7 @@ describe('a fetch', () => {
     expect([end.errorCode, end.records]).toEqual([0, new Uint8Array(0)])
   })
 
-  test('that is stale does not read a topic made anew under the same name [F16]', async () => {
+  test('with a stale id does not read a recreated topic [F16]', async () => {
     const topic = await filled([['old']])
     await client.call(Api.deleteTopics, 6, { topics: [{ name: topic.name }], timeoutMs: 1000 })
     const anew = await createTopic(client, { name: topic.name })
@@ -132,7 +131,7 @@ describe('a fetch', () => {
     }
   })
 
-  test('checks the leader epoch that the client believes in [F13, F17]', async () => {
+  test("checks the client's leader epoch [F13, F17]", async () => {
     const topic = await filled([['a']])
     const [batch] = batchesIn((await fetch(client, topic, 0)).records)
     const epoch = must(batch, 'batch').leaderEpoch
@@ -146,7 +145,7 @@ describe('a fetch', () => {
     }
   })
 
-  test('with records of an epoch that was never here is out of range [F14]', async () => {
+  test('with an unknown last fetched epoch is out of range [F14]', async () => {
     const topic = await filled([['a', 'b']])
     const [batch] = batchesIn((await fetch(client, topic, 0)).records)
     const epoch = must(batch, 'batch').leaderEpoch
@@ -154,7 +153,7 @@ describe('a fetch', () => {
       const same = await fetch(client, topic, 2, { version, lastFetchedEpoch: epoch })
       expect([same.errorCode, same.divergingEpoch.epoch]).toEqual([0, -1])
       const read = await fetch(client, topic, 2, { version, lastFetchedEpoch: epoch + 3, ...LONG })
-      // Kafka names a diverging epoch only if it knows one; an answer without would say nothing.
+      // Kafka returns a diverging epoch only for an epoch that it knows.
       expect([read.errorCode, read.divergingEpoch.epoch]).toEqual([
         ErrorCode.OFFSET_OUT_OF_RANGE,
         -1,
@@ -200,7 +199,7 @@ describe('a fetch is answered at once', () => {
     ])
   })
 
-  test('when min bytes is above what an answer may hold but that is there [F5]', async () => {
+  test('when min bytes exceeds the response limit and that limit is reached [F5]', async () => {
     const topic = await filled([['x'.repeat(500)], ['y'.repeat(500)]])
     const capped = { ...LONG, minBytes: 1_000_000, maxBytes: 600 }
     expect(valuesIn((await fetch(client, topic, 0, capped)).records)).toHaveLength(1)
@@ -212,7 +211,7 @@ describe('a fetch is answered at once', () => {
 })
 
 describe('a fetch waits', () => {
-  test('at the end of the log until somebody writes [F3]', async () => {
+  test('at the end of the log until a record is produced [F3]', async () => {
     const topic = await filled([['a']])
     for (const version of [4, 12, 18]) {
       const end = (await listOffset(other, topic, -1)).offset
@@ -238,7 +237,7 @@ describe('a fetch waits', () => {
     }
   })
 
-  test('no longer than max wait, and then gives what there is [F3]', async () => {
+  test('at most max wait, then returns the available records [F3]', async () => {
     const topic = await filled([['few']])
     const read = await fetch(client, topic, 0, { maxWaitMs: 50, minBytes: 100_000 })
     expect(valuesIn(read.records)).toEqual(['few'])
@@ -291,7 +290,7 @@ describe('a fetch of a partition at its end', () => {
   type Wish = FetchOptions & { readonly topic?: TopicRef; readonly from?: number }
   const AT_END: Wish = {}
 
-  /** One request for several partitions of `topic`, or of others that a wish names. */
+  /** Builds a request for several partitions. Each entry's topic defaults to `topic`. */
   const bodyOf = (topic: TopicRef, wishes: readonly Wish[], sessionEpoch = -1) => ({
     ...fetchBody(topic, 0, LONG),
     sessionEpoch,
@@ -324,7 +323,7 @@ describe('a fetch of a partition at its end', () => {
         const fetching = client.call(Api.fetch, version, body)
         expect(await waits(fetching)).toBe(true)
         await produce(other, topic, batchOf(['woken']))
-        // What does not exist comes last.
+        // Unknown partitions come last.
         const unknown = version < 13 ? 3 : 100
         const expected = [[0, 0], [index, code === -1 ? unknown : code]] // prettier-ignore
         const answer = await fetching
@@ -368,7 +367,7 @@ describe('a fetch of a partition at its end', () => {
   })
 })
 
-test('a fetch that names a partition twice reads it once, as the last wish says', async () => {
+test('a fetch that lists a partition twice uses the last entry', async () => {
   const topic = await filled([['a'], ['b']])
   const [first] = fetchBody(topic, 0).topics
   const [last] = fetchBody(topic, 1).topics
@@ -381,7 +380,7 @@ test('a fetch that names a partition twice reads it once, as the last wish says'
   }
 })
 
-test('a reader one segment behind gets what there is, whatever min bytes says [F3]', async () => {
+test('a consumer one segment behind does not wait for min bytes [F3]', async () => {
   const topic = await filled([], { configs: { 'segment.bytes': '1048576' } })
   for (let i = 0; i < 3; i++) await produce(client, topic, batchOf(['x'.repeat(500_000)]))
   const much = { ...LONG, minBytes: 30_000, partitionMaxBytes: 20_000 }
@@ -433,7 +432,7 @@ describe('the size of an answer', () => {
       }
       return parts.map(({ partitionIndex, records }) => [partitionIndex, batchesIn(records).length])
     }
-    // An empty partition in front takes nothing away; the first with records gets its batch.
+    // A leading empty partition uses no budget. The first one with records gets its batch.
     expect(await ask([3, 0, 1, 2], 1)).toEqual([[3, 0], [0, 1], [1, 0], [2, 0]]) // prettier-ignore
     expect(await ask([2, 0, 1], size * 2)).toEqual([[2, 1], [0, 1], [1, 0]]) // prettier-ignore
     expect(await ask([0, 1, 2], size * 3)).toEqual([[0, 2], [1, 1], [2, 0]]) // prettier-ignore

@@ -1,5 +1,4 @@
-// What holds a connection back and what lets it go on, with a socket, a clock and handlers that the
-// test holds in its hands.
+// Tests when a connection pauses and resumes, using a fake socket, clock and handlers.
 import { describe, expect, it } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
 import type { ConnectionHost } from '../../src/broker/kafka/connection-host.ts'
@@ -13,7 +12,7 @@ import { frameOf } from './hostile/client.ts'
 
 const ANSWER = new Uint8Array(10 * KiB)
 
-/** A socket that takes bytes only when told to. */
+/** A socket that drains only on demand. */
 class HeldSocket implements Connection {
   readonly peer = '10.0.0.1:1'
   queuedBytes = 0
@@ -28,7 +27,7 @@ class HeldSocket implements Connection {
     if (written !== undefined) this.#written.push(written)
   }
 
-  /** The peer takes everything. */
+  /** Simulates the peer reading all queued bytes. */
   take(): void {
     this.sent += this.queuedBytes
     this.queuedBytes = 0
@@ -66,7 +65,7 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
     },
     limits: { requestBytesMax: MiB, requestsInFlightMax: 10, queuedBytesMax: 100 * KiB },
     frames: new FrameMemory(MiB),
-    answers: new ResponseMemory(4 * MiB),
+    responseMemory: new ResponseMemory(4 * MiB),
     advertised: { host: 'h', port: 1 },
     coarseNowMs: 0,
     log: {
@@ -116,7 +115,7 @@ new DataView(PRODUCE.buffer).setInt32(0, 20)
 PRODUCE[7] = 3
 
 describe('KafkaConnection', () => {
-  it('stops at the requests in flight, and goes on as they are answered', () => {
+  it('pauses at the in-flight limit and resumes as requests complete', () => {
     const { connection, seen, socket, endTurn } = connected()
     connection.onBytes(requests(35))
     expect(seen.requests).toBe(10)
@@ -130,7 +129,7 @@ describe('KafkaConnection', () => {
     expect(socket.queuedBytes + socket.sent).toBe(35 * ANSWER.length)
   })
 
-  it('stops while its peer takes nothing, and goes on with the drain', () => {
+  it('pauses while the peer does not read and resumes on drain', () => {
     const { connection, seen, socket, endTurn } = connected()
     for (let i = 0; i < 40; i++) {
       connection.onBytes(REQUEST)
@@ -147,7 +146,7 @@ describe('KafkaConnection', () => {
     expect(socket.paused).toBe(false)
   })
 
-  it('a request under way lets none behind it begin', async () => {
+  it('an asynchronous request blocks later ones', async () => {
     let finish: (answer: Uint8Array) => void = () => undefined
     const { connection, seen, endTurn } = connected(
       () => new Promise((resolve) => (finish = resolve)),
@@ -161,7 +160,7 @@ describe('KafkaConnection', () => {
     expect(seen.requests).toBe(2)
   })
 
-  it('whoever produces waits for a pressed log; whoever does not goes on', () => {
+  it('log backpressure pauses only producers', () => {
     const producer = connected()
     producer.seen.pressed = true
     producer.connection.onBytes(Uint8Array.from(Buffer.concat([PRODUCE, PRODUCE, PRODUCE])))
@@ -174,21 +173,21 @@ describe('KafkaConnection', () => {
     expect(reader.seen.requests).toBe(5)
   })
 
-  it('overdue() tells a peer that takes nothing while others wait for memory', () => {
+  it('overdue() detects a stalled reader under memory pressure', () => {
     const { connection, host, socket, endTurn } = connected()
     connection.onBytes(REQUEST)
     endTurn()
     expect(socket.queuedBytes).toBeGreaterThan(0)
     expect(connection.overdue(0, -1)).toBe(false)
     expect(connection.overdue(60_000, -1)).toBe(false)
-    while (host.answers.reserve(4 * MiB) > 0);
-    expect(host.answers.crowded).toBe(true)
+    while (host.responseMemory.reserve(4 * MiB) > 0);
+    expect(host.responseMemory.crowded).toBe(true)
     expect(connection.overdue(60_001, -1)).toBe(true)
     socket.take()
     expect(connection.overdue(60_002, -1)).toBe(false)
   })
 
-  it('overdue() tells a peer that takes nothing for as long as a silent one may be', () => {
+  it('overdue() detects a reader stalled for the idle timeout', () => {
     const { connection, endTurn } = connected()
     connection.onBytes(REQUEST)
     endTurn()
@@ -197,7 +196,7 @@ describe('KafkaConnection', () => {
     expect(connection.overdue(600_001, 600_000)).toBe(true)
   })
 
-  it('overdue() tells half a frame while others wait for its memory', () => {
+  it('overdue() detects a partial frame that holds contended memory', () => {
     const { connection, host } = connected()
     const half = new Uint8Array(40 * KiB)
     new DataView(half.buffer).setInt32(0, 900 * KiB)
@@ -215,10 +214,10 @@ describe('KafkaConnection', () => {
     connection.onBytes(requests(25))
     endTurn()
     connection.onBytes(new Uint8Array(1000))
-    expect(host.answers.queuedBytes).toBeGreaterThan(0)
+    expect(host.responseMemory.queuedBytes).toBeGreaterThan(0)
     expect(host.frames.asideBytes).toBeGreaterThan(0)
     connection.onClose()
-    expect(host.answers.queuedBytes).toBe(0)
+    expect(host.responseMemory.queuedBytes).toBe(0)
     expect(host.frames.asideBytes).toBe(0)
     expect(host.frames.usedBytes).toBe(0)
   })
@@ -237,7 +236,7 @@ describe('ResponseMemory', () => {
     expect(memory.usedBytes).toBeLessThanOrEqual(64 * MiB)
   })
 
-  it('give() wakes those that wait, a few at a time, in their order', () => {
+  it('releasing memory wakes a few waiters at a time, in order', () => {
     const memory = new ResponseMemory(4 * MiB)
     const granted: number[] = []
     for (let grant = memory.reserve(MiB); grant > 0; grant = memory.reserve(MiB)) {
@@ -253,7 +252,7 @@ describe('ResponseMemory', () => {
 })
 
 describe('ResponseQueue', () => {
-  it('drain() gives the answered front only, in the order of the requests', () => {
+  it('drain() returns only the filled prefix, in request order', () => {
     const queue = new ResponseQueue()
     const slots = Array.from({ length: 5 }, (_, i) => queue.take(0, i))
     const fill = (i: number): void => {
@@ -280,7 +279,7 @@ describe('ResponseQueue', () => {
     expect(queue.length).toBe(0)
   })
 
-  it('clear() gives back what was never sent, once', () => {
+  it('clear() releases unsent responses once', () => {
     const queue = new ResponseQueue()
     let released = 0
     const slot = queue.take(1, 1)

@@ -1,9 +1,11 @@
+// Tests frame assembly, pausing and memory accounting with arbitrarily split input.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { KiB, MiB } from '../../src/base/units.ts'
 import { FrameInput } from '../../src/broker/kafka/frame-input.ts'
 import { FrameMemory } from '../../src/broker/kafka/frame-memory.ts'
+import { concatBytes } from '../../src/base/bytes.ts'
 
 const LIMIT = 8 * MiB
 
@@ -11,16 +13,6 @@ const LIMIT = 8 * MiB
 function frame(size: number, number: number): Uint8Array {
   const bytes = new Uint8Array(4 + size).fill(number & 0xff)
   new DataView(bytes.buffer).setInt32(0, size)
-  return bytes
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    bytes.set(part, at)
-    at += part.length
-  }
   return bytes
 }
 
@@ -39,7 +31,7 @@ function deliver(input: FrameInput, bytes: Uint8Array, sizes: readonly number[])
   }
 }
 
-/** Takes frames down as copies; stops after those whose index `stops` says. */
+/** Records copies of frames and pauses after those that `stops` selects. */
 function taker(stops: (index: number) => boolean = () => false): {
   readonly frames: Uint8Array[]
   take(bytes: Uint8Array, at: number, end: number): 'more' | 'stop'
@@ -70,6 +62,13 @@ const anyPieces = fc.array(
 const expected = (sizes: readonly number[]): Uint8Array[] =>
   sizes.map((size, i) => frame(size, i + 1).subarray(4))
 
+function expectFrames(frames: readonly Uint8Array[], sizes: readonly number[]): void {
+  expect(frames.length).toBe(sizes.length)
+  for (const [i, bytes] of expected(sizes).entries()) {
+    expect(Buffer.compare(frames[i] as Uint8Array, bytes)).toBe(0)
+  }
+}
+
 describe('FrameInput', () => {
   it('push() hands out every frame once and in order, however the bytes are cut', () => {
     fc.assert(
@@ -80,11 +79,8 @@ describe('FrameInput', () => {
         const memory = new FrameMemory(64 * MiB)
         const { frames, take } = taker()
         const input = new FrameInput(memory, LIMIT, take)
-        deliver(input, joined(sizes.map((size, i) => frame(size, i + 1))), cut)
-        expect(frames.length).toBe(sizes.length)
-        for (const [i, bytes] of expected(sizes).entries()) {
-          expect(Buffer.compare(frames[i] as Uint8Array, bytes)).toBe(0)
-        }
+        deliver(input, concatBytes(sizes.map((size, i) => frame(size, i + 1))), cut)
+        expectFrames(frames, sizes)
         expect(memory.usedBytes).toBe(0)
       }),
       { numRuns: 60 },
@@ -92,7 +88,7 @@ describe('FrameInput', () => {
   })
 
   it('push() hands out three small frames the same at every pair of cuts', () => {
-    const bytes = joined([frame(3, 1), frame(0, 2), frame(5, 3)])
+    const bytes = concatBytes([frame(3, 1), frame(0, 2), frame(5, 3)])
     for (let a = 1; a < bytes.length; a++) {
       for (let b = a; b < bytes.length; b++) {
         const { frames, take } = taker()
@@ -105,19 +101,16 @@ describe('FrameInput', () => {
     }
   })
 
-  it('resume() goes on where a stopped consumer left off, and loses and doubles nothing', () => {
+  it('resume() continues after a pause without losing or repeating frames', () => {
     fc.assert(
       fc.property(anySizes, anyPieces, fc.integer({ min: 1, max: 4 }), (sizes, pieces, every) => {
         const memory = new FrameMemory(64 * MiB)
         const { frames, take } = taker((index) => index % every === 0)
         const input = new FrameInput(memory, LIMIT, take)
         const cut = pieces.map((piece) => Math.max(piece, 997))
-        deliver(input, joined(sizes.map((size, i) => frame(size, i + 1))), cut)
+        deliver(input, concatBytes(sizes.map((size, i) => frame(size, i + 1))), cut)
         for (let tries = 0; input.stopped && tries < 100; tries++) input.resume()
-        expect(frames.length).toBe(sizes.length)
-        for (const [i, bytes] of expected(sizes).entries()) {
-          expect(Buffer.compare(frames[i] as Uint8Array, bytes)).toBe(0)
-        }
+        expectFrames(frames, sizes)
         expect(memory.usedBytes).toBe(0)
         expect(memory.asideBytes).toBe(0)
       }),
@@ -125,7 +118,7 @@ describe('FrameInput', () => {
     )
   })
 
-  it('resume() hands out again what the consumer put off, and keeps its memory counted', () => {
+  it('resume() redelivers a deferred frame, which keeps its memory', () => {
     fc.assert(
       fc.property(anySizes, anyPieces, fc.integer({ min: 1, max: 4 }), (sizes, pieces, every) => {
         const memory = new FrameMemory(64 * MiB)
@@ -135,16 +128,13 @@ describe('FrameInput', () => {
           asked++ % every === 0 ? 'later' : take(bytes, at, end),
         )
         const cut = pieces.map((piece) => Math.max(piece, 997))
-        deliver(input, joined(sizes.map((size, i) => frame(size, i + 1))), cut)
+        deliver(input, concatBytes(sizes.map((size, i) => frame(size, i + 1))), cut)
         if (every === 1) {
           expect(frames).toEqual([])
           input.close()
         } else {
           for (let tries = 0; input.stopped && tries < 200; tries++) input.resume()
-          expect(frames.length).toBe(sizes.length)
-          for (const [i, bytes] of expected(sizes).entries()) {
-            expect(Buffer.compare(frames[i] as Uint8Array, bytes)).toBe(0)
-          }
+          expectFrames(frames, sizes)
         }
         expect(memory.usedBytes).toBe(0)
         expect(memory.asideBytes).toBe(0)
@@ -153,10 +143,10 @@ describe('FrameInput', () => {
     )
   })
 
-  it('starves without memory, keeps what came, and finishes once memory has come back', () => {
+  it('buffers input while starved and finishes once memory is released', () => {
     const memory = new FrameMemory(MiB)
     const { frames, take } = taker()
-    const bytes = joined([frame(900 * KiB, 1), frame(10, 2)])
+    const bytes = concatBytes([frame(900 * KiB, 1), frame(10, 2)])
     const inputs = Array.from({ length: 5 }, () => new FrameInput(memory, LIMIT, take))
     let waiting = 0
     for (const input of inputs) {
@@ -171,7 +161,7 @@ describe('FrameInput', () => {
       if (input.starved) waiting++
       else expect(input.stopped).toBe(false)
     }
-    // All data came at once, so whoever could finish has; the others follow as memory comes back.
+    // All data has arrived. The remaining frames complete as memory is released.
     const filler = memory.take(8 * KiB)
     if (filler !== null) memory.give(filler)
     expect(waiting).toBeLessThan(5)
@@ -181,7 +171,7 @@ describe('FrameInput', () => {
     expect(memory.asideBytes).toBe(0)
   })
 
-  it('half frames that fill the budget starve others, who finish when one of them goes', () => {
+  it('partial frames that fill the budget block others until one is closed', () => {
     const memory = new FrameMemory(MiB)
     const { frames, take } = taker()
     const hogs = Array.from({ length: 8 }, () => new FrameInput(memory, LIMIT, take))
@@ -203,7 +193,7 @@ describe('FrameInput', () => {
     expect(memory.starving).toBe(false)
   })
 
-  it('gives its room back when the frame fails', () => {
+  it('releases its buffer when the callback throws', () => {
     const memory = new FrameMemory(MiB)
     const input = new FrameInput(memory, LIMIT, () => {
       throw new FormatError('bad')
@@ -238,7 +228,7 @@ describe('FrameInput', () => {
     expect(memory.usedBytes).toBe(0)
   })
 
-  it('bytes set aside have a limit, and closing gives them back', () => {
+  it('limits the backlog and releases it on close', () => {
     const memory = new FrameMemory(MiB)
     const inputs: FrameInput[] = []
     let refused = 0
@@ -246,7 +236,7 @@ describe('FrameInput', () => {
       const input = new FrameInput(memory, LIMIT, () => 'stop')
       inputs.push(input)
       try {
-        input.push(joined([frame(10, 1), new Uint8Array(200 * KiB)]))
+        input.push(concatBytes([frame(10, 1), new Uint8Array(200 * KiB)]))
       } catch {
         refused++
       }

@@ -1,5 +1,5 @@
-// Kafka's consumers while the object store takes requests and never answers: what is on disk comes
-// as ever, also in the same fetch, and what is archived comes once the store is back.
+// Tests Kafka consumers while the object store hangs. Local records stay available, even in the
+// same fetch. Archived records arrive once the store recovers.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { runCli } from '../cli/harness.ts'
 import { openCold, type Cold } from './frozen.ts'

@@ -1,6 +1,5 @@
-// Things that freeze: they take what they are asked and never answer, as a process that was stopped
-// does while its port still accepts connections. With them a broker whose topic has old records in
-// the store alone and the newest ones on its disk.
+// Simulates a frozen service, which accepts requests and never responds. Also provides a broker
+// whose topic has older records only in the object store.
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { Broker } from '../../src/broker/broker.ts'
@@ -8,11 +7,11 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { batchOf, Client, openBroker, until } from './harness.ts'
 import { createTopic, listOffset, produce, type TopicRef } from './requests.ts'
 
-/** Whether something is frozen; thawed, it answers what comes then. */
+/** A switch that freezes calls. Only calls made after a thaw complete. */
 export class Frost {
   isFrozen = false
 
-  /** What `answer` gives, or nothing ever while it is frozen; ends with `signal`. */
+  /** Runs `answer`, or hangs until `signal` aborts if frozen. */
   async through<T>(signal: AbortSignal | null | undefined, answer: () => Promise<T>): Promise<T> {
     if (!this.isFrozen) return answer()
     return new Promise((_, reject) => {
@@ -23,7 +22,7 @@ export class Frost {
   }
 }
 
-/** `inner`, as long as it is not frozen. It stays open when who uses it is closed. */
+/** Wraps a store so that it can freeze. Closing the wrapper leaves `inner` open. */
 export function freezing(inner: ObjectStore, frost: Frost): ObjectStore {
   return {
     traits: inner.traits,
@@ -44,7 +43,7 @@ export interface Cold {
   readonly broker: Broker
   readonly client: Client
   readonly topic: TopicRef
-  /** Freezes what the broker, and whoever reads `store`, asks of it. */
+  /** Freezes all requests to `store`, including the broker's. */
   readonly frost: Frost
   readonly store: ObjectStore
   /** First offset on the broker's disk. */

@@ -1,5 +1,4 @@
-// A data directory on a disk without a free byte, and others that cannot be used. The disks are
-// small ones in memory that only root can mount.
+// Tests full and otherwise unusable data directories. The small in-memory file systems need root.
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'

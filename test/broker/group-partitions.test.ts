@@ -1,5 +1,5 @@
-// Offsets of groups over the wire while `__consumer_offsets` gets more partitions, and when the
-// setting that counted them for a new cluster says something else.
+// Group offsets must survive adding partitions to `__consumer_offsets` and changing the setting for
+// its initial partition count.
 import { afterEach, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { Client } from './harness.ts'

@@ -1,5 +1,5 @@
-// Consumer groups over the wire: members on connections of their own, rebalances among them, and
-// the offsets they leave. What the coordinator decides in detail is told in test/group.
+// Tests consumer groups over the wire: membership, rebalances and offsets. Each member has its own
+// connection. test/group covers the coordinator's logic in detail.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -159,7 +159,7 @@ describe('a group', () => {
 
       const follower = await Member.connect(group)
       const joining = follower.join({ version, metadata: 'theirs' })
-      // The follower's join makes the group prepare; the leader hears of it and joins again.
+      // The follower's join starts a rebalance. The leader detects it and rejoins.
       await until(
         () => leader.heartbeat(),
         (code) => code === ErrorCode.REBALANCE_IN_PROGRESS,
@@ -239,7 +239,7 @@ describe('a group', () => {
     await second.client.close()
   })
 
-  test('refuses what it must [G2, G6, G9, G10]', async () => {
+  test('rejects invalid requests [G2, G6, G9, G10]', async () => {
     const group = newGroup()
     const member = await Member.connect(group)
     for (const sessionMs of [5999, 1_800_001]) {
@@ -386,7 +386,7 @@ describe('offsets', () => {
     await member.client.close()
   })
 
-  test('of a deleted topic are forgotten, though nobody wrote or read it [O10]', async () => {
+  test('of a deleted topic are removed, even if the topic was never used [O10]', async () => {
     const topic = await createTopic(client)
     const member = await Member.connect(newGroup())
     expect(await member.commit(topic.name, 7)).toBe(0)

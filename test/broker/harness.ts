@@ -1,6 +1,5 @@
-// A real broker and a client that knows nothing but the wire tables: any API in any version, many
-// requests in flight, bytes that are not requests. Tests above it see what a client on a socket
-// sees and nothing of the broker's inside.
+// Runs a real broker with a schema-driven test client. The client can send any API version,
+// pipeline requests and write raw bytes. Tests observe only the socket.
 import * as fs from 'node:fs'
 import * as net from 'node:net'
 import * as os from 'node:os'
@@ -30,7 +29,7 @@ import { apiOf } from '../../src/wire/registry.ts'
 import type { Input, Schema } from '../../src/wire/schema.ts'
 import { build, readAll, utf8 } from '../record/support.ts'
 
-/** A broker in this process on ports of the caller's; the others are the platform's. */
+/** Opens an in-process broker. Ports that the caller omits come from the platform. */
 export const openBroker = (
   {
     store,
@@ -69,7 +68,7 @@ const namedStores = (
   ...Object.entries(mirrors).map(([name, one]) => ({ name, store: one })),
 ]
 
-/** The broker closes its store when it ends; the bucket stays. */
+/** Wraps a store so that it stays open after the broker closes it. */
 export const keptOpen = (inner: ObjectStore): ObjectStore => ({
   traits: inner.traits,
   put: (...all) => inner.put(...all),
@@ -80,7 +79,7 @@ export const keptOpen = (inner: ObjectStore): ObjectStore => ({
   close: () => Promise.resolve(),
 })
 
-/** The tables of one API. */
+/** The request and response schemas of one API. */
 export interface Pair<Q, R> {
   readonly request: Schema<Q>
   readonly response: Schema<R>
@@ -136,7 +135,7 @@ export class Client {
     return client
   }
 
-  /** Bytes that came and are no whole answer. */
+  /** Received bytes that do not yet form a complete response. */
   get unread(): number {
     return this.#bytes.length
   }
@@ -173,7 +172,7 @@ export class Client {
     this.write(this.frame(api, version, body, options))
   }
 
-  /** The next answer that nobody waits for yet, as a frame without its length. */
+  /** Returns the next unclaimed response frame, without its length prefix. */
   expect(correlationId: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) reject(new Error('The connection was closed'))
@@ -226,7 +225,7 @@ function decodeAnswer<Q, R>({ response }: Pair<Q, R>, version: number, frame: Ui
 export const versionsOf = ({ request: { min, max } }: Pair<unknown, unknown>): number[] =>
   Array.from({ length: max - min + 1 }, (_, i) => min + i)
 
-/** A broker with everybody who talks to it. */
+/** A broker and its test clients. */
 export class Lab {
   broker: RunningBroker
   readonly #options: StartBrokerOptions
@@ -292,10 +291,7 @@ export class Lab {
     return this.client()
   }
 
-  /**
-   * Another broker on a copy of the data as it lies there now, as if this process had been killed.
-   * The caller closes it.
-   */
+  /** Simulates a kill by starting a broker on a copy of the live data. The caller closes it. */
   async killedCopy(change: (directory: string) => void = () => undefined): Promise<Lab> {
     const from = must(this.directory, 'directory')
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
@@ -369,7 +365,7 @@ export const recordsIn = (records: Uint8Array | null): [number, string | null][]
 export const valuesIn = (records: Uint8Array | null): (string | null)[] =>
   recordsIn(records).map(([, value]) => value)
 
-/** Asks until `done` says so; fails after five seconds. Nothing waits longer than it must. */
+/** Polls until `done` returns true. Fails after five seconds. */
 export async function until<T>(ask: () => Promise<T>, done: (value: T) => boolean): Promise<T> {
   const endMs = Date.now() + 5000
   for (;;) {

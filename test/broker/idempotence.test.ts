@@ -1,5 +1,4 @@
-// Idempotent producers over the wire: a repeat gets the original answer and leaves no trace, a gap
-// is refused, an epoch fences the one before.
+// Tests idempotent producers over the wire: deduplication, sequence gaps and epoch fencing.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { Client } from './harness.ts'
@@ -30,7 +29,7 @@ class Producer {
     return new Producer(await createTopic(client, { configs }), await newProducer(client))
   }
 
-  /** Sends values from a sequence on; gives code and base offset. */
+  /** Sends values starting at a sequence number. Returns the error code and base offset. */
   async send(baseSequence: number, values: readonly string[], producerEpoch = 0) {
     const batch = batchOf(values, { producerId: this.id, producerEpoch, baseSequence })
     const { errorCode, baseOffset } = await produce(client, this.topic, batch)
@@ -63,7 +62,7 @@ describe('InitProducerId', () => {
     },
   )
 
-  test('refuses half a producer and transactional ids [I1]', async () => {
+  test('rejects an incomplete id and epoch pair, and transactional ids [I1]', async () => {
     const ask = async (transactionalId: string | null, producerId: number, producerEpoch: number) =>
       (
         await client.call(Api.initProducerId, 4, {
@@ -110,7 +109,7 @@ describe('a producer', () => {
     expect(first.logAppendTimeMs).toBeGreaterThan(0)
   })
 
-  test('must go on where it was; half a repeat is a gap too [I3]', async () => {
+  test('is rejected for a sequence gap or a partial duplicate [I3]', async () => {
     const producer = await Producer.make()
     expect(await producer.send(0, ['a', 'b', 'c'])).toEqual([0, 0])
     for (const sequence of [4, 2, 1, 100]) {
@@ -131,7 +130,7 @@ describe('a producer', () => {
     expect(await producer.send(1, ['d'])).toEqual([0, 3])
   })
 
-  test('that nobody knows may begin anywhere [I4]', async () => {
+  test('that is unknown may start at any sequence [I4]', async () => {
     const producer = await Producer.make()
     expect(await producer.send(1234, ['a'])).toEqual([0, 0])
     expect(await producer.send(1235, ['b'])).toEqual([0, 1])
@@ -148,7 +147,7 @@ describe('a producer', () => {
     expect(await producer.send(1, ['c'], 4)).toEqual([0, 2])
   })
 
-  test('whose batch is refused has not moved [I8]', async () => {
+  test('keeps its sequence after a rejected batch [I8]', async () => {
     const producer = await Producer.make({ 'max.message.bytes': '1000' })
     await producer.send(0, ['a'])
     expect((await producer.send(1, ['x'.repeat(2000)]))[0]).toBe(ErrorCode.MESSAGE_TOO_LARGE)

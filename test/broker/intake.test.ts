@@ -1,5 +1,4 @@
-// Records that gateways took while the broker was away come in when it is back: once, in order, and
-// every receipt tells where they are.
+// A restarted broker drains the intake exactly once and in order. Receipts record the offsets.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -36,7 +35,7 @@ const startIn = (dataDir: string): Promise<RunningBroker> =>
 
 const urlOf = ({ http }: RunningBroker): string => `http://127.0.0.1:${String(http.port)}/v1`
 
-/** A topic, and the bucket once it is the cluster's: a broker has claimed it. */
+/** Creates a topic and waits until the broker has claimed the bucket. */
 async function topicIn(
   broker: RunningBroker,
   dataDir: string,
@@ -48,7 +47,7 @@ async function topicIn(
   return { id, store }
 }
 
-it('a broker takes in what gateways took while it was away', async () => {
+it('a broker drains records that gateways accepted while it was down', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-intake-'))
   let broker = await startIn(dataDir)
   try {
@@ -76,7 +75,7 @@ it('a broker takes in what gateways took while it was away', async () => {
   }
 })
 
-it('a new producer goes on while its first records are on their way', async () => {
+it('a new producer continues while its first records are in the intake', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-intake-'))
   let broker = await startIn(dataDir)
   try {

@@ -1,5 +1,5 @@
-// ListOffsets and OffsetForLeaderEpoch over the wire: the special places, look-ups exact to the
-// record, and the epochs that belong to them.
+// Tests ListOffsets and OffsetForLeaderEpoch over the wire: special timestamps, record-exact
+// lookups and leader epochs.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -65,7 +65,7 @@ describe('ListOffsets', () => {
     },
   )
 
-  test('knows the other places from their versions on [L3, L4]', async () => {
+  test('supports each special timestamp from its first version [L3, L4]', async () => {
     const topic = await timed([[30, 10], [20]])
     const since: [number, number, unknown][] = [
       [-3, 7, [0, 1, NOW - 10]],
@@ -160,7 +160,7 @@ describe('ListOffsets', () => {
     expect(apart).toEqual([[0, 0], [1, 42], [2, 0]]) // prettier-ignore
   })
 
-  test('tells what it does not know, and checks the epoch [L1]', async () => {
+  test('reports unknown partitions and checks the epoch [L1]', async () => {
     const topic = await timed([[10]])
     const ask = async (name: string, partitionIndex: number, currentLeaderEpoch: number) => {
       const answer = await client.call(Api.listOffsets, 9, {
@@ -254,7 +254,7 @@ test('retention by size and by time moves the log start over whole segments [D2,
       (offset) => offset > 0,
     )
     expect(start).toBeLessThan(6)
-    // It may move once more: a segment goes when it is sealed, and that takes its time.
+    // The log start may advance again, because sealing a segment is asynchronous.
     const read = await until(
       async () => {
         const first = (await listOffset(there, topic, -2)).offset

@@ -1,5 +1,5 @@
-// Metadata and administration over the wire: what topics there are, how they come and go, and what
-// their settings are. Each change is looked at through another request than the one that made it.
+// Tests creating, deleting and configuring topics over the wire. Each change is verified through a
+// different API.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -146,7 +146,7 @@ describe('Metadata', () => {
     expect((await describeTopic(client, '__other')).isInternal).toBe(false)
   })
 
-  test('is told in pages by DescribeTopicPartitions [M12]', async () => {
+  test('is paginated by DescribeTopicPartitions [M12]', async () => {
     const topic = await createTopic(client, { partitions: 5 })
     const seen: number[] = []
     let cursor: { topicName: string; partitionIndex: number } | null = null
@@ -303,7 +303,7 @@ describe('settings', () => {
     expect((await produce(client, topic, batchOf(['a']))).logAppendTimeMs).toBeGreaterThan(0)
   })
 
-  test('are listed and sizes told [A5]', async () => {
+  test('are listed, and log sizes are reported [A5]', async () => {
     const topic = await createTopic(client)
     await produce(client, topic, batchOf(['x'.repeat(1000)]))
     for (const version of versionsOf(Api.describeLogDirs)) {

@@ -1,5 +1,5 @@
-// A topic whose archive lies in two stores, as its clients and its operator see it: listed by name,
-// read whichever store is away, moved while it is produced to, and restored from either.
+// Tests a topic archived in two stores: reads during an outage of either, migration under load, and
+// restore from the mirror.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { OperatingError } from '../../src/base/errors.ts'
@@ -40,7 +40,7 @@ const TIERED = {
 const VALUE = 'v'.repeat(50_000)
 const EARLIEST_LOCAL = -4
 
-/** A store that can be away. */
+/** A store that can be made unavailable. */
 class Switched {
   isAway = false
   readonly store: ObjectStore
@@ -56,7 +56,7 @@ class Switched {
       head: (key, call) => away(() => inner.head(key, call)),
       list: (options) => away(() => inner.list(options)),
       delete: (keys, call) => away(() => inner.delete(keys, call)),
-      // A broker that stops does not take its bucket with it.
+      // The bucket must outlive the broker.
       close: () => Promise.resolve(),
     }
   }
@@ -125,7 +125,7 @@ async function list(topic: TopicRef, stores: string): Promise<number> {
 }
 
 describe('a topic in two stores', () => {
-  test('keeps its records here until both have them, and is read whichever is away', async () => {
+  test('keeps local records until both have them, and survives either outage', async () => {
     const configs = { ...TIERED, 'tier.stores': 'main,cold', 'tier.ack.stores': '2' }
     const topic = await createTopic(client, { configs })
     cold.isAway = true
@@ -166,7 +166,7 @@ describe('a topic in two stores', () => {
     expect(await list(topic, 'main,elsewhere')).toBe(ErrorCode.INVALID_CONFIG)
   })
 
-  test('comes back from the copy, and the other bucket follows the life that was restored', async () => {
+  test('is restored from the mirror, and the primary adopts the new incarnation', async () => {
     const configs = { ...TIERED, 'tier.stores': 'main,cold' }
     const topic = await createTopic(client, { configs })
     await fill(topic, 0, 100)
@@ -195,7 +195,7 @@ describe('a topic in two stores', () => {
     const { offset: end } = await listOffset(client, topic, -1)
     expect(await replay(topic, records)).toEqual(numbers(records))
     await fill(topic, records, records + 60)
-    // The list says that the original is in main: it goes there again, from the restored copy.
+    // The primary is still `main`, so it is refilled from the mirror.
     await isLocalBehind(topic, end)
     cold.isAway = true
     expect(await replay(topic, records + 60)).toEqual(numbers(records + 60))

@@ -1,4 +1,4 @@
-// The log of group state where a full disk keeps appends waiting.
+// Tests the offsets log while a full disk blocks appends.
 import { expect, test } from 'vitest'
 import { offsetsLog } from '../../src/broker/groups/offsets-log.ts'
 import type { Partitions } from '../../src/broker/partitions/partitions.ts'

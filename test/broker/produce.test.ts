@@ -1,5 +1,5 @@
-// Produce over the wire: every version, every reason to refuse a batch, and what stands in the log
-// afterwards. A refusal is always checked against the log: nothing of the batch may be in it.
+// Tests Produce over the wire in every version. Each rejection test also checks that the log
+// contains no part of the batch.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -26,7 +26,7 @@ afterAll(() => lab.close())
 const endOf = async (of: TopicRef): Promise<number> =>
   must((await fetch(client, of, 0)).highWatermark, 'end')
 
-/** The answer to a batch that must be refused and leave no trace. */
+/** Produces a batch that must be rejected without changing the log. */
 const refused = async (
   batch: Uint8Array | null,
   options: Parameters<typeof produce>[3] & { readonly topic?: TopicRef } = {},
@@ -39,7 +39,7 @@ const refused = async (
   return answer
 }
 
-describe('a batch is taken', () => {
+describe('a batch is accepted', () => {
   test.each(versionsOf(Api.produce))('by version %i, for any acks [P12]', async (version) => {
     const own = await createTopic(client)
     for (const [i, acks] of [-1, 1].entries()) {
@@ -297,7 +297,7 @@ describe('a batch is refused', () => {
     expect((await refused(old, { topic: strict })).errorCode).toBe(ErrorCode.INVALID_TIMESTAMP)
   })
 
-  test('when it is transactional: nobody could end its transaction', async () => {
+  test('when it is transactional', async () => {
     const batch = batchOf(['t'], {
       producerId: 900,
       producerEpoch: 0,
@@ -326,7 +326,7 @@ describe('a request', () => {
     expect(codes).toEqual([ErrorCode.INVALID_REQUIRED_ACKS, ErrorCode.INVALID_REQUIRED_ACKS])
   })
 
-  test('never creates a topic, and says what it does not know [P16]', async () => {
+  test('never creates a topic and reports unknown ones [P16]', async () => {
     const absent = { name: 'never-made', topicId: '22222222-2222-2222-2222-222222222222' }
     for (const version of versionsOf(Api.produce)) {
       const { errorCode } = await produce(client, absent, batchOf(['a']), { version })

@@ -1,3 +1,4 @@
+// Tests the mapping of metadata log failures to Kafka errors.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -9,7 +10,7 @@ describe('orRefusal()', () => {
     return outcome instanceof KafkaError ? outcome.code : null
   }
 
-  it('tells what was not taken apart from what nobody knows the outcome of', async () => {
+  it('distinguishes a rejected change from an unknown outcome', async () => {
     expect(await codeOf(new KafkaError(42, 'x'))).toBe(42)
     expect(await codeOf(new OperatingError('retry', 'x'))).toBe(ErrorCode.NOT_CONTROLLER)
     expect(await codeOf(new OperatingError('closed', 'x'))).toBe(ErrorCode.NOT_CONTROLLER)

@@ -1,5 +1,5 @@
-// Requests that name a thing twice, and what a client may do: both over the wire, with the answers
-// that Apache Kafka 4.3.1 gives to the same requests.
+// Tests duplicate entries in requests and authorized operations over the wire. The expected
+// responses are those of Apache Kafka 4.3.1.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { batchOf, Lab, until } from './harness.ts'
 import type { Client } from './harness.ts'
@@ -65,7 +65,7 @@ describe('DeleteTopics', () => {
     const withName = await outcome([byId, byId, byName])
     expect(withName).toEqual([[null, NAMES_TWICE], [name, NAMES_TWICE]]) // prettier-ignore
     expect(await exists(name)).toBe(true)
-    // A doubled name is void, so that the id stands alone.
+    // The duplicated name is rejected, which leaves only the reference by id.
     const alone = await outcome([byName, byName, byId])
     expect(alone).toEqual([[name, NAMES_TWICE], [name, 0]]) // prettier-ignore
     expect(await exists(name)).toBe(false)

@@ -1,5 +1,5 @@
-// The requests that tests make most, in short forms: one topic, one partition, sensible values for
-// everything a test does not speak of. What a version does not carry is left out by the tables.
+// Builders for common single-partition requests, with defaults for all other fields. The schemas
+// omit fields that a version does not have.
 import { must } from '../../src/base/assert.ts'
 import * as m00 from '../../src/wire/messages/00-produce.ts'
 import * as m01 from '../../src/wire/messages/01-fetch.ts'
@@ -199,7 +199,7 @@ export async function produce(
   return must(responses[0]?.partitionResponses[0], 'produced partition')
 }
 
-/** What a fetch may say besides the place to read from. */
+/** Optional fetch parameters. */
 export interface FetchOptions {
   readonly version?: number
   readonly partition?: number

@@ -1,5 +1,4 @@
-// What outlives the process: a broker is stopped, or killed, and another goes on from its
-// directory. Everything is written and read by clients; nobody looks into the files.
+// Tests the state that survives a stop or a kill. Assertions use only the client protocol.
 import * as fs from 'node:fs'
 import * as path from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -46,7 +45,7 @@ describe('after a restart', () => {
         client.send(Api.produce, 9, { acks: 0, timeoutMs: 1, topicData })
       }
     }
-    // Without acks=all nobody has waited until the records may be read.
+    // Without acks=all the records may not be readable yet.
     const before = await until(
       () => fetch(client, topic, 0, { partition: 1 }),
       ({ highWatermark }) => highWatermark === 3,
@@ -132,7 +131,7 @@ describe('after a restart', () => {
     }
   })
 
-  test('an idempotent producer goes on, and its repeats are known [I6, J3]', async () => {
+  test('an idempotent producer continues, and its repeats are known [I6, J3]', async () => {
     const topic = await createTopic(client)
     const producerId = await newProducer(client)
     const send = async (baseSequence: number) => {
@@ -249,7 +248,7 @@ describe('after a restart', () => {
   })
 })
 
-test('bytes that rot on disk are an error that each version knows [F20]', async () => {
+test('corrupt data returns an error that each version understands [F20]', async () => {
   await lab.close()
   lab = await Lab.disk({}, 'silent')
   client = await lab.client()
@@ -293,7 +292,7 @@ describe('after a kill', () => {
       const { records } = await fetch(client, topic, 0, { partition })
       expect(records).toEqual(first[partition]?.records)
       expect(valuesIn(records)).toHaveLength(rounds)
-      // The last batch again, as a producer does that never got its answer.
+      // Resend the last batch, like a producer that lost the response.
       await send(partition, rounds - 1)
       await send(partition, rounds)
     }
@@ -333,7 +332,7 @@ describe('after a kill', () => {
     await copy.close()
   })
 
-  test('clients that wait are told, and go on with the next broker [J5]', async () => {
+  test('waiting clients are notified and continue after a restart [J5]', async () => {
     const topic = await createTopic(client)
     const waiting = fetch(client, topic, 0, { maxWaitMs: 60_000 })
     const gone = expect(waiting).rejects.toThrow('closed')

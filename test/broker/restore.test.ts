@@ -1,5 +1,5 @@
-// A cluster that is lost, and comes back from its bucket alone: topics, settings, offsets of groups
-// and every archived record, while whoever still runs in the old life is shut out.
+// Tests restoring a lost cluster from its bucket: topics, settings, group offsets and archived
+// records. A broker of the old incarnation must be fenced.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import type { Broker } from '../../src/broker/broker.ts'
@@ -91,7 +91,7 @@ async function commit(groupId: string, { name }: TopicRef, committedOffset: numb
   )
 }
 
-/** What a group has committed. */
+/** Returns a group's committed offset. */
 async function committed(groupId: string, { name }: TopicRef): Promise<number | undefined> {
   const topics = [{ name, partitionIndexes: [0] }]
   const { groups } = await until(
@@ -101,7 +101,7 @@ async function committed(groupId: string, { name }: TopicRef): Promise<number | 
   return groups[0]?.topics[0]?.partitions[0]?.committedOffset
 }
 
-/** Resolves once the newest snapshot knows the topic, and so many records of groups. */
+/** Waits until the newest snapshot has the topic and `groups` group records. */
 async function snapshotOf(topic: TopicRef, groups = 0): Promise<void> {
   const newest = () => newestSnapshot(store, createCrypto(), () => undefined)
   await until(newest, (found) => {
@@ -131,7 +131,7 @@ describe('restoreCluster()', () => {
     await until(snapshots, (count) => count > 0)
     await new Promise((resolve) => setTimeout(resolve, 100))
 
-    // The disk is lost; the process of the old life still runs.
+    // The disk is lost while the old incarnation is still running.
     const old = { broker, client }
     const disk = createMemoryDisk(1 << 30)
     const told: string[] = []
@@ -151,7 +151,7 @@ describe('restoreCluster()', () => {
     })
     expect(described.results[0]?.configs[0]?.value).toBe('-1')
     expect(await committed('readers', topic)).toBe(7)
-    // The last archived batch is known for what it is: a repeat is answered with its offset.
+    // A retry of the last archived batch is deduplicated and returns its original offset.
     const repeat = batchOf([`again`], {
       producerId,
       producerEpoch: 0,
@@ -162,12 +162,12 @@ describe('restoreCluster()', () => {
     const next = await produce(client, topic, batchOf(['on']))
     expect(next.baseOffset).toBe(2_000_000_000)
 
-    // The old life may not archive any more.
+    // The old incarnation can no longer archive.
     await old.client.close()
     await old.broker.close()
   })
 
-  test('gives no offset again, and groups that had read everything go on behind', async () => {
+  test('never reuses offsets and moves caught-up groups past the gap', async () => {
     const topic = await createTopic(client, { configs: TIERED })
     const plain = await createTopic(client)
     await produce(client, plain, batchOf(['gone', 'too']))
@@ -182,7 +182,7 @@ describe('restoreCluster()', () => {
     await commit('done', plain, 2)
     await snapshotOf(topic, Object.keys(places).length + 1)
 
-    // Whoever runs in the old life goes on to acknowledge records until it hears of the new one.
+    // The old incarnation keeps acknowledging records until it detects the takeover.
     const old = { broker, client }
     const disk = createMemoryDisk(1 << 30)
     await restoreCluster(ports(disk), new Settings(SETTINGS), () => undefined)
@@ -195,7 +195,7 @@ describe('restoreCluster()', () => {
     expect(await committed('done', plain)).toBe(0)
     const next = await produce(client, topic, batchOf(['on']))
     expect([next.errorCode, next.baseOffset]).toEqual([0, end])
-    // From wherever somebody has stopped, the next record is the new one.
+    // A fetch from any offset in the gap returns the new record.
     for (const from of [archived, RECORDS, 1_000_000_000, end - 1]) {
       const read = await fetch(client, topic, from)
       expect([read.errorCode, recordsIn(read.records)]).toEqual([0, [[end, 'on']]])

@@ -1,5 +1,5 @@
-// The cluster's snapshot in the bucket at the default interval of a minute: a change to a topic is
-// there within two seconds, and no snapshot is without the offsets of groups.
+// Tests cluster snapshots at the default one-minute interval. Topic changes must reach the bucket
+// within two seconds, and every snapshot must include group offsets.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { OperatingError } from '../../src/base/errors.ts'
@@ -67,7 +67,7 @@ afterEach(() => stop())
 
 const newest = () => newestSnapshot(bucket, createCrypto(), () => undefined)
 
-/** The metadata in the bucket once it is as `isThere` wants it; how long that took, in ms. */
+/** Waits until the bucket's metadata satisfies `isThere`. Returns the elapsed ms. */
 async function untilImage(isThere: (image: ClusterImage) => boolean): Promise<number> {
   const beganMs = performance.now()
   await until(newest, (found) => found !== null && isThere(decodeSnapshot(found.metadata)))
@@ -149,7 +149,7 @@ describe('the snapshot in the bucket', () => {
     expect(written).toBeLessThanOrEqual(3)
   })
 
-  test('comes soon after a store takes it again', async () => {
+  test('is written soon after the store recovers', async () => {
     isRefusing = true
     const topic = await createTopic(client)
     await new Promise((resolve) => setTimeout(resolve, 1_500))

@@ -1,4 +1,4 @@
-// Settings that earlier versions took stay in their data directories: a broker starts with them.
+// A broker must start with stored settings that only earlier versions accepted.
 import { afterEach, expect, test, vi } from 'vitest'
 import { tellOldSettings } from '../../src/broker/metadata/config-view.ts'
 import { Settings } from '../../src/config/settings.ts'
@@ -21,14 +21,14 @@ const STORED = [
   { name: 'min.compaction.lag.ms', value: '100' },
 ]
 
-/** What earlier versions checked does not matter: they took these. */
+/** Disables validation to simulate an earlier version. */
 const lenient = () => vi.spyOn(Settings.prototype, 'topicFaults').mockReturnValue([])
 
 afterEach(() => {
   vi.restoreAllMocks()
 })
 
-test('a broker starts with them, describes what holds, and lets others be altered', async () => {
+test('a broker starts, reports effective values and allows other changes', async () => {
   const checks = lenient()
   const lab = await Lab.disk()
   try {
@@ -56,7 +56,7 @@ test('a broker starts with them, describes what holds, and lets others be altere
   }
 })
 
-test('each topic that has some is told at the start, up to a limit', async () => {
+test('each affected topic is logged at startup, up to a limit', async () => {
   const checks = lenient()
   const { create, image, settings } = world()
   await create('sound')

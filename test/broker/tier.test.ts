@@ -1,5 +1,5 @@
-// A tiered topic as its clients see it: sealed segments go to the object store, local bytes go, and
-// nobody who fetches, by offset or by time, notices where the records come from.
+// Tests tiered topics from a client's view. Moving sealed segments to the object store must not
+// change the results of reads by offset or timestamp.
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import * as path from 'node:path'
@@ -111,7 +111,7 @@ describe('a tiered topic', () => {
     expect(await place(topic, -3)).toBe(RECORDS - 1)
   })
 
-  test('outlives a restart, clean or not, and goes on where it was', async () => {
+  test('outlives a restart, clean or not, and continues where it was', async () => {
     const topic = await createTopic(client, { configs: TIERED })
     await fill(topic)
     const before = digest(await replay(topic))
@@ -163,7 +163,7 @@ describe('a tiered topic', () => {
     )
   })
 
-  test('has its small segments merged, which nobody notices', async () => {
+  test('merges small segments without affecting reads', async () => {
     const topic = await createTopic(client, { configs: TIERED })
     const count = 230
     for (let i = 0; i < count; i++) await produce(client, topic, batchOf([`${i} ${VALUE}`]))
@@ -173,7 +173,7 @@ describe('a tiered topic', () => {
         (offset) => offset >= count - 30,
       )
       const root = path.join(must(lab.directory, 'directory'), 'store')
-      // One that is merged may go between the listing and the look.
+      // A merge may delete an object after the listing.
       return objects(SEGMENT)
         .map((name) => fs.statSync(path.join(root, name), { throwIfNoEntry: false })?.size ?? 0)
         .sort((a, b) => a - b)
@@ -190,8 +190,8 @@ describe('a tiered topic', () => {
   })
 })
 
-describe('a fetch of what is far away', () => {
-  test('keeps to its wait, and finds what has come meanwhile [F22]', async () => {
+describe('a fetch from a slow archive', () => {
+  test('respects its wait limit and returns the records on a later fetch [F22]', async () => {
     const near = openMemoryStore()
     let held: Promise<void> = Promise.resolve()
     let letGo = (): void => undefined

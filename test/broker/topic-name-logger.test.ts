@@ -1,3 +1,4 @@
+// Tests that log lines with topic ids or object keys get topic names.
 import { expect, test } from 'vitest'
 import { namingTopics } from '../../src/broker/telemetry/topic-name-logger.ts'
 import { Instruments } from '../tier/chaos/instruments.ts'

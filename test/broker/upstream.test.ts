@@ -1,5 +1,5 @@
-// The broker as a gateway's upstream: the contract, and what only a broker can show: topics that
-// are made by naming them, topics of its own, memory that comes back, the archive, what it counts.
+// Runs the Upstream contract against a broker. Also tests auto-creation, internal topics, response
+// memory, archive reads and metrics.
 import { afterEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { MiB } from '../../src/base/units.ts'
@@ -25,7 +25,7 @@ upstreamContract('BrokerUpstream', async () => {
   return { upstream: broker.upstream, stop: close, close }
 })
 
-test('wholeBatches() cuts anew what was cut anywhere', () => {
+test('wholeBatches() realigns arbitrary chunks to batch boundaries', () => {
   const batches = ['a', 'b'.repeat(300), 'c'].map((value) => batchOf([value]))
   const all = Uint8Array.from(batches.flatMap((batch) => [...batch]))
   for (const size of [1, 5, 11, 12, 13, 61, 100, 250, all.length]) {
@@ -46,7 +46,7 @@ describe('BrokerUpstream', () => {
   afterEach(() => broker.close())
   const orders = { topic: 'orders', partition: 0 }
 
-  test('autoCreateTopic() makes a topic once for all who name it; append() and reads none', async () => {
+  test('autoCreateTopic() creates a topic once; append() and read() never do', async () => {
     broker = await openBroker({})
     const { upstream } = broker
     const unknown = { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
@@ -62,7 +62,7 @@ describe('BrokerUpstream', () => {
     expect((await upstream.topics()).map(({ name }) => name)).toEqual(['orders'])
   })
 
-  test('topics of the broker itself are neither shown nor written', async () => {
+  test('internal topics are hidden and not writable', async () => {
     broker = await openBroker({})
     const { upstream } = broker
     const own = { topic: '__consumer_offsets', partition: 0 }
@@ -73,7 +73,7 @@ describe('BrokerUpstream', () => {
     expect(await upstream.topics()).toEqual([])
   })
 
-  test('counts what it appends and reads with what Kafka clients do', async () => {
+  test('shares its produce and fetch counters with Kafka clients', async () => {
     const telemetry = createTelemetry({ level: 'error', processMetrics: false })
     broker = await openBroker({ telemetry })
     await broker.upstream.createTopic({ name: 'orders', settings: {} })
@@ -84,7 +84,7 @@ describe('BrokerUpstream', () => {
     expect(text).toContain('stratalog_requests_total{path="fetch"} 1\n')
   })
 
-  test('memory of reads is given back once, by who took the batches or who did not', async () => {
+  test('releases read memory exactly once', async () => {
     broker = await openBroker({})
     await broker.upstream.createTopic({ name: 'orders', settings: {} })
     await broker.upstream.append(orders, batchOf(['a'.repeat(100_000)]))
@@ -98,7 +98,7 @@ describe('BrokerUpstream', () => {
     const read = (from = 0) => reads.read(topic, 0, { from, bytesMax: MiB, waitMs: 0 }, undefined)
     const held = [await read()]
     while (!memory.crowded) held.push(await read())
-    // Who comes now waits for one of them to be taken.
+    // A further read waits until an earlier one is released.
     const late = read()
     held.pop()?.release()
     taken(await late)
@@ -108,7 +108,7 @@ describe('BrokerUpstream', () => {
     expect(memory.usedBytes).toBe(0)
   })
 
-  test('reads on from the archive where the disk has the records no more', async () => {
+  test('reads from the archive when local records are gone', async () => {
     const often = { 'tier.check.interval.ms': '20', 'log.retention.check.interval.ms': '50' }
     broker = await openBroker({ store: openMemoryStore() }, settingsOf(often))
     const { upstream } = broker

@@ -35,9 +35,9 @@ export interface RequestSource {
   readonly responses: ResponseQueue
   readonly closed: boolean
   /** Signals that a slot in `responses` was filled. */
-  answered(): void
+  responseReady(): void
   /** Closes the connection after sending the completed responses. */
-  closeAfterAnswers(): void
+  closeAfterResponses(): void
 }
 
 /** The broker services that a connection uses. */
@@ -45,7 +45,7 @@ export interface ConnectionHost {
   readonly clock: Clock
   readonly limits: ConnectionLimits
   readonly frames: FrameMemory
-  readonly answers: ResponseMemory
+  readonly responseMemory: ResponseMemory
   /** The listener's advertised address. */
   readonly advertised: { readonly host: string; readonly port: number }
   /** Monotonic time, updated about once a second. */

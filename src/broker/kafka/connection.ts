@@ -105,7 +105,7 @@ export class KafkaConnection implements ConnectionHandler {
    * second.
    */
   overdue(nowMs: number, idleMaxMs: number): boolean {
-    const { frames, answers } = this.#host
+    const { frames, responseMemory } = this.#host
     const queued = this.#connection.queuedBytes
     const sent = this.#writtenBytes - queued
     if (queued === 0 || sent !== this.#sentBytes) this.#sentMs = nowMs
@@ -113,7 +113,7 @@ export class KafkaConnection implements ConnectionHandler {
     // Time under log backpressure does not count against the peer.
     const isExempt = !this.#input.gathering || this.#host.log.pressed
     if (isExempt || this.lastRequestMs > this.#frameMs) this.#frameMs = nowMs
-    if (answers.crowded && nowMs - this.#sentMs > STALLED_MS) return true
+    if (responseMemory.crowded && nowMs - this.#sentMs > STALLED_MS) return true
     if (frames.starving && nowMs - this.#frameMs > FRAME_MS) return true
     if (idleMaxMs <= 0) return false
     if (nowMs - this.#sentMs > idleMaxMs) return true
@@ -146,7 +146,7 @@ export class KafkaConnection implements ConnectionHandler {
     this.#closed = true
     this.responses.clear()
     this.#host.frames.cancel(this.#onMemory)
-    this.#host.answers.queued(-this.#countedBytes)
+    this.#host.responseMemory.queued(-this.#countedBytes)
     this.#countedBytes = 0
     this.#host.closed(this)
     this.#resume()
@@ -169,14 +169,14 @@ export class KafkaConnection implements ConnectionHandler {
   }
 
   /** Schedules a flush of completed responses at the end of this turn. */
-  answered(): void {
+  responseReady(): void {
     if (this.#flushing || this.#closed || !this.responses.ready) return
     this.#flushing = true
     this.#host.clock.turn(() => this.#flush())
   }
 
   /** Closes after sending the completed responses. This signals an error to acks=0 clients. */
-  closeAfterAnswers(): void {
+  closeAfterResponses(): void {
     this.#ending = true
     if (!this.#flushing) this.#connection.end()
   }
@@ -205,20 +205,20 @@ export class KafkaConnection implements ConnectionHandler {
   /** Reports the socket's queue size to ResponseMemory. */
   #reportQueuedBytes(): void {
     const queued = this.#connection.queuedBytes
-    if (queued !== this.#countedBytes) this.#host.answers.queued(queued - this.#countedBytes)
+    if (queued !== this.#countedBytes) this.#host.responseMemory.queued(queued - this.#countedBytes)
     this.#countedBytes = queued
   }
 
   /** Returns true if the next request may be processed. */
   #canProceed(): boolean {
-    const { limits, answers } = this.#host
+    const { limits, responseMemory } = this.#host
     if (this.#muted || this.#opening || this.#ending) return false
     if (!this.#closed) {
       if (this.responses.length >= limits.requestsInFlightMax) return false
       const queued = this.#connection.queuedBytes
       if (queued + this.#unsentBytes > limits.queuedBytesMax) return false
       if (this.#unsentBytes > TURN_BYTES_MAX) return false
-      if (queued > PRESSURE_QUEUED_BYTES_MAX && answers.crowded) return false
+      if (queued > PRESSURE_QUEUED_BYTES_MAX && responseMemory.crowded) return false
     }
     return !this.#isProducer || this.#logAccepts()
   }
@@ -354,7 +354,7 @@ export class KafkaConnection implements ConnectionHandler {
     this.#unsentBytes += frame.length
     slot.parts = [frame]
     slot.state = 2
-    this.answered()
+    this.responseReady()
   }
 
   #mute(waiting: Promise<void>): void {

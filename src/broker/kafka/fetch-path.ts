@@ -131,7 +131,7 @@ export class FetchPath {
     slot.parts = frame.parts
     slot.release = release
     slot.state = 2
-    source.answered()
+    source.responseReady()
   }
 
   /** Returns the distinct endpoints of the leaders that `parts` redirect to. */

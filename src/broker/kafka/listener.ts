@@ -29,7 +29,7 @@ export interface ListenerLimits {
 
 type Paths = Pick<
   ConnectionHost,
-  'produce' | 'fetch' | 'dispatch' | 'log' | 'frames' | 'answers' | 'limits'
+  'produce' | 'fetch' | 'dispatch' | 'log' | 'frames' | 'responseMemory' | 'limits'
 >
 
 /** Accepts Kafka clients. */
@@ -37,7 +37,7 @@ export class KafkaListener implements ConnectionHost {
   readonly clock: Clock
   readonly limits: ConnectionHost['limits']
   readonly frames: ConnectionHost['frames']
-  readonly answers: ConnectionHost['answers']
+  readonly responseMemory: ConnectionHost['responseMemory']
   readonly log: ConnectionHost['log']
   readonly produce: ConnectionHost['produce']
   readonly fetch: ConnectionHost['fetch']
@@ -63,7 +63,7 @@ export class KafkaListener implements ConnectionHost {
     this.coarseNowMs = clock.monotonicMs()
     this.limits = paths.limits
     this.frames = paths.frames
-    this.answers = paths.answers
+    this.responseMemory = paths.responseMemory
     this.log = paths.log
     this.produce = paths.produce
     this.fetch = paths.fetch
@@ -91,12 +91,12 @@ export class KafkaListener implements ConnectionHost {
     telemetry.gauge(
       'stratalog_answers_fetched_bytes',
       'Bytes reserved for records in fetch responses.',
-      () => this.answers.usedBytes,
+      () => this.responseMemory.usedBytes,
     )
     telemetry.gauge(
       'stratalog_answers_queued_bytes',
       'Response bytes waiting for clients to read them.',
-      () => this.answers.queuedBytes,
+      () => this.responseMemory.queuedBytes,
     )
   }
 

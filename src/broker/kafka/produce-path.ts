@@ -162,7 +162,7 @@ export class ProducePath {
       if (source.closed) return
       if (code === 0) slot.state = 1
       else this.#fillOne(slot, key, partitionError(to.partition, code, null))
-      source.answered()
+      source.responseReady()
     }
     if (to.acks === 1) leader.appended(outcome.endOffset, done)
     else leader.acknowledged(outcome.endOffset, this.#clock.monotonicMs() + to.timeoutMs, done)
@@ -196,12 +196,12 @@ export class ProducePath {
     const { acks, topicAt, topicEnd } = this.#cursor
     this.#metrics.refused.value++
     if (acks === 0) {
-      source.closeAfterAnswers()
+      source.closeAfterResponses()
       return
     }
     const slot = source.responses.take(frame.version, frame.correlationId)
     this.#fillOne(slot, Uint8Array.from(frame.bytes.subarray(topicAt, topicEnd)), partition)
-    source.answered()
+    source.responseReady()
   }
 
   #fillOne(slot: ResponseSlot, key: Uint8Array, partition: ProducedPartition): void {
@@ -233,7 +233,7 @@ export class ProducePath {
       left--
       if (left > 0 || slot === null || source.closed) return
       this.#fill(slot, topics)
-      source.answered()
+      source.responseReady()
     }
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
@@ -269,10 +269,10 @@ export class ProducePath {
       }
     }
     if (failed) this.#metrics.refused.value++
-    if (slot === null && failed) source.closeAfterAnswers()
+    if (slot === null && failed) source.closeAfterResponses()
     if (slot !== null && partitionCount === 0) {
       this.#fill(slot, topics)
-      source.answered()
+      source.responseReady()
     }
   }
 }

@@ -1,3 +1,4 @@
+// Tests the Metadata handler across versions.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { metadata } from '../../../src/broker/handlers/03-metadata.ts'
@@ -35,7 +36,7 @@ describe('Metadata', () => {
     }
   })
 
-  it('tells addresses of the listener that the request came in on [M2]', async () => {
+  it('reports addresses of the listener that the request came in on [M2]', async () => {
     const { api, log, create } = start({ brokers: 2 })
     const inner = (id: number) => ({ listener: 'INNER', host: `inner${id}`, port: 9094 })
     for (const id of [1, 2]) {
@@ -64,7 +65,7 @@ describe('Metadata', () => {
     }
   })
 
-  it('tells a leader that lacks the listener by 72, and by 5 before v6 [M3]', async () => {
+  it('returns 72 for a leader without the listener, and 5 before v6 [M3]', async () => {
     const { api, create } = start({ brokers: 2 })
     await create('t', { assignments: [{ index: 0, brokerIds: [2, 1] }], partitions: -1 })
     const advertised = { host: 'only-here', port: 1 }
@@ -79,7 +80,7 @@ describe('Metadata', () => {
     }
   })
 
-  it('tells a fenced leader by 5, and shows no fenced broker', async () => {
+  it('returns 5 for a fenced leader and omits fenced brokers', async () => {
     const { api, log, create } = start({ brokers: 2 })
     await create('t', { assignments: [{ index: 0, brokerIds: [2, 1] }], partitions: -1 })
     const epoch = log.current.broker(2)?.epoch ?? 0
@@ -158,7 +159,7 @@ describe('Metadata', () => {
     expect(clusterId).toBe('test')
   })
 
-  it('tells leader epochs that only rise, restart after restart [M8]', async () => {
+  it('reports leader epochs that only rise, restart after restart [M8]', async () => {
     const { api, log, create } = start()
     await create('t', { partitions: 1 })
     const epochs: (number | undefined)[] = []
@@ -172,7 +173,7 @@ describe('Metadata', () => {
     expect(epochs).toEqual([0, 1, 2, 3])
   })
 
-  it('tells authorized operations only when asked [M9]', async () => {
+  it('reports authorized operations only when asked [M9]', async () => {
     const { api, create } = start()
     await create('t')
     const asks = { ...byName('t'), includeTopicAuthorizedOperations: true }

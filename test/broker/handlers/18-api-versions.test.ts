@@ -1,3 +1,4 @@
+// Tests the ApiVersions handler: version ranges, client names and features.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { SupportedFeature } from '../../../src/broker/handlers/18-api-versions.ts'
@@ -27,7 +28,7 @@ const start = (features: readonly SupportedFeature[] = []) => {
 }
 
 describe('ApiVersions', () => {
-  it('tells what is served and nothing else, in every version [V7]', async () => {
+  it('reports what is served and nothing else, in every version [V7]', async () => {
     for (const version of versions(apiVersionsRequest)) {
       const { errorCode, apiKeys } = await ask(start().api, version, client)
       expect(errorCode).toBe(0)
@@ -58,7 +59,7 @@ describe('ApiVersions', () => {
     expect((await ask(api, 2, {})).errorCode).toBe(0)
   })
 
-  it('tells of Produce from version 0, so that librdkafka keeps compressing [V3]', async () => {
+  it('reports Produce from version 0, so that librdkafka keeps compressing [V3]', async () => {
     const { apiKeys } = await ask(start().api, 0, {})
     expect(apiKeys.find(({ apiKey }) => apiKey === 0)?.minVersion).toBe(0)
   })

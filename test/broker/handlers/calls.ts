@@ -1,5 +1,4 @@
-// Calls a handler the way a connection does: the request is written and read in its version before
-// the handler sees it, and so is its answer before the test does.
+// Calls a handler as a connection would. Requests and responses pass through the wire format.
 import type { Handler } from '../../../src/broker/handlers/shared/handler.ts'
 import { decodeBytes, encodeBytes } from '../../../src/wire/codec.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
@@ -9,7 +8,7 @@ import type { ManualClock } from '../../group/fakes.ts'
 export const versionsOf = ({ min, max }: Schema<unknown>): number[] =>
   Array.from({ length: max - min + 1 }, (_, i) => min + i)
 
-/** A call of one API; time stands still but everything due happens. */
+/** Calls one API and runs due timers without advancing the clock. */
 export const api =
   <Request, Response>(
     requestSchema: Schema<Request>,

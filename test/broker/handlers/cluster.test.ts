@@ -1,3 +1,4 @@
+// Tests coordinator lookup, auto-creation, producer ids and the cluster description handlers.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { findCoordinator } from '../../../src/broker/handlers/10-find-coordinator.ts'
@@ -115,13 +116,13 @@ describe('TopicCreator', () => {
     expect(made.image().topicByName('a')?.partitions.size).toBe(4)
   })
 
-  it('makes no internal topic that nothing would write to', () => {
+  it('skips unused internal topics', () => {
     const { creator, work } = creatorOf(world())
     creator.create(['__transaction_state', '__share_group_state'])
     expect(work).toHaveLength(0)
   })
 
-  it('has a bound on what is under way', async () => {
+  it('limits creations in flight', async () => {
     const made = world()
     const { creator, settled } = creatorOf(made)
     creator.create(Array.from({ length: CREATIONS_MAX + 5 }, (_, i) => `t${i}`))
@@ -179,7 +180,7 @@ describe('InitProducerId', () => {
     expect(await codeOf('')).toBe(ErrorCode.INVALID_REQUEST)
   })
 
-  it('asks producers to wait while there is no controller, and then goes on', async () => {
+  it('asks producers to wait while there is no controller, and then continues', async () => {
     const { api, log } = start()
     log.term = null
     const refused = await ask(api, 5, plain)
@@ -198,7 +199,7 @@ describe('DescribeCluster', () => {
     return { request, response, handler: describeCluster(made) }
   }
 
-  it('tells the brokers of the listener, fenced ones from v2 when asked [A11]', async () => {
+  it('reports the brokers of the listener, fenced ones from v2 when asked [A11]', async () => {
     const api = start()
     for (const version of versions(m60.describeClusterRequest)) {
       const answer = await ask(api, version, { includeClusterAuthorizedOperations: true })
@@ -222,7 +223,7 @@ describe('DescribeCluster', () => {
     expect(all.clusterAuthorizedOperations).toBe(-2147483648)
   })
 
-  it('refuses to tell of controllers on a listener of brokers [A11]', async () => {
+  it('rejects a request for controllers on a broker listener [A11]', async () => {
     const codeOf = async (endpointType: number) =>
       (await ask(start(), 1, { endpointType })).errorCode
     expect(await codeOf(2)).toBe(ErrorCode.MISMATCHED_ENDPOINT_TYPE)
@@ -280,7 +281,7 @@ describe('DescribeTopicPartitions', () => {
     expect((await pages(limited, 0)).every((page) => page.length === 1)).toBe(true)
   })
 
-  it('goes on behind a topic that has gone, and answers unknown names [M12]', async () => {
+  it('continues past a deleted topic and reports unknown names [M12]', async () => {
     const api = await start()
     const gone = await ask(api, 0, { cursor: { topicName: 'aa', partitionIndex: 7 } })
     expect(gone.topics.map(({ name, partitions }) => [name, partitions.length])).toEqual([
@@ -298,7 +299,7 @@ describe('DescribeTopicPartitions', () => {
 })
 
 describe('DescribeLogDirs', () => {
-  it('tells the bytes of what is held here, all or what is asked for', async () => {
+  it('reports the size of all or the requested partitions', async () => {
     const made = world()
     const { topicId } = await made.create('t', { partitions: 3 })
     await made.create('elsewhere')

@@ -1,3 +1,4 @@
+// Tests the handlers that describe, alter and list settings.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { describeConfigs } from '../../../src/broker/handlers/32-describe-configs.ts'
@@ -69,7 +70,7 @@ describe('DescribeConfigs', () => {
     }
   })
 
-  it('tells synonyms and documentation when asked [A5]', async () => {
+  it('reports synonyms and documentation when asked [A5]', async () => {
     const { describing } = await start({ 'log.retention.hours': '2' })
     const body = resource(TOPIC, 't', ['retention.ms', 'flush.messages'])
     const plain = await ask(describing, 4, body)
@@ -85,7 +86,7 @@ describe('DescribeConfigs', () => {
     expect(flush?.documentation).toMatch('Has no effect: ack.after decides')
   })
 
-  // Kafka tells of hours and minutes only behind a value in milliseconds.
+  // Kafka reports the hours and minutes synonyms only after a value in milliseconds.
   const sources: [string, Record<string, string>, string, number, readonly string[]][] = [
     ['nothing set', {}, '604800000', 5, []],
     ['hours set at the start', { 'log.retention.hours': '2' }, '7200000', 5, []],
@@ -113,7 +114,7 @@ describe('DescribeConfigs', () => {
     expect(broker).toMatchObject({ configSource, synonyms })
   })
 
-  it('tells no source for topic settings that brokers do not have [A5]', async () => {
+  it('reports no source for topic settings that brokers do not have [A5]', async () => {
     const { describing } = await start()
     const body = { ...resource(TOPIC, 't', null), includeSynonyms: true }
     const { configs = [] } = (await ask(describing, 4, body)).results[0] ?? {}
@@ -132,7 +133,7 @@ describe('DescribeConfigs', () => {
     expect(bare).not.toContain('retention.bytes')
   })
 
-  it('tells with a topic, and with no broker, why it is not archived', async () => {
+  it('reports an archiving error for topics only', async () => {
     const error = 'the store refuses the key'
     const { describing } = await start({}, error)
     const errorOf = async (...asked: Parameters<typeof resource>) => {

@@ -1,5 +1,4 @@
-// The group handlers as a client meets them: every request goes through the wire in every version
-// it has, and so does every answer.
+// Tests the group handlers through the wire format in every version.
 import { beforeEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { joinGroupHandler } from '../../../src/broker/handlers/11-join-group.ts'
@@ -53,7 +52,7 @@ const join = (version: number, request: Input<JoinGroupRequest> = {}) =>
     broker.clock,
   )
 
-/** Joins as a client of that version does: twice, where it is told to. */
+/** Joins, and joins again after MEMBER_ID_REQUIRED. */
 async function joined(version: number): Promise<JoinGroupResponse> {
   const first = await join(version)
   if (first.errorCode !== E.MEMBER_ID_REQUIRED) return first
@@ -274,7 +273,7 @@ describe('DescribeGroups, ListGroups and DeleteGroups', () => {
     expect(reply.results[0]).toEqual({ groupId: 'g', errorCode: 0 })
   })
 
-  test('all say where they may not be asked [G19]', async () => {
+  test('all return an error when the coordinator is unavailable [G19]', async () => {
     broker.coordinator.close()
     const code = E.COORDINATOR_NOT_AVAILABLE
     expect((await list(5, {}, broker.clock)).errorCode).toBe(code)

@@ -1,3 +1,4 @@
+// Tests incremental changes to list-valued settings.
 import { expect, test } from 'vitest'
 import { describeConfigs } from '../../../src/broker/handlers/32-describe-configs.ts'
 import * as h44 from '../../../src/broker/handlers/44-incremental-alter-configs.ts'
@@ -9,9 +10,7 @@ const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 }
 const POLICY = 'cleanup.policy'
 const THROTTLED = 'leader.replication.throttled.replicas'
 
-/**
- * Steps on one setting, the codes of their answers, and its value then: as Kafka 4.3.1 has them.
- */
+/** Each case lists operations, their error codes and the final value in Kafka 4.3.1. */
 test.each([
   [POLICY, 'append compact', '0', 'delete,compact'],
   [POLICY, 'append delete', '0', 'delete'],

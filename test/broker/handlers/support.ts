@@ -1,5 +1,5 @@
-// Asks a handler as a client would: the request is encoded and decoded in its version, and so is
-// the answer, so that a handler that says what a version cannot carry is found out.
+// Test support for handlers. Requests and responses pass through the wire format, which catches
+// fields that a version cannot carry.
 import type { Handler, RequestContext } from '../../../src/broker/handlers/shared/handler.ts'
 import { controllerPolicy } from '../../../src/broker/metadata/config-view.ts'
 import { Controller } from '../../../src/cluster/controller.ts'
@@ -11,7 +11,7 @@ import { decode, encode } from '../../../src/wire/codec.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
 import { cluster, TestLog, uuid } from '../../cluster/support.ts'
 
-/** An API: its tables and the handler under test. */
+/** An API's schemas and the handler under test. */
 export interface Served<Q, R> {
   readonly request: Schema<Q>
   readonly response: Schema<R>
@@ -52,7 +52,7 @@ export const ask = async <Q, R>(
 export const versions = <Q>({ min, max }: Schema<Q>): readonly number[] =>
   Array.from({ length: max - min + 1 }, (_, i) => min + i)
 
-/** A cluster with a controller, real settings, and what handlers take. */
+/** Creates a cluster with a controller, real settings and handler dependencies. */
 export const world = (options: { brokers?: number; statics?: Record<string, string> } = {}) => {
   const { brokers = 1, statics = {} } = options
   const log = new TestLog(cluster(brokers))

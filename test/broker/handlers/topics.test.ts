@@ -1,3 +1,4 @@
+// Tests the CreateTopics, DeleteTopics and CreatePartitions handlers.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { createTopics } from '../../../src/broker/handlers/19-create-topics.ts'
@@ -52,7 +53,7 @@ const topic = (name: string, changes: object = {}) => ({
 })
 
 describe('CreateTopics', () => {
-  it('takes defaults for -1 and tells counts, settings and the id by version [A1]', async () => {
+  it('takes defaults for -1 and reports counts, settings and the id by version [A1]', async () => {
     for (const version of versions(createTopicsRequest)) {
       const { creating, image } = start({ 'num.partitions': '4', 'log.retention.hours': '1' })
       const configs = [{ name: 'cleanup.policy', value: 'compact' }]
@@ -109,7 +110,7 @@ describe('CreateTopics', () => {
     expect(again.topics[0]?.errorCode).toBe(ErrorCode.TOPIC_ALREADY_EXISTS)
   })
 
-  it('creates nothing when it only validates, and then tells no id [A1]', async () => {
+  it('creates nothing when it only validates, and then reports no id [A1]', async () => {
     const { creating, image } = start()
     const { topics } = await ask(creating, 7, { topics: [topic('t')], validateOnly: true })
     expect(topics[0]).toMatchObject({ errorCode: 0, topicId: ZERO_UUID, numPartitions: 1 })

@@ -1,5 +1,5 @@
-// A client without manners: one socket whose bytes the test writes as it likes, and whose answers
-// it reads or leaves unread. Frames of real requests are made with the wire tables.
+// A raw client that can write arbitrary bytes and leave responses unread. It builds valid frames
+// from the wire schemas.
 import * as net from 'node:net'
 import { must } from '../../../src/base/assert.ts'
 import { Reader } from '../../../src/base/reader.ts'
@@ -86,7 +86,7 @@ export class HostileClient {
     for (const frame of frames) this.socket.write(frame)
   }
 
-  /** Answers whole; null when the connection closed instead. */
+  /** Returns the next response frame, or null if the connection closed. */
   next(): Promise<Uint8Array | null> {
     const frame = this.#frames.shift()
     if (frame !== undefined) return Promise.resolve(frame)

@@ -1,4 +1,4 @@
-// Too many connections, silent ones, and half frames: limits hold, and others are served.
+// Tests connection limits, idle timeouts and partial frames. Other clients must still be served.
 import { afterEach, expect, it } from 'vitest'
 import { KiB, MiB } from '../../../src/base/units.ts'
 import type { RunningBroker, StartBrokerOptions } from '../../../src/main.ts'
@@ -39,7 +39,7 @@ function beginning(announced: number, sent: number): Uint8Array {
   return bytes
 }
 
-it('max.connections closes what comes beyond it, and gives a freed place again', async () => {
+it('max.connections rejects extra connections until one closes', async () => {
   await start({ 'max.connections': '20' })
   const served: HostileClient[] = []
   for (let i = 0; i < 20; i++) served.push(await connect())
@@ -85,7 +85,7 @@ it('half frames that use up the memory are closed once an honest client waits fo
   await start({ 'queued.max.request.bytes': String(2 * MiB) })
   const hogs = await Promise.all(Array.from({ length: 60 }, () => connect()))
   for (const client of hogs) client.send(beginning(90 * MiB, 300 * KiB))
-  // Whoever begins after the hogs outlives them.
+  // A connection that starts after the stalled ones outlives them.
   await new Promise((resolve) => setTimeout(resolve, 1500))
   const honest = await connect()
   // Three times as long as any receive buffer, so that it comes in pieces.

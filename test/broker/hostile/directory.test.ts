@@ -1,5 +1,5 @@
-// A data directory or an address that is not this broker's to use: one sentence, an exit code, and
-// not a byte changed.
+// A broker that cannot use its data directory or address must print one error, exit with a failure
+// code and change no files.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -19,8 +19,8 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 /**
- * Every file below the directory with its time and, if it is small, its bytes; but not those of the
- * lock, which a process loses when it opens and closes the file.
+ * Lists all files with their times and, if small, their contents. The lock file is not read,
+ * because closing it would release this process's lock.
  */
 function contents(): string[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
@@ -99,7 +99,7 @@ describe('start', () => {
     },
   )
 
-  it('listens everywhere when told so in words', async () => {
+  it('listens on all interfaces when explicitly configured', async () => {
     const settings = { 'network.unauthenticated.allow': 'true' }
     const kafka = { host: '0.0.0.0', port: 0 }
     const broker = await startBroker({ dataDir: directory, kafka, http: free, settings })

@@ -1,5 +1,5 @@
-// Bytes that no client would send: each ends its own connection or gets the protocol's error, and
-// a client beside it notices nothing.
+// Malformed input must close its own connection or get a protocol error. Other clients must be
+// unaffected.
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { MiB } from '../../../src/base/units.ts'
 import type { RunningBroker } from '../../../src/main.ts'
@@ -53,7 +53,7 @@ async function create(
   return answer?.topics[0]?.errorCode
 }
 
-/** Runs `act` on a connection of its own, then holds the broker to serving the bystander. */
+/** Runs `act` on a new connection, then checks that another client is still served. */
 async function hostile<T>(act: (client: HostileClient) => Promise<T>): Promise<T> {
   const client = await HostileClient.connect(broker.kafka.port)
   try {
@@ -73,7 +73,7 @@ async function closes(...frames: readonly Uint8Array[]): Promise<void> {
     expect(await client.next()).toBeNull()
     expect(client.received).toBe(0)
   })
-  // What a client sends is no error of the broker, or anybody could fill its log.
+  // Bad input must not be logged as an error, or clients could flood the log.
   expect(errors.mock.calls).toEqual([])
   errors.mockRestore()
 }
@@ -152,7 +152,7 @@ describe('frames', () => {
     })
   })
 
-  it('frames after a bad one are not looked at', async () => {
+  it('frames after a malformed one are ignored', async () => {
     await hostile(async (client) => {
       const good = frameOf(apiVersionsRequest, 0, {})
       client.send(joined(good, int32(-1), good, good))
@@ -247,7 +247,7 @@ describe('batches', () => {
     await closes(frameOf(produceRequest, 9, body))
   })
 
-  it('acks of a kind there is not are refused', async () => {
+  it('invalid acks values are rejected', async () => {
     await hostile(async (client) => {
       const body = { ...produceBody(TOPIC, good), acks: 7 }
       client.send(frameOf(produceRequest, 9, body))

@@ -1,4 +1,4 @@
-// Consumers that ask for records and never read them, beside clients that mind their manners.
+// Consumers that fetch and never read must not block well-behaved clients.
 import { afterEach, expect, it } from 'vitest'
 import { KiB, MiB } from '../../../src/base/units.ts'
 import type { RunningBroker } from '../../../src/main.ts'
@@ -70,7 +70,7 @@ it('many stuck consumers cost bounded memory, and neither producer nor reader st
   const stuck = await Promise.all(Array.from({ length: 100 }, () => connect()))
   for (const [i, client] of stuck.entries()) {
     client.socket.pause()
-    // Some stand at the tail, some ask for what only the disk has.
+    // Some fetch at the end of the log and some from disk.
     const offset = i % 2 === 0 ? 0 : 50
     for (let n = 0; n < 5; n++) client.send(fetchFrame('many', { offset, maxBytes: 8 * MiB }))
   }
@@ -86,7 +86,7 @@ it('many stuck consumers cost bounded memory, and neither producer nor reader st
     expect(read).toMatchObject({ code: 0 })
     bytes = read?.bytes ?? 1
   }
-  // At worst the stuck are closed once others wait: the limit is 10 s, looked at every second.
+  // Stalled clients are closed after 10 s of contention, checked every second.
   expect(performance.now() - startedMs).toBeLessThan(13_000)
 }, 30_000)
 

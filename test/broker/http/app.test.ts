@@ -1,4 +1,4 @@
-// The HTTP app without a server: what each path answers, to whom, and what it must not tell.
+// Tests the HTTP app without a server: routes, content negotiation and information leaks.
 import { describe, expect, test } from 'vitest'
 import { createHttpApp } from '../../../src/broker/http/app.ts'
 import type { Health, HttpApp } from '../../../src/broker/http/app.ts'
@@ -18,7 +18,7 @@ const get = (app: HttpApp, path: string, init: RequestInit = {}): Promise<Respon
   Promise.resolve(app.request(path, init))
 
 describe('createHttpApp()', () => {
-  test('/ tells what this is and where to look', async () => {
+  test('/ describes the process and lists its routes', async () => {
     const response = await get(appOf(), '/')
     expect(response.status).toBe(200)
     expect(response.headers.get('content-type')).toContain('application/json')
