@@ -1,6 +1,6 @@
-// Every setting of a broker, Kafka's by Kafka's names where Kafka has them. What topics inherit is
-// in log-settings.ts; here are the process, its network, its limits and its coordinators.
-// A setting that may be altered while the broker runs is `dynamic`; the others need a restart.
+// The table of broker settings: process, network, tiering, topics and groups. A setting that also
+// exists in Kafka keeps Kafka's name. The defaults that topics inherit are in log-settings.ts. A
+// `dynamic` setting can change at runtime. All others require a restart.
 import { LOG_SETTINGS } from './log-settings.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, listItems, rowsOf } from './setting.ts'
@@ -16,61 +16,61 @@ const MiB = 1_048_576
 
 const LISTENER = /^[A-Za-z][\w.-]*:\/\/(\[[0-9A-Fa-f:.]+\]|[^\s:/,\[\]]*):(\d{1,5})$/
 
-const listeners = (value: string): string | null => {
+const checkListeners = (value: string): string | null => {
   const items = value.split(',')
   const ports = items.map((item) => Number(LISTENER.exec(item)?.[2]))
   if (ports.some(Number.isNaN)) {
-    return 'it must be NAME://HOST:PORT, several of them with commas between'
+    return 'it must be NAME://HOST:PORT, or a comma-separated list of these'
   }
   const names = items.map((item) => item.slice(0, item.indexOf(':')).toUpperCase())
   if (new Set(names).size < names.length) return 'it names a listener twice'
   return ports.some((port) => port > 65_535) ? 'a port is at most 65535' : null
 }
 
-const address = (value: string): string | null =>
+const checkAddress = (value: string): string | null =>
   /^(\[[0-9A-Fa-f:.]+\]|[^\s:/]+):\d{1,5}$/.test(value) ? null : 'it must be HOST:PORT'
 
-const peers = (value: string): string | null =>
+const checkPeers = (value: string): string | null =>
   value === '' || value.split(',').every((item) => /^\d+@[^\s@]+:\d{1,5}$/.test(item))
     ? null
-    : 'it must be ID@HOST:PORT, several of them with commas between'
+    : 'it must be ID@HOST:PORT, or a comma-separated list of these'
 
-const STORES = ['file', 'memory', 's3', 'gs', 'az']
+const STORE_SCHEMES = ['file', 'memory', 's3', 'gs', 'az']
 
-const storeUrl = (value: string): string | null =>
-  STORES.includes(value.slice(0, value.indexOf(':')))
+const checkStoreUrl = (value: string): string | null =>
+  STORE_SCHEMES.includes(value.slice(0, value.indexOf(':')))
     ? null
     : 'it must begin with file://, memory:, s3://, gs:// or az://'
 
-const mirrors = (value: string): string | null => {
+const checkMirrors = (value: string): string | null => {
   const names = new Set(['main'])
   for (const item of listItems(value)) {
     const [, name = '', url = ''] = /^([a-z0-9][a-z0-9_-]{0,31})=(.+)$/.exec(item) ?? []
     if (name === '') return `'${item}' is not NAME=URL, such as cold=s3://bucket/prefix`
     if (names.has(name)) return `there are two stores ${name}${name === 'main' ? '' : ' in it'}`
     names.add(name)
-    const fault = storeUrl(url)
+    const fault = checkStoreUrl(url)
     if (fault !== null) return `the URL of ${name}: ${fault}`
   }
   return null
 }
 
 const processSettings: readonly Setting[] = [
-  int('node.id', 1, 'Number of this broker, unique in the cluster.', { min: 0 }),
-  string('cluster.id', null, 'Id of the cluster; chosen at random when a new one is begun.'),
-  string('broker.rack', null, 'Rack or zone of this broker; replicas spread over racks.'),
-  string('host.label', null, 'Brokers with the same label fail together; the host name if unset.'),
-  string('data.dir', './data', 'Directory that holds all the bytes of this broker.'),
-  string('store.url', null, 'Object store for sealed segments; inside data.dir if unset.', {
-    check: storeUrl,
+  int('node.id', 1, 'Id of this broker. Must be unique in the cluster.', { min: 0 }),
+  string('cluster.id', null, 'Id of the cluster. If unset, a new cluster generates one.'),
+  string('broker.rack', null, 'Rack or zone of this broker, used for replica placement.'),
+  string('host.label', null, 'Machine label for replica placement. Defaults to the host name.'),
+  string('data.dir', './data', 'Directory for all local data of this broker.'),
+  string('store.url', null, 'Object store URL. Defaults to a directory inside data.dir.', {
+    check: checkStoreUrl,
   }),
-  list('store.mirrors', '', 'Further stores that topics may name in tier.stores, as NAME=URL.', {
-    check: mirrors,
+  list('store.mirrors', '', 'Additional object stores for tier.stores, as NAME=URL.', {
+    check: checkMirrors,
   }),
   list('cluster.peers', '', 'Other voters of the metadata quorum as ID@HOST:PORT.', {
-    check: peers,
+    check: checkPeers,
   }),
-  long('cache.bytes', 128 * MiB, 'Memory for record batches: the write cache and the hot tail.', {
+  long('cache.bytes', 128 * MiB, 'Memory for the write cache and recently written batches.', {
     min: 16 * MiB,
     max: 4095 * MiB,
   }),
@@ -78,135 +78,169 @@ const processSettings: readonly Setting[] = [
     min: MiB,
     max: 1024 * MiB,
   }),
-  int('journal.files.max', 16, 'Journal files kept before produce waits for segments.', {
-    min: 3,
-    max: 1024,
-  }),
-  long('disk.reserve.bytes', 256 * MiB, 'Free disk space below which produce is refused.', {
-    min: 0,
-  }),
+  int(
+    'journal.files.max',
+    16,
+    'Maximum journal files. At the limit, producers wait for segment writes.',
+    {
+      min: 3,
+      max: 1024,
+    },
+  ),
+  long(
+    'disk.reserve.bytes',
+    256 * MiB,
+    'Minimum free disk space. Below it, produce requests are rejected.',
+    {
+      min: 0,
+    },
+  ),
 ]
 
 const network: readonly Setting[] = [
-  list('listeners', 'PLAINTEXT://127.0.0.1:9092', 'Where clients connect, NAME://HOST:PORT.', {
-    check: listeners,
+  list('listeners', 'PLAINTEXT://127.0.0.1:9092', 'Kafka listen address, as NAME://HOST:PORT.', {
+    check: checkListeners,
   }),
-  list('advertised.listeners', null, 'Addresses told to clients; those of listeners if unset.', {
-    check: listeners,
+  list('advertised.listeners', null, 'Addresses advertised to clients. Defaults to listeners.', {
+    check: checkListeners,
   }),
-  string('http.listen', '127.0.0.1:8080', 'Where HTTP clients connect.', { check: address }),
-  string('internal.listen', '127.0.0.1:9093', 'Where the other brokers connect.', {
-    check: address,
+  string('http.listen', '127.0.0.1:8080', 'HTTP listen address.', { check: checkAddress }),
+  string('internal.listen', '127.0.0.1:9093', 'Listen address for inter-broker traffic.', {
+    check: checkAddress,
   }),
-  boolean('network.unauthenticated.allow', 'false', 'Serve without login beyond this machine.'),
+  boolean(
+    'network.unauthenticated.allow',
+    'false',
+    'Whether to serve unauthenticated clients on non-loopback addresses.',
+  ),
   int(
     'socket.request.max.bytes',
     104_857_600,
-    'Largest request; a larger one ends the connection.',
+    'Maximum request size. A larger request closes the connection.',
     {
       min: 1,
     },
   ),
-  int(
-    'socket.request.preauth.max.bytes',
-    65_536,
-    'Largest request before a client has logged in.',
-    {
-      min: 1024,
-      noEffect: 'No listener asks for a login.',
-    },
-  ),
-  int('max.connections', 10_000, 'Connections the broker holds at most.', { min: 1 }),
-  int('max.connections.per.ip', INT_MAX, 'Connections from one address at most.', {
+  int('socket.request.preauth.max.bytes', 65_536, 'Maximum request size before authentication.', {
+    min: 1024,
+    noEffect: 'Listeners do not authenticate. Use socket.request.max.bytes instead.',
+  }),
+  int('max.connections', 10_000, 'Maximum number of client connections.', { min: 1 }),
+  int('max.connections.per.ip', INT_MAX, 'Maximum connections from one IP address.', {
     min: 1,
     formerly: { '0': '1' },
   }),
-  long('connections.max.idle.ms', 600_000, 'A connection idle for longer is closed; -1 is never.', {
+  long('connections.max.idle.ms', 600_000, 'Idle timeout of connections; -1 disables it.', {
     floor: -1,
   }),
-  int('queued.max.requests', 500, 'Requests in work for all connections.', {
+  int('queued.max.requests', 500, 'Maximum requests in flight across all connections.', {
     min: 1,
-    noEffect: 'Bytes bound the work of all connections, connection.requests.max that of one.',
+    noEffect: 'Use queued.max.request.bytes or connection.requests.max instead.',
   }),
-  int('connection.requests.max', 1000, 'Requests in work for one connection.', { min: 1 }),
-  long('queued.max.request.bytes', 64 * MiB, 'Bytes of requests in work for all connections.', {
+  int('connection.requests.max', 1000, 'Maximum requests in flight per connection.', { min: 1 }),
+  long('queued.max.request.bytes', 64 * MiB, 'Maximum total size of requests in flight.', {
     min: MiB,
-    // Kafka's default, "no limit": there is always one here.
+    // Kafka's default of -1 means unlimited. This broker always enforces a limit.
     aliases: { '-1': String(64 * MiB) },
   }),
-  long('queued.max.response.bytes', 64 * MiB, 'Bytes of records on their way to all clients.', {
+  long('queued.max.response.bytes', 64 * MiB, 'Maximum total size of records queued for clients.', {
     min: 4 * MiB,
   }),
-  int('connection.response.max.bytes', 64 * MiB, 'Bytes one slow reader may leave unread.', {
+  int('connection.response.max.bytes', 64 * MiB, 'Maximum unsent response bytes per connection.', {
     min: MiB,
   }),
-  int('fetch.max.bytes', 57_671_680, 'Bytes one fetch returns at most.', { min: 1024 }),
-  int('max.incremental.fetch.session.cache.slots', 1000, 'Fetch sessions kept at most.', {
+  int('fetch.max.bytes', 57_671_680, 'Maximum bytes returned by one fetch.', { min: 1024 }),
+  int('max.incremental.fetch.session.cache.slots', 1000, 'Maximum number of fetch sessions.', {
     min: 0,
   }),
-  int('max.request.partition.size.limit', 2000, 'Partitions in one page of topic descriptions.', {
-    min: 1,
-  }),
-  int('request.timeout.ms', 30_000, 'How long requests between brokers may take.', {
+  int(
+    'max.request.partition.size.limit',
+    2000,
+    'Maximum partitions per DescribeTopicPartitions response.',
+    {
+      min: 1,
+    },
+  ),
+  int('request.timeout.ms', 30_000, 'Timeout of inter-broker requests.', {
     floor: 1,
-    noEffect: 'There is no other broker to ask.',
+    noEffect: 'This version runs a single broker. Set request timeouts in the clients instead.',
   }),
 ]
 
 const tier: readonly Setting[] = [
-  boolean('remote.log.storage.system.enable', 'true', 'Whether the object store is used at all.'),
+  boolean('remote.log.storage.system.enable', 'true', 'Whether tiered storage is enabled.'),
   int('remote.fetch.max.wait.ms', 500, 'How long a fetch waits for archived records.', {
     min: 1,
     dynamic: true,
   }),
-  long('tier.check.interval.ms', 1_000, 'How often sealed segments to archive are sought.', {
+  long('tier.check.interval.ms', 1_000, 'How often to check for sealed segments to upload.', {
     min: 10,
   }),
-  long('tier.delete.grace.ms', 300_000, 'How long an object stays that is named no more.', {
+  long('tier.delete.grace.ms', 300_000, 'Delay before an unreferenced object is deleted.', {
     min: 0,
   }),
-  long('tier.scrub.interval.ms', 86_400_000, 'How often all archived objects are looked at.', {
-    min: 10,
-  }),
-  long('tier.scrub.bytes.per.second', MiB, 'Archived bytes verified in a second; 0 for none.', {
+  long(
+    'tier.scrub.interval.ms',
+    86_400_000,
+    'How often the scrubber checks all archived objects.',
+    {
+      min: 10,
+    },
+  ),
+  long(
+    'tier.scrub.bytes.per.second',
+    MiB,
+    'Rate at which the scrubber verifies archived data; 0 disables verification.',
+    {
+      min: 0,
+    },
+  ),
+  long(
+    'tier.snapshot.interval.ms',
+    60_000,
+    'How often changed topic metadata and group offsets are archived.',
+    {
+      min: 10,
+    },
+  ),
+  long(
+    'intake.check.interval.ms',
+    10_000,
+    'How often to check the intake for records written by gateways.',
+    {
+      min: 10,
+    },
+  ),
+  long('intake.receipts.ms', 604_800_000, 'How long intake receipts are kept.', {
     min: 0,
   }),
-  long('tier.snapshot.interval.ms', 60_000, 'How often changed topics and offsets are archived.', {
-    min: 10,
-  }),
-  long('intake.check.interval.ms', 10_000, 'How often records that gateways took are sought.', {
-    min: 10,
-  }),
-  long('intake.receipts.ms', 604_800_000, 'How long receipts of such records are kept.', {
+  int('tier.uploads.max', 4, 'Maximum concurrent segment uploads.', { min: 1, max: 64 }),
+  long('tier.cache.bytes', 1024 * MiB, 'Disk cache size for archived blocks; 0 disables it.', {
     min: 0,
   }),
-  int('tier.uploads.max', 4, 'Segments that are uploaded at the same time.', { min: 1, max: 64 }),
-  long('tier.cache.bytes', 1024 * MiB, 'Disk for archived blocks that were read; 0 for none.', {
-    min: 0,
-  }),
-  long('tier.cache.memory.bytes', 16 * MiB, 'Memory for archived blocks that were read.', {
+  long('tier.cache.memory.bytes', 16 * MiB, 'Memory cache size for archived blocks.', {
     min: MiB,
   }),
-  long('tier.read.bytes', 32 * MiB, 'Memory for archived bytes on their way, and read ahead.', {
+  long('tier.read.bytes', 32 * MiB, 'Memory for archive reads in flight, including read-ahead.', {
     min: 4 * MiB,
     max: 4096 * MiB,
   }),
 ]
 
 const topics: readonly Setting[] = [
-  boolean('auto.create.topics.enable', 'true', 'Whether asking for an unknown topic creates it.'),
+  boolean('auto.create.topics.enable', 'true', 'Whether unknown topics are created on first use.'),
   boolean('delete.topic.enable', 'true', 'Whether topics can be deleted.'),
-  int('num.partitions', 1, 'Partitions of a topic that does not say.', { min: 1, dynamic: true }),
-  int('default.replication.factor', 1, 'Replicas of a topic that does not say.', {
+  int('num.partitions', 1, 'Default partition count of new topics.', { min: 1, dynamic: true }),
+  int('default.replication.factor', 1, 'Default replication factor of new topics.', {
     min: 1,
     max: 32_767,
   }),
-  int('producer.id.expiration.ms', 86_400_000, 'An idle producer is forgotten after this time.', {
+  int('producer.id.expiration.ms', 86_400_000, 'Idle time after which a producer id expires.', {
     min: 1,
   }),
-  int('producer.id.expiration.check.interval.ms', 600_000, 'How often idle producers are sought.', {
+  int('producer.id.expiration.check.interval.ms', 600_000, 'How often producer ids are expired.', {
     min: 1,
-    noEffect: 'Idle producers are sought in every round of retention.',
+    noEffect: 'Retention expires idle producers. Use log.retention.check.interval.ms instead.',
   }),
 ]
 
@@ -214,31 +248,43 @@ const groups: readonly Setting[] = [
   int('group.initial.rebalance.delay.ms', 3000, 'How long a new group waits for more members.', {
     floor: 0,
   }),
-  int('group.min.session.timeout.ms', 6000, 'Shortest session a group member may ask for.', {
+  int('group.min.session.timeout.ms', 6000, 'Minimum session timeout of a group member.', {
     floor: 1,
   }),
-  int('group.max.session.timeout.ms', 1_800_000, 'Longest session a group member may ask for.', {
+  int('group.max.session.timeout.ms', 1_800_000, 'Maximum session timeout of a group member.', {
     floor: 1,
   }),
-  int('group.max.size', INT_MAX, 'Members one group has at most.', { min: 1 }),
-  int('offset.metadata.max.bytes', 4096, 'Text a member may store with an offset.', { floor: 0 }),
-  int('offsets.topic.num.partitions', 50, 'Partitions of the topic that holds offsets.', {
+  int('group.max.size', INT_MAX, 'Maximum number of members in a group.', { min: 1 }),
+  int('offset.metadata.max.bytes', 4096, 'Maximum metadata size in an offset commit.', {
+    floor: 0,
+  }),
+  int('offsets.topic.num.partitions', 50, 'Partition count of the offsets topic.', {
     min: 1,
   }),
-  short('offsets.topic.replication.factor', 3, 'Its replicas; fewer while fewer brokers live.', {
+  short(
+    'offsets.topic.replication.factor',
+    3,
+    'Replication factor of the offsets topic, capped at the number of live brokers.',
+    {
+      min: 1,
+    },
+  ),
+  int(
+    'offsets.topic.segment.bytes',
+    104_857_600,
+    'Segment size of the offsets topic, at least 1 MiB.',
+    {
+      min: 1,
+      floor: MiB,
+    },
+  ),
+  int('offsets.retention.minutes', 10_080, 'How long the offsets of an empty group are kept.', {
     min: 1,
   }),
-  int('offsets.topic.segment.bytes', 104_857_600, 'Size of its segments, 1 MiB or more.', {
-    min: 1,
-    floor: MiB,
-  }),
-  int('offsets.retention.minutes', 10_080, 'Offsets of an empty group are kept this long.', {
+  long('offsets.retention.check.interval.ms', 600_000, 'How often to check for expired offsets.', {
     min: 1,
   }),
-  long('offsets.retention.check.interval.ms', 600_000, 'How often old offsets are sought.', {
-    min: 1,
-  }),
-  int('offsets.commit.timeout.ms', 5000, 'How long a commit waits for replicas.', { min: 1 }),
+  int('offsets.commit.timeout.ms', 5000, 'Timeout for replicating an offset commit.', { min: 1 }),
 ]
 
 /** All broker settings, sorted by name. */
@@ -253,5 +299,5 @@ export const BROKER_SETTINGS: readonly Setting[] = [
 
 const byName = new Map(BROKER_SETTINGS.map((setting) => [setting.name, setting]))
 
-/** The broker setting of that name. */
+/** Looks up a broker setting by name. */
 export const brokerSetting = (name: string): Setting | undefined => byName.get(name)

@@ -1,7 +1,8 @@
-// The settings of this broker as values that code can use. Text was checked before it got here.
+// Converts broker settings from text to typed values. The text must already be validated and in
+// canonical form. Defaults and limits are in broker-settings.ts.
 import { booleanOf, listItems, numberOf } from './setting.ts'
 
-/** A named address: of a listener, or of one as clients should reach it. */
+/** The bind address or the advertised address of a listener. */
 export interface NamedAddress {
   readonly listener: string
   /** Empty for all interfaces. */
@@ -16,7 +17,7 @@ export interface Peer {
   readonly port: number
 }
 
-/** The settings of a broker. Milliseconds and bytes. */
+/** Typed broker settings. Durations are in milliseconds and sizes in bytes. */
 export interface BrokerSettings {
   readonly nodeId: number
   readonly clusterId: string | null
@@ -24,7 +25,7 @@ export interface BrokerSettings {
   readonly hostLabel: string | null
   readonly dataDir: string
   readonly storeUrl: string | null
-  /** Further stores that topics may name, by their names. */
+  /** Additional object stores that topics can list in `tier.stores`. */
   readonly mirrors: readonly StoreAddress[]
   readonly peers: readonly Peer[]
   readonly cacheBytes: number
@@ -32,7 +33,7 @@ export interface BrokerSettings {
   readonly journalFilesMax: number
   readonly diskReserveBytes: number
   readonly listeners: readonly NamedAddress[]
-  /** The same as `listeners` where nothing else is advertised. */
+  /** Defaults to `listeners`. */
   readonly advertisedListeners: readonly NamedAddress[]
   readonly httpListen: { readonly host: string; readonly port: number }
   readonly internalListen: { readonly host: string; readonly port: number }
@@ -40,7 +41,7 @@ export interface BrokerSettings {
   readonly requestBytesMax: number
   readonly connectionsMax: number
   readonly connectionsPerIpMax: number
-  /** -1 for never. */
+  /** -1 disables the idle timeout. */
   readonly connectionIdleMaxMs: number
   readonly queuedRequestBytesMax: number
   readonly queuedResponseBytesMax: number
@@ -86,8 +87,8 @@ export interface BrokerSettings {
   readonly compactionBytesPerSecondMax: number
 }
 
-/** `HOST:PORT` taken apart; IPv6 hosts lose their brackets. The text was checked. */
-export const parseAddress = (text: string): { readonly host: string; readonly port: number } => {
+/** Splits a validated `HOST:PORT` and strips the brackets from an IPv6 host. */
+const parseAddress = (text: string): { readonly host: string; readonly port: number } => {
   const colon = text.lastIndexOf(':')
   const host = text.slice(0, colon).replace(/^\[(.*)\]$/, '$1')
   return { host, port: Number(text.slice(colon + 1)) }
@@ -105,13 +106,13 @@ const parsePeers = (text: string): Peer[] =>
     return { id: Number(item.slice(0, at)), ...parseAddress(item.slice(at + 1)) }
   })
 
-/** A store and what topics call it. */
+/** The URL of an object store and the name that topics use for it. */
 export interface StoreAddress {
   readonly name: string
   readonly url: string
 }
 
-/** What topics call the store of `store.url`. */
+/** The name of the store that `store.url` configures. */
 export const MAIN_STORE = 'main'
 
 const parseStores = (text: string): StoreAddress[] =>
@@ -120,18 +121,18 @@ const parseStores = (text: string): StoreAddress[] =>
     return { name: item.slice(0, at), url: item.slice(at + 1) }
   })
 
-/** The values of a broker whose settings `optional` tells by name, null where one is not set. */
-export const brokerValues = (optional: (name: string) => string | null): BrokerSettings => {
-  const text = (name: string): string => optional(name) ?? ''
+/** Builds the typed settings. `lookup` returns the text of a setting, or null if it is unset. */
+export const brokerValues = (lookup: (name: string) => string | null): BrokerSettings => {
+  const text = (name: string): string => lookup(name) ?? ''
   const number = (name: string): number => numberOf(text(name))
   const boolean = (name: string): boolean => booleanOf(text(name))
   return {
     nodeId: number('node.id'),
-    clusterId: optional('cluster.id'),
-    rack: optional('broker.rack'),
-    hostLabel: optional('host.label'),
+    clusterId: lookup('cluster.id'),
+    rack: lookup('broker.rack'),
+    hostLabel: lookup('host.label'),
     dataDir: text('data.dir'),
-    storeUrl: optional('store.url'),
+    storeUrl: lookup('store.url'),
     mirrors: parseStores(text('store.mirrors')),
     peers: parsePeers(text('cluster.peers')),
     cacheBytes: number('cache.bytes'),
@@ -139,7 +140,7 @@ export const brokerValues = (optional: (name: string) => string | null): BrokerS
     journalFilesMax: number('journal.files.max'),
     diskReserveBytes: number('disk.reserve.bytes'),
     listeners: parseListeners(text('listeners')),
-    advertisedListeners: parseListeners(optional('advertised.listeners') ?? text('listeners')),
+    advertisedListeners: parseListeners(lookup('advertised.listeners') ?? text('listeners')),
     httpListen: parseAddress(text('http.listen')),
     internalListen: parseAddress(text('internal.listen')),
     allowsUnauthenticated: boolean('network.unauthenticated.allow'),

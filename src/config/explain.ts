@@ -1,31 +1,32 @@
-// What `config explain` prints: every setting a broker has, its value, and who set it where.
+// Builds the rows for `config explain`: every broker setting with its value, source and
+// description.
 import { BROKER_SETTINGS } from './broker-settings.ts'
 import type { LoadedSettings } from './load.ts'
 import { environmentName } from './load.ts'
 
-/** One row of the explanation. */
+/** One row of `config explain`. */
 export interface ExplainedSetting {
   readonly name: string
-  /** As text; null when it is not set; secrets are not shown. */
+  /** The value as text, or null if unset. Passwords are masked. */
   readonly value: string | null
   readonly source: 'default' | 'file' | 'environment' | 'flag'
   readonly default: string | null
   readonly type: string
   readonly doc: string
-  /** The variable that would set it. */
+  /** The environment variable for this setting. */
   readonly environment: string
-  /** Whether it may be altered while the broker runs. */
+  /** Whether the setting can change at runtime. */
   readonly dynamic: boolean
-  /** Why it changes nothing, if it does not. */
+  /** Why the setting has no effect and what to use instead. Null if it has an effect. */
   readonly noEffect: string | null
 }
 
-/** All settings by name. */
+/** Returns one row for each broker setting, sorted by name. */
 export const explainSettings = (loaded: LoadedSettings): readonly ExplainedSetting[] =>
   BROKER_SETTINGS.map((setting) => {
     const { name, type, doc } = setting
-    const set = loaded.values.get(name)
-    const value = set ?? setting.default
+    const configured = loaded.values.get(name)
+    const value = configured ?? setting.default
     return {
       name,
       value: type === 'password' && value !== null ? '(hidden)' : value,

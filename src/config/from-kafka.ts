@@ -1,7 +1,6 @@
-// Reads the settings of Apache Kafka's server.properties as those of this broker: some have another
-// name here, controllers have no listener, and what means nothing here becomes a note that names
-// what takes its place. Settings that both have pass as they are; unknown ones too, for the caller
-// to refuse.
+// Translates Apache Kafka's server.properties into settings of this broker. It maps renamed
+// settings, drops controller listeners, and turns unsupported settings into warnings. All other
+// names pass through unchanged. The caller rejects the unknown ones.
 import { UsageError } from '../base/errors.ts'
 import { replacedBy } from './kafka-names.ts'
 import { listItems } from './setting.ts'
@@ -14,19 +13,16 @@ interface Named {
   readonly value: string
 }
 
-/** The settings of one source as this broker knows them, and what to tell about the others. */
-export interface Translated<Given extends Named> {
-  readonly settings: readonly Given[]
-  readonly notes: readonly (Given & { readonly note: string })[]
+/** The translated settings of one source, and warnings about those that were ignored. */
+export interface Translated<Entry extends Named> {
+  readonly settings: readonly Entry[]
+  readonly notes: readonly (Entry & { readonly note: string })[]
 }
 
 const listenerOf = (item: string): string => item.slice(0, item.indexOf(':')).toUpperCase()
 
-/**
- * Which listeners a protocol map, or else their own names, say to be encrypted or to ask for a
- * login.
- */
-const guarded = (listeners: readonly string[], protocols: string | undefined): string[] => {
+/** Returns the listeners that request TLS or SASL, by the protocol map or else by their name. */
+const secureListeners = (listeners: readonly string[], protocols: string | undefined): string[] => {
   const map = new Map(
     listItems(protocols ?? '').map((item) => {
       const [name = '', protocol = ''] = item.split(':')
@@ -36,47 +32,50 @@ const guarded = (listeners: readonly string[], protocols: string | undefined): s
   return listeners.map(listenerOf).filter((name) => /SSL|SASL/.test(map.get(name) ?? name))
 }
 
-/** Translates the settings of one source, in their order. Throws UsageError for no directory. */
-export const fromKafka = <Given extends Named>(given: readonly Given[]): Translated<Given> => {
-  const settings: Given[] = []
-  const notes: (Given & { readonly note: string })[] = []
+/**
+ * Translates the settings of one source and keeps their order. Throws UsageError if `log.dir` or
+ * `log.dirs` is empty.
+ */
+export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Translated<Entry> => {
+  const settings: Entry[] = []
+  const notes: (Entry & { readonly note: string })[] = []
   const valueOf = (name: string): string | undefined =>
-    given.findLast((one) => one.name === name)?.value
+    entries.findLast((entry) => entry.name === name)?.value
   const controllers = listItems(valueOf('controller.listener.names') ?? '').map((name) =>
     name.toUpperCase(),
   )
-  const renamed = (one: Given, name: string, value: string): void => {
-    if (valueOf(name) === undefined) settings.push({ ...one, name, value })
-    else notes.push({ ...one, note: `Setting ${one.name} is passed over: ${name} is set too` })
+  const rename = (entry: Entry, name: string, value: string): void => {
+    if (valueOf(name) === undefined) settings.push({ ...entry, name, value })
+    else notes.push({ ...entry, note: `Setting ${entry.name} is ignored: ${name} is set too` })
   }
-  for (const one of given) {
-    const { name, value } = one
+  for (const entry of entries) {
+    const { name, value } = entry
     const reason = replacedBy(name)
     if (reason !== null) {
-      notes.push({ ...one, note: `Setting ${name} has no effect here: ${reason}` })
+      notes.push({ ...entry, note: `Setting ${name} has no effect here: ${reason}` })
     } else if (name === 'broker.id') {
-      // Kafka's -1 asks for a number to be drawn.
-      if (value.trim() !== '-1') renamed(one, 'node.id', value)
+      // In Kafka, -1 requests a generated id.
+      if (value.trim() !== '-1') rename(entry, 'node.id', value)
     } else if (name === 'log.dir' && valueOf('log.dirs') !== undefined) {
-      notes.push({ ...one, note: 'Setting log.dir is passed over: log.dirs is set too' })
+      notes.push({ ...entry, note: 'Setting log.dir is ignored: log.dirs is set too' })
     } else if (name === 'log.dir' || name === 'log.dirs') {
       const [first, ...others] = listItems(value)
       if (first === undefined) throw new UsageError(`Setting ${name} names no directory`)
-      renamed(one, 'data.dir', first)
+      rename(entry, 'data.dir', first)
       if (others.length === 0) continue
-      const unused = `${others.join(', ')} of ${name} stay unused`
-      notes.push({ ...one, note: `Data lies in one directory, data.dir, here ${first}: ${unused}` })
+      const unused = `${others.join(', ')} in ${name}`
+      notes.push({ ...entry, note: `Only one data.dir is used, ${first}: ignoring ${unused}` })
     } else if (name === 'listeners' || name === 'advertised.listeners') {
       const items = listItems(value)
       const kept = items.filter((item) => !controllers.includes(listenerOf(item)))
-      if (kept.length === items.length) settings.push(one)
-      else if (kept.length > 0) settings.push({ ...one, value: kept.join(',') })
+      if (kept.length === items.length) settings.push(entry)
+      else if (kept.length > 0) settings.push({ ...entry, value: kept.join(',') })
       if (name === 'advertised.listeners') continue
-      for (const listener of guarded(kept, valueOf('listener.security.protocol.map'))) {
-        const why = 'listeners have neither TLS nor a login'
-        notes.push({ ...one, note: `Listener ${listener} is plain text here: ${why}` })
+      for (const listener of secureListeners(kept, valueOf('listener.security.protocol.map'))) {
+        const why = 'TLS and SASL are not supported'
+        notes.push({ ...entry, note: `Listener ${listener} is plain text here: ${why}` })
       }
-    } else settings.push(one)
+    } else settings.push(entry)
   }
   return { settings, notes }
 }

@@ -1,12 +1,11 @@
-// Broker settings of Apache Kafka that this broker does not have, so that its server.properties can
-// be used as it is: each is passed over with a sentence that names what takes its place. Their
-// names are listed one by one, because a mistyped name must stay an error; only the families that
-// Kafka leaves to plugins end in `*`. Settings that only have another name here are in
-// `from-kafka.ts`.
+// Lists the Apache Kafka broker settings that Stratalog ignores, so that an existing
+// server.properties works unchanged. Each group has a reason, which appears in the warning. Names
+// are listed individually so that a typo remains an error. Only open-ended families, such as plugin
+// settings, end in `*`. Renamed settings are in from-kafka.ts.
 
-const KINDS: readonly (readonly [reason: string, names: string])[] = [
+const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] = [
   [
-    'this process is broker and controller at once; node.id names it',
+    'each process is both broker and controller, identified by node.id',
     `process.roles controller.listener.names controller.quorum.voters
      controller.quorum.bootstrap.servers controller.quorum.auto.join.enable
      controller.quorum.append.linger.ms controller.quorum.election.backoff.max.ms
@@ -21,7 +20,7 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      broker.id.generation.enable reserved.broker.max.id`,
   ],
   [
-    'metadata lies in data.dir and compacts itself',
+    'metadata is stored in data.dir and compacted automatically',
     `metadata.log.dir metadata.log.max.record.bytes.between.snapshots
      metadata.log.max.snapshot.interval.ms metadata.log.segment.bytes metadata.log.segment.ms
      metadata.log.segment.min.bytes metadata.max.idle.interval.ms metadata.max.retention.bytes
@@ -35,13 +34,13 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      group.coordinator.threads group.coordinator.background.threads share.coordinator.threads`,
   ],
   [
-    'the operating system sizes the buffers of sockets; max.connections bounds their number',
+    'the operating system sizes socket buffers; use max.connections to limit connections',
     `socket.send.buffer.bytes socket.receive.buffer.bytes socket.listen.backlog.size
      socket.connection.setup.timeout.ms socket.connection.setup.timeout.max.ms
      max.connection.creation.rate max.connections.per.ip.overrides`,
   ],
   [
-    'listeners have neither TLS nor a login; see network.unauthenticated.allow',
+    'listeners support neither TLS nor authentication; see network.unauthenticated.allow',
     `listener.security.protocol.map inter.broker.listener.name security.inter.broker.protocol
      early.start.listeners security.providers connections.max.reauth.ms
      connection.failed.authentication.delay.ms principal.builder.class authorizer.class.name
@@ -50,14 +49,14 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      delegation.token.secret.key password.encoder.* listener.name.* ssl.* sasl.*`,
   ],
   [
-    'data lies in one directory, data.dir, and is on disk before it is acknowledged (ack.after)',
+    'all data is stored in data.dir; use ack.after to control when it is flushed',
     `log.flush.scheduler.interval.ms log.flush.offset.checkpoint.interval.ms
      log.flush.start.offset.checkpoint.interval.ms log.dir.failure.timeout.ms
      log.initial.task.delay.ms cordoned.log.dirs replica.high.watermark.checkpoint.interval.ms
      offsets.load.buffer.size offsets.topic.compression.codec offsets.commit.required.acks`,
   ],
   [
-    'replication.mode decides who must have a record',
+    'use replication.mode to choose how many replicas must acknowledge a write',
     `replica.fetch.backoff.ms replica.fetch.max.bytes replica.fetch.min.bytes
      replica.fetch.response.max.bytes replica.fetch.wait.max.ms replica.lag.time.max.ms
      replica.selector.class replica.socket.receive.buffer.bytes replica.socket.timeout.ms
@@ -66,7 +65,7 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      eligible.leader.replicas.enable`,
   ],
   [
-    'requests that wait cost no thread and are forgotten at their deadline',
+    'delayed requests are removed at their deadline and need no purging',
     `delete.records.purgatory.purge.interval.requests fetch.purgatory.purge.interval.requests
      producer.purgatory.purge.interval.requests share.fetch.purgatory.purge.interval.requests`,
   ],
@@ -82,7 +81,7 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      transactional.id.expiration.ms`,
   ],
   [
-    'groups follow the classic protocol: see group.min.session.timeout.ms and its neighbours',
+    'groups follow the classic protocol: see group.min.session.timeout.ms and related settings',
     `group.consumer.assignment.interval.ms group.consumer.assignors
      group.consumer.heartbeat.interval.ms group.consumer.max.assignment.interval.ms
      group.consumer.max.heartbeat.interval.ms group.consumer.max.session.timeout.ms
@@ -118,7 +117,7 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      telemetry.max.bytes`,
   ],
   [
-    'there are no quotas; queued.max.request.bytes and its neighbours bound what clients may take',
+    'there are no quotas; queued.max.request.bytes and related settings limit client load',
     `quota.window.num quota.window.size.seconds quota.producer.default quota.consumer.default
      replication.quota.window.num replication.quota.window.size.seconds
      alter.log.dirs.replication.quota.window.num
@@ -128,12 +127,12 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
      replica.alter.log.dirs.io.max.bytes.per.second`,
   ],
   [
-    'there are no plugins; a gateway checks who may do what (--auth)',
+    'there are no plugins; use a gateway for authorization (--auth)',
     `alter.config.policy.class.name create.topic.policy.class.name config.providers
      config.providers.*`,
   ],
   [
-    'every version of the protocol that clients may use is served',
+    'clients negotiate the protocol version with the broker',
     `inter.broker.protocol.version log.message.format.version log.message.downconversion.enable
      unstable.api.versions.enable unstable.feature.versions.enable`,
   ],
@@ -145,18 +144,16 @@ const KINDS: readonly (readonly [reason: string, names: string])[] = [
 
 const exact = new Map<string, string>()
 const families: (readonly [prefix: string, reason: string])[] = []
-for (const [reason, names] of KINDS) {
+for (const [reason, names] of IGNORED_BY_REASON) {
   for (const name of names.split(/\s+/)) {
     if (name.endsWith('*')) families.push([name.slice(0, -1), reason])
     else exact.set(name, reason)
   }
 }
 
-/**
- * Why this broker does without a setting of Kafka, and what takes its place; null for other names.
- */
+/** Returns why a Kafka setting is ignored and what replaces it, or null for any other name. */
 export const replacedBy = (name: string): string | null =>
   exact.get(name) ?? families.find(([prefix]) => name.startsWith(prefix))?.[1] ?? null
 
-/** The names that are known one by one. */
+/** The ignored Kafka settings, excluding the wildcard families. */
 export const REPLACED_NAMES: readonly string[] = [...exact.keys()]

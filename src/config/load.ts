@@ -1,8 +1,7 @@
-// Reads the settings a process is started with. Precedence: defaults < file < environment < flags.
-// A name that is not in the table is a mistake, answered with the nearest name, for a typo that is
-// passed over in silence costs an evening. Settings of Apache Kafka that have no meaning here, and
-// values that only earlier versions took, are warnings: the process starts. Pure: the caller reads
-// the file and the environment, and logs the warnings.
+// Loads and validates the startup settings. Precedence: defaults < file < environment < flags. An
+// unknown name is an error that suggests the closest known name. Settings without effect, and
+// values that only earlier versions accepted, produce warnings. This module does no I/O. The caller
+// reads the file and the environment, and logs the warnings.
 import { UsageError } from '../base/errors.ts'
 import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
@@ -12,40 +11,40 @@ import { REPLACED_NAMES } from './kafka-names.ts'
 import { nearest } from './nearest.ts'
 import { canonical, settingFault } from './setting.ts'
 
-/** What begins the name of every environment variable that is a setting. */
-export const ENVIRONMENT_PREFIX = 'STRATALOG_'
+/** The prefix of environment variables that hold settings. */
+const ENVIRONMENT_PREFIX = 'STRATALOG_'
 
-/** Variables with the prefix that others read: the launcher and the command line. */
+/** Prefixed variables that belong to the launcher and the CLI. */
 const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP'])
 
-/** Kubernetes tells pods about a service called stratalog in variables of these shapes. */
+/** Matches the variables that Kubernetes injects for a service named `stratalog`. */
 const KUBERNETES = /(^|_)(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP)(_\w+)?)?)$/
 
-/** Where a value comes from, and its exact place for a message. */
+/** The source of a value. `place` describes the exact location for messages. */
 export interface Origin {
   readonly source: 'default' | 'file' | 'environment' | 'flag'
   readonly place: string
 }
 
-/** The checked settings of a process. */
+/** The validated startup settings. */
 export interface LoadedSettings {
-  /** What was set, by name, as text; defaults are not in it. */
+  /** Explicitly configured values by name. Defaults are not included. */
   readonly values: ReadonlyMap<string, string>
   readonly origins: ReadonlyMap<string, Origin>
-  /** What was read otherwise than it is written, or not at all: a sentence each. */
+  /** One message for each setting that was ignored or adjusted. */
   readonly warnings: readonly string[]
 }
 
-/** What to read from. */
+/** The inputs of `loadSettings`. */
 export interface Sources {
-  /** What a file holds: names with dots, or nested maps that spell them. See readSettingsFile(). */
+  /** A parsed file, with dotted names or equivalent nested maps. See readSettingsFile(). */
   readonly file?: {
     readonly path: string
     readonly content: unknown
     readonly warnings?: readonly string[]
   }
   readonly environment?: Readonly<Record<string, string | undefined>>
-  /** `key=value`, in the order given; the last one of a key wins. */
+  /** `key=value` pairs. If a key repeats, the last value wins. */
   readonly flags?: readonly string[]
 }
 
@@ -61,10 +60,12 @@ const NAMES: readonly string[] = [
 
 const environmentNames = new Map(NAMES.map((name) => [environmentName(name), name]))
 
-const unknown = (place: string, name: string, names: readonly string[]): UsageError => {
-  const near = nearest(name, names)
+const unknownSettingError = (place: string, name: string, names: readonly string[]): UsageError => {
+  const suggestion = nearest(name, names)
   const hint =
-    near === null ? 'run "stratalog config explain" for all names' : `did you mean ${near}?`
+    suggestion === null
+      ? 'run "stratalog config explain" for all names'
+      : `did you mean ${suggestion}?`
   return new UsageError(`Unknown setting ${name} ${place}: ${hint}`)
 }
 
@@ -92,77 +93,77 @@ const flatten = function* (
 const isLoopback = (host: string): boolean =>
   host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host)
 
-/** What is wrong with settings that are each right, as one sentence; or null. */
-const crossFault = (settings: BrokerSettings): string | null => {
+/** Returns the first conflict between individually valid settings, or null. */
+const findConflict = (settings: BrokerSettings): string | null => {
   const { listeners, advertisedListeners, allowsUnauthenticated } = settings
   if (settings.groupSessionMinMs > settings.groupSessionMaxMs) {
     return 'Setting group.min.session.timeout.ms is larger than group.max.session.timeout.ms'
   }
   const names = new Set(listeners.map(({ listener }) => listener))
-  const odd = advertisedListeners.find(({ listener }) => !names.has(listener))
-  if (odd !== undefined) {
-    return `Setting advertised.listeners names ${odd.listener}, which is not among listeners`
+  const unmatched = advertisedListeners.find(({ listener }) => !names.has(listener))
+  if (unmatched !== undefined) {
+    return `Setting advertised.listeners names ${unmatched.listener}, which is not among listeners`
   }
   if (allowsUnauthenticated) return null
-  const open = [
+  const exposed = [
     ...listeners.map(({ listener, host }) => ({ what: `listener ${listener}`, host })),
     { what: 'http.listen', host: settings.httpListen.host },
     { what: 'internal.listen', host: settings.internalListen.host },
   ].find(({ host }) => !isLoopback(host))
-  if (open === undefined) return null
-  const where = open.host === '' ? 'all interfaces' : open.host
+  if (exposed === undefined) return null
+  const where = exposed.host === '' ? 'all interfaces' : exposed.host
   return (
-    `The ${open.what} would serve ${where} without authentication: ` +
-    'set network.unauthenticated.allow=true if that is meant'
+    `The ${exposed.what} would serve ${where} without authentication: ` +
+    'set network.unauthenticated.allow=true to allow this'
   )
 }
 
-/** What holds otherwise than valid settings say, a sentence each. */
-function* crossWarnings(
+/** Yields a warning for each valid combination that the broker cannot apply as written. */
+function* combinationWarnings(
   { listeners }: BrokerSettings,
   text: (name: string) => string | null,
 ): Generator<string> {
   const [first, ...others] = listeners.map(({ listener }) => listener)
   if (others.length > 0) {
-    yield `Only the first of listeners is served, ${first}: ${others.join(', ')} not`
+    yield `Only the first listener, ${first}, is served: ignoring ${others.join(', ')}`
   }
-  const [least, most] = ['min', 'max'].map((end) => text(`log.cleaner.${end}.compaction.lag.ms`))
-  if (Number(least) > Number(most)) {
+  const [minLag, maxLag] = ['min', 'max'].map((end) => text(`log.cleaner.${end}.compaction.lag.ms`))
+  if (Number(minLag) > Number(maxLag)) {
     yield (
-      `Setting log.cleaner.min.compaction.lag.ms (${least}) is larger than ` +
-      `log.cleaner.max.compaction.lag.ms (${most}): both are read as ${least}`
+      `Setting log.cleaner.min.compaction.lag.ms (${minLag}) is larger than ` +
+      `log.cleaner.max.compaction.lag.ms (${maxLag}): both are read as ${minLag}`
     )
   }
 }
 
-/** A setting as a source gives it. */
-interface Given {
+/** An unvalidated setting from one source. */
+interface RawSetting {
   readonly name: string
   readonly value: string
   readonly origin: Origin
 }
 
-const inFile = function* (file: NonNullable<Sources['file']>): Generator<Given> {
+const fromFile = function* (file: NonNullable<Sources['file']>): Generator<RawSetting> {
   const origin = { source: 'file', place: `in ${file.path}` } as const
   for (const [name, value] of flatten(file.content, '', file.path)) yield { name, value, origin }
 }
 
-const inEnvironment = function* (
+const fromEnvironment = function* (
   environment: NonNullable<Sources['environment']>,
-): Generator<Given> {
+): Generator<RawSetting> {
   for (const [variable, value] of Object.entries(environment)) {
     if (!variable.startsWith(ENVIRONMENT_PREFIX) || value === undefined) continue
     const rest = variable.slice(ENVIRONMENT_PREFIX.length)
     const name = environmentNames.get(variable)
     if (name === undefined) {
       if (NOT_SETTINGS.has(rest) || KUBERNETES.test(rest)) continue
-      throw unknown('in the environment', variable, [...environmentNames.keys()])
+      throw unknownSettingError('in the environment', variable, [...environmentNames.keys()])
     }
     yield { name, value, origin: { source: 'environment', place: `from ${variable}` } }
   }
 }
 
-const inFlags = function* (flags: readonly string[]): Generator<Given> {
+const fromFlags = function* (flags: readonly string[]): Generator<RawSetting> {
   const origin = { source: 'flag', place: 'on the command line' } as const
   for (const flag of flags) {
     const at = flag.indexOf('=')
@@ -171,32 +172,32 @@ const inFlags = function* (flags: readonly string[]): Generator<Given> {
   }
 }
 
-/** Reads and checks all settings. Throws UsageError with one sentence that says what to do. */
+/** Merges and validates all sources. Throws UsageError for the first invalid setting. */
 export const loadSettings = (sources: Sources): LoadedSettings => {
   const values = new Map<string, string>()
   const origins = new Map<string, Origin>()
   const warnings: string[] = [...(sources.file?.warnings ?? [])]
-  const set = ({ name, value, origin }: Given): void => {
+  const set = ({ name, value, origin }: RawSetting): void => {
     const setting = brokerSetting(name)
-    if (setting === undefined) throw unknown(origin.place, name, NAMES)
-    // Runtimes put this letter into variables and arguments whose bytes are not UTF-8.
+    if (setting === undefined) throw unknownSettingError(origin.place, name, NAMES)
+    // Runtimes substitute U+FFFD for invalid UTF-8 in variables and arguments.
     if (value.includes('\ufffd')) {
       throw new UsageError(`The value of setting ${name} is not UTF-8 (${origin.place})`)
     }
     const fault = settingFault(setting, value)
-    const near = fault === null ? value : canonical(setting, value)
-    if (near === null) throw new UsageError(`${fault} (${origin.place})`)
-    if (fault !== null) warnings.push(`${fault} (${origin.place}); it is read as ${near}`)
-    values.set(name, near)
+    const accepted = fault === null ? value : canonical(setting, value)
+    if (accepted === null) throw new UsageError(`${fault} (${origin.place})`)
+    if (fault !== null) warnings.push(`${fault} (${origin.place}); it is read as ${accepted}`)
+    values.set(name, accepted)
     origins.set(name, origin)
   }
-  for (const given of [
-    sources.file === undefined ? [] : inFile(sources.file),
-    inEnvironment(sources.environment ?? {}),
-    inFlags(sources.flags ?? []),
+  for (const source of [
+    sources.file === undefined ? [] : fromFile(sources.file),
+    fromEnvironment(sources.environment ?? {}),
+    fromFlags(sources.flags ?? []),
   ]) {
-    const translated = fromKafka([...given])
-    for (const one of translated.settings) set(one)
+    const translated = fromKafka([...source])
+    for (const entry of translated.settings) set(entry)
     for (const { note, origin } of translated.notes) warnings.push(`${note} (${origin.place})`)
   }
   const text = (name: string): string | null => {
@@ -205,7 +206,7 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     return setting === undefined || value === null ? null : canonical(setting, value)
   }
   const settings = brokerValues(text)
-  const fault = crossFault(settings)
+  const fault = findConflict(settings)
   if (fault !== null) throw new UsageError(fault)
-  return { values, origins, warnings: [...warnings, ...crossWarnings(settings, text)] }
+  return { values, origins, warnings: [...warnings, ...combinationWarnings(settings, text)] }
 }

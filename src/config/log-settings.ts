@@ -1,7 +1,6 @@
-// The broker settings that topics inherit. Type, default, bounds and reason are those of the topic
-// setting, told once in topic-settings.ts; here are only the names under which Kafka's brokers
-// have them, and the hours and minutes that Kafka keeps beside milliseconds. All of them may be
-// altered while the broker runs. A default stands at one name only: hours, where Kafka has hours.
+// Broker settings for logs: the defaults that topics inherit, and the retention and compaction
+// tasks. Inherited rows are derived from the synonyms in topic-settings.ts and are all dynamic. If
+// Kafka offers a setting in several units, only the variant in hours has a default.
 import type { Setting, SettingExtras } from './setting.ts'
 import { rowsOf } from './setting.ts'
 import { TOPIC_SETTINGS } from './topic-settings.ts'
@@ -11,7 +10,7 @@ const long = rowsOf('long')
 const boolean = rowsOf('boolean')
 const double = rowsOf('double')
 
-/** Kafka takes any negative number for "no limit", and 0 for none of its topics. */
+/** As in Kafka, any negative value means unlimited and 0 is invalid. */
 const retention: SettingExtras = {
   floor: -1,
   check: (value) => (Number(value) === 0 ? 'it must be -1 for no limit, or at least 1' : null),
@@ -19,88 +18,95 @@ const retention: SettingExtras = {
   dynamic: true,
 }
 
-/** Names that take whole hours or minutes, and names whose default is told elsewhere. */
-const others: readonly Setting[] = [
+/** Rows that cannot be derived from a topic setting. */
+const explicitRows: readonly Setting[] = [
   int(
     'log.retention.hours',
     168,
-    'Hours for retention.ms where no smaller unit is set.',
+    'Default retention in hours. log.retention.minutes and log.retention.ms override it.',
     retention,
   ),
   int(
     'log.retention.minutes',
     null,
-    'Minutes for retention.ms where no milliseconds are set.',
+    'Default retention in minutes. log.retention.ms overrides it.',
     retention,
   ),
-  long('log.retention.ms', null, 'Value of retention.ms for topics that do not set it.', retention),
-  int('log.roll.hours', 168, 'Hours for segment.ms where no milliseconds are set.', {
+  long('log.retention.ms', null, 'Default retention.ms for topics that do not set it.', retention),
+  int('log.roll.hours', 168, 'Default segment.ms in hours. log.roll.ms overrides it.', {
     min: 1,
     dynamic: true,
   }),
-  int('log.roll.jitter.hours', 0, 'Hours for segment.jitter.ms where no milliseconds are set.', {
+  int('log.roll.jitter.hours', 0, 'Default segment.jitter.ms in hours.', {
     min: 0,
     dynamic: true,
-    noEffect: 'Sealing writes only a trailer, so there is no burst to spread.',
+    noEffect: 'Sealing a segment is cheap and needs no jitter. Remove the setting.',
   }),
-  long('log.retention.check.interval.ms', 300_000, 'How often retention looks for old segments.', {
+  long('log.retention.check.interval.ms', 300_000, 'How often to check for expired segments.', {
     min: 1,
   }),
-  boolean('log.cleaner.enable', 'true', 'Whether compacted topics are compacted.'),
+  boolean('log.cleaner.enable', 'true', 'Whether log compaction runs.'),
   long(
     'log.cleaner.dedupe.buffer.size',
     134_217_728,
-    'Memory for keys while compacting, at most.',
+    'Maximum size of the compaction key map in bytes.',
     {
       min: 1024,
       dynamic: true,
     },
   ),
-  double('log.cleaner.io.buffer.load.factor', 0.9, 'How full the memory for keys may be.', {
-    min: 0.01,
-    max: 1,
-    dynamic: true,
-  }),
+  double(
+    'log.cleaner.io.buffer.load.factor',
+    0.9,
+    'Maximum load factor of the compaction key map.',
+    {
+      min: 0.01,
+      max: 1,
+      dynamic: true,
+    },
+  ),
   double(
     'log.cleaner.io.max.bytes.per.second',
     Number.MAX_VALUE,
-    'Bytes that compaction reads and writes in a second.',
+    'Maximum combined read and write rate of compaction.',
     { floor: 1, dynamic: true },
   ),
-  int('log.cleaner.io.buffer.size', 524_288, 'Memory for reading and writing.', {
+  int('log.cleaner.io.buffer.size', 524_288, 'Size of the compaction I/O buffers.', {
     min: 0,
     dynamic: true,
-    noEffect: 'Compaction reads pieces of 64 KiB, or whole batches if they are larger.',
+    noEffect:
+      'Compaction reads 64 KiB, or one larger batch, at a time. ' +
+      'Use log.cleaner.dedupe.buffer.size to limit its memory.',
   }),
-  int('log.cleaner.threads', 1, 'Threads that compact.', {
+  int('log.cleaner.threads', 1, 'Number of compaction threads.', {
     min: 1,
     dynamic: true,
-    noEffect: 'One process is one thread; compaction works in short slices beside the clients.',
+    noEffect: 'Compaction shares the main thread. Use log.cleaner.io.max.bytes.per.second instead.',
   }),
-  long('log.cleaner.backoff.ms', 15_000, 'How long compaction rests when there is nothing to do.', {
+  long('log.cleaner.backoff.ms', 15_000, 'How long compaction sleeps when no log needs it.', {
     min: 0,
     dynamic: true,
   }),
 ]
 
-/** Names whose value is null until somebody sets it, because a larger unit holds the default. */
+/** These settings are unset by default because the variant in hours holds the default. */
 const WITHOUT_DEFAULT = new Set(['log.roll.ms', 'log.roll.jitter.ms'])
 
-const inherited = (): Setting[] => {
-  const taken = new Set(others.map(({ name }) => name))
+const inheritedRows = (): Setting[] => {
+  const defined = new Set(explicitRows.map(({ name }) => name))
   const rows: Setting[] = []
   for (const topic of TOPIC_SETTINGS) {
     for (const { name } of topic.synonyms ?? []) {
-      if (taken.has(name)) continue
-      taken.add(name)
+      if (defined.has(name)) continue
+      defined.add(name)
       const { synonyms: _, ...rest } = topic
       const fallback = WITHOUT_DEFAULT.has(name) ? null : topic.default
-      const doc = `Value of ${topic.name} for topics that do not set it.`
+      const doc = `Default ${topic.name} for topics that do not set it.`
       rows.push({ ...rest, name, default: fallback, doc, dynamic: true })
     }
   }
   return rows
 }
 
-/** The broker settings that stand behind topic settings. */
-export const LOG_SETTINGS: readonly Setting[] = [...others, ...inherited()]
+/** All broker settings for logs, including the defaults that topics inherit. */
+export const LOG_SETTINGS: readonly Setting[] = [...explicitRows, ...inheritedRows()]

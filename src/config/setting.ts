@@ -1,10 +1,9 @@
-// What a setting is: a name, a type, a default, bounds, a sentence, and where else its value may
-// come from. Values travel as text, as they do in Kafka's protocol. One pass checks a text and
-// makes its canonical form, and only that form is parsed: so a value that passes its check cannot
-// be parsed otherwise, or fail. The check takes and refuses the same text as Kafka's ConfigDef.
+// Defines the shape of a setting and validates its values. Values are text, as in the Kafka
+// protocol. Validation produces a canonical form, and only that form is ever parsed, so parsing a
+// valid value cannot fail. Validation accepts the same text as Kafka's ConfigDef.
 import { assert } from '../base/assert.ts'
 
-/** Kafka's numbers for the types of settings, as DescribeConfigs tells them. */
+/** The type codes in a DescribeConfigs response. */
 export const SettingTypeCode = {
   boolean: 1,
   string: 2,
@@ -19,43 +18,43 @@ export const SettingTypeCode = {
 /** The type of a setting. */
 export type SettingType = keyof typeof SettingTypeCode
 
-/** A broker setting from which a topic setting takes its value where the topic has none. */
+/** A broker setting that supplies the default of a topic setting. */
 export interface Synonym {
   readonly name: string
-  /** The topic's value is the broker's times this: for hours that stand for milliseconds. */
+  /** Multiplier from the broker's unit to the topic's, such as hours to milliseconds. */
   readonly scale?: number
 }
 
-/** One row of the tables of settings. */
+/** The definition of one broker or topic setting. */
 export interface Setting {
   readonly name: string
   readonly type: SettingType
-  /** As text; null is "not set". */
+  /** The default as text, or null if there is none. */
   readonly default: string | null
-  /** One sentence, as users read it. */
+  /** The user-facing description. */
   readonly doc: string
-  /** Bounds of a number, both included. */
+  /** Inclusive bounds of a numeric value. */
   readonly min?: number
   readonly max?: number
-  /** Smaller numbers are valid too and mean this one. */
+  /** Smaller numbers are accepted and raised to this value. */
   readonly floor?: number
-  /** What a string, or each item of a list, may be. */
+  /** The allowed values of a string or of each list item. */
   readonly oneOf?: readonly string[]
-  /** For lists: an item may come twice, which means the same as once. */
+  /** Lists only. Duplicate items are accepted and ignored. */
   readonly repeatable?: boolean
-  /** For lists: empty items are valid and mean nothing. */
+  /** Lists only. Empty items are accepted and ignored. */
   readonly blankable?: boolean
-  /** Values that stand for another one: Kafka's way to say "no limit" where there must be one. */
+  /** Maps special values to their replacements, such as Kafka's -1 to a finite limit. */
   readonly aliases?: Readonly<Record<string, string>>
-  /** Canonical values that earlier versions took, and what they are read as today. */
+  /** Maps canonical values that only earlier versions accepted to their replacements. */
   readonly formerly?: Readonly<Record<string, string>>
-  /** What else can be wrong with a canonical value, or null. */
+  /** Additional validation of the canonical value. Returns the error text, or null. */
   readonly check?: (value: string) => string | null
-  /** For topic settings: broker settings to look in, the first one set wins. */
+  /** Topic settings only. The broker settings to inherit from, in order of precedence. */
   readonly synonyms?: readonly Synonym[]
-  /** For broker settings: may be altered while the broker runs. */
+  /** Broker settings only. The setting can change at runtime. */
   readonly dynamic?: boolean
-  /** The setting is accepted for compatibility and changes nothing, for this reason. */
+  /** Marks a setting that is accepted but ignored. The text says why and what to do instead. */
   readonly noEffect?: string
 }
 
@@ -73,8 +72,8 @@ const RANGES = {
   long: [-(2n ** 63n), 2n ** 63n - 1n],
 } as const
 
-/** Text without the blanks around it; as in Java, those are all characters up to U+0020. */
-export const trimmed = (value: string): string => {
+/** Trims like Java's String.trim(), which strips all characters up to U+0020. */
+const javaTrim = (value: string): string => {
   let from = 0
   let to = value.length
   while (from < to && value.charCodeAt(from) <= 0x20) from++
@@ -82,46 +81,46 @@ export const trimmed = (value: string): string => {
   return value.slice(from, to)
 }
 
-/** The items of a list setting; blanks around commas and empty items do not count. */
+/** Splits a comma-separated list, trims the items and drops empty ones. */
 export const listItems = (value: string): readonly string[] =>
   value
     .split(',')
-    .map(trimmed)
+    .map(javaTrim)
     .filter((item) => item !== '')
 
-/** A canonical number; a long beyond ±2^53 becomes ±2^53 − 1, which is as good as no limit. */
+/** Parses a canonical number. Clamps it to ±(2^53 − 1), which is unlimited in practice. */
 export const numberOf = (value: string): number => {
   const number = Number(value)
   assert(!Number.isNaN(number), 'A number setting is canonical before it is parsed')
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, number))
 }
 
-/** A canonical boolean. */
+/** Parses a canonical boolean. */
 export const booleanOf = (value: string): boolean => value === 'true'
 
-/** The canonical form of a text, or what is wrong with it. */
-type Reading = { readonly value: string } | { readonly fault: string }
+/** A canonical value or a validation error. */
+type ParseResult = { readonly value: string } | { readonly fault: string }
 
-const readBoolean = (text: string): Reading => {
+const readBoolean = (text: string): ParseResult => {
   const value = text.toLowerCase()
   return value === 'true' || value === 'false' ? { value } : { fault: 'it must be true or false' }
 }
 
-const readWhole = (type: keyof typeof RANGES, text: string): Reading => {
+const readInteger = (type: keyof typeof RANGES, text: string): ParseResult => {
   if (!/^[+-]?\d+$/.test(text)) return { fault: `it is not a whole number of type ${type}` }
   const number = Number(text)
   const exact = Number.isSafeInteger(number) ? number : BigInt(text.replace('+', ''))
-  const [least, most] = RANGES[type]
-  return exact < least || exact > most
+  const [min, max] = RANGES[type]
+  return exact < min || exact > max
     ? { fault: `it does not fit type ${type}` }
     : { value: String(exact) }
 }
 
-/** Java's decimal numbers; it also takes a letter for the type behind them. */
+/** Java's syntax for decimal numbers, including the optional type suffix. */
 const DECIMAL = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?|[+-]?Infinity)[dDfF]?$/
 
-/** A double as Java writes it, for that is how Kafka's tools know it. */
-const doubleText = (number: number): string => {
+/** Formats a double as Java does, because Kafka's tools expect that form. */
+const formatDouble = (number: number): string => {
   const size = Math.abs(number)
   if (number === 0 || !Number.isFinite(number) || (size >= 1e-3 && size < 1e7)) {
     return Number.isInteger(number) ? `${Object.is(number, -0) ? '-0' : number}.0` : String(number)
@@ -130,15 +129,15 @@ const doubleText = (number: number): string => {
   return `${digits}${digits.includes('.') ? '' : '.0'}E${exponent.replace('+', '')}`
 }
 
-const readDouble = (text: string): Reading => {
+const readDouble = (text: string): ParseResult => {
   const number = DECIMAL.exec(text)?.[1]
   return number === undefined
     ? { fault: 'it is not a number' }
-    : { value: doubleText(Number(number)) }
+    : { value: formatDouble(Number(number)) }
 }
 
-const readList = ({ repeatable, blankable }: Setting, text: string): Reading => {
-  const items = text === '' ? [] : text.split(',').map(trimmed)
+const readList = ({ repeatable, blankable }: Setting, text: string): ParseResult => {
+  const items = text === '' ? [] : text.split(',').map(javaTrim)
   if (blankable === true) return { value: items.join(',') }
   if (items.includes('')) return { fault: 'it has an empty item; leave out the comma beside it' }
   const distinct = [...new Set(items)]
@@ -147,26 +146,29 @@ const readList = ({ repeatable, blankable }: Setting, text: string): Reading => 
     : { value: distinct.join(',') }
 }
 
-const readType = (setting: Setting, text: string): Reading => {
+const readType = (setting: Setting, text: string): ParseResult => {
   const { type, oneOf } = setting
   switch (type) {
     case 'boolean':
-      return readBoolean(trimmed(text))
+      return readBoolean(javaTrim(text))
     case 'int':
     case 'short':
     case 'long':
-      return readWhole(type, trimmed(text))
+      return readInteger(type, javaTrim(text))
     case 'double':
-      return readDouble(trimmed(text))
+      return readDouble(javaTrim(text))
     case 'list':
-      return readList(setting, trimmed(text))
+      return readList(setting, javaTrim(text))
     default:
-      return { value: oneOf === undefined ? text : trimmed(text) }
+      return { value: oneOf === undefined ? text : javaTrim(text) }
   }
 }
 
-/** What is wrong with a value of the right type. */
-const limitFault = ({ type, min, max, oneOf, check }: Setting, value: string): string | null => {
+/** Checks a well-typed value against the setting's constraints. Returns the error or null. */
+const checkConstraints = (
+  { type, min, max, oneOf, check }: Setting,
+  value: string,
+): string | null => {
   if (min !== undefined && Number(value) < min) return `it must be at least ${min}`
   if (max !== undefined && Number(value) > max) return `it must be at most ${max}`
   if (oneOf !== undefined && type === 'list') {
@@ -179,28 +181,28 @@ const limitFault = ({ type, min, max, oneOf, check }: Setting, value: string): s
   return check?.(value) ?? null
 }
 
-/** Reads a text; `others` are canonical values that stand for another one. */
-const read = (setting: Setting, text: string, others = setting.aliases): Reading => {
-  const reading = readType(setting, text)
-  if ('fault' in reading) return reading
-  const value = others?.[reading.value] ?? reading.value
-  const fault = limitFault(setting, value)
+/** Parses `text`, applies `replacements` to its canonical form, and validates the result. */
+const read = (setting: Setting, text: string, replacements = setting.aliases): ParseResult => {
+  const result = readType(setting, text)
+  if ('fault' in result) return result
+  const value = replacements?.[result.value] ?? result.value
+  const fault = checkConstraints(setting, value)
   return fault === null ? { value } : { fault }
 }
 
-/** What is wrong with a value, as one sentence that names the setting and the value; or null. */
+/** Validates a value. Returns an error message that names the setting and the value, or null. */
 export const settingFault = (setting: Setting, value: string): string | null => {
-  const reading = read(setting, value)
-  if (!('fault' in reading)) return null
+  const result = read(setting, value)
+  if (!('fault' in result)) return null
   const shown = setting.type === 'password' ? '(hidden)' : value
-  return `Invalid value ${shown} for setting ${setting.name}: ${reading.fault}`
+  return `Invalid value ${shown} for setting ${setting.name}: ${result.fault}`
 }
 
 /**
- * A text as earlier versions took it apart: by JavaScript's blanks and numbers, and without the
- * empty items of a list.
+ * Normalizes text as earlier versions did. They used JavaScript's rules for whitespace and numbers,
+ * and dropped empty list items.
  */
-const formerText = ({ type }: Setting, text: string): string => {
+const legacyText = ({ type }: Setting, text: string): string => {
   if (type === 'string' || type === 'password') return text
   const plain = text.trim()
   if (type === 'double') return plain === '' ? '' : String(Number(plain))
@@ -210,23 +212,22 @@ const formerText = ({ type }: Setting, text: string): string => {
 }
 
 /**
- * The value that a text stands for, in the one way to write it: no blanks around it, no leading
- * zeros, no empty items. Kafka describes settings so. A text that only earlier versions took, such
- * as a list with a comma too many, stands for the nearest valid value; one that they refused too
- * is null.
+ * Returns the canonical form that Kafka reports: no surrounding whitespace, leading zeros or empty
+ * items. Text that only earlier versions accepted, such as a list with an extra comma, maps to the
+ * nearest valid value. Returns null for any other invalid text.
  */
 export const canonical = (setting: Setting, text: string): string | null => {
-  const today = read(setting, text)
-  if ('value' in today) return today.value
-  const former = read(setting, formerText(setting, text), setting.formerly)
-  return 'value' in former ? former.value : null
+  const current = read(setting, text)
+  if ('value' in current) return current.value
+  const legacy = read(setting, legacyText(setting, text), setting.formerly)
+  return 'value' in legacy ? legacy.value : null
 }
 
-/** The value that holds where this one is set: a number below the setting's floor means that. */
+/** Returns the value in effect: a number below the setting's `floor` is raised to it. */
 export const effective = ({ floor }: Setting, value: string): string =>
   floor !== undefined && Number(value) < floor ? String(floor) : value
 
-/** Makes rows of one type: `row(name, default, doc, extras)`. */
+/** Returns a factory for settings of one type: `row(name, default, doc, extras)`. */
 export const rowsOf =
   (type: SettingType) =>
   (

@@ -1,82 +1,82 @@
-// The text of a settings file as plain values: YAML, of which JSON is a part, or the properties of
-// Kafka's server.properties. Apart from load.ts, so that a broker without such a file starts
-// without loading a parser. Pure: the caller reads the file.
+// Decodes and parses a settings file in YAML, JSON or Java properties format. This module is
+// separate from load.ts so that a broker without a settings file never loads the YAML parser. The
+// caller reads the file.
 import { parseDocument } from 'yaml'
 import { UsageError } from '../base/errors.ts'
 import { TextError, textOf } from '../base/text.ts'
 import { readProperties } from './properties.ts'
 
-/** How to read a settings file. */
+/** The text of a settings file and the parser options. */
 export interface SettingsFile {
   readonly path: string
   readonly text: string
-  /** Whole numbers are bigints, as settings of 64 bits need them, unless this is false. */
+  /** Parse integers as bigints, which 64-bit settings need. Defaults to true. */
   readonly intAsBigInt?: boolean
-  /** Java properties are read too, unless this is false. */
+  /** Also accept Java properties. Defaults to true. */
   readonly allowsProperties?: boolean
 }
 
-/** Bytes that only Windows' code pages have letters for; Latin-1 has none there. */
-const isOfWindows = (byte: number): boolean => byte >= 0x80 && byte < 0xa0
+/** Whether the byte is printable in Windows code pages but not in Latin-1. */
+const isWindowsOnlyByte = (byte: number): boolean => byte >= 0x80 && byte < 0xa0
 
-/** A settings file as `loadSettings` takes it. */
+/** A parsed settings file, the input of `loadSettings`. */
 export interface ReadFile {
   readonly path: string
   readonly content: unknown
-  /** What somebody should know of how it was read. */
+  /** Warnings about the file's encoding. */
   readonly warnings: readonly string[]
 }
 
-/** What a decoder puts in place of bytes that are no letters. */
-const NO_LETTER = '\ufffd'
+/** TextDecoder substitutes this character for invalid bytes. */
+const REPLACEMENT_CHARACTER = '\ufffd'
 
-/** Whether a name or a value has `letter`. */
-const has = (content: unknown, letter: string): boolean => {
-  if (typeof content === 'string') return content.includes(letter)
+/** Whether any key or value contains `character`. */
+const contains = (content: unknown, character: string): boolean => {
+  if (typeof content === 'string') return content.includes(character)
   if (typeof content !== 'object' || content === null) return false
-  return Object.entries(content).some((pair) => pair.some((part) => has(part, letter)))
+  return Object.entries(content).some((pair) => pair.some((part) => contains(part, character)))
 }
 
-/** What a text holds that is UTF-8 but for its comments; null when it is not that. */
-const readBesideComments = (file: Omit<SettingsFile, 'text'>, bytes: Uint8Array): unknown => {
+/** Parses a file whose invalid UTF-8 occurs only in comments. Returns null for other files. */
+const parseWithInvalidComments = (file: Omit<SettingsFile, 'text'>, bytes: Uint8Array): unknown => {
   if (bytes.includes(0)) return null
   try {
     const content = parseSettings({ ...file, text: new TextDecoder().decode(bytes) })
-    return has(content, NO_LETTER) ? null : content
+    return contains(content, REPLACEMENT_CHARACTER) ? null : content
   } catch {
     return null
   }
 }
 
 /**
- * Reads the bytes of a settings file: UTF-8, or UTF-16 by its byte order mark. Other bytes may stand
- * in comments. Properties with such bytes elsewhere are Latin-1 by their specification, with a
- * warning, because a code page looks the same. Throws UsageError that names the cause for anything
- * else.
+ * Parses a settings file in UTF-8, or in UTF-16 with a byte order mark. Comments may contain
+ * invalid UTF-8. A properties file with invalid UTF-8 elsewhere is read as Latin-1, as Java
+ * specifies. That adds a warning, because other code pages are indistinguishable from Latin-1.
+ * Throws UsageError for any other encoding.
  */
 export const readSettingsFile = (
   path: string,
   bytes: Uint8Array,
-  form: Pick<SettingsFile, 'intAsBigInt' | 'allowsProperties'> = {},
+  options: Pick<SettingsFile, 'intAsBigInt' | 'allowsProperties'> = {},
 ): ReadFile => {
   try {
-    return { path, content: parseSettings({ ...form, path, text: textOf(bytes) }), warnings: [] }
+    return { path, content: parseSettings({ ...options, path, text: textOf(bytes) }), warnings: [] }
   } catch (cause) {
     if (!(cause instanceof TextError)) throw cause
-    const content = readBesideComments({ ...form, path }, bytes)
+    const content = parseWithInvalidComments({ ...options, path }, bytes)
     if (content !== null) return { path, content, warnings: [] }
-    const isLatin1 = path.endsWith('.properties') && form.allowsProperties !== false
-    if (!isLatin1 || bytes.some((byte) => byte === 0 || isOfWindows(byte))) {
+    const isLatin1 = path.endsWith('.properties') && options.allowsProperties !== false
+    if (!isLatin1 || bytes.some((byte) => byte === 0 || isWindowsOnlyByte(byte))) {
       throw new UsageError(`Cannot read settings from ${path}: ${cause.message}`, { cause })
     }
-    const text = bytes.reduce((letters, byte) => letters + String.fromCharCode(byte), '')
+    const text = bytes.reduce((decoded, byte) => decoded + String.fromCharCode(byte), '')
     const warning = `${path} is read in Latin-1, as Java does, because ${cause.message}`
-    return { path, content: parseSettings({ ...form, path, text }), warnings: [warning] }
+    return { path, content: parseSettings({ ...options, path, text }), warnings: [warning] }
   }
 }
 
-/** Values by name; null when the text is no properties: YAML, or neither. */
-const propertiesOf = (path: string, text: string): Record<string, string> | null => {
+/** Parses Java properties. Returns null if the text is in another format. */
+const parseProperties = (path: string, text: string): Record<string, string> | null => {
   const entries = [...readProperties(text)]
   if (!entries.every(({ name }) => /^[A-Za-z][\w.-]*$/.test(name))) return null
   if (!path.endsWith('.properties') && !/^[ \t]*[\w.-]+[ \t]*=/m.test(text)) return null
@@ -84,22 +84,22 @@ const propertiesOf = (path: string, text: string): Record<string, string> | null
 }
 
 /**
- * What the text holds: names and values, or nothing. Throws UsageError with line and column when it
- * is neither YAML nor properties.
+ * Parses the text into a map, or null if it is empty. Throws UsageError with line and column if the
+ * text is neither YAML nor properties.
  */
 export const parseSettings = (file: SettingsFile): unknown => {
   const { path, intAsBigInt = true, allowsProperties = true } = file
-  // Both formats end lines by a lone CR too, which the YAML parser does not know.
+  // Both formats allow a lone CR as a line ending, but the YAML parser does not support it.
   const text = file.text.replaceAll(/\r\n?/g, '\n')
   const document = parseDocument(text, { intAsBigInt })
   const fault = document.errors[0]
   const content: unknown = fault === undefined ? document.toJS() : undefined
   const isMap = typeof content === 'object' && !Array.isArray(content)
   const isYaml = isMap && Object.keys(content ?? {}).every((name) => !name.includes('='))
-  // Only Java goes on in the next line, or spells letters, by a backslash.
+  // A backslash in a properties file is a Java escape or line continuation.
   const isJava = allowsProperties && path.endsWith('.properties') && text.includes('\\')
   if (isYaml && !isJava) return content
-  const properties = allowsProperties ? propertiesOf(path, text) : null
+  const properties = allowsProperties ? parseProperties(path, text) : null
   if (properties !== null) return properties
   if (fault !== undefined) {
     const why = fault.message.split('\n')[0] ?? fault.code

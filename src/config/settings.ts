@@ -1,8 +1,7 @@
-// Where a setting's value comes from. Layers, the first that has a value wins: the topic's own
-// setting, the broker's own dynamic one, the dynamic default of all brokers, what the process was
-// started with, the table's default. The same layers answer DescribeConfigs (KIP-226) and make the
-// typed values, so that what is told and what is done cannot differ. Typed values are cached by
-// the identity of the immutable maps they were made of.
+// Resolves the value of a setting. The first of these layers that has a value wins: topic override,
+// dynamic setting of this broker, dynamic cluster-wide default, startup setting, built-in default.
+// DescribeConfigs (KIP-226) and the typed values use the same resolution, so the broker applies
+// exactly the values that it reports.
 import { must } from '../base/assert.ts'
 import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
@@ -15,10 +14,10 @@ import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 import type { TopicSettings } from './topic-values.ts'
 import { quorumOf, topicValues } from './topic-values.ts'
 
-/** Settings by name, as text. Never changed after it is made: its identity keys caches. */
+/** Setting values by name. The map must not change, because caches use its identity as key. */
 export type ConfigMap = ReadonlyMap<string, string>
 
-/** Kafka's numbers for where a value comes from. */
+/** The source codes in a DescribeConfigs response. */
 export const ConfigSource = {
   DYNAMIC_TOPIC: 1,
   DYNAMIC_BROKER: 2,
@@ -27,24 +26,24 @@ export const ConfigSource = {
   DEFAULT: 5,
 } as const
 
-/** One place where a value for a setting was found. */
+/** The value of a setting in one source. */
 export interface Layer {
-  /** The name it has there: a topic setting's value may stand under its synonym's name. */
+  /** The name in that source. For a topic setting this can be a broker synonym. */
   readonly name: string
   readonly value: string
   readonly source: number
 }
 
-/** A setting with its value and all places that have one, the deciding place first. */
+/** A setting with its effective value and its layers, highest precedence first. */
 export interface ResolvedSetting {
   readonly setting: Setting
-  /** Null when it is not set anywhere and has no default. */
+  /** Null if the setting is unset and has no default. */
   readonly value: string | null
   readonly source: number
   readonly layers: readonly Layer[]
 }
 
-/** Settings altered while the cluster runs: this broker's own, and those of all brokers. */
+/** Settings changed at runtime, for this broker (`own`) and cluster-wide (`shared`). */
 export interface DynamicSettings {
   readonly own: ConfigMap
   readonly shared: ConfigMap
@@ -52,26 +51,25 @@ export interface DynamicSettings {
 
 const NONE: ConfigMap = new Map()
 
-/** Nothing was altered. */
-export const NO_DYNAMIC: DynamicSettings = { own: NONE, shared: NONE }
+const NO_DYNAMIC: DynamicSettings = { own: NONE, shared: NONE }
 
-/** All settings of one broker, and of topics as this broker sees them. */
+/** Resolves and caches the broker and topic settings of one broker. */
 export class Settings {
-  /** What the process was started with: file, environment and flags, checked. */
+  /** The validated startup settings from file, environment and flags. */
   readonly #statics: ConfigMap
   #dynamic: DynamicSettings = NO_DYNAMIC
-  /** What topics inherit; asked for with every topic that somebody looks up. */
+  /** Caches `inheritedByTopics()`, which every topic lookup calls. */
   #inherited: Readonly<Record<string, string>> | null = null
   #broker: BrokerSettings | null = null
   #topics = new WeakMap<ConfigMap, TopicSettings>()
-  /** Layers of broker settings, by name: every topic looks in them. */
+  /** Caches the layers of the broker settings that topics inherit, by name. */
   readonly #inheritable = new Map<string, readonly Layer[]>()
 
   constructor(statics: ConfigMap = NONE) {
     this.#statics = statics
   }
 
-  /** Takes note of altered settings; does nothing when they are the ones known. */
+  /** Replaces the dynamic settings and clears the caches, unless both maps are unchanged. */
   setDynamic(dynamic: DynamicSettings): void {
     if (dynamic.own === this.#dynamic.own && dynamic.shared === this.#dynamic.shared) return
     this.#dynamic = dynamic
@@ -81,18 +79,18 @@ export class Settings {
     this.#topics = new WeakMap()
   }
 
-  /** This broker's settings as they are now. */
+  /** The current typed settings of this broker. */
   get broker(): BrokerSettings {
     this.#broker ??= brokerValues((name) => this.#brokerText(name))
     return this.#broker
   }
 
-  /** A topic's settings; the same object for the same map while no broker setting changes. */
+  /** Returns a topic's typed settings. They are cached per map until a broker setting changes. */
   topic(configs: ConfigMap): TopicSettings {
-    const known = this.#topics.get(configs)
-    if (known !== undefined) return known
+    const cached = this.#topics.get(configs)
+    if (cached !== undefined) return cached
     const text = (name: string): string => {
-      const setting = must(topicSetting(name), 'A typed topic setting stands in the table')
+      const setting = must(topicSetting(name), 'A typed topic setting is defined in the table')
       const { value } = this.resolveTopic(setting, configs)
       return effective(setting, must(value, 'Every topic setting has a default'))
     }
@@ -102,7 +100,7 @@ export class Settings {
   }
 
   #brokerText(name: string): string | null {
-    const setting = must(brokerSetting(name), 'A typed broker setting stands in the table')
+    const setting = must(brokerSetting(name), 'A typed broker setting is defined in the table')
     const { value } = this.resolveBroker(setting)
     return value === null ? null : effective(setting, value)
   }
@@ -122,14 +120,14 @@ export class Settings {
   }
 
   #layersForTopics(setting: Setting): readonly Layer[] {
-    const known = this.#inheritable.get(setting.name)
-    if (known !== undefined) return known
+    const cached = this.#inheritable.get(setting.name)
+    if (cached !== undefined) return cached
     const layers = this.#layers(setting, this.#dynamic)
     this.#inheritable.set(setting.name, layers)
     return layers
   }
 
-  /** A broker setting; of this broker as it is now, or with other dynamic settings. */
+  /** Resolves a broker setting. `dynamic` defaults to the current dynamic settings. */
   resolveBroker(setting: Setting, dynamic: DynamicSettings = this.#dynamic): ResolvedSetting {
     const layers = this.#layers(setting, dynamic)
     const first = layers[0]
@@ -137,7 +135,7 @@ export class Settings {
     return { setting, value: first?.value ?? null, source, layers }
   }
 
-  /** A topic setting of a topic with these settings of its own. */
+  /** Resolves a topic setting. `configs` holds the topic's overrides. */
   resolveTopic(setting: Setting, configs: ConfigMap): ResolvedSetting {
     const own = canonicalOf(setting, configs.get(setting.name))
     const layers: Layer[] = []
@@ -148,7 +146,7 @@ export class Settings {
       const row = must(brokerSetting(name), 'A synonym is a broker setting')
       return this.#layersForTopics(row).map((layer) => ({ ...layer, scale: scale ?? 1 }))
     })
-    // Dynamic before static before default, whatever the name; the smaller unit wins within one.
+    // Dynamic beats static beats default. The sort is stable, so the smaller unit wins a tie.
     inherited.sort((a, b) => a.source - b.source)
     for (const { name, value, source } of inherited) layers.push({ name, value, source })
     if (own !== null) {
@@ -168,48 +166,48 @@ export class Settings {
   }
 
   /**
-   * What is wrong with a topic's own settings on this broker, as one sentence; or null. A fault
-   * that the settings `before` had too is not held against a change of others.
+   * Returns the first error in a topic's overrides, or null. Errors that `before` already had are
+   * ignored, so that they do not block unrelated changes.
    */
   topicFault(configs: ConfigMap, before: ConfigMap = NONE): string | null {
     const faults = this.topicFaults(configs)
     if (faults.length === 0) return null
-    const known = this.topicFaults(before)
-    return faults.find((fault) => !known.includes(fault)) ?? null
+    const existing = this.topicFaults(before)
+    return faults.find((fault) => !existing.includes(fault)) ?? null
   }
 
-  /** All that is wrong with a topic's own settings on this broker, a sentence each. */
-  topicFaults(given: ConfigMap): readonly string[] {
-    if (given.size === 0) return []
-    const configs = new Map(given)
+  /** Returns one message for each error in a topic's overrides. */
+  topicFaults(overrides: ConfigMap): readonly string[] {
+    if (overrides.size === 0) return []
+    const configs = new Map(overrides)
     const faults: string[] = []
-    for (const [name, value] of given) {
+    for (const [name, value] of overrides) {
       const setting = topicSetting(name)
       const fault =
         setting === undefined
           ? unknownName('topic', name, TOPIC_SETTINGS)
           : settingFault(setting, value)
       if (fault !== null) faults.push(fault)
-      // Compared with others is what holds of it, if anything does.
-      const held = setting === undefined ? null : canonical(setting, value)
-      if (held === null) configs.delete(name)
-      else configs.set(name, held)
+      // The conflict checks use the canonical value and skip unparsable overrides.
+      const normalized = setting === undefined ? null : canonical(setting, value)
+      if (normalized === null) configs.delete(name)
+      else configs.set(name, normalized)
     }
     const { mirrors, usesStore } = this.broker
     const stores = [MAIN_STORE, ...mirrors.map(({ name }) => name)]
     const text = (name: string): string => {
-      const setting = must(topicSetting(name), 'A compared topic setting stands in the table')
+      const setting = must(topicSetting(name), 'A compared topic setting is defined in the table')
       return must(this.resolveTopic(setting, configs).value, 'Every topic setting has a default')
     }
     return [...faults, ...clashes({ configs, text, stores, usesStore })]
   }
 
-  /** Every topic setting of a topic with these settings of its own, by name. */
+  /** Resolves every setting of a topic, sorted by name. */
   describeTopic(configs: ConfigMap): readonly ResolvedSetting[] {
     return TOPIC_SETTINGS.map((setting) => this.resolveTopic(setting, configs))
   }
 
-  /** What topics have by the brokers' settings where that is not the table's default, by name. */
+  /** Returns the topic settings whose default is overridden by a broker setting. */
   inheritedByTopics(): Readonly<Record<string, string>> {
     return (this.#inherited ??= this.#resolveInherited())
   }
@@ -222,7 +220,7 @@ export class Settings {
     return Object.fromEntries(inherited)
   }
 
-  /** Every broker setting, by name. */
+  /** Resolves every broker setting, sorted by name. */
   describeBroker(dynamic: DynamicSettings = this.#dynamic): readonly ResolvedSetting[] {
     return BROKER_SETTINGS.map((setting) => this.resolveBroker(setting, dynamic))
   }
@@ -233,21 +231,21 @@ export class Settings {
   }
 }
 
-/** The value of a stored text; null for none, and for a text that cannot be read: not set. */
+/** Returns the canonical form of stored text. Missing or unparsable text counts as unset. */
 const canonicalOf = (setting: Setting, text: string | null | undefined): string | null =>
   text === null || text === undefined ? null : canonical(setting, text)
 
-const unknownName = (what: string, name: string, known: readonly Setting[]): string => {
-  const near = nearest(
+const unknownName = (scope: string, name: string, known: readonly Setting[]): string => {
+  const suggestion = nearest(
     name,
     known.map((setting) => setting.name),
   )
-  return `Unknown ${what} config name: ${name}${near === null ? '' : ` (did you mean ${near}?)`}`
+  return `Unknown ${scope} config name: ${name}${suggestion === null ? '' : ` (did you mean ${suggestion}?)`}`
 }
 
 /**
- * What is wrong with a broker's dynamic settings, as one sentence; or null. A value that is the
- * same as `before` is not held against a change of others.
+ * Returns the first error in a broker's dynamic settings, or null. Values that are unchanged from
+ * `before` are skipped, so that they do not block unrelated changes.
  */
 export const brokerConfigFault = (configs: ConfigMap, before: ConfigMap = NONE): string | null => {
   for (const [name, value] of configs) {
@@ -255,7 +253,7 @@ export const brokerConfigFault = (configs: ConfigMap, before: ConfigMap = NONE):
     const setting = brokerSetting(name)
     if (setting === undefined) return unknownName('broker', name, BROKER_SETTINGS)
     if (setting.dynamic !== true) {
-      return `Setting ${name} cannot be altered while the broker runs: start it with another value`
+      return `Setting ${name} cannot be altered while the broker runs: restart it with the new value`
     }
     const fault = settingFault(setting, value)
     if (fault !== null) return fault
@@ -263,7 +261,9 @@ export const brokerConfigFault = (configs: ConfigMap, before: ConfigMap = NONE):
   return null
 }
 
-/** The default of a list setting, from which APPEND and SUBTRACT begin; null if it is no list. */
+/**
+ * Returns the default that APPEND and SUBTRACT start from, or null if the setting is not a list.
+ */
 export const listDefault = (owner: 'topic' | 'broker', name: string): string | null => {
   const setting = owner === 'topic' ? topicSetting(name) : brokerSetting(name)
   return setting?.type === 'list' ? (setting.default ?? '') : null

@@ -1,12 +1,12 @@
-// Topic settings that are each valid and exclude each other, as Kafka's LogConfig checks them, and
-// ours. A topic answers only for what it sets itself: a clash needs one of its own settings.
+// Finds conflicts between individually valid topic settings. The rules are those of Kafka's
+// LogConfig plus Stratalog's own. A conflict counts only if it involves a topic override.
 import { booleanOf, listItems, numberOf } from './setting.ts'
 
-/** A topic's own settings, and what surrounds them. All values are canonical. */
+/** The input of the conflict checks. All values are canonical. */
 export interface TopicChoice {
-  /** What the topic sets itself, by name. */
+  /** The topic's overrides by name. */
   readonly configs: ReadonlyMap<string, string>
-  /** The value in effect, its own or inherited. */
+  /** Returns the effective value, overridden or inherited. */
   readonly text: (name: string) => string
   /** Names of the object stores of this broker. */
   readonly stores: readonly string[]
@@ -14,11 +14,12 @@ export interface TopicChoice {
   readonly usesStore: boolean
 }
 
-/** Yields a sentence for each clash. */
-export function* clashes(choice: TopicChoice): Generator<string> {
-  const { configs, text } = choice
-  const sets = (...names: readonly string[]): boolean => names.some((name) => configs.has(name))
-  if (sets('min.compaction.lag.ms', 'max.compaction.lag.ms')) {
+/** Yields a message for each conflict. */
+export function* clashes(context: TopicChoice): Generator<string> {
+  const { configs, text } = context
+  const overridesAny = (...names: readonly string[]): boolean =>
+    names.some((name) => configs.has(name))
+  if (overridesAny('min.compaction.lag.ms', 'max.compaction.lag.ms')) {
     const [min, max] = [text('min.compaction.lag.ms'), text('max.compaction.lag.ms')]
     if (numberOf(min) > numberOf(max)) {
       yield `min.compaction.lag.ms (${min}) is larger than max.compaction.lag.ms (${max})`
@@ -31,20 +32,20 @@ export function* clashes(choice: TopicChoice): Generator<string> {
       yield `write.caching=${caching} contradicts ack.after=${ackAfter}: set one of them`
     }
   }
-  if (booleanOf(configs.get('remote.storage.enable') ?? 'false')) yield* tierClashes(choice)
-  const strange = listItems(configs.get('tier.stores') ?? '').find(
-    (name) => !choice.stores.includes(name),
+  if (booleanOf(configs.get('remote.storage.enable') ?? 'false')) yield* tierConflicts(context)
+  const unknownStore = listItems(configs.get('tier.stores') ?? '').find(
+    (name) => !context.stores.includes(name),
   )
-  if (strange !== undefined) {
+  if (unknownStore !== undefined) {
     yield (
-      `Invalid value ${strange} for setting tier.stores: this broker has no such store; it has ` +
-      `${choice.stores.join(', ')}, and others are told to it by --mirror NAME=URL`
+      `Invalid value ${unknownStore} for setting tier.stores: this broker has no such store; it has ` +
+      `${context.stores.join(', ')}; add others with --mirror NAME=URL`
     )
   }
 }
 
-/** Clashes of a topic that asks to be tiered. */
-function* tierClashes({ text, usesStore }: TopicChoice): Generator<string> {
+/** Yields the conflicts of a topic that sets `remote.storage.enable=true`. */
+function* tierConflicts({ text, usesStore }: TopicChoice): Generator<string> {
   if (!usesStore) {
     yield (
       'remote.storage.enable=true needs an object store, and this broker was started with ' +
@@ -54,16 +55,16 @@ function* tierClashes({ text, usesStore }: TopicChoice): Generator<string> {
   if (listItems(text('cleanup.policy')).includes('compact')) {
     yield 'remote.storage.enable=true needs cleanup.policy=delete: a compacted topic is not tiered'
   }
-  const stops = booleanOf(text('remote.log.copy.disable'))
-  for (const total of ['retention.ms', 'retention.bytes']) {
-    const [local, all] = [numberOf(text(`local.${total}`)), numberOf(text(total))]
+  const isCopyDisabled = booleanOf(text('remote.log.copy.disable'))
+  for (const totalName of ['retention.ms', 'retention.bytes']) {
+    const [local, total] = [numberOf(text(`local.${totalName}`)), numberOf(text(totalName))]
     if (local === -2) continue
-    if (all >= 0 && (local === -1 || local > all)) {
-      yield `local.${total}=${local} keeps more than ${total}=${all}, which holds for all copies`
-    } else if (stops && local !== all) {
+    if (total >= 0 && (local === -1 || local > total)) {
+      yield `local.${totalName}=${local} keeps more than ${totalName}=${total}, which limits all copies`
+    } else if (isCopyDisabled && local !== total) {
       yield (
-        `remote.log.copy.disable=true needs local.${total} to be ${total} or -2: segments that ` +
-        'are copied no more have only their local bytes'
+        `remote.log.copy.disable=true needs local.${totalName} to be ${totalName} or -2: segments that ` +
+        'are not uploaded exist only on local disk'
       )
     }
   }

@@ -1,6 +1,6 @@
-// Every setting a topic has: all of Kafka 4.3's by their names, and ours. This table and that of
-// the brokers are the only defaults in the program. A setting that Kafka has and that changes
-// nothing here says why; one that would promise what is not there is refused when it is set.
+// The table of topic settings: all those of Kafka 4.3, plus Stratalog's own. Defaults are defined
+// only here and in the broker table. An ignored Kafka setting is marked with `noEffect`. A value
+// that requests a guarantee the broker cannot give is rejected.
 import type { Setting } from './setting.ts'
 import { INT_MAX, LONG_MAX, listItems, rowsOf } from './setting.ts'
 
@@ -13,7 +13,7 @@ const list = rowsOf('list')
 
 const HOUR_MS = 3_600_000
 
-/** When a replica that has a batch may count towards the write quorum. */
+/** The durability that a replica must reach before it counts towards the write quorum. */
 export const ACK_AFTER = ['fsync', 'write', 'memory'] as const
 /** How write and seal quorums follow from the number of replicas. */
 export const REPLICATION_MODES = ['majority', 'strong', 'available'] as const
@@ -26,7 +26,7 @@ export const COMPRESSION_TYPES = [
   'gzip',
   'producer',
 ] as const
-/** Who says when a record was made. */
+/** Whether the producer or the broker assigns record timestamps. */
 export const TIMESTAMP_TYPES = ['CreateTime', 'LogAppendTime'] as const
 
 const onlyFalse =
@@ -34,20 +34,20 @@ const onlyFalse =
   (value: string): string | null =>
     value === 'true' ? reason : null
 
-const noRemoval = onlyFalse(
-  'what is archived stays readable when tiering is switched off, so it can only be false',
+const rejectDeleteOnDisable = onlyFalse(
+  'archived data stays readable when tiering is disabled, so it can only be false',
 )
 
-const throttle = (value: string): string | null =>
+const checkThrottledReplicas = (value: string): string | null =>
   value === '*' || listItems(value).every((item) => /^\d+:\d+$/.test(item))
     ? null
-    : 'it must be "*" or partition:broker pairs with commas between'
+    : 'it must be "*" or a comma-separated list of partition:broker pairs'
 
 const retention: readonly Setting[] = [
   list(
     'cleanup.policy',
     'delete',
-    'Old records: delete drops them by age and size, compact keeps the last of each key.',
+    'Cleanup mode: delete removes records by age and size, compact keeps the latest per key.',
     {
       oneOf: ['delete', 'compact'],
       repeatable: true,
@@ -57,7 +57,7 @@ const retention: readonly Setting[] = [
   long(
     'retention.ms',
     604_800_000,
-    'Age in milliseconds at which records may be deleted; -1 keeps them for ever.',
+    'Age in milliseconds at which records may be deleted; -1 is unlimited.',
     {
       min: -1,
       synonyms: [
@@ -70,7 +70,7 @@ const retention: readonly Setting[] = [
   long(
     'retention.bytes',
     -1,
-    'Size in bytes beyond which the oldest segments of a partition are deleted; -1 is no limit.',
+    'Partition size in bytes above which the oldest segments are deleted; -1 is unlimited.',
     {
       floor: -1,
       synonyms: [{ name: 'log.retention.bytes' }],
@@ -79,7 +79,7 @@ const retention: readonly Setting[] = [
   long(
     'local.retention.ms',
     -2,
-    'Age at which local bytes of tiered records may be deleted; -2 follows retention.ms.',
+    'Age at which the local copy of archived records may be deleted; -2 uses retention.ms.',
     {
       min: -2,
       synonyms: [{ name: 'log.local.retention.ms' }],
@@ -88,7 +88,7 @@ const retention: readonly Setting[] = [
   long(
     'local.retention.bytes',
     -2,
-    'Local bytes of a tiered partition to keep; -2 follows retention.bytes.',
+    'Bytes of a tiered partition to keep on local disk; -2 uses retention.bytes.',
     {
       min: -2,
       synonyms: [{ name: 'log.local.retention.bytes' }],
@@ -103,14 +103,14 @@ const retention: readonly Setting[] = [
       synonyms: [{ name: 'log.cleaner.delete.retention.ms' }],
     },
   ),
-  long('min.compaction.lag.ms', 0, 'How long in milliseconds a record is safe from compaction.', {
+  long('min.compaction.lag.ms', 0, 'Minimum age in milliseconds before a record is compacted.', {
     min: 0,
     synonyms: [{ name: 'log.cleaner.min.compaction.lag.ms' }],
   }),
   long(
     'max.compaction.lag.ms',
     LONG_MAX,
-    'After how long in milliseconds a record must have been compacted.',
+    'Maximum time in milliseconds that a record stays uncompacted.',
     {
       min: 1,
       synonyms: [{ name: 'log.cleaner.max.compaction.lag.ms' }],
@@ -119,7 +119,7 @@ const retention: readonly Setting[] = [
   double(
     'min.cleanable.dirty.ratio',
     0.5,
-    'Share of a log that must be uncompacted before it is compacted.',
+    'Fraction of a log that must be uncompacted before compaction starts.',
     {
       min: 0,
       max: 1,
@@ -129,20 +129,15 @@ const retention: readonly Setting[] = [
   long('file.delete.delay.ms', 60_000, 'Delay in milliseconds before a file is deleted.', {
     min: 0,
     synonyms: [{ name: 'log.segment.delete.delay.ms' }],
-    noEffect: 'A segment file is deleted as soon as the last reader has let go of it.',
+    noEffect: 'A segment file is deleted when its last reader releases it. Remove the setting.',
   }),
 ]
 
 const segments: readonly Setting[] = [
-  int(
-    'segment.bytes',
-    1_073_741_824,
-    'Size in bytes at which a segment is sealed and a new one begun.',
-    {
-      min: 1_048_576,
-      synonyms: [{ name: 'log.segment.bytes' }],
-    },
-  ),
+  int('segment.bytes', 1_073_741_824, 'Size in bytes at which the active segment is sealed.', {
+    min: 1_048_576,
+    synonyms: [{ name: 'log.segment.bytes' }],
+  }),
   long(
     'segment.ms',
     604_800_000,
@@ -152,42 +147,37 @@ const segments: readonly Setting[] = [
       synonyms: [{ name: 'log.roll.ms' }, { name: 'log.roll.hours', scale: HOUR_MS }],
     },
   ),
-  long(
-    'segment.jitter.ms',
-    0,
-    'Random part of segment.ms, so that segments are not all sealed at once.',
-    {
-      min: 0,
-      synonyms: [{ name: 'log.roll.jitter.ms' }, { name: 'log.roll.jitter.hours', scale: HOUR_MS }],
-      noEffect: 'Sealing writes only a trailer, so there is no burst to spread.',
-    },
-  ),
+  long('segment.jitter.ms', 0, 'Maximum random jitter subtracted from segment.ms.', {
+    min: 0,
+    synonyms: [{ name: 'log.roll.jitter.ms' }, { name: 'log.roll.jitter.hours', scale: HOUR_MS }],
+    noEffect: 'Sealing a segment is cheap and needs no jitter. Remove the setting.',
+  }),
   int('segment.index.bytes', 10_485_760, 'Size in bytes of the index of a segment.', {
     min: 4,
     synonyms: [{ name: 'log.index.size.max.bytes' }],
     noEffect:
-      'The index is part of the segment and takes what it needs, at most 0.2 % of the data.',
+      'The index grows with the segment, to at most 0.2 % of it. Use segment.bytes instead.',
   }),
   int('index.interval.bytes', 4096, 'Bytes of records between two entries of the index.', {
     min: 0,
     synonyms: [{ name: 'log.index.interval.bytes' }],
-    noEffect: 'The index has an entry for every 64 KiB of batches.',
+    noEffect: 'The index interval is fixed at 64 KiB. Remove the setting.',
   }),
-  boolean('preallocate', 'false', 'Whether a segment file gets its full size at once.', {
+  boolean('preallocate', 'false', 'Whether segment files are preallocated.', {
     synonyms: [{ name: 'log.preallocate' }],
-    noEffect: 'The broker chooses how files grow by what the file system can do.',
+    noEffect: 'The broker chooses an allocation strategy for the file system. Remove the setting.',
   }),
 ]
 
 const records: readonly Setting[] = [
-  int('max.message.bytes', 1_048_588, 'The largest record batch in bytes, as compressed.', {
+  int('max.message.bytes', 1_048_588, 'Maximum record batch size in bytes, after compression.', {
     min: 0,
     synonyms: [{ name: 'message.max.bytes' }],
   }),
   string(
     'message.timestamp.type',
     'CreateTime',
-    'Whether a record keeps the time of its producer or gets that of its arrival.',
+    'Source of record timestamps: the producer (CreateTime) or the broker (LogAppendTime).',
     {
       oneOf: TIMESTAMP_TYPES,
       synonyms: [{ name: 'log.message.timestamp.type' }],
@@ -196,7 +186,7 @@ const records: readonly Setting[] = [
   long(
     'message.timestamp.before.max.ms',
     LONG_MAX,
-    'How far in milliseconds a record time may lie behind that of the broker.',
+    'How far in milliseconds a record timestamp may be behind the broker clock.',
     {
       min: 0,
       synonyms: [{ name: 'log.message.timestamp.before.max.ms' }],
@@ -205,7 +195,7 @@ const records: readonly Setting[] = [
   long(
     'message.timestamp.after.max.ms',
     3_600_000,
-    'How far in milliseconds a record time may lie ahead of that of the broker.',
+    'How far in milliseconds a record timestamp may be ahead of the broker clock.',
     {
       min: 0,
       synonyms: [{ name: 'log.message.timestamp.after.max.ms' }],
@@ -214,25 +204,25 @@ const records: readonly Setting[] = [
   string(
     'compression.type',
     'producer',
-    'Compression of stored batches; producer keeps what the producer chose.',
+    'Codec of stored batches; producer keeps the original codec.',
     {
       oneOf: COMPRESSION_TYPES,
       synonyms: [{ name: 'compression.type' }],
     },
   ),
-  int('compression.gzip.level', -1, 'Level of gzip, 1 to 9, or -1 for its default.', {
+  int('compression.gzip.level', -1, 'Compression level for gzip: 1 to 9, or -1 for the default.', {
     check: (value) =>
       Number(value) === -1 || (Number(value) >= 1 && Number(value) <= 9)
         ? null
         : 'it must be -1 or 1 to 9',
     synonyms: [{ name: 'compression.gzip.level' }],
   }),
-  int('compression.lz4.level', 9, 'Level of lz4, 1 to 17.', {
+  int('compression.lz4.level', 9, 'Compression level for lz4: 1 to 17.', {
     min: 1,
     max: 17,
     synonyms: [{ name: 'compression.lz4.level' }],
   }),
-  int('compression.zstd.level', 3, 'Level of zstd, -131072 to 22.', {
+  int('compression.zstd.level', 3, 'Compression level for zstd: -131072 to 22.', {
     min: -131_072,
     max: 22,
     synonyms: [{ name: 'compression.zstd.level' }],
@@ -243,17 +233,18 @@ const durability: readonly Setting[] = [
   string(
     'ack.after',
     'fsync',
-    'A replica counts once a batch is synced to disk, written to the OS, or in memory.',
+    'When a batch is acknowledged: synced to disk (fsync), passed to ' +
+      'the OS (write), or cached (memory).',
     {
       oneOf: ACK_AFTER,
       synonyms: [{ name: 'default.ack.after' }],
     },
   ),
-  boolean('write.caching', 'false', 'Another way to say ack.after: true is memory.'),
+  boolean('write.caching', 'false', 'If true, equivalent to ack.after=memory.'),
   long(
     'flush.ms',
     100,
-    'With ack.after=memory: after how many milliseconds records are written to disk at the latest.',
+    'With ack.after=memory, the maximum delay in milliseconds before records are flushed.',
     {
       min: 0,
       synonyms: [{ name: 'log.flush.interval.ms' }],
@@ -262,7 +253,7 @@ const durability: readonly Setting[] = [
   long(
     'flush.bytes',
     262_144,
-    'With ack.after=memory: after how many bytes of a partition they are written to disk.',
+    'With ack.after=memory, the unflushed bytes per partition that trigger a flush.',
     {
       min: 1,
     },
@@ -270,13 +261,12 @@ const durability: readonly Setting[] = [
   long('flush.messages', LONG_MAX, 'Records between two forced flushes.', {
     min: 1,
     synonyms: [{ name: 'log.flush.interval.messages' }],
-    noEffect:
-      'ack.after decides when records are on disk; by default before they are acknowledged.',
+    noEffect: 'By default records are synced before they are acknowledged. Use ack.after instead.',
   }),
   int(
     'min.insync.replicas',
     1,
-    'Replicas that must hold a record before acks=all; raises the write quorum only.',
+    'Minimum replicas that must acknowledge an acks=all write. Can only raise the write quorum.',
     {
       min: 1,
       max: INT_MAX,
@@ -286,7 +276,7 @@ const durability: readonly Setting[] = [
   string(
     'replication.mode',
     'majority',
-    'Replicas that acknowledge a write: most, all, or one, which can lose records.',
+    'Write quorum: most replicas (majority), all (strong), or one (available, can lose records).',
     {
       oneOf: REPLICATION_MODES,
       synonyms: [{ name: 'default.replication.mode' }],
@@ -295,7 +285,7 @@ const durability: readonly Setting[] = [
   boolean(
     'unclean.leader.election.enable',
     'false',
-    'Whether a replica that may lack acknowledged records may lead.',
+    'Whether an out-of-sync replica may become leader. Only false is supported.',
     {
       synonyms: [{ name: 'unclean.leader.election.enable' }],
       check: onlyFalse(
@@ -310,8 +300,8 @@ const durability: readonly Setting[] = [
     {
       repeatable: true,
       blankable: true,
-      check: throttle,
-      noEffect: 'Copies to heal replicas run in a throttled lane of their own.',
+      check: checkThrottledReplicas,
+      noEffect: 'This version runs a single broker and does not replicate. Remove the setting.',
     },
   ),
   list(
@@ -321,39 +311,39 @@ const durability: readonly Setting[] = [
     {
       repeatable: true,
       blankable: true,
-      check: throttle,
-      noEffect: 'Copies to heal replicas run in a throttled lane of their own.',
+      check: checkThrottledReplicas,
+      noEffect: 'This version runs a single broker and does not replicate. Remove the setting.',
     },
   ),
 ]
 
 const tier: readonly Setting[] = [
-  boolean('remote.storage.enable', 'false', 'Whether sealed segments go to the object store.', {
+  boolean('remote.storage.enable', 'false', 'Whether sealed segments are archived.', {
     synonyms: [{ name: 'remote.storage.enable' }],
   }),
-  boolean('remote.log.copy.disable', 'false', 'Whether a tiered topic stops to copy new segments.'),
+  boolean('remote.log.copy.disable', 'false', 'Whether a tiered topic stops uploading segments.'),
   boolean(
     'remote.log.delete.on.disable',
     'false',
-    'Whether remote data goes when tiering is switched off.',
-    { check: noRemoval },
+    'Whether disabling tiering deletes the archive. Only false is supported.',
+    { check: rejectDeleteOnDisable },
   ),
   long(
     'tier.upload.max.lag.ms',
     600_000,
-    'How long a record of a tiered topic may wait before its segment is sealed and archived.',
+    'Maximum time a record of a tiered topic waits before its segment is sealed and archived.',
     { min: 1_000, synonyms: [{ name: 'tier.upload.max.lag.ms' }] },
   ),
   list(
     'tier.stores',
     '',
-    'Stores that have the archive, by name, the original first; where it is now if empty.',
+    'Names of the stores that hold the archive, primary first. Empty keeps the current placement.',
     { synonyms: [{ name: 'tier.stores' }] },
   ),
   int(
     'tier.ack.stores',
     1,
-    'How many of its stores have a segment before it may go from local disk.',
+    'Number of stores that must hold a segment before its local copy may be deleted.',
     { min: 1, max: 16, synonyms: [{ name: 'tier.ack.stores' }] },
   ),
 ]
@@ -369,5 +359,5 @@ export const TOPIC_SETTINGS: readonly Setting[] = [
 
 const byName = new Map(TOPIC_SETTINGS.map((setting) => [setting.name, setting]))
 
-/** The topic setting of that name. */
+/** Looks up a topic setting by name. */
 export const topicSetting = (name: string): Setting | undefined => byName.get(name)

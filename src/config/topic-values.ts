@@ -1,5 +1,5 @@
-// The settings of one topic as values that code can use: numbers, booleans and words, each checked
-// before it got here. No names, no defaults, no text: those are the tables'.
+// Converts a topic's settings from text to typed values and derives its quorum sizes. The text must
+// already be validated. Defaults and limits are in topic-settings.ts.
 import { booleanOf, listItems, numberOf } from './setting.ts'
 import type {
   ACK_AFTER,
@@ -8,19 +8,19 @@ import type {
   TIMESTAMP_TYPES,
 } from './topic-settings.ts'
 
-/** The settings of a topic. Milliseconds and bytes; -1 and 2^53 − 1 both mean no limit. */
+/** Typed topic settings in milliseconds and bytes. Both -1 and 2^53 − 1 mean unlimited. */
 export interface TopicSettings {
   readonly isDeleting: boolean
   readonly isCompacting: boolean
   readonly retentionMs: number
   readonly retentionBytes: number
-  /** Local retention in effect: where it follows the other, the other's value. */
+  /** Effective local retention. The value -2 is already resolved to the total retention. */
   readonly localRetentionMs: number
   readonly localRetentionBytes: number
-  /** Whether sealed segments go to the object store. Never of a compacted topic. */
+  /** Whether sealed segments are uploaded. Always false for a compacted topic. */
   readonly isArchiving: boolean
   readonly uploadLagMaxMs: number
-  /** Names of the stores that are to have the archive; empty where it stays where it is. */
+  /** The stores that should hold the archive. An empty list keeps the current placement. */
   readonly stores: readonly string[]
   readonly ackStores: number
   readonly deleteRetentionMs: number
@@ -45,8 +45,8 @@ export interface TopicSettings {
 }
 
 /**
- * The values of a topic whose settings `text` tells by name. `isSet` tells whether the topic has a
- * setting of its own: write.caching decides only where ack.after was not set.
+ * Builds the typed settings. `text` returns the effective value of a setting. `isSet` reports
+ * whether the topic overrides it. `write.caching` applies only if `ack.after` is not overridden.
  */
 export const topicValues = (
   text: (name: string) => string,
@@ -59,10 +59,10 @@ export const topicValues = (
     booleanOf(text('remote.storage.enable')) &&
     !booleanOf(text('remote.log.copy.disable')) &&
     !policies.includes('compact')
-  // Local bytes never outlive the others, whatever an earlier version let somebody set.
-  const follow = (name: string, total: string): number => {
-    const [local, all] = [number(name), number(total)]
-    return local === -2 || (all >= 0 && (local < 0 || local > all)) ? all : local
+  // Cap local retention at total retention. Earlier versions accepted larger values.
+  const localRetention = (name: string, totalName: string): number => {
+    const [local, total] = [number(name), number(totalName)]
+    return local === -2 || (total >= 0 && (local < 0 || local > total)) ? total : local
   }
   const minCompactionLagMs = number('min.compaction.lag.ms')
   const ackAfter = isCached && !isSet('ack.after') ? 'memory' : text('ack.after')
@@ -71,8 +71,8 @@ export const topicValues = (
     isCompacting: policies.includes('compact'),
     retentionMs: number('retention.ms'),
     retentionBytes: number('retention.bytes'),
-    localRetentionMs: follow('local.retention.ms', 'retention.ms'),
-    localRetentionBytes: follow('local.retention.bytes', 'retention.bytes'),
+    localRetentionMs: localRetention('local.retention.ms', 'retention.ms'),
+    localRetentionBytes: localRetention('local.retention.bytes', 'retention.bytes'),
     isArchiving,
     uploadLagMaxMs: number('tier.upload.max.lag.ms'),
     stores: listItems(text('tier.stores')),
@@ -100,8 +100,8 @@ export const topicValues = (
 }
 
 /**
- * Write and seal quorum of `replicas` copies. Invariant: W + R > N except for `available`, whose
- * users chose to be able to lose acknowledged records. min.insync.replicas raises W, up to N.
+ * Returns the write quorum W and the seal quorum R for N `replicas`. W + R > N holds except in
+ * `available` mode, which may lose acknowledged records. min.insync.replicas raises W, up to N.
  */
 export const quorumOf = (
   settings: Pick<TopicSettings, 'replicationMode' | 'minInsyncReplicas'>,
