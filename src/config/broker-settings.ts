@@ -69,6 +69,7 @@ const processSettings: readonly Setting[] = [
   }),
   list('cluster.peers', '', 'Other voters of the metadata quorum as ID@HOST:PORT.', {
     check: checkPeers,
+    noEffect: 'This version runs a single broker. Use store.url to keep a copy of tiered topics.',
   }),
   long('cache.bytes', 128 * MiB, 'Memory for the write cache and recently written batches.', {
     min: 16 * MiB,
@@ -106,6 +107,7 @@ const network: readonly Setting[] = [
   }),
   string('http.listen', '127.0.0.1:8080', 'HTTP listen address.', { check: checkAddress }),
   string('internal.listen', '127.0.0.1:9093', 'Listen address for inter-broker traffic.', {
+    noEffect: 'This version has no inter-broker port. Use listeners or http.listen for clients.',
     check: checkAddress,
   }),
   boolean(

@@ -9,6 +9,7 @@ import { brokerValues } from './broker-values.ts'
 import { RENAMED, fromKafka } from './from-kafka.ts'
 import { REPLACED_NAMES } from './kafka-names.ts'
 import { nearest } from './nearest.ts'
+import { noEffectWarning } from './no-effect.ts'
 import { canonical, settingFault } from './setting.ts'
 
 /** The prefix of environment variables that hold settings. */
@@ -199,6 +200,10 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     const translated = fromKafka([...source])
     for (const entry of translated.settings) set(entry)
     for (const { note, origin } of translated.notes) warnings.push(`${note} (${origin.place})`)
+  }
+  for (const [name, { place }] of origins) {
+    const setting = brokerSetting(name)
+    if (setting?.noEffect !== undefined) warnings.push(noEffectWarning(setting, place))
   }
   const text = (name: string): string | null => {
     const setting = brokerSetting(name)

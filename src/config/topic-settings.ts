@@ -12,6 +12,9 @@ const double = rowsOf('double')
 const list = rowsOf('list')
 
 const HOUR_MS = 3_600_000
+const FIXED_LEVEL =
+  'The broker recompresses at a fixed level. ' +
+  'Set the level in the producer and use compression.type=producer instead.'
 
 /** The durability that a replica must reach before it counts towards the write quorum. */
 export const ACK_AFTER = ['fsync', 'write', 'memory'] as const
@@ -216,16 +219,19 @@ const records: readonly Setting[] = [
         ? null
         : 'it must be -1 or 1 to 9',
     synonyms: [{ name: 'compression.gzip.level' }],
+    noEffect: FIXED_LEVEL,
   }),
   int('compression.lz4.level', 9, 'Compression level for lz4: 1 to 17.', {
     min: 1,
     max: 17,
     synonyms: [{ name: 'compression.lz4.level' }],
+    noEffect: FIXED_LEVEL,
   }),
   int('compression.zstd.level', 3, 'Compression level for zstd: -131072 to 22.', {
     min: -131_072,
     max: 22,
     synonyms: [{ name: 'compression.zstd.level' }],
+    noEffect: FIXED_LEVEL,
   }),
 ]
 

@@ -34,9 +34,6 @@ export interface TopicSettings {
   readonly timestampBeforeMaxMs: number
   readonly timestampAfterMaxMs: number
   readonly compressionType: (typeof COMPRESSION_TYPES)[number]
-  readonly gzipLevel: number
-  readonly lz4Level: number
-  readonly zstdLevel: number
   readonly ackAfter: (typeof ACK_AFTER)[number]
   readonly flushMs: number
   readonly flushBytes: number
@@ -88,9 +85,6 @@ export const topicValues = (
     timestampBeforeMaxMs: number('message.timestamp.before.max.ms'),
     timestampAfterMaxMs: number('message.timestamp.after.max.ms'),
     compressionType: text('compression.type') as TopicSettings['compressionType'],
-    gzipLevel: number('compression.gzip.level'),
-    lz4Level: number('compression.lz4.level'),
-    zstdLevel: number('compression.zstd.level'),
     ackAfter: ackAfter as TopicSettings['ackAfter'],
     flushMs: number('flush.ms'),
     flushBytes: number('flush.bytes'),

@@ -43,7 +43,8 @@ describe('values of settings are taken and refused as by Kafka', () => {
     const takes = (value: string): boolean => {
       try {
         const flags = [`${name}=${value}`, 'network.unauthenticated.allow=true']
-        return loadSettings({ flags }).warnings.length === 0
+        const noEffect = `Setting ${name} has no effect (`
+        return loadSettings({ flags }).warnings.every((warning) => warning.startsWith(noEffect))
       } catch {
         return false
       }

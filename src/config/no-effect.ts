@@ -1,0 +1,47 @@
+// Builds the startup warnings for settings that are accepted but have no effect. Such settings stay
+// valid so that existing files, tools and data directories keep working. The tables mark them with
+// `noEffect`. The caller logs the warnings.
+import { brokerSetting } from './broker-settings.ts'
+import type { Setting } from './setting.ts'
+import { topicSetting } from './topic-settings.ts'
+
+type Overrides = ReadonlyMap<string, string>
+
+/** A warning names at most this many topics or brokers and counts the rest. */
+const OWNERS_LISTED_MAX = 5
+
+/** The part of the cluster metadata that holds settings. */
+interface StoredSettings {
+  allTopics(): Iterable<{ readonly name: string; readonly configs: Overrides }>
+  /** The empty id selects the cluster-wide defaults. */
+  brokerConfigs(brokerId: string): Overrides
+}
+
+/** Formats the warning for a `noEffect` setting. `place` says where it was set. */
+export const noEffectWarning = ({ name, noEffect = '' }: Setting, place: string): string =>
+  `Setting ${name} has no effect (${place}). ${noEffect}`
+
+/** Returns one warning per stored `noEffect` setting, regardless of how many topics set it. */
+export function storedNoEffectWarnings(stored: StoredSettings, nodeId: number): string[] {
+  const ownersBySetting = new Map<Setting, string[]>()
+  const collect = (owner: string, overrides: Overrides, lookup: typeof topicSetting): void => {
+    for (const name of overrides.keys()) {
+      const setting = lookup(name)
+      if (setting?.noEffect === undefined) continue
+      const owners = ownersBySetting.get(setting) ?? []
+      owners.push(owner)
+      ownersBySetting.set(setting, owners)
+    }
+  }
+  collect('all brokers', stored.brokerConfigs(''), brokerSetting)
+  collect(`broker ${nodeId}`, stored.brokerConfigs(String(nodeId)), brokerSetting)
+  for (const { name, configs } of stored.allTopics()) {
+    collect(`topic ${name}`, configs, topicSetting)
+  }
+  return [...ownersBySetting].map(([setting, owners]) => {
+    const listed = owners.slice(0, OWNERS_LISTED_MAX).join(', ')
+    const omitted = owners.length - OWNERS_LISTED_MAX
+    const more = omitted > 0 ? ` and ${omitted} more` : ''
+    return noEffectWarning(setting, `stored for ${listed}${more}`)
+  })
+}

@@ -1,0 +1,116 @@
+// Every setting is either read by production code or marked with `noEffect`, and marked settings
+// warn at startup. A setting counts as read if changing it changes a field of the typed settings,
+// and the type checker finds a read of that field.
+import { fileURLToPath } from 'node:url'
+import { isDeepStrictEqual } from 'node:util'
+import ts from 'typescript'
+import { expect, test } from 'vitest'
+import { BROKER_SETTINGS, brokerSetting } from '../../src/config/broker-settings.ts'
+import { brokerValues } from '../../src/config/broker-values.ts'
+import { environmentName, loadSettings } from '../../src/config/load.ts'
+import { storedNoEffectWarnings } from '../../src/config/no-effect.ts'
+import type { Setting } from '../../src/config/setting.ts'
+import { settingFault } from '../../src/config/setting.ts'
+import { TOPIC_SETTINGS, topicSetting } from '../../src/config/topic-settings.ts'
+import { topicValues } from '../../src/config/topic-values.ts'
+
+/** Returns the fields that the broker reads, such as `BrokerSettings.nodeId`. */
+function findReadFields(): Set<string> {
+  const src = fileURLToPath(new URL('../../src/', import.meta.url))
+  const program = ts.createProgram([`${src}main.ts`], { module: ts.ModuleKind.NodeNext, types: [] })
+  const checker = program.getTypeChecker()
+  const fields = new Set<string>()
+  const record = (object: ts.Node, name: string): void => {
+    const property = checker.getTypeAtLocation(object).getNonNullableType().getProperty(name)
+    for (const { parent } of property?.declarations ?? []) {
+      if (ts.isInterfaceDeclaration(parent)) fields.add(`${parent.name.text}.${name}`)
+    }
+  }
+  const visit = (node: ts.Node): void => {
+    if (ts.isPropertyAccessExpression(node)) record(node.expression, node.name.text)
+    if (ts.isBindingElement(node)) record(node.parent, (node.propertyName ?? node.name).getText())
+    ts.forEachChild(node, visit)
+  }
+  for (const file of program.getSourceFiles()) {
+    // load.ts only validates values, which does not give them an effect.
+    if (file.fileName.startsWith(src) && file.fileName !== `${src}config/load.ts`) visit(file)
+  }
+  return fields
+}
+
+/** Returns the fields of `build`'s result that depend on the value of the setting. */
+function dependentFields({ type, oneOf }: Setting, build: (value: string) => object): string[] {
+  const [first = '1', second = '2'] = type === 'boolean' ? ['true', 'false'] : (oneOf ?? [])
+  const before = new Map(Object.entries(build(first)))
+  return Object.entries(build(second))
+    .filter(([field, value]) => !isDeepStrictEqual(value, before.get(field)))
+    .map(([field]) => field)
+}
+
+function topicFields(setting: Setting): string[] {
+  // Tiering is on because other settings depend on it.
+  const base = (name: string): string =>
+    name === 'remote.storage.enable' ? 'true' : (topicSetting(name)?.default ?? '')
+  const isSet = (name: string): boolean => name === setting.name
+  return dependentFields(setting, (value) =>
+    topicValues((name) => (isSet(name) ? value : base(name)), isSet),
+  ).map((field) => `TopicSettings.${field}`)
+}
+
+function brokerFields(setting: Setting): string[] {
+  const own = dependentFields(setting, (value) =>
+    brokerValues((name) =>
+      name === setting.name ? value : (brokerSetting(name)?.default ?? null),
+    ),
+  ).map((field) => `BrokerSettings.${field}`)
+  const inheriting = TOPIC_SETTINGS.filter(({ synonyms = [] }) =>
+    synonyms.some(({ name }) => name === setting.name),
+  )
+  return [...own, ...inheriting.flatMap(topicFields)]
+}
+
+/** A boolean that accepts only `false` always matches the broker's behaviour. */
+const isFixed = (setting: Setting): boolean =>
+  setting.type === 'boolean' && settingFault(setting, 'true') !== null
+
+const isMarked = (setting: Setting): boolean => setting.noEffect !== undefined
+
+test('a setting is marked noEffect exactly if production code does not read it', () => {
+  const read = findReadFields()
+  const names = (settings: readonly Setting[]): string[] => settings.map(({ name }) => name)
+  for (const [table, fieldsOf] of [
+    [BROKER_SETTINGS, brokerFields],
+    [TOPIC_SETTINGS, topicFields],
+  ] as const) {
+    const unread = table.filter(
+      (setting) => !isFixed(setting) && !fieldsOf(setting).some((field) => read.has(field)),
+    )
+    expect.soft(names(unread)).toEqual(names(table.filter(isMarked)))
+  }
+}, 120_000)
+
+test.each(BROKER_SETTINGS.filter(isMarked))('$name is accepted and warns once', (setting) => {
+  const { name } = setting
+  const value = setting.default ?? '1'
+  const file = { path: 'a.yaml', content: { [name]: value } }
+  const environment = { [environmentName(name)]: value }
+  const flags = [`${name}=${value}`]
+  for (const sources of [{ file }, { environment }, { flags }, { file, environment, flags }]) {
+    const { values, warnings } = loadSettings(sources)
+    expect(values.get(name)).toBe(value)
+    expect(warnings).toEqual([expect.stringContaining(`Setting ${name} has no effect`)])
+    expect(warnings[0]).toMatch(/\. (Use|Set|Remove) /)
+  }
+})
+
+test('storedNoEffectWarnings() warns once per setting and lists where it is stored', () => {
+  const configs = new Map(Object.entries({ 'flush.messages': '1', 'retention.ms': '1' }))
+  const stored = {
+    allTopics: () => Array.from({ length: 7 }, (_, index) => ({ name: `t${index}`, configs })),
+    brokerConfigs: () => new Map([['log.cleaner.threads', '2']]),
+  }
+  expect(storedNoEffectWarnings(stored, 3)).toEqual([
+    expect.stringContaining('log.cleaner.threads has no effect (stored for all brokers, broker 3)'),
+    expect.stringMatching(/flush.messages has no effect .*topic t4 and 2 more.*Use ack.after/),
+  ])
+})
