@@ -130,7 +130,7 @@ const network: readonly Setting[] = [
   int('max.connections', 10_000, 'Maximum number of client connections.', { min: 1 }),
   int('max.connections.per.ip', INT_MAX, 'Maximum connections from one IP address.', {
     min: 1,
-    formerly: { '0': '1' },
+    legacyValues: { '0': '1' },
   }),
   long('connections.max.idle.ms', 600_000, 'Idle timeout of connections; -1 disables it.', {
     floor: -1,

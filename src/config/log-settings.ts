@@ -14,7 +14,7 @@ const double = rowsOf('double')
 const retention: SettingExtras = {
   floor: -1,
   check: (value) => (Number(value) === 0 ? 'it must be -1 for no limit, or at least 1' : null),
-  formerly: { '0': '1' },
+  legacyValues: { '0': '1' },
   dynamic: true,
 }
 

@@ -47,7 +47,7 @@ export interface Setting {
   /** Maps special values to their replacements, such as Kafka's -1 to a finite limit. */
   readonly aliases?: Readonly<Record<string, string>>
   /** Maps canonical values that only earlier versions accepted to their replacements. */
-  readonly formerly?: Readonly<Record<string, string>>
+  readonly legacyValues?: Readonly<Record<string, string>>
   /** Additional validation of the canonical value. Returns the error text, or null. */
   readonly check?: (value: string) => string | null
   /** Topic settings only. The broker settings to inherit from, in order of precedence. */
@@ -219,7 +219,7 @@ const legacyText = ({ type }: Setting, text: string): string => {
 export const canonical = (setting: Setting, text: string): string | null => {
   const current = read(setting, text)
   if ('value' in current) return current.value
-  const legacy = read(setting, legacyText(setting, text), setting.formerly)
+  const legacy = read(setting, legacyText(setting, text), setting.legacyValues)
   return 'value' in legacy ? legacy.value : null
 }
 

@@ -240,7 +240,8 @@ const unknownName = (scope: string, name: string, known: readonly Setting[]): st
     name,
     known.map((setting) => setting.name),
   )
-  return `Unknown ${scope} config name: ${name}${suggestion === null ? '' : ` (did you mean ${suggestion}?)`}`
+  const hint = suggestion === null ? '' : ` (did you mean ${suggestion}?)`
+  return `Unknown ${scope} config name: ${name}${hint}`
 }
 
 /**
@@ -253,7 +254,7 @@ export const brokerConfigFault = (configs: ConfigMap, before: ConfigMap = NONE):
     const setting = brokerSetting(name)
     if (setting === undefined) return unknownName('broker', name, BROKER_SETTINGS)
     if (setting.dynamic !== true) {
-      return `Setting ${name} cannot be altered while the broker runs: restart it with the new value`
+      return `Setting ${name} cannot be altered while the broker runs: restart with the new value`
     }
     const fault = settingFault(setting, value)
     if (fault !== null) return fault

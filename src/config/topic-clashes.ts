@@ -33,12 +33,12 @@ export function* clashes(context: TopicChoice): Generator<string> {
     }
   }
   if (booleanOf(configs.get('remote.storage.enable') ?? 'false')) yield* tierConflicts(context)
-  const unknownStore = listItems(configs.get('tier.stores') ?? '').find(
+  const unknown = listItems(configs.get('tier.stores') ?? '').find(
     (name) => !context.stores.includes(name),
   )
-  if (unknownStore !== undefined) {
+  if (unknown !== undefined) {
     yield (
-      `Invalid value ${unknownStore} for setting tier.stores: this broker has no such store; it has ` +
+      `Invalid value ${unknown} for setting tier.stores: this broker has no such store; it has ` +
       `${context.stores.join(', ')}; add others with --mirror NAME=URL`
     )
   }
@@ -56,14 +56,14 @@ function* tierConflicts({ text, usesStore }: TopicChoice): Generator<string> {
     yield 'remote.storage.enable=true needs cleanup.policy=delete: a compacted topic is not tiered'
   }
   const isCopyDisabled = booleanOf(text('remote.log.copy.disable'))
-  for (const totalName of ['retention.ms', 'retention.bytes']) {
-    const [local, total] = [numberOf(text(`local.${totalName}`)), numberOf(text(totalName))]
+  for (const name of ['retention.ms', 'retention.bytes']) {
+    const [local, total] = [numberOf(text(`local.${name}`)), numberOf(text(name))]
     if (local === -2) continue
     if (total >= 0 && (local === -1 || local > total)) {
-      yield `local.${totalName}=${local} keeps more than ${totalName}=${total}, which limits all copies`
+      yield `local.${name}=${local} keeps more than ${name}=${total}, which limits all copies`
     } else if (isCopyDisabled && local !== total) {
       yield (
-        `remote.log.copy.disable=true needs local.${totalName} to be ${totalName} or -2: segments that ` +
+        `remote.log.copy.disable=true needs local.${name} to be ${name} or -2: segments that ` +
         'are not uploaded exist only on local disk'
       )
     }

@@ -1,3 +1,4 @@
+// Tests loading Kafka's server.properties: translation, syntax and encodings.
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
 import { replacedBy } from '../../src/config/kafka-names.ts'
@@ -8,7 +9,7 @@ import { parseSettings, readSettingsFile } from '../../src/config/settings-file.
 const read = (path: string, text: string) =>
   loadSettings({ file: { path, content: parseSettings({ path, text }) } })
 
-/** The files that Apache Kafka comes with, without their comments. */
+/** Apache Kafka's default configuration, without comments. */
 const COMBINED = `
 process.roles=broker,controller
 node.id=1
@@ -29,7 +30,7 @@ log.retention.hours=168
 `
 
 describe("Kafka's server.properties", () => {
-  test('starts a broker: what has a meaning is used, what has none is told', () => {
+  test('applies supported settings and warns about the rest', () => {
     const { values, warnings } = read('server.properties', COMBINED)
     expect(Object.fromEntries(values)).toEqual({
       'advertised.listeners': 'PLAINTEXT://localhost:9092',
@@ -74,7 +75,7 @@ describe("Kafka's server.properties", () => {
     expect(() => read('server.properties', text)).toThrow(message)
   })
 
-  test('names of Kafka are known wherever settings come from', () => {
+  test('Kafka names are recognized in every source', () => {
     const environment = { STRATALOG_LOG_DIRS: 'a', STRATALOG_NUM_IO_THREADS: '4' }
     const { values, warnings } = loadSettings({ environment, flags: ['zookeeper.connect=x'] })
     expect(values.get('data.dir')).toBe('a')
@@ -83,7 +84,7 @@ describe("Kafka's server.properties", () => {
   })
 })
 
-/** Texts with what java.util.Properties.load reads from them. */
+/** The expected entries are those that java.util.Properties.load returns. */
 test.each([
   ['a=b', [['a', 'b']]],
   ['a:b', [['a', 'b']]],
@@ -129,7 +130,7 @@ describe('a settings file', () => {
     ['a.properties', utf8('# Labels\rhost.label=grün\rnode.id=3\r')],
     ['conf.yaml', Uint8Array.from([...latin1('# f\xfcr uns\n'), ...utf8('host.label: grün\n')])],
     ['a.properties', Uint8Array.from([...latin1('# \x84x\x93\n'), ...utf8('host.label=grün\n')])],
-  ])('%s is read as people save it (%#)', (path, bytes) => {
+  ])('%s is read in common encodings (%#)', (path, bytes) => {
     expect(labelIn(path, bytes)).toBe('grün')
   })
 
@@ -142,7 +143,7 @@ describe('a settings file', () => {
     expect(() => readSettingsFile(path, bytes)).toThrow(cause)
   })
 
-  test('properties in Latin-1 are read with a warning, for a code page looks the same', () => {
+  test('Latin-1 properties load with a warning', () => {
     const file = readSettingsFile('a.properties', latin1('host.label=grün'))
     const [warning] = loadSettings({ file }).warnings
     expect(warning).toMatch(

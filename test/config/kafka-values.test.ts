@@ -1,3 +1,4 @@
+// Compares setting validation with Kafka's results, recorded in kafka-values.tsv.
 import * as fs from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { brokerSetting } from '../../src/config/broker-settings.ts'
@@ -17,7 +18,7 @@ interface Row {
 
 const list = (text: string | undefined): string[] => JSON.parse(text ?? '[]') as string[]
 
-/** What this broker does with each value: as Kafka but for the last two columns. */
+/** Accepted and rejected values. The last two columns list the differences from Kafka. */
 const rows: Row[] = fs
   .readFileSync(new URL('kafka-values.tsv', import.meta.url), 'utf8')
   .split('\n')
@@ -32,15 +33,15 @@ const rows: Row[] = fs
     }
   })
 
-describe('values of settings are taken and refused as by Kafka', () => {
+describe('setting validation matches Kafka', () => {
   test.each(rows.filter(({ kind }) => kind === 'topic'))('topic $name', ({ name, ...row }) => {
-    const takes = (value: string) => new Settings().topicFault(map({ [name]: value })) === null
-    expect(row.taken.filter((value) => !takes(value))).toEqual([])
-    expect(row.refused.filter(takes)).toEqual([])
+    const accepts = (value: string) => new Settings().topicFault(map({ [name]: value })) === null
+    expect(row.taken.filter((value) => !accepts(value))).toEqual([])
+    expect(row.refused.filter(accepts)).toEqual([])
   })
 
   test.each(rows.filter(({ kind }) => kind === 'broker'))('broker $name', ({ name, ...row }) => {
-    const takes = (value: string): boolean => {
+    const accepts = (value: string): boolean => {
       try {
         const flags = [`${name}=${value}`, 'network.unauthenticated.allow=true']
         const noEffect = `Setting ${name} has no effect (`
@@ -49,14 +50,14 @@ describe('values of settings are taken and refused as by Kafka', () => {
         return false
       }
     }
-    expect(row.taken.filter((value) => !takes(value))).toEqual([])
-    expect(row.refused.filter(takes)).toEqual([])
+    expect(row.taken.filter((value) => !accepts(value))).toEqual([])
+    expect(row.refused.filter(accepts)).toEqual([])
   })
 
   test('the table has every topic setting of Kafka', () => {
-    const told = new Set(rows.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
+    const covered = new Set(rows.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
     const own = /^(tier\.|ack\.after|flush\.bytes|replication\.mode|write\.caching|remote\.storage)/
-    const missing = TOPIC_SETTINGS.filter(({ name }) => !told.has(name) && !own.test(name))
+    const missing = TOPIC_SETTINGS.filter(({ name }) => !covered.has(name) && !own.test(name))
     expect(missing.map(({ name }) => name)).toEqual([])
   })
 })
@@ -131,7 +132,7 @@ test.each([
   expect(new Settings().resolveTopic(setting, map({ [name]: value })).value).toBe(described)
 })
 
-test('numbers beyond a limit that Kafka does not check mean the limit', () => {
+test('out-of-range numbers that Kafka accepts are clamped', () => {
   const { broker } = new Settings(
     map({
       'connections.max.idle.ms': '-9',
@@ -151,7 +152,7 @@ test('numbers beyond a limit that Kafka does not check mean the limit', () => {
   if (rate !== undefined) expect(canonical(rate, rate.default ?? '')).toBe('1.7976931348623157E308')
 })
 
-describe('values that earlier versions took', () => {
+describe('values that earlier versions accepted', () => {
   test.each([
     ['log.cleanup.policy=compact,', 'log.cleanup.policy', 'compact'],
     ['log.cleanup.policy=,delete,,compact', 'log.cleanup.policy', 'delete,compact'],
@@ -159,7 +160,7 @@ describe('values that earlier versions took', () => {
     ['log.retention.ms=0', 'log.retention.ms', '1'],
     ['max.connections.per.ip=0', 'max.connections.per.ip', '1'],
     ['log.retention.minutes=+00', 'log.retention.minutes', '1'],
-    ['log.segment.delete.delay.ms=\u00a07', 'log.segment.delete.delay.ms', '7'],
+    ['log.cleaner.backoff.ms=\u00a07', 'log.cleaner.backoff.ms', '7'],
     ['log.cleaner.enable=\u00a0False', 'log.cleaner.enable', 'false'],
     ['log.cleaner.min.cleanable.ratio=0x1', 'log.cleaner.min.cleanable.ratio', '1.0'],
   ])('%s starts, with a warning', (flag, name, value) => {
@@ -179,11 +180,11 @@ describe('values that earlier versions took', () => {
     'log.message.timestamp.type=createtime',
     'num.partitions=0',
     'log.retention.ms=',
-  ])('%s was refused by them and still is', (flag) => {
+  ])('%s remains invalid', (flag) => {
     expect(() => loadSettings({ flags: [flag] })).toThrow('Invalid value')
   })
 
-  test('a compaction lag above its largest starts, with a warning', () => {
+  test('a minimum compaction lag above the maximum only warns', () => {
     const flags = [100, 50].map(
       (ms, i) => `log.cleaner.${['min', 'max'][i]}.compaction.lag.ms=${ms}`,
     )
@@ -211,7 +212,7 @@ describe('values that earlier versions took', () => {
     })
   })
 
-  test('do not stand in the way of other changes, and are refused when they are made worse', () => {
+  test('do not block other changes, but new invalid values are rejected', () => {
     const lags = { 'min.compaction.lag.ms': '100', 'max.compaction.lag.ms': '50' }
     const stored = map({ 'cleanup.policy': 'compact,', ...lags })
     const settings = new Settings()

@@ -1,3 +1,4 @@
+// Tests the precedence, validation and error messages of startup settings.
 import { describe, expect, it } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
 import { BROKER_SETTINGS } from '../../src/config/broker-settings.ts'
@@ -23,7 +24,7 @@ const message = (sources: Sources | (() => Sources)): string => {
 }
 
 describe('loadSettings()', () => {
-  it('lets flags win over the environment, that over the file, and that over defaults', () => {
+  it('applies the precedence flags > environment > file > defaults', () => {
     const sources = {
       ...file('num.partitions: 2\nfetch.max.bytes: 4096\nnode.id: 3'),
       environment: { STRATALOG_NUM_PARTITIONS: '4', STRATALOG_NODE_ID: '5', HOME: '/' },
@@ -52,7 +53,7 @@ describe('loadSettings()', () => {
     expect(loadSettings(file('')).values.size).toBe(0)
   })
 
-  it('answers a mistyped name with the nearest, wherever it stands', () => {
+  it('suggests the closest name for a typo in any source', () => {
     expect(message({ flags: ['num.partitons=2'] })).toBe(
       'Unknown setting num.partitons on the command line: did you mean num.partitions?',
     )
@@ -63,7 +64,7 @@ describe('loadSettings()', () => {
     expect(message({ flags: ['xyzzy=2'] })).toMatch('config explain')
   })
 
-  it('refuses values, flags and files that make no sense', () => {
+  it('rejects invalid values, flags and files', () => {
     expect(message({ flags: ['num.partitions=many'] })).toBe(
       'Invalid value many for setting num.partitions: ' +
         'it is not a whole number of type int (on the command line)',
@@ -77,7 +78,7 @@ describe('loadSettings()', () => {
     expect(message({ flags: ['store.url=ftp://x'] })).toMatch('s3://')
   })
 
-  it('leaves alone what others put into the environment', () => {
+  it('ignores unrelated environment variables', () => {
     const environment = {
       STRATALOG_RUNTIME: 'deno',
       STRATALOG_SERVICE_HOST: '10.0.0.1',
@@ -89,7 +90,7 @@ describe('loadSettings()', () => {
     expect(loadSettings({ environment }).values.size).toBe(0)
   })
 
-  it('serves no unauthenticated listener beyond this machine unless told so in words', () => {
+  it('requires an opt-in for unauthenticated non-loopback listeners', () => {
     for (const host of ['0.0.0.0', '', '10.0.0.1', 'example.org', '[::]']) {
       const flags = [`listeners=PLAINTEXT://${host}:9092`]
       expect(message({ flags })).toMatch('network.unauthenticated.allow=true')
@@ -106,7 +107,7 @@ describe('loadSettings()', () => {
     expect(message({ flags: ['group.min.session.timeout.ms=2000000'] })).toMatch('larger than')
   })
 
-  it('takes listeners apart, IPv6 too', () => {
+  it('parses listeners, including IPv6', () => {
     const flags = ['listeners=PLAINTEXT://[::1]:9092,B://localhost:0']
     const { broker } = new Settings(loadSettings({ flags }).values)
     expect(broker.listeners).toEqual([
@@ -123,7 +124,7 @@ describe('loadSettings()', () => {
 })
 
 describe('explainSettings()', () => {
-  it('lists every setting with its value, source and sentence', () => {
+  it('lists every setting with its value, source and description', () => {
     const rows = explainSettings(loadSettings({ flags: ['num.partitions=9'] }))
     expect(rows.map(({ name }) => name)).toEqual(BROKER_SETTINGS.map(({ name }) => name))
     expect(rows.find(({ name }) => name === 'num.partitions')).toMatchObject({

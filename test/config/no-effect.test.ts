@@ -38,9 +38,14 @@ function findReadFields(): Set<string> {
   return fields
 }
 
+const SAMPLE_VALUES: Partial<Record<Setting['type'], readonly string[]>> = {
+  boolean: ['true', 'false'],
+  list: ['A://host:1', 'B://host:2'],
+}
+
 /** Returns the fields of `build`'s result that depend on the value of the setting. */
 function dependentFields({ type, oneOf }: Setting, build: (value: string) => object): string[] {
-  const [first = '1', second = '2'] = type === 'boolean' ? ['true', 'false'] : (oneOf ?? [])
+  const [first = '1', second = '2'] = oneOf ?? SAMPLE_VALUES[type] ?? []
   const before = new Map(Object.entries(build(first)))
   return Object.entries(build(second))
     .filter(([field, value]) => !isDeepStrictEqual(value, before.get(field)))

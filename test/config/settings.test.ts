@@ -1,3 +1,4 @@
+// Tests the setting tables and the resolution of broker and topic values.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BROKER_SETTINGS, brokerSetting } from '../../src/config/broker-settings.ts'
@@ -65,7 +66,7 @@ describe('the tables of settings', () => {
     expect(topicSetting('flush.ms')?.default).toBe('100')
   })
 
-  it('name each setting once, with a sentence and a default that passes its own check', () => {
+  it('give each setting a unique name, a description and a valid default', () => {
     for (const table of [TOPIC_SETTINGS, BROKER_SETTINGS]) {
       expect(new Set(table.map(({ name }) => name)).size).toBe(table.length)
       for (const setting of table) {
@@ -85,7 +86,7 @@ describe('the tables of settings', () => {
 describe('settingFault()', () => {
   const fault = (name: string, value: string) => topicConfigFault(map({ [name]: value }))
 
-  it('accepts the bounds and refuses what lies beyond', () => {
+  it('enforces inclusive bounds', () => {
     expect(fault('retention.ms', '-1')).toBeNull()
     expect(fault('retention.ms', LONG_MAX)).toBeNull()
     expect(fault('retention.ms', '9223372036854775808')).toMatch('does not fit type long')
@@ -107,7 +108,7 @@ describe('settingFault()', () => {
     expect(fault('leader.replication.throttled.replicas', '0-1')).toMatch('pairs')
   })
 
-  it('refuses what this version could not keep, and says why', () => {
+  it('rejects unsupported values with a reason', () => {
     expect(fault('remote.log.delete.on.disable', 'true')).toMatch('stays readable')
     expect(fault('remote.log.delete.on.disable', 'false')).toBeNull()
     expect(fault('unclean.leader.election.enable', 'true')).toMatch('replication.mode=available')
@@ -162,7 +163,7 @@ describe('a value that passes its check', () => {
     expect(new Settings().topic(configs)).toMatchObject(meant)
   })
 
-  it('is read as its canonical text, and that as itself', () => {
+  it('has a stable canonical form', () => {
     fc.assert(
       fc.property(fc.constantFrom(...rows), texts, (setting, some) => {
         const value = some.join('')
@@ -220,7 +221,7 @@ it('reads a list and a number of a megabyte in linear time', () => {
 }, 5000)
 
 describe('Settings.topic()', () => {
-  it('gives numbers and words, and the same object for the same map', () => {
+  it('returns typed values, cached per map', () => {
     const settings = new Settings()
     const configs = map({ 'retention.ms': '5', 'cleanup.policy': 'compact,delete' })
     const values = settings.topic(configs)
@@ -262,7 +263,7 @@ describe('Settings.topic()', () => {
     expect(new Settings(map({ 'log.retention.hours': '-1' })).topic(NONE).retentionMs).toBe(-1)
   })
 
-  it('tells each place that has a value, the deciding one first [A5]', () => {
+  it('lists all layers in order of precedence [A5]', () => {
     const settings = new Settings(map({ 'message.max.bytes': '5' }))
     const setting = topicSetting('max.message.bytes')
     if (setting === undefined) throw new Error('absent')
@@ -309,7 +310,7 @@ describe('brokerConfigFault()', () => {
 })
 
 describe('listDefault()', () => {
-  it('knows lists from other settings', () => {
+  it('distinguishes lists from other settings', () => {
     expect(listDefault('topic', 'cleanup.policy')).toBe('delete')
     expect(listDefault('topic', 'retention.ms')).toBeNull()
     expect(listDefault('topic', 'nonsense')).toBeNull()
