@@ -1,5 +1,5 @@
-// The composition root: the only file that knows all. Reads settings, makes the platform's ports,
-// opens a broker and its HTTP port, and hands back something to close.
+// The composition root and public entry point. It loads the settings, creates the platform's ports,
+// and starts the broker and its HTTP server.
 //
 //   import { startBroker } from 'stratalog'
 //   const broker = await startBroker({ memory: true })
@@ -47,55 +47,55 @@ import { serve } from './platform/http-server.ts'
 
 export { VERSION }
 
-/** An address to listen on or to reach. */
+/** A network address. */
 export interface HostPort {
   readonly host: string
   readonly port: number
 }
 
-/** How `startBroker` is asked to run; everything has a default. */
+/** Options of `startBroker`. All have defaults. */
 export interface StartBrokerOptions {
-  /** Where data lies; `./data` if absent and `memory` is not set. */
+  /** The data directory. Defaults to `./data`. Ignored if `memory` is set. */
   readonly dataDir?: string
-  /** Keep everything in memory, on free ports: for tests of other projects. */
+  /** Keep all data in memory and listen on free ports. Intended for tests. */
   readonly memory?: boolean
   readonly kafka?: HostPort
   readonly http?: HostPort
   readonly nodeId?: number
   readonly clusterId?: string
   readonly rack?: string
-  /** URL of the object store; `file://` inside the data directory if absent. */
+  /** The object store URL. Defaults to a directory inside the data directory. */
   readonly store?: string
-  /** URLs of further stores that topics may name in `tier.stores`, by their names. */
+  /** URLs of additional stores, keyed by the name that topics use in `tier.stores`. */
   readonly mirrors?: Readonly<Record<string, string>>
   /** Settings by name, as with `--set`. */
   readonly settings?: Readonly<Record<string, string>>
   readonly configFile?: string
-  /** Where settings may also come from; nothing if absent. */
+  /** Environment variables for settings and store credentials. Defaults to none. */
   readonly environment?: Readonly<Record<string, string | undefined>>
-  /** What is logged to stderr; `warn` if absent. */
+  /** The minimum level logged to stderr. Defaults to `warn`. */
   readonly logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent'
 }
 
-/** A broker that serves. */
+/** A handle to a started broker. */
 export interface RunningBroker {
   readonly kafka: HostPort
   readonly http: HostPort
-  /** Resolves with the reason when the broker has to stop by itself. */
+  /** Resolves with the cause if the broker hits a fatal error. */
   readonly failed: Promise<Error>
   /** Drains and flushes; idempotent. */
   close(): Promise<void>
 }
 
-/** How often streams that have expired are removed. */
+/** The interval between sweeps for expired streams. */
 const SWEEP_MS = 3_600_000
 
 /**
- * Starts a broker and resolves when it serves. Throws UsageError for settings that cannot be, and
- * OperatingError when the directory or an address cannot be used.
+ * Starts a broker and resolves once it accepts requests. Throws UsageError for invalid settings,
+ * and OperatingError if the data directory or an address is unusable.
  */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
-  const { settings, warnings } = await settingsOf(options)
+  const { settings, warnings } = await resolveSettings(options)
   const values = settings.broker
   const telemetry = createTelemetry({
     level: options.logLevel ?? 'warn',
@@ -120,7 +120,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     stores.push(...(await openStores(values, options, thread)))
     return stores
   }
-  const giveBack = reserveDescriptors(descriptors?.reserved ?? 0)
+  const releaseDescriptors = reserveDescriptors(descriptors?.reserved ?? 0)
   const broker = await Broker.open(
     {
       ...ports,
@@ -137,11 +137,11 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
       onFailure: (error) => failure.resolve(error),
     },
   ).catch((error: unknown) => {
-    giveBack()
+    releaseDescriptors()
     throw error
   })
   let http: Awaited<ReturnType<typeof serve>>
-  let sweeping: Rounds | null = null
+  let sweeper: Rounds | null = null
   try {
     const failed = (error: unknown, method: string, path: string): void => {
       telemetry.log('error', 'http request failed', { method, path, error: String(error) })
@@ -157,8 +157,8 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
         work.catch((error: unknown) => failed(error, 'DELETE', name))
       },
     }
-    sweeping = new Rounds(ports.clock, sweeps, () => sweepStreams(gatewayDeps).then(() => false))
-    sweeping.start()
+    sweeper = new Rounds(ports.clock, sweeps, () => sweepStreams(gatewayDeps).then(() => false))
+    sweeper.start()
     const app = createHttpApp({
       ...(!values.allowsUnauthenticated && { before: onlyOwnHosts([]) }),
       page: (context) => gateway.fetch(context.req.raw, context.env),
@@ -167,14 +167,14 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
       metrics: (format) => telemetry.render(format),
       failed,
     })
-    // Whatever the port has no route for is the gateway's to answer.
+    // The gateway handles all other routes.
     app.notFound((context) => gateway.fetch(context.req.raw, context.env))
     const { bodyBytesMax } = limits
     const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
     http = await serve(app, { ...values.httpListen, limits: { bodyBytesMax, connectionsMax } })
   } catch (error) {
-    await sweeping?.close()
-    await broker.close().finally(giveBack)
+    await sweeper?.close()
+    await broker.close().finally(releaseDescriptors)
     throw error
   }
   let closing: Promise<void> | null = null
@@ -185,12 +185,12 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     close: () => {
       closing ??= (async (): Promise<void> => {
         try {
-          await sweeping?.close()
+          await sweeper?.close()
           await broker.close()
         } finally {
-          // A port left open would keep a process whose disk has failed from ending.
+          // Close the port even after a disk failure, or the process could not exit.
           await http.close()
-          giveBack()
+          releaseDescriptors()
           telemetry.close()
         }
       })()
@@ -199,20 +199,18 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
   }
 }
 
-/** Who gets how many file descriptors; warns when there are few. */
+/** Divides the file descriptor limit among its users. Warns if the limit is low. */
 function divideDescriptors(values: BrokerSettings, telemetry: Telemetry): DescriptorShares {
   const limit = descriptorLimit()
   const { connectionsMax, journalFilesMax } = values
-  const wishes = { connectionsMax, journalFilesMax, httpMax: HTTP_LIMITS.connectionsMax }
-  const shares = shareDescriptors(limit, wishes)
-  const advice = smallLimitWarning(limit, shares, wishes)
+  const requested = { connectionsMax, journalFilesMax, httpMax: HTTP_LIMITS.connectionsMax }
+  const shares = shareDescriptors(limit, requested)
+  const advice = smallLimitWarning(limit, shares, requested)
   if (advice !== null) telemetry.log('warn', 'few file descriptors', { advice })
   return shares
 }
 
-/**
- * The object stores of the settings; the first lies inside the data directory if they name none.
- */
+/** Opens the configured object stores, the main store first. */
 async function openStores(
   values: BrokerSettings,
   { memory, environment = {} }: StartBrokerOptions,
@@ -222,18 +220,18 @@ async function openStores(
   const main = { name: MAIN_STORE, url: values.storeUrl ?? embedded }
   const stores: NamedStore[] = []
   for (const { name, url } of [main, ...values.mirrors]) {
-    const isNear = /^(file|memory):/.test(url)
-    const opening = isNear ? openObjectStore(url, environment) : thread.open(url, environment)
+    const isLocal = /^(file|memory):/.test(url)
+    const opening = isLocal ? openObjectStore(url, environment) : thread.open(url, environment)
     stores.push({ name, store: await opening })
   }
   return stores
 }
 
-/** Builds the data directory of a broker from what a bucket has; see restore.ts. */
+/** Builds a broker's data directory from a bucket. See broker/tier/restore.ts. */
 export async function restoreInto(
   store: ObjectStore,
   options: { readonly dataDir: string; readonly nodeId: number },
-  told: (sentence: string) => void,
+  onWarning: (message: string) => void,
 ): Promise<Restored> {
   const { restoreCluster } = await import('./broker/tier/restore.ts')
   const disk = await openDisk(path.resolve(options.dataDir), { written: true })
@@ -241,14 +239,14 @@ export async function restoreInto(
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const telemetry = createTelemetry({ level: 'warn', processMetrics: false })
   try {
-    return await restoreCluster({ ...ports, telemetry, disk, store }, settings, told)
+    return await restoreCluster({ ...ports, telemetry, disk, store }, settings, onWarning)
   } finally {
     telemetry.close()
   }
 }
 
-/** The settings of a process: defaults, file, environment, then what the caller said. */
-async function settingsOf(
+/** Loads the settings. Precedence: defaults < file < environment < `options`. */
+async function resolveSettings(
   options: StartBrokerOptions,
 ): Promise<{ readonly settings: Settings; readonly warnings: readonly string[] }> {
   const flags: string[] = []
@@ -286,8 +284,8 @@ async function readConfig(path: string): Promise<ReadFile> {
     bytes = fs.readFileSync(path)
   } catch (cause) {
     const { code = String(cause) } = cause as NodeJS.ErrnoException
-    const why = code === 'ENOENT' ? 'there is no such file' : code
-    throw new UsageError(`Cannot read the configuration file ${path}: ${why}`)
+    const reason = code === 'ENOENT' ? 'there is no such file' : code
+    throw new UsageError(`Cannot read the configuration file ${path}: ${reason}`)
   }
   const { readSettingsFile } = await import('./config/settings-file.ts')
   return readSettingsFile(path, bytes)

@@ -1,6 +1,5 @@
-// `startBroker` as other projects use it: in memory and on a directory, several at once, closed in
-// the middle of traffic. What a broker leaves behind is looked at from outside: the process's
-// handles, its ports, its files.
+// Tests `startBroker` as an embedded API: in memory, on disk, with several brokers, and closed
+// under load. Leak checks inspect the process's handles, ports and files.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
@@ -67,14 +66,14 @@ const failure = (options: StartBrokerOptions): Promise<Error> =>
     (error: unknown) => error as Error,
   )
 
-/** A handle that was closed is told of until the loop has turned. */
+/** Node lists a closed handle as active until a later event-loop turn. */
 const SETTLE = `const settle = async () => {
   for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve))
   return process.getActiveResourcesInfo()
 }`
 
-/** Runs a module in a Node of its own, in a directory of its own; its output as JSON. */
-async function alone(
+/** Runs a module in a separate process and directory, and parses its output as JSON. */
+async function runIsolated(
   source: string,
 ): Promise<{ readonly result: unknown; readonly files: string[] }> {
   const cwd = await mkdtemp(join(folder, 'alone-'))
@@ -87,7 +86,7 @@ async function alone(
 }
 
 describe('startBroker() in memory', () => {
-  test('serves produce and consume, and two at once know nothing of each other', async () => {
+  test('serves produce and consume, isolated from a second broker', async () => {
     const brokers = await Promise.all([
       startBroker({ memory: true }),
       startBroker({ memory: true }),
@@ -100,22 +99,22 @@ describe('startBroker() in memory', () => {
   })
 
   test('starts in less than 100 ms once it is warm', async () => {
-    // On a busy machine some starts wait for their turn: one that did not is looked for.
-    let least = Infinity
-    for (let tries = 0; tries < 40 && least >= 100; tries++) {
+    // A busy machine delays some starts, so use the fastest.
+    let fastest = Infinity
+    for (let tries = 0; tries < 40 && fastest >= 100; tries++) {
       const started = performance.now()
       const broker = await startBroker({ memory: true })
-      least = Math.min(least, performance.now() - started)
+      fastest = Math.min(fastest, performance.now() - started)
       await broker.close()
     }
-    expect(least).toBeLessThan(100)
+    expect(fastest).toBeLessThan(100)
   })
 
   test(
     'leaves no handle and no file: the process ends by itself',
     { timeout: 30_000 },
     async () => {
-      const { result, files } = await alone(`
+      const { result, files } = await runIsolated(`
       const before = await settle()
       const broker = await startBroker({ memory: true })
       const during = process.getActiveResourcesInfo().length
@@ -130,7 +129,7 @@ describe('startBroker() in memory', () => {
     },
   )
 
-  test('gives its ports back when it is closed, which may be asked for twice', async () => {
+  test('releases its ports on close, which is idempotent', async () => {
     const broker = await startBroker({ memory: true })
     const closing = broker.close()
     await Promise.all([closing, broker.close()])
@@ -200,7 +199,7 @@ describe('startBroker() on a directory', () => {
   })
 
   test('leaves no handle behind, and no lock', { timeout: 30_000 }, async () => {
-    const { result } = await alone(`
+    const { result } = await runIsolated(`
       const before = await settle()
       const free = { host: '127.0.0.1', port: 0 }
       for (let i = 0; i < 2; i++) {
@@ -215,34 +214,34 @@ describe('startBroker() on a directory', () => {
 })
 
 describe('startBroker() without its directory', () => {
-  test('says so when it is closed, and gives its ports back all the same', async () => {
+  test('reports the error on close and still releases its ports', async () => {
     const dataDir = join(folder, 'gone')
-    // The embedded store would make its directory anew while this one is removed.
+    // The embedded store would recreate its directory during the removal.
     const settings = { 'remote.log.storage.system.enable': 'false' }
     const options = { dataDir, settings, kafka: free, http: free }
     const broker = await startBroker({ ...options, logLevel: 'silent' })
     await produce(broker, 'orders', ['a'])
     await rm(dataDir, { recursive: true, force: true })
     await writeFile(dataDir, 'no segment can be made here')
-    // A write that was under way may have found out before: then `failed` has told it.
-    const told = broker.close().then(
+    // A write in flight may hit the error first. In that case `failed` reports it.
+    const reported = broker.close().then(
       () => broker.failed,
       (error: unknown) => error,
     )
-    expect(await told).toBeInstanceOf(OperatingError)
+    expect(await reported).toBeInstanceOf(OperatingError)
     const again = await startBroker({ memory: true, kafka: broker.kafka, http: broker.http })
     await again.close()
   })
 })
 
-describe('startBroker() refuses with a sentence', () => {
-  test('a setting that does not exist, with the nearest that does', async () => {
+describe('startBroker() rejects', () => {
+  test('an unknown setting, with a suggestion', async () => {
     const error = await failure({ memory: true, settings: { 'num.partitons': '2' } })
     expect(error).toBeInstanceOf(UsageError)
     expect(error.message).toContain('did you mean num.partitions?')
   })
 
-  test('a value that makes no sense, and a file that is not there or no YAML', async () => {
+  test('an invalid value, and a missing or malformed file', async () => {
     const value = await failure({ memory: true, settings: { 'num.partitions': 'many' } })
     expect(value).toBeInstanceOf(UsageError)
     const absent = await failure({ memory: true, configFile: join(folder, 'none.yaml') })
@@ -255,7 +254,7 @@ describe('startBroker() refuses with a sentence', () => {
     expect((await failure({ memory: true, configFile: path })).message).toContain('bad.yaml')
   })
 
-  test('an address for everybody without a word that this is meant', async () => {
+  test('a public address without an opt-in', async () => {
     const error = await failure({ memory: true, kafka: { host: '0.0.0.0', port: 0 } })
     expect(error).toBeInstanceOf(UsageError)
     expect(error.message).toContain('set network.unauthenticated.allow=true')
@@ -274,7 +273,7 @@ describe('startBroker() refuses with a sentence', () => {
     await broker.close()
   })
 
-  test('a directory that another broker has, of another node, or that is a file', async () => {
+  test('a data directory that is locked, belongs to another node, or is a file', async () => {
     const dataDir = join(folder, 'locked')
     const options = { dataDir, kafka: free, http: free } as const
     const broker = await startBroker(options)

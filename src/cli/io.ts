@@ -1,20 +1,19 @@
-// The terminal as the commands see it: two sinks that push back, one source, and a signal that
-// says when to stop. Commands write here and nowhere else, so that a test can stand in for the
-// terminal. It knows nothing of what is written.
+// The terminal interface of the commands: stdout and stderr with backpressure, stdin, and a stop
+// signal. Commands use only this interface, so tests can replace the terminal.
 
-/** Where text and bytes go. `write` resolves once the data is written and may be changed. */
+/** An output stream. The caller may reuse `data` once `write` resolves. */
 export interface Sink {
   write(data: string | Uint8Array): Promise<void>
   readonly isTerminal: boolean
 }
 
-/** The standard streams of one run, and its end. */
+/** The standard streams and the stop signal of one CLI run. */
 export interface Io {
   readonly out: Sink
   readonly err: Sink
-  /** Chunks of standard input; each is the reader's to keep. */
+  /** Chunks of standard input. The reader owns each chunk. */
   readonly input: AsyncIterable<Uint8Array>
-  /** Aborted by the first SIGINT or SIGTERM; the second ends the process at once. */
+  /** Aborted by the first SIGINT or SIGTERM. A second signal exits immediately. */
   readonly stopped: AbortSignal
 }
 
@@ -24,8 +23,8 @@ interface Writable {
   readonly isTTY?: boolean
 }
 
-/** A sink over a stream of the process. A reader that went away (`| head`) ends the run quietly. */
-export function streamSink(stream: Writable): Sink {
+/** Wraps a process stream as a sink. */
+function streamSink(stream: Writable): Sink {
   return {
     isTerminal: stream.isTTY === true,
     write: (data) =>
@@ -38,7 +37,7 @@ export function streamSink(stream: Writable): Sink {
   }
 }
 
-/** The streams and signals of this process. */
+/** Returns the streams and signals of this process. A closed pipe (`| head`) exits with code 0. */
 export function processIo(): Io {
   const stopped = new AbortController()
   const onSignal = (): void => {

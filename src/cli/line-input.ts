@@ -1,61 +1,59 @@
-// Standard input as lines to produce. Lines are bytes and stay as they are, a carriage return at
-// their end included; `text` reads them as people save text: UTF-8, or UTF-16 by its byte order
-// mark, with CR LF or LF. UTF-16 as bytes would be torn apart between the two bytes of a line feed,
-// so that has to be asked for.
+// Decodes standard input for `produce --lines`. Mode `bytes` keeps lines unchanged, including a
+// trailing CR. Mode `text` accepts UTF-8, or UTF-16 with a byte order mark (BOM), and strips the
+// CR. The default mode rejects UTF-16, because splitting at byte 0x0A would cut its characters.
+import { concatBytes } from '../base/bytes.ts'
 import { UsageError } from '../base/errors.ts'
 import { markBytes, notUtf8At } from '../base/text.ts'
 
-/** How lines are read; `auto` is bytes, but not of UTF-16. */
+/** The modes of `--lines`. `auto` equals `bytes` but rejects UTF-16. */
 export const LINE_KINDS = ['auto', 'bytes', 'text'] as const
 
-const RETURN = 13
+const CARRIAGE_RETURN = 13
 
-/** An input whose chunks hold lines, and what a line of it is as a record. */
+/** A decoded input stream and the conversion of its lines to records. */
 export interface LineInput {
   readonly input: AsyncIterable<Uint8Array>
-  /** The record of a line without its line feed. Throws UsageError for text that is none. */
+  /** Converts a line, without its line feed, to a record. Throws UsageError for invalid text. */
   record(line: Uint8Array): Uint8Array
 }
 
-/** The encoding whose UTF-16 mark begins the input; null for any other beginning. */
-const markedAs = ([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | null => {
+/** Returns the encoding of a leading UTF-16 BOM, or null if there is none. */
+const bomEncoding = ([first, second]: Uint8Array): 'utf-16le' | 'utf-16be' | null => {
   if (first === 0xff && second === 0xfe) return 'utf-16le'
   return first === 0xfe && second === 0xff ? 'utf-16be' : null
 }
 
-/** Whether bytes are text in UTF-16 and not just any that begin so: line feeds have a zero byte. */
+/** Binary data can start like a BOM, so this also requires a zero high byte, as in a line feed. */
 const isUtf16 = (bytes: Uint8Array): boolean => {
-  const encoding = markedAs(bytes)
+  const encoding = bomEncoding(bytes)
   const high = encoding === 'utf-16le' ? 1 : 0
   return encoding !== null && bytes.some((byte, at) => byte === 0 && at % 2 === high)
 }
 
-/** The chunks of an input, the first with a byte order mark and a letter if there is one. */
-async function* withWholeMark(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/** Yields the input so that the first chunk holds any BOM in full, plus one more character. */
+async function* withCompleteBom(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let head: Uint8Array | null = new Uint8Array(0)
   for await (const chunk of input) {
     if (head === null) {
       yield chunk
       continue
     }
-    const joined: Uint8Array = new Uint8Array(head.length + chunk.length)
-    joined.set(head)
-    joined.set(chunk, head.length)
-    // Only these bytes can begin a mark: nothing else has to wait for more.
-    const mayBegin = [0xef, 0xfe, 0xff].includes(joined[0] ?? 0xef)
-    head = joined.length < 4 && mayBegin ? joined : null
+    const joined: Uint8Array = concatBytes([head, chunk])
+    // Buffer only if the first byte can start a BOM.
+    const mayBeBom = [0xef, 0xfe, 0xff].includes(joined[0] ?? 0xef)
+    head = joined.length < 4 && mayBeBom ? joined : null
     if (head === null) yield joined
   }
   if (head !== null && head.length > 0) yield head
 }
 
-async function* refusingUtf16(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* rejectUtf16(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let isFirst = true
-  for await (const chunk of withWholeMark(input)) {
+  for await (const chunk of withCompleteBom(input)) {
     if (isFirst && isUtf16(chunk)) {
       throw new UsageError(
         'The input is UTF-16: give --lines text to send its lines as UTF-8, or --lines bytes to ' +
-          'cut it at every byte 0A',
+          'split it at every byte 0A',
       )
     }
     isFirst = false
@@ -63,50 +61,52 @@ async function* refusingUtf16(input: AsyncIterable<Uint8Array>): AsyncGenerator<
   }
 }
 
-/** The next text of an input in UTF-16; without a chunk, that it ends with a whole letter. */
-const textIn = (decoder: TextDecoder, chunk?: Uint8Array): Uint8Array => {
+/**
+ * Transcodes a UTF-16 chunk to UTF-8. Without a chunk, checks that no partial character remains.
+ */
+const transcode = (decoder: TextDecoder, chunk?: Uint8Array): Uint8Array => {
   try {
     return new TextEncoder().encode(
       chunk === undefined ? decoder.decode() : decoder.decode(chunk, { stream: true }),
     )
   } catch (cause) {
-    throw new UsageError('The input begins as UTF-16 and has half of a letter', { cause })
+    throw new UsageError('The input is UTF-16 but contains an incomplete character', { cause })
   }
 }
 
-async function* inUtf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+async function* toUtf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   let decoder: TextDecoder | null = null
   let isFirst = true
-  for await (const chunk of withWholeMark(input)) {
-    const encoding: string | null = isFirst ? markedAs(chunk) : null
+  for await (const chunk of withCompleteBom(input)) {
+    const encoding: string | null = isFirst ? bomEncoding(chunk) : null
     if (encoding !== null) decoder = new TextDecoder(encoding, { fatal: true })
-    if (decoder !== null) yield textIn(decoder, chunk)
+    if (decoder !== null) yield transcode(decoder, chunk)
     else yield isFirst ? chunk.subarray(markBytes(chunk)) : chunk
     isFirst = false
   }
-  if (decoder !== null) textIn(decoder)
+  if (decoder !== null) transcode(decoder)
 }
 
-/** Reads an input as lines of a kind. */
+/** Wraps `input` for the given `--lines` mode. */
 export const lineInput = (
   input: AsyncIterable<Uint8Array>,
   kind: (typeof LINE_KINDS)[number],
 ): LineInput => {
   if (kind === 'bytes') return { input, record: (line) => line }
-  if (kind === 'auto') return { input: refusingUtf16(input), record: (line) => line }
+  if (kind === 'auto') return { input: rejectUtf16(input), record: (line) => line }
   let count = 0
   return {
-    input: inUtf8(input),
+    input: toUtf8(input),
     record: (line) => {
       count += 1
       const at = notUtf8At(line)
       if (at >= 0) {
         throw new UsageError(
-          `Line ${count} is not UTF-8 from its byte ${at} on: save the input as UTF-8, or give ` +
-            '--lines bytes to send it as it is',
+          `Line ${count} is not UTF-8 at byte ${at}: save the input as UTF-8, or give ` +
+            '--lines bytes to send it unchanged',
         )
       }
-      return line.at(-1) === RETURN ? line.subarray(0, -1) : line
+      return line.at(-1) === CARRIAGE_RETURN ? line.subarray(0, -1) : line
     },
   }
 }

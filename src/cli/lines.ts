@@ -1,28 +1,28 @@
-// Streams of bytes cut into records: by line feeds or by size. Chunks are read one after another;
-// while the next one is awaited an idle act may run, so that a slow input is not held back.
-// It does not know what becomes of the pieces.
+// Splits a byte stream into lines or fixed-size pieces. An idle callback runs when the input
+// stalls, so the caller can flush the records of a slow stream.
+import { concatBytes } from '../base/bytes.ts'
 import { orAborted } from '../flow/arrivals.ts'
 
 const LINE_FEED = 10
 
-/** Called with each piece, which is the callee's to keep; may make the reader wait. */
+/** Receives a piece and owns its bytes. Returns a promise to apply backpressure. */
 export type Take = (piece: Uint8Array) => Promise<void> | undefined
 
-/** What to do when the next chunk is not there within `ms`. */
+/** A callback that runs if no chunk arrives within `ms`. */
 export interface Idle {
   readonly ms: number
   act(): void
 }
 
 /**
- * Calls `take` with each line, without its line feed. A last line without one counts, an empty rest
- * does not. Ends early when `stopped` aborts.
+ * Calls `onPiece` with each line, without its line feed. An unterminated last line counts unless it
+ * is empty. Returns early when `stopped` aborts.
  */
 export async function forEachLine(
   input: AsyncIterable<Uint8Array>,
   idle: Idle,
   stopped: AbortSignal,
-  take: Take,
+  onPiece: Take,
 ): Promise<void> {
   let rest: Uint8Array[] = []
   for await (const chunk of chunks(input, idle, stopped)) {
@@ -32,22 +32,25 @@ export async function forEachLine(
       from = at + 1
       const line = rest.length === 0 ? piece : join([...rest, piece])
       if (rest.length > 0) rest = []
-      const wait = take(line)
+      const wait = onPiece(line)
       if (wait !== undefined) await wait
     }
     if (from < chunk.length) rest.push(chunk.subarray(from))
   }
-  if (rest.length > 0 && !stopped.aborted) await take(join(rest))
+  if (rest.length > 0 && !stopped.aborted) await onPiece(join(rest))
 }
 
-/** Calls `take` with pieces of `size` bytes, the last one shorter; with one empty piece if none. */
+/**
+ * Calls `onPiece` with pieces of `size` bytes. The last piece may be shorter. Empty input produces
+ * one empty piece.
+ */
 export async function forEachPiece(
   input: AsyncIterable<Uint8Array>,
   size: number,
   stopped: AbortSignal,
-  take: Take,
+  onPiece: Take,
 ): Promise<void> {
-  let held: Uint8Array[] = []
+  let pending: Uint8Array[] = []
   let bytes = 0
   let count = 0
   for await (const chunk of chunks(input, null, stopped)) {
@@ -55,28 +58,22 @@ export async function forEachPiece(
       const piece = chunk.subarray(from, from + size - bytes)
       from += piece.length
       bytes += piece.length
-      held.push(piece)
+      pending.push(piece)
       if (bytes < size) continue
       count += 1
-      const whole = join(held)
-      held = []
+      const whole = join(pending)
+      pending = []
       bytes = 0
-      await take(whole)
+      await onPiece(whole)
     }
   }
-  if ((bytes > 0 || count === 0) && !stopped.aborted) await take(join(held))
+  if ((bytes > 0 || count === 0) && !stopped.aborted) await onPiece(join(pending))
 }
 
 function join(parts: readonly Uint8Array[]): Uint8Array {
   const [only] = parts
   if (only !== undefined && parts.length === 1) return only
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.length
-  }
-  return whole
+  return concatBytes(parts)
 }
 
 async function* chunks(

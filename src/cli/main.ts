@@ -1,9 +1,9 @@
-// The entry point that bin/stratalog starts: gives the command line this process's streams, its
-// words and the services of this build, and ends with its exit code.
+// The entry point that bin/stratalog runs. It passes the process's arguments and streams to the CLI
+// and sets the exit code.
 import * as module from 'node:module'
 
-// Keeps compiled code between runs; absent in Deno and Bun, which have caches of their own. It
-// must come before the rest is loaded, hence the imports below it.
+// Enable Node's compile cache before other modules load, which is why the imports below are
+// dynamic. Deno and Bun lack this function and use their own caches.
 ;(module as { enableCompileCache?: () => unknown }).enableCompileCache?.()
 
 const { processIo } = await import('./io.ts')

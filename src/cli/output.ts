@@ -1,6 +1,5 @@
-// How results look: a table for people, JSON for programs, and one progress line on a terminal's
-// stderr during long work. Colors appear on terminals alone and never in JSON or record bytes.
-// It knows nothing of topics or groups.
+// Prints command results as tables or JSON, and shows a progress line on stderr. Colors appear only
+// on terminals, and never in JSON or record data.
 import pc from 'picocolors'
 import type { Io } from './io.ts'
 import type { Column } from './table.ts'
@@ -12,7 +11,7 @@ export type Cell = string | number | boolean | null | readonly (string | number)
 /** One row of a listing, its keys in column order. */
 export type Row = Readonly<Record<string, Cell>>
 
-/** Prints rows as JSON when asked, else as a table with the given column titles. */
+/** Prints rows as JSON, or as a table whose column titles are the keys of the first row. */
 export async function printRows(
   io: Io,
   rows: readonly Row[],
@@ -30,16 +29,16 @@ export async function printRows(
   await io.out.write(`${lines.join('\n')}\n`)
 }
 
-/** Prints one object: JSON when asked, else `name: value` lines. */
-export async function printFacts(io: Io, facts: Row, json: boolean): Promise<void> {
-  if (json) return io.out.write(`${JSON.stringify(facts, null, 2)}\n`)
-  const entries = Object.entries(facts)
+/** Prints one object as JSON or as `name: value` lines. */
+export async function printFacts(io: Io, fields: Row, json: boolean): Promise<void> {
+  if (json) return io.out.write(`${JSON.stringify(fields, null, 2)}\n`)
+  const entries = Object.entries(fields)
   const width = Math.max(...entries.map(([name]) => name.length))
   const lines = entries.map(([name, cell]) => `${`${name}:`.padEnd(width + 2)}${cellText(cell)}`)
   await io.out.write(`${lines.join('\n')}\n`)
 }
 
-/** Confirms an act in words; silent with `--json`, whose readers look at the exit code. */
+/** Prints a status message. Prints nothing with `--json`, where callers use the exit code. */
 export async function say(io: Io, json: boolean, text: string): Promise<void> {
   if (!json) await io.out.write(`${text}\n`)
 }
@@ -52,27 +51,27 @@ function cellText(cell: Cell): string {
 
 const PROGRESS_MS = 200
 
-/** A line rewritten in place while long work runs; invisible unless stderr is a terminal. */
+/** A progress line that updates in place. It is shown only if stderr is a terminal. */
 export interface Progress {
-  /** Shows what was done so far; cheap to call often. */
+  /** Updates the totals. Output is throttled, so frequent calls are cheap. */
   show(count: number, bytes: number): void
-  /** Wipes the line. */
+  /** Erases the line. */
   clear(): void
 }
 
 /** Starts a progress line, e.g. `produced 12,000 records, 1.2 MB, 6.0 MB/s`. */
-export function startProgress(io: Io, verb: string, things = 'records'): Progress {
+export function startProgress(io: Io, verb: string, unit = 'records'): Progress {
   const started = performance.now()
-  let shown = started
+  let lastShownMs = started
   let visible = false
   return {
     show: (count, bytes) => {
       const now = performance.now()
-      if (!io.err.isTerminal || now - shown < PROGRESS_MS) return
-      shown = now
+      if (!io.err.isTerminal || now - lastShownMs < PROGRESS_MS) return
+      lastShownMs = now
       visible = true
       const rate = megabytes(bytes / ((now - started) / 1000))
-      const counted = `${count.toLocaleString('en')} ${things}`
+      const counted = `${count.toLocaleString('en')} ${unit}`
       const text = `${verb} ${counted}, ${megabytes(bytes)}, ${rate}/s`
       void io.err.write(`\r\u001b[K${pc.dim(text)}`)
     },
@@ -83,7 +82,7 @@ export function startProgress(io: Io, verb: string, things = 'records'): Progres
   }
 }
 
-/** Bytes as decimal megabytes, as disks and networks count them. */
+/** Formats bytes as decimal megabytes. */
 export function megabytes(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`
 }

@@ -1,6 +1,6 @@
-// The command line as a whole: which commands there are, how a run ends, and how failures read. A
-// usage error is one sentence that says what to do, exit code 2; any other failure one sentence on
-// stderr, exit code 1. This is the CLI's wall: what is thrown below ends here.
+// Registers the commands, runs one, and maps its outcome to an exit code. All errors of the CLI are
+// caught here and printed as one line on stderr. Usage errors exit with 2, interrupted commands
+// with 130, and other failures with 1.
 import { Command, CommanderError } from 'commander'
 import { FormatError, KafkaError, OperatingError, UsageError } from '../base/errors.ts'
 import { errorName } from '../base/error-codes.ts'
@@ -9,25 +9,25 @@ import { VERSION } from '../base/version.ts'
 import type { Io } from './io.ts'
 import type { Services } from './services.ts'
 
-/** Runs one command line, the words after the program's name; resolves with the exit code. */
+/** Runs one command line and returns the exit code. `argv` excludes the program name. */
 export async function run(argv: readonly string[], io: Io, services: Services): Promise<number> {
   const program = await buildProgram(argv[0] ?? '', io, services)
   try {
-    // Runtimes put this letter where bytes are not UTF-8: the original is lost.
-    const damaged = argv.findIndex((word) => word.includes('\ufffd'))
-    if (damaged >= 0) {
-      throw new UsageError(`Argument ${damaged + 1} is not UTF-8: type it in a UTF-8 terminal`)
+    // Runtimes substitute U+FFFD for invalid UTF-8, so the original bytes are lost.
+    const invalidIndex = argv.findIndex((word) => word.includes('\ufffd'))
+    if (invalidIndex >= 0) {
+      throw new UsageError(`Argument ${invalidIndex + 1} is not UTF-8: type it in a UTF-8 terminal`)
     }
     await program.parseAsync([...argv], { from: 'user' })
     return 0
   } catch (error) {
-    return report(error, io, commandOf(program, argv))
+    return reportError(error, io, commandPath(program, argv))
   }
 }
 
 type Loader = (io: Io, services: Services) => Promise<Command | null>
 
-/** What makes each command; null where this build lacks what the command needs. */
+/** Command factories. A factory returns null if its service is unavailable. */
 const loaders: Readonly<Record<string, Loader>> = {
   start: async (io, { startBroker }) => {
     if (startBroker === undefined) return null
@@ -68,49 +68,49 @@ const loaders: Readonly<Record<string, Loader>> = {
   },
 }
 
-/** The command that `name` names, wired to the given terminal; all of them if it names none. */
+/** Builds a program with only the command `name`, or with all commands if `name` is unknown. */
 async function buildProgram(name: string, io: Io, services: Services): Promise<Command> {
   const program = new Command('stratalog')
     .description('A cloud-tiered distributed log that speaks the Apache Kafka protocol.')
     .version(VERSION, '-V, --version', 'output the version')
     .showSuggestionAfterError()
-  // The code of the others is not even loaded: a broker has to be up soon.
+  // Loading only the requested command keeps broker startup fast.
   const names = Object.hasOwn(loaders, name) ? [name] : Object.keys(loaders)
   for (const wanted of names) {
     const command = await loaders[wanted]?.(io, services)
     if (command !== null && command !== undefined) program.addCommand(command)
   }
-  settle(program, io)
+  captureOutput(program, io)
   return program
 }
 
-/** No command may exit or print by itself; applied to every command below as well. */
-function settle(command: Command, io: Io): void {
+/** Redirects the output of a command tree to `io` and makes it throw instead of exit. */
+function captureOutput(command: Command, io: Io): void {
   command.exitOverride()
   command.configureOutput({
-    // That a list is empty and a switch is off goes without saying.
+    // Omit the uninformative defaults `[]` and `false` from the help.
     writeOut: (text) => void io.out.write(text.replaceAll(/\s+\(default:\s+(\[\]|false)\)/g, '')),
     writeErr: (text) => void io.err.write(text),
     outputError: () => undefined,
   })
-  for (const child of command.commands) settle(child, io)
+  for (const child of command.commands) captureOutput(child, io)
 }
 
-async function report(error: unknown, io: Io, command: string): Promise<number> {
+async function reportError(error: unknown, io: Io, command: string): Promise<number> {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return 0 // --help, --version
     // `stratalog` or `stratalog topic` alone: commander has shown the help.
     if (error.code === 'commander.help') return 2
-    await io.err.write(`stratalog: ${sentence(error.message, command)}\n`)
+    await io.err.write(`stratalog: ${formatUsageError(error.message, command)}\n`)
     return 2
   }
   if (error instanceof UsageError) {
     await io.err.write(`stratalog: ${error.message}\n`)
     return 2
   }
-  // The user has stopped it: what failed since then failed because of that.
+  // After an interrupt, aborts and connection errors are expected and not reported.
   if (io.stopped.aborted && (isAbort(error) || isRetriable(error))) return 130
-  await io.err.write(`stratalog: ${describe(error)}\n`)
+  await io.err.write(`stratalog: ${formatError(error)}\n`)
   return 1
 }
 
@@ -118,26 +118,26 @@ function isAbort(error: unknown): boolean {
   return error instanceof Error && error.name === 'AbortError'
 }
 
-/** Commander's two lines as one sentence that says what to do. */
-function sentence(message: string, command: string): string {
+/** Joins Commander's error and suggestion into one line. */
+function formatUsageError(message: string, command: string): string {
   const [first = '', hint] = message.replace(/^error: /, '').split('\n')
-  const meant = hint === undefined ? null : /^\(Did you mean (.*)\?\)$/.exec(hint)
-  if (meant !== null) return `${first}; did you mean ${String(meant[1])}?`
+  const suggestion = hint === undefined ? null : /^\(Did you mean (.*)\?\)$/.exec(hint)
+  if (suggestion !== null) return `${first}; did you mean ${String(suggestion[1])}?`
   return `${first}; see '${command} --help'`
 }
 
-/** The command that `argv` names, as it is typed: `stratalog topic create`. */
-function commandOf(command: Command, [word, ...rest]: readonly string[]): string {
-  const child = command.commands.find((one) => one.name() === word)
-  return child === undefined ? command.name() : `${command.name()} ${commandOf(child, rest)}`
+/** Returns the full name of the invoked command, such as `stratalog topic create`. */
+function commandPath(command: Command, [word, ...rest]: readonly string[]): string {
+  const child = command.commands.find((candidate) => candidate.name() === word)
+  return child === undefined ? command.name() : `${command.name()} ${commandPath(child, rest)}`
 }
 
-/** One line for a failure: what was done, why it failed. */
-export function describe(error: unknown): string {
+/** Formats an error and its cause as one line. */
+function formatError(error: unknown): string {
   if (error instanceof KafkaError) return `${error.message} (${errorName(error.code)})`
   if (!(error instanceof Error)) return String(error)
-  // Our own errors say their cause in their text.
-  const ours = error instanceof OperatingError || error instanceof FormatError
-  const cause = !ours && error.cause instanceof Error ? `: ${error.cause.message}` : ''
+  // Stratalog's errors already include the cause in their message.
+  const includesCause = error instanceof OperatingError || error instanceof FormatError
+  const cause = !includesCause && error.cause instanceof Error ? `: ${error.cause.message}` : ''
   return (error.message + cause).replaceAll('\n', ' ')
 }

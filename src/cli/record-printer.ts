@@ -1,12 +1,12 @@
-// Records as output: raw values byte for byte, key and value in a line, or one JSON object per
-// record. Output is gathered into large writes; `flush` gives out what is gathered.
+// Formats records for `consume` as raw values, key-value lines or JSON lines. Output is buffered
+// into large writes, so the caller must call `flush` at the end.
 import type { BatchRecord } from '../record/reader.ts'
 import type { Sink } from './io.ts'
 
-/** The formats, the default first. */
+/** The output formats. The first is the default. */
 export const FORMATS = ['raw', 'kv', 'json'] as const
 
-/** How to print. */
+/** Options of a RecordPrinter. */
 export interface PrintOptions {
   readonly format: (typeof FORMATS)[number]
   /** Whether a raw value is followed by a line feed. */
@@ -15,7 +15,7 @@ export interface PrintOptions {
 }
 
 const WRITE_BYTES = 256 * 1024
-const NOTHING = new Uint8Array(0)
+const EMPTY = new Uint8Array(0)
 const encoder = new TextEncoder()
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true })
 
@@ -26,36 +26,36 @@ export class RecordPrinter {
   bytes = 0
   readonly #sink: Sink
   readonly #format: PrintOptions['format']
-  readonly #end: Uint8Array
+  readonly #terminator: Uint8Array
   readonly #separator: Uint8Array
   #buffer: Uint8Array = new Uint8Array(WRITE_BYTES)
-  /** A buffer that the sink has let go of. */
+  /** A written buffer, kept for reuse. */
   #spare: Uint8Array | null = null
   #used = 0
 
   constructor(sink: Sink, options: PrintOptions) {
     this.#sink = sink
     this.#format = options.format
-    this.#end = encoder.encode(options.newline || options.format !== 'raw' ? '\n' : '')
+    this.#terminator = encoder.encode(options.newline || options.format !== 'raw' ? '\n' : '')
     this.#separator = encoder.encode(options.keySeparator)
   }
 
-  /** Takes a copy of the record's bytes; returns a promise when the caller should wait. */
+  /** Copies the record into the buffer. Returns a promise if the caller must wait for a flush. */
   print(record: BatchRecord, partition: number): Promise<void> | undefined {
     this.records += 1
-    if (this.#format === 'json') this.#put(encoder.encode(jsonLine(record, partition)))
+    if (this.#format === 'json') this.#append(encoder.encode(jsonLine(record, partition)))
     else {
       if (this.#format === 'kv') {
-        this.#put(record.key ?? NOTHING)
-        this.#put(this.#separator)
+        this.#append(record.key ?? EMPTY)
+        this.#append(this.#separator)
       }
-      this.#put(record.value ?? NOTHING)
+      this.#append(record.value ?? EMPTY)
     }
-    this.#put(this.#end)
+    this.#append(this.#terminator)
     return this.#used >= WRITE_BYTES ? this.flush() : undefined
   }
 
-  /** Writes what is gathered; resolves when the sink has taken it. */
+  /** Writes the buffered output to the sink. */
   async flush(): Promise<void> {
     if (this.#used === 0) return
     const buffer = this.#buffer
@@ -67,7 +67,7 @@ export class RecordPrinter {
     this.#spare = buffer
   }
 
-  #put(bytes: Uint8Array): void {
+  #append(bytes: Uint8Array): void {
     const end = this.#used + bytes.length
     if (end > this.#buffer.length) {
       const grown = new Uint8Array(Math.max(end, this.#buffer.length * 2))
@@ -80,7 +80,7 @@ export class RecordPrinter {
   }
 }
 
-/** Keys, values and headers as text where they are UTF-8, else as `{"base64": …}`. */
+/** Formats a record as JSON. Bytes that are not valid UTF-8 become `{"base64": …}`. */
 function jsonLine(record: BatchRecord, partition: number): string {
   return JSON.stringify({
     partition,

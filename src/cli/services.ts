@@ -1,6 +1,5 @@
-// What the command line needs from the rest of the program, as shapes: a broker to start, settings
-// to explain, decoders of our files. The entry point wires them; a command whose service is
-// absent is not listed, so that the help never names what does not work.
+// The interfaces through which commands use the rest of the program. wiring.ts implements them, and
+// tests supply fakes. A command whose service is absent is omitted from the help.
 import type { Restored } from '../broker/tier/restore.ts'
 import type { ExplainedSetting } from '../config/explain.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -9,7 +8,7 @@ import type { ObjectStore } from '../ports/object-store.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { HostPort } from './values.ts'
 
-/** What `start` was told by its flags. What is absent comes from file, environment or default. */
+/** The parsed flags of `start`. Absent values come from the environment, file or defaults. */
 export interface StartOptions {
   readonly dataDir?: string
   readonly kafka?: HostPort
@@ -22,67 +21,67 @@ export interface StartOptions {
   readonly rack?: string
   readonly store?: string
   readonly mirrors?: Readonly<Record<string, string>>
-  /** `--set name=value`: settings by their dotted names, the last of a name wins. */
+  /** The `--set name=value` flags. If a name repeats, the last value wins. */
   readonly settings: Readonly<Record<string, string>>
   readonly configFile?: string
 }
 
-/** Another broker of the cluster, by its node id. */
+/** The node id and address of another broker. */
 export interface PeerAddress extends HostPort {
   readonly nodeId: number
 }
 
-/** A broker that serves. */
+/** A handle to a started broker. */
 export interface RunningBroker {
   readonly kafka: HostPort
   readonly http: HostPort
   /** Drains and flushes; idempotent. */
   close(): Promise<void>
-  /** Resolves with the reason when the broker has to stop by itself. */
+  /** Resolves with the cause if the broker hits a fatal error. */
   readonly failed?: Promise<Error>
 }
 
 /**
- * One line of a dump: names and values in the order to print, first `what` it is. An object is
- * printed as JSON. A row whose `what` is `damage` says which bytes are not as they were written.
+ * One line of a dump, with its fields in print order. The first field, `what`, is the row type.
+ * Rows of type `damage` describe a corrupt byte range. Object values are printed as JSON.
  */
 export type DumpRow = Readonly<Record<string, string | number | boolean | null | object>>
 
-/** How much of a file to tell. */
+/** Options of `FileDecoder.dump`. */
 export interface DumpOptions {
-  /** Also what indexes, producer snapshots and the like hold. */
+  /** Include the contents of indexes, producer snapshots and similar sections. */
   readonly verbose: boolean
 }
 
-/** A reader of one of our file formats. */
+/** Decodes one file format for `dump`. */
 export interface FileDecoder {
-  /** What the format is called, e.g. `segment`. */
+  /** The name of the format, such as `segment`. */
   readonly name: string
-  /** Whether the file is of this format, by its name and its first (up to 4096) bytes. */
+  /** Detects the format from the file name and up to 4096 leading bytes. */
   matches(name: string, head: Uint8Array): boolean
   /**
-   * Reads the file at `path` from its start to its end in bounded memory. Damage is a row and no
-   * end: what can be read behind it follows. Throws OperatingError when the file cannot be read.
+   * Decodes the file in bounded memory. Reports corruption as a row and continues where possible.
+   * Throws OperatingError if the file cannot be read.
    */
   dump(path: string, options: DumpOptions): AsyncIterable<DumpRow>
 }
 
-/** What the commands on object stores work with. */
+/** Dependencies of the `tier` commands. */
 export interface TierTools {
   readonly crypto: Crypto
   readonly compression: RecordTools['compression']
   readonly clock: Clock
-  /** Opens a store by its URL. Throws UsageError or `refused` with a sentence. */
+  /** Opens a store by URL. Throws UsageError or OperatingError. */
   openStore(url: string): Promise<ObjectStore>
-  /** Builds a data directory from a bucket; `told` hears what was skipped. */
+  /** Builds a data directory from a bucket. Calls `onWarning` for each item that it skips. */
   restore(
     store: ObjectStore,
     into: { readonly dataDir: string; readonly nodeId: number },
-    told: (sentence: string) => void,
+    onWarning: (message: string) => void,
   ): Promise<Restored>
 }
 
-/** What `gateway` was told by its flags. */
+/** The parsed flags of `gateway`. */
 export interface GatewayStart {
   readonly http: HostPort
   readonly store: string | null
@@ -92,14 +91,14 @@ export interface GatewayStart {
   readonly cache: string | null
 }
 
-/** What the commands of gateways work with. */
+/** Dependencies of the `gateway` commands. */
 export interface GatewayTools {
   startGateway(options: GatewayStart): Promise<HostPort & { close(): Promise<void> }>
-  /** A new API key, and what is kept of it. Throws UsageError for a grant that is none. */
+  /** Generates an API key and its hash. Throws UsageError for an invalid grant. */
   makeKey(grants: readonly string[]): { readonly key: string; readonly sha256: string }
 }
 
-/** What the entry point wires. */
+/** The services available to commands. */
 export interface Services {
   gateway?(): Promise<GatewayTools>
   startBroker?(options: StartOptions): Promise<RunningBroker>

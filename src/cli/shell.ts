@@ -1,10 +1,10 @@
-// Command lines that are printed to be copied: a shell has to take them for what they are.
+// Quotes the commands that the CLI suggests, so that users can paste them into a shell.
 
 const PLAIN = /^[\w@%+:,./-][\w@%+=:,./-]*$/
 
-/** `words` as one line that a POSIX shell takes apart into the same words. */
+/** Joins `words` into a line that a POSIX shell splits into the same words. */
 export const commandLine = (...words: readonly string[]): string =>
   words.map((word) => (PLAIN.test(word) ? word : quoted(word))).join(' ')
 
-/** Nothing is special between single quotes but their end. */
+/** Inside single quotes, only the single quote needs escaping. */
 const quoted = (word: string): string => `'${word.replaceAll("'", String.raw`'\''`)}'`

@@ -1,8 +1,8 @@
-// Rows of text as columns, two spaces apart. The widths are those of a terminal: combining
-// characters take no column, East Asian wide characters and emoji two. The time is linear in the
-// number of cells, so that listings of many thousand rows come at once.
+// Lays out text in columns two spaces apart. Widths are terminal widths: zero for combining
+// characters, two for East Asian wide characters and emoji. Layout time is linear in the number of
+// cells.
 
-/** One column: its title and on which side its cells are flush. */
+/** The title and alignment of a column. */
 export interface Column {
   readonly title: string
   readonly align: 'left' | 'right'
@@ -10,7 +10,7 @@ export interface Column {
 
 const GAP = '  '
 const PLAIN = /^[\x20-\x7e]*$/
-/** Scripts and forms whose characters take two columns, as ranges of code points. */
+/** Code point ranges of double-width characters. */
 const WIDE_RANGES = [
   String.raw`\u1100-\u115f\u2e80-\u303e\u3041-\u4dbf\u4e00-\ua4cf\ua960-\ua97f`,
   String.raw`\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6`,
@@ -19,7 +19,7 @@ const WIDE_RANGES = [
 const WIDE = new RegExp(String.raw`[${WIDE_RANGES.join('')}\p{Emoji_Presentation}]`, 'u')
 const INVISIBLE = /\p{M}|\p{Cc}|\p{Cf}/u
 
-/** Columns that a terminal needs for one line of text. */
+/** Returns the display width of one line, in terminal columns. */
 export function widthOf(text: string): number {
   if (PLAIN.test(text)) return text.length
   let width = 0
@@ -30,8 +30,8 @@ export function widthOf(text: string): number {
 }
 
 /**
- * The lines of a table: the titles, each passed through `decorate`, then the rows, whose cells
- * stand in the order of the columns. A cell of several lines makes its row as high.
+ * Returns the lines of a table, header first. `decorate` styles each title. Cells are in column
+ * order and may span several lines.
  */
 export function tableLines(
   columns: readonly Column[],
@@ -41,7 +41,7 @@ export function tableLines(
   const widths = columns.map(({ title }) => widthOf(title))
   const lines: (readonly string[])[] = []
   for (const row of rows) {
-    if (row.some((cell) => cell.includes('\n'))) lines.push(...linesOf(row))
+    if (row.some((cell) => cell.includes('\n'))) lines.push(...splitRow(row))
     else lines.push(row)
   }
   for (const line of lines) {
@@ -53,8 +53,8 @@ export function tableLines(
     columns
       .map(({ align }, i) => {
         const text = cells[i] ?? ''
-        const room = ' '.repeat((widths[i] ?? 0) - widthOf(text))
-        return align === 'right' ? room + style(text) : style(text) + room
+        const padding = ' '.repeat((widths[i] ?? 0) - widthOf(text))
+        return align === 'right' ? padding + style(text) : style(text) + padding
       })
       .join(GAP)
       .trimEnd()
@@ -67,8 +67,8 @@ export function tableLines(
   ]
 }
 
-/** A row with cells of several lines, as rows of one line each. */
-function linesOf(row: readonly string[]): readonly (readonly string[])[] {
+/** Splits a row with multi-line cells into single-line rows. */
+function splitRow(row: readonly string[]): readonly (readonly string[])[] {
   const cells = row.map((cell) => cell.split('\n'))
   const height = Math.max(...cells.map((lines) => lines.length))
   return Array.from({ length: height }, (_, i) => cells.map((lines) => lines[i] ?? ''))

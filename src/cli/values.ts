@@ -1,5 +1,5 @@
-// Words of the command line turned into values. Each function takes what was typed and the name of
-// the flag, and throws UsageError with a sentence that shows a right example. Knows no command.
+// Parsers for flag values. Each takes the text and the name of the flag. Invalid text throws a
+// UsageError that shows the expected form.
 import { UsageError } from '../base/errors.ts'
 
 /** A host name or address, and a port. */
@@ -8,7 +8,7 @@ export interface HostPort {
   readonly port: number
 }
 
-/** `HOST:PORT`, `[v6]:PORT` or `:PORT` (loopback). Port 0 lets the system choose. */
+/** Parses `HOST:PORT`, `[v6]:PORT` or `:PORT` (loopback). Port 0 selects a free port. */
 export function hostPort(text: string, name: string): HostPort {
   const match = /^(?:\[([0-9a-f:.%]+)\]|([^:[\]\s]*)):(\d{1,5})$/i.exec(text)
   const port = Number(match?.[3])
@@ -19,29 +19,29 @@ export function hostPort(text: string, name: string): HostPort {
   return { host: host === '' ? '127.0.0.1' : host, port }
 }
 
-/** The text that `hostPort` reads. */
+/** Formats an address as `HOST:PORT`, with brackets around an IPv6 host. */
 export function hostPortText(address: HostPort): string {
   const host = address.host.includes(':') ? `[${address.host}]` : address.host
   return `${host}:${String(address.port)}`
 }
 
-/** A whole number in [least, most]. */
+/** Parses an integer in `[min, max]`. */
 export function wholeNumber(
   text: string,
   name: string,
-  range: { readonly least: number; readonly most: number },
+  range: { readonly min: number; readonly max: number },
 ): number {
   const value = Number(text)
-  if (!/^\d+$/.test(text) || value < range.least || value > range.most) {
-    const most = range.most === Number.MAX_SAFE_INTEGER ? '' : ` to ${String(range.most)}`
+  if (!/^\d+$/.test(text) || value < range.min || value > range.max) {
+    const max = range.max === Number.MAX_SAFE_INTEGER ? '' : ` to ${String(range.max)}`
     throw new UsageError(
-      `${name} takes a whole number from ${String(range.least)}${most}, not '${text}'`,
+      `${name} takes a whole number from ${String(range.min)}${max}, not '${text}'`,
     )
   }
   return value
 }
 
-/** `name=value`; the value may hold further `=` and may be empty. */
+/** Parses `name=value`. The value may be empty or contain `=`. */
 export function keyValue(text: string, name: string): readonly [string, string] {
   const at = text.indexOf('=')
   if (at < 1)
@@ -49,7 +49,7 @@ export function keyValue(text: string, name: string): readonly [string, string] 
   return [text.slice(0, at), text.slice(at + 1)]
 }
 
-/** Where to start or to reset to. */
+/** A position in a partition, for `consume --from` and `group reset --to`. */
 export type Position =
   | { readonly kind: 'start' }
   | { readonly kind: 'end' }
@@ -64,8 +64,8 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 }
 
 /**
- * `start`, `end`, an offset in digits, or a time: ISO 8601 (`2026-01-31T12:00:00Z`), or how long
- * ago (`-15m`, units s m h d).
+ * Parses `start`, `end`, an offset, an ISO 8601 time (`2026-01-31T12:00:00Z`), or a relative time
+ * (`-15m`, with unit s, m, h or d).
  */
 export function position(text: string, name: string, nowMs: number): Position {
   if (text === 'start' || text === 'end') return { kind: text }
@@ -83,7 +83,7 @@ export function position(text: string, name: string, nowMs: number): Position {
   throw new UsageError(`${name} takes ${examples}; not '${text}'`)
 }
 
-/** One of a few words. */
+/** Parses one of a fixed set of words. */
 export function oneOf<const Word extends string>(
   words: readonly Word[],
   text: string,
@@ -106,7 +106,7 @@ const BYTES: Readonly<Record<string, number>> = {
   Ti: 2 ** 40,
 }
 
-/** A number of bytes: `500`, `10MB`, `1.5GiB`. A trailing `/s` is allowed where it is a rate. */
+/** Parses a size such as `500`, `10MB` or `1.5GiB`. Ignores a trailing `/s`. */
 export function byteCount(text: string, name: string): number {
   const match = /^(\d+(?:\.\d+)?)\s*([KMGT]i?)?B?(?:\/s)?$/i.exec(text)
   const unit = match?.[2] ?? ''
@@ -117,13 +117,13 @@ export function byteCount(text: string, name: string): number {
   return Number(match[1]) * scale
 }
 
-/** A length of time: `90s`, `15m`, `12h`, `30d`, `1y`. In milliseconds. */
+/** Parses a duration such as `90s`, `15m`, `12h`, `30d` or `1y` into milliseconds. */
 export function duration(text: string, name: string): number {
   const match = /^(\d+(?:\.\d+)?)(s|m|h|d|y)$/.exec(text)
   const unit = match?.[2] ?? ''
   const unitMs = unit === 'y' ? 365 * 86_400_000 : UNIT_MS[unit]
   if (match === null || unitMs === undefined) {
-    throw new UsageError(`${name} takes a length of time such as 12h, 30d or 1y, not '${text}'`)
+    throw new UsageError(`${name} takes a duration such as 12h, 30d or 1y, not '${text}'`)
   }
   return Number(match[1]) * unitMs
 }

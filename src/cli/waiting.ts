@@ -1,101 +1,101 @@
-// Tells somebody who reads a topic, once and on standard error, why nothing comes: a broker does
-// not answer, or records lie only in an object store that does not give them. A reader at the end
-// of a topic waits for new records, and needs no word about that.
+// Explains a stalled `consume` once on stderr. It detects two causes: an unresponsive broker, and
+// records that must come from the object store. A consumer that waits at the end of the log is not
+// stalled and gets no notice.
 import type { Client } from './client/client.ts'
 import { listOffsets } from './client/apis.ts'
 import type { Io } from './io.ts'
 import { hostPortText, type HostPort } from './values.ts'
 
-/** Silence after which is looked for the reason, in ms, and how long that may take. */
-const SILENCE_MS = 800
-const LOOK_MS = 600
-/** How late a timer may fire, in ms. */
-const LATE_MS = 200
-/** Where nobody is to blame it is looked again after twice the time, and at last after so long. */
-const SILENCE_MS_MAX = 60_000
+/** Time without records before the cause is probed. */
+const STALL_MS = 800
+const PROBE_TIMEOUT_MS = 600
+/** A probe is inconclusive if its timeout fires this much too late. */
+const TIMER_SLACK_MS = 200
+/** The stall threshold doubles after each probe that finds no cause, up to this limit. */
+const STALL_MS_MAX = 60_000
 
 const LATEST = -1
-/** Of a partition the first offset on the disk of its leader (KIP-405). */
+/** The ListOffsets timestamp for the first offset on the leader's disk (KIP-405). */
 const EARLIEST_LOCAL = -4
 
-/** What is read. */
+/** The consumer to monitor. */
 export interface Waited {
   readonly bootstrap: HostPort
   readonly topic: string
-  /** Partition → next offset wanted; empty before that is known. */
+  /** The next offset of each partition. Empty until the start offsets are resolved. */
   positions(): ReadonlyMap<number, number>
 }
 
-/** The notice of one reader, who waits from the beginning. */
+/** Monitors one consumer for stalls, starting at construction. */
 export class WaitingNotice {
   readonly #io: Io
-  readonly #waited: Waited
+  readonly #consumer: Waited
   #timer: NodeJS.Timeout
-  /** Since when nothing has come; null while what came is written. */
+  /** When the current wait began. Null while the consumer writes output. */
   #sinceMs: number | null = performance.now()
-  #silenceMs = SILENCE_MS
+  #stallMs = STALL_MS
   #isClosed = false
 
-  constructor(io: Io, waited: Waited) {
+  constructor(io: Io, consumer: Waited) {
     this.#io = io
-    this.#waited = waited
-    this.#timer = this.#plan(SILENCE_MS)
+    this.#consumer = consumer
+    this.#timer = this.#schedule(STALL_MS)
   }
 
-  /** Something came, and is written. */
+  /** Suspends monitoring while received records are written. */
   came(): void {
     this.#sinceMs = null
-    this.#silenceMs = SILENCE_MS
+    this.#stallMs = STALL_MS
   }
 
-  /** It is written: the next is waited for. */
+  /** Resumes monitoring after the records are written. */
   waits(): void {
     this.#sinceMs = performance.now()
   }
 
-  /** Says nothing any more. */
+  /** Stops monitoring. */
   close(): void {
     this.#isClosed = true
     clearTimeout(this.#timer)
   }
 
-  #plan(delayMs: number): NodeJS.Timeout {
-    return setTimeout(() => void this.#look(), delayMs)
+  #schedule(delayMs: number): NodeJS.Timeout {
+    return setTimeout(() => void this.#check(), delayMs)
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const since = this.#sinceMs
-    const leftMs = (since ?? performance.now()) + this.#silenceMs - performance.now()
+    const leftMs = (since ?? performance.now()) + this.#stallMs - performance.now()
     if (leftMs > 1) {
-      this.#timer = this.#plan(leftMs)
+      this.#timer = this.#schedule(leftMs)
       return
     }
-    const why = await componentOf(this.#waited, this.#io.stopped)
+    const cause = await findStallCause(this.#consumer, this.#io.stopped)
     if (this.#isClosed || this.#io.stopped.aborted) return
-    if (why === undefined || since !== this.#sinceMs) {
-      this.#timer = this.#plan(SILENCE_MS / 10)
-    } else if (why === null) {
-      this.#silenceMs = Math.min(this.#silenceMs * 2, SILENCE_MS_MAX)
-      this.#timer = this.#plan(SILENCE_MS)
-    } else await this.#io.err.write(`waiting for ${why}\n`)
+    if (cause === undefined || since !== this.#sinceMs) {
+      this.#timer = this.#schedule(STALL_MS / 10)
+    } else if (cause === null) {
+      this.#stallMs = Math.min(this.#stallMs * 2, STALL_MS_MAX)
+      this.#timer = this.#schedule(STALL_MS)
+    } else await this.#io.err.write(`waiting for ${cause}\n`)
   }
 }
 
-/** Who does not answer; null when nobody is to blame, undefined when that cannot be told now. */
-async function componentOf(
-  waited: Waited,
+/** Returns the cause of the stall, null if there is none, or undefined if inconclusive. */
+async function findStallCause(
+  consumer: Waited,
   stopped: AbortSignal,
 ): Promise<string | null | undefined> {
-  const { bootstrap, topic } = waited
-  let asked = `the broker at ${hostPortText(bootstrap)}`
+  const { bootstrap, topic } = consumer
+  let target = `the broker at ${hostPortText(bootstrap)}`
   const beganMs = performance.now()
   const { Client } = await import('./client/client.ts')
   const opening = Client.connect(bootstrap, stopped)
-  const look = async (): Promise<string | null> => {
+  const probe = async (): Promise<string | null> => {
     const client = await opening
-    for (const [partition, next] of waited.positions()) {
+    for (const [partition, next] of consumer.positions()) {
       const place = `${topic}-${String(partition)}`
-      asked = `the broker that leads ${place}`
+      target = `the broker that leads ${place}`
       const end = await offsetOf(client, topic, partition, LATEST)
       if (next >= end) continue
       const local = await offsetOf(client, topic, partition, EARLIEST_LOCAL)
@@ -104,16 +104,16 @@ async function componentOf(
     }
     return null
   }
-  const { promise: late, resolve } = Promise.withResolvers<string | undefined>()
+  const { promise: timedOut, resolve } = Promise.withResolvers<string | undefined>()
   const timer = setTimeout(() => {
-    // A machine that has no time for this program has none for a broker either.
-    const isOnTime = performance.now() - beganMs < LOOK_MS + LATE_MS
-    resolve(isOnTime ? `${asked}, which does not answer` : undefined)
-  }, LOOK_MS)
+    // A late timer indicates an overloaded machine, so the broker may not be at fault.
+    const isOnTime = performance.now() - beganMs < PROBE_TIMEOUT_MS + TIMER_SLACK_MS
+    resolve(isOnTime ? `${target}, which does not answer` : undefined)
+  }, PROBE_TIMEOUT_MS)
   try {
-    return await Promise.race([look(), late])
+    return await Promise.race([probe(), timedOut])
   } catch {
-    // Whoever reads hears of the same failure, and tells it.
+    // The consumer hits the same error and reports it.
     return null
   } finally {
     clearTimeout(timer)
@@ -131,10 +131,10 @@ async function offsetOf(
   timestamp: number,
 ): Promise<number> {
   const leader = await client.leaderOf(topic, partitionIndex)
-  const answer = await leader.call(listOffsets, {
+  const response = await leader.call(listOffsets, {
     replicaId: -1,
     isolationLevel: 0,
     topics: [{ name: topic, partitions: [{ partitionIndex, timestamp }] }],
   })
-  return answer.topics[0]?.partitions[0]?.offset ?? -1
+  return response.topics[0]?.partitions[0]?.offset ?? -1
 }

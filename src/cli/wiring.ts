@@ -1,11 +1,11 @@
-// What the commands use of the rest of the program, loaded when a command asks for it. The only
-// file of the command line that knows which platform it runs on and where settings come from.
+// Implements the CLI's services on the real platform and environment. Each service imports its
+// modules on first use, so a command loads only the code that it needs.
 import { access, readFile } from 'node:fs/promises'
 import { OperatingError, UsageError } from '../base/errors.ts'
 import type { ReadFile } from '../config/settings-file.ts'
 import type { Services } from './services.ts'
 
-/** Everything that this build can do. */
+/** The production services. */
 export const services: Services = {
   startBroker: async (options) => {
     const [{ startBroker }] = await Promise.all([import('../main.ts'), prepareServer()])
@@ -32,13 +32,13 @@ export const services: Services = {
     const { parseGrant } = await import('../../edge/auth/permissions.ts')
     return {
       startGateway: async ({ authFile, ...rest }) => {
-        if (rest.store !== null) await mustBeThere(rest.store)
-        const read = authFile === null ? null : await readSettings(authFile, 'access')
+        if (rest.store !== null) await checkStoreExists(rest.store)
+        const file = authFile === null ? null : await readSettings(authFile, 'access')
         const logger = createLogger({ level: 'info' })
         return startGateway({
           ...rest,
           environment: process.env,
-          auth: read && parseAuthSettings(read.path, read.content),
+          auth: file && parseAuthSettings(file.path, file.content),
           log: (...line) => logger.log(...line),
           failed: (error, method, path) => {
             logger.log('error', 'http request failed', { method, path, error: String(error) })
@@ -46,10 +46,10 @@ export const services: Services = {
         })
       },
       makeKey: (grants) => {
-        const strange = grants.find((grant) => parseGrant(grant) === null)
-        if (strange !== undefined) {
+        const invalid = grants.find((grant) => parseGrant(grant) === null)
+        if (invalid !== undefined) {
           throw new UsageError(
-            `--grant takes read:orders, write:logs.* or admin:*; not '${strange}'`,
+            `--grant takes read:orders, write:logs.* or admin:*; not '${invalid}'`,
           )
         }
         const crypto = createCrypto()
@@ -71,7 +71,7 @@ export const services: Services = {
       compression: createCompression(),
       clock: createClock(),
       openStore: async (url) => {
-        await mustBeThere(url)
+        await checkStoreExists(url)
         return openObjectStore(url, process.env)
       },
       restore: restoreInto,
@@ -104,7 +104,7 @@ export const services: Services = {
   },
 }
 
-/** This process is ours: nobody else minds what its answers are made of. */
+/** Applies process-wide tuning. This is safe because the CLI owns the process. */
 async function prepareServer(): Promise<void> {
   const [{ useLightResponses }, { collectWhenIdle }] = await Promise.all([
     import('../platform/http/light-responses.ts'),
@@ -121,22 +121,22 @@ async function readSettings(path: string, kind: 'broker' | 'access' = 'broker'):
     bytes = await readFile(path)
   } catch (cause) {
     const { code = 'error' } = cause as NodeJS.ErrnoException
-    const why = code === 'ENOENT' ? 'there is no such file' : code
-    throw new OperatingError('absent', `Cannot read settings from ${path}: ${why}`, cause)
+    const reason = code === 'ENOENT' ? 'there is no such file' : code
+    throw new OperatingError('absent', `Cannot read settings from ${path}: ${reason}`, cause)
   }
   const isBroker = kind === 'broker'
   return readSettingsFile(path, bytes, { intAsBigInt: isBroker, allowsProperties: isBroker })
 }
 
-/** A broker makes its directory; who looks at one that is not there has mistyped it. */
-async function mustBeThere(store: string): Promise<void> {
+/** Rejects a missing `file:` store. Only brokers create one, so here it is probably a typo. */
+async function checkStoreExists(store: string): Promise<void> {
   if (!store.startsWith('file:')) return
   try {
     await access(new URL(store))
   } catch (cause) {
     throw new OperatingError(
       'absent',
-      `Cannot open ${store}: there is no such directory; make it, or mend the name`,
+      `Cannot open ${store}: there is no such directory; create it or correct the URL`,
       cause,
     )
   }

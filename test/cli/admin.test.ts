@@ -1,5 +1,4 @@
-// `topic` and `group` against the fake cluster: what they change, what they print for people and
-// as JSON, and how they fail.
+// Tests `topic` and `group` against the fake cluster: effects, table and JSON output, and errors.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { startCluster } from './fake-answers.ts'
 import type { FakeCluster } from './fake-cluster.ts'
@@ -20,7 +19,7 @@ const produce = (topic: string, input: string) =>
   runCli(['produce', topic, '--bootstrap', cluster.bootstrap], { input: [input] })
 
 describe('topic', () => {
-  test('create, list, describe, alter and delete do what they say', async () => {
+  test('create, list, describe, alter and delete manage a topic', async () => {
     const settings = ['--config', 'retention.ms=1000', '--config', 'a=b=c']
     const made = await cli('topic', 'create', 'orders', '--partitions', '2', ...settings)
     expect(made).toMatchObject({ code: 0, out: 'created topic orders\n' })
@@ -64,7 +63,7 @@ describe('topic', () => {
     expect((await cli('topic', 'list', '--internal')).out).toContain('__consumer_offsets')
   })
 
-  test('list says what to do when there is nothing', async () => {
+  test('list prints a hint when there are no topics', async () => {
     expect((await cli('topic', 'list')).out).toContain('stratalog topic create')
     expect((await cli('topic', 'list', '--json')).out).toBe('[]\n')
   })
@@ -79,7 +78,7 @@ describe('topic', () => {
     })
   })
 
-  test('describe and delete name the topic that is not there', async () => {
+  test('describe and delete report an unknown topic', async () => {
     expect((await cli('topic', 'describe', 'x')).err).toContain('There is no topic x')
     expect((await cli('topic', 'delete', 'x')).err).toContain('There is no topic x')
   })
@@ -110,7 +109,7 @@ describe('group', () => {
     })
   })
 
-  test('reset moves offsets within what each partition has', async () => {
+  test('reset clamps offsets to the range of each partition', async () => {
     const reset = ['group', 'reset', 'readers', '--topic', 'orders']
     const dry = await cli(...reset, '--to', '99', '--dry-run', '--json')
     expect(JSON.parse(dry.out)).toMatchObject([
@@ -133,7 +132,7 @@ describe('group', () => {
     expect((await cli('group', 'delete', 'readers')).out).toBe('deleted group readers\n')
   })
 
-  test('describe names a group that is not there', async () => {
+  test('describe reports an unknown group', async () => {
     expect(await cli('group', 'describe', 'nobody')).toMatchObject({
       code: 1,
       err: 'stratalog: There is no group nobody (GROUP_ID_NOT_FOUND)\n',
@@ -141,7 +140,7 @@ describe('group', () => {
   })
 })
 
-test('a command that waits ends when told to stop', async () => {
+test('a blocked command exits on interrupt', async () => {
   const stop = new AbortController()
   cluster.intercept = (apiKey) => {
     if (apiKey === 19) stop.abort()
@@ -152,7 +151,7 @@ test('a command that waits ends when told to stop', async () => {
   expect(await runCli(words, { stopped: stop.signal })).toMatchObject({ code: 130, err: '' })
 })
 
-test('bench measures on a topic of its own and deletes it', async () => {
+test('bench uses a temporary topic and deletes it', async () => {
   const flags = ['--records', '2000', '--partitions', '3', '--json']
   const { out, code, err } = await cli('bench', ...flags)
   expect(err).toBe('')

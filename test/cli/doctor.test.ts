@@ -1,5 +1,4 @@
-// `tier doctor` as a user runs it, on Azurite: a container that is well, one that is not there, and
-// a key that is wrong.
+// Tests `tier doctor` against Azurite with a healthy container, a missing one and a wrong key.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { must } from '../../src/base/assert.ts'
@@ -14,7 +13,7 @@ beforeAll(async () => {
 })
 afterAll(() => server.stop())
 
-/** The services of this build, with other credentials than those of this process. */
+/** The production services, with store credentials from `environment`. */
 const servicesWith = (environment: Readonly<Record<string, string>>): Services => ({
   ...services,
   tier: async () => ({
@@ -23,7 +22,7 @@ const servicesWith = (environment: Readonly<Record<string, string>>): Services =
   }),
 })
 
-test('tier doctor finds nothing wrong with Azurite, and leaves nothing there', async () => {
+test('tier doctor passes on Azurite and cleans up', async () => {
   const services = servicesWith(server.environment)
   const run = await runCli(['tier', 'doctor', '--store', server.url], { services })
   expect(run.err).toBe('')
@@ -38,7 +37,7 @@ test('tier doctor finds nothing wrong with Azurite, and leaves nothing there', a
   await store.close()
 })
 
-test('tier doctor says of an absent container what to do', async () => {
+test('tier doctor gives advice for a missing container', async () => {
   const services = servicesWith(server.environment)
   const absent = server.url.replace('container?', 'absent?')
   const run = await runCli(['tier', 'doctor', '--store', absent, '--json'], { services })
@@ -46,10 +45,10 @@ test('tier doctor says of an absent container what to do', async () => {
   expect(JSON.parse(run.out)).toMatchObject([
     { check: 'bucket', verdict: 'no', text: expect.stringContaining('create it') as string },
   ])
-  expect(run.err).toContain('az://devstoreaccount1/absent lacks something that the tier needs')
+  expect(run.err).toContain('az://devstoreaccount1/absent lacks a capability that the tier needs')
 })
 
-test('tier doctor says of wrong credentials what to check', async () => {
+test('tier doctor gives advice for wrong credentials', async () => {
   const services = servicesWith(must(server.wrongEnvironment, 'wrong ones'))
   const run = await runCli(['tier', 'doctor', '--store', server.url], { services })
   expect(run.code).toBe(1)

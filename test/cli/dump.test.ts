@@ -1,5 +1,5 @@
-// `dump` on the files of a broker that ran: every file is read, what it prints adds up to what was
-// written, and each kind of damage is a row and a failing exit code.
+// Tests `dump` on the files of a real broker. Every file must decode to the data that was written.
+// Each kind of corruption must produce a damage row and a failing exit code.
 import { copyFile, mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -14,7 +14,7 @@ import type { Outcome } from './harness.ts'
 
 const RECORDS = 3_000
 let folder: string
-/** The files of a broker that was closed, and copies of them while it ran. */
+/** The broker's files after shutdown, and copies taken while it ran. */
 let closed: string[]
 let live: string[]
 
@@ -53,7 +53,7 @@ const pick = (files: readonly string[], ending: string | RegExp): string => {
   return found
 }
 
-/** A copy of `file` with one byte changed, or cut there. */
+/** Copies `file`, and flips the byte at `at` or truncates the copy there. */
 async function damaged(file: string, at: number, how: 'flip' | 'cut' = 'flip'): Promise<string> {
   const bytes = await readFile(file)
   const copy = join(await mkdtemp(join(folder, 'damaged-')), basename(file))
@@ -109,7 +109,7 @@ describe('dump', () => {
     }
   })
 
-  test('prints each batch of sealed and growing segments, and what seals them', async () => {
+  test('prints the batches of sealed and active segments, and trailers', async () => {
     let next = 0
     for (const file of segments()) {
       const found = await rows(file, '--verbose')
@@ -137,7 +137,7 @@ describe('dump', () => {
     expect(last).toMatchObject({ closed: true, endOffset: RECORDS, epochs: 1 })
   })
 
-  test('prints the frames of a journal with their places', async () => {
+  test('prints journal frames with their positions', async () => {
     const journal = live.filter((file) => /\/\d{8}\.wal$/.test(file))
     let records = 0
     for (const file of journal) {
@@ -162,7 +162,7 @@ describe('dump', () => {
     expect(text.out).toContain('"name":"orders"')
   })
 
-  test('prints identity, votes, whose the directory is, and where a log starts', async () => {
+  test('prints Raft state, directory identity and log start offset', async () => {
     const state = await rows(pick(closed, '/state'))
     expect(state).toHaveLength(3)
     expect(state[1]).toMatchObject({ what: 'vote', copy: 'a' })
@@ -179,7 +179,7 @@ describe('dump', () => {
 })
 
 describe('dump of damage', () => {
-  test('says which batch of a segment is damaged, and goes on behind it', async () => {
+  test('reports a damaged batch and continues after it', async () => {
     const file = segments()[0] ?? ''
     const whole = kind(await rows(file), 'batch')
     const [, second, third] = whole
@@ -200,7 +200,7 @@ describe('dump of damage', () => {
     await expectDamage(await damaged(file, size - 1, 'cut'))
   })
 
-  test('finds a torn end of a growing segment', async () => {
+  test('finds a torn write in an active segment', async () => {
     const file = segments().at(-1) ?? ''
     const found = kind(await rows(file), 'batch')
     expect(found.length).toBeGreaterThan(0)
@@ -240,11 +240,11 @@ describe('dump of damage', () => {
     await expectDamage(await damaged(pick(closed, 'meta.json'), 0))
   })
 
-  test('refuses a file that is none of ours', async () => {
+  test('refuses a file that has an unknown format', async () => {
     const file = join(folder, 'notes.txt')
     await writeFile(file, 'hello')
     const done = await dump(file)
     expect(done.code).toBe(2)
-    expect(done.err).toContain('is none of ours; dump reads meta.json')
+    expect(done.err).toContain('has an unknown format; dump reads meta.json')
   })
 })

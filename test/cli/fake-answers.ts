@@ -1,5 +1,4 @@
-// What the fake cluster says to each request, one entry per API.
-// Everything it needs is in the cluster that it is given.
+// The request handlers of the fake cluster, one per API. The cluster holds all state.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import * as apis from '../../src/cli/client/apis.ts'
 import type { Operation } from '../../src/cli/client/apis.ts'
@@ -82,7 +81,7 @@ const answers: readonly Handler[] = [
         if (fetchOffset > partition.end) {
           return { partitionIndex, errorCode: ErrorCode.OFFSET_OUT_OF_RANGE }
         }
-        // Two batches an answer, so that several answers are needed.
+        // Return two batches per response to force several fetches.
         const batches = partition.batches.filter((batch) => nextOffset(batch, 0) > fetchOffset)
         const records = Buffer.concat(batches.slice(0, 2))
         const abortedTransactions = cluster.aborted.filter((at) => at.markerOffset >= fetchOffset)
@@ -213,5 +212,5 @@ const answers: readonly Handler[] = [
   })),
 ]
 
-/** Starts a cluster of that many brokers, whose answers are those above. */
+/** Starts a fake cluster of `nodes` brokers with these handlers. */
 export const startCluster = (nodes = 1): Promise<FakeCluster> => FakeCluster.start(nodes, answers)

@@ -1,6 +1,6 @@
-// A cluster small enough to read: brokers that share one memory, speak the wire tables, keep
-// batches as they came and answer what the command line asks. Tests move leaders, cut connections
-// and refuse requests by hand. It is no model of a broker: no quorum, no disk, no limits.
+// A minimal Kafka cluster for CLI tests. Its brokers share in-memory state and store batches
+// unchanged. Tests can move leaders, drop connections and inject errors. It has no quorum, disk or
+// limits.
 import { createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -16,7 +16,7 @@ import { readRequestHeader } from '../../src/wire/headers.ts'
 import type { Input } from '../../src/wire/schema.ts'
 import type { PartitionProduceData } from '../../src/wire/messages/00-produce.ts'
 
-/** Checksums of our own, and no codec. */
+/** Record tools with checksums but no compression. */
 export const tools: RecordTools = {
   crypto: { crc32c },
   compression: {
@@ -36,7 +36,7 @@ export interface FakePartition {
   leader: number
   batches: Uint8Array[]
   end: number
-  /** Producer id → next sequence, and offsets of what it sent. */
+  /** The next sequence and the batch offsets, by producer id. */
   readonly sequences: Map<number, { next: number; readonly offsets: Map<number, number> }>
 }
 
@@ -59,7 +59,7 @@ export interface AbortedRange {
 
 type Answer = (request: never, cluster: FakeCluster, node: number) => Input<object> | null
 
-/** One answer of the table in fake-answers.ts. */
+/** The handler of one API. See fake-handlers.ts. */
 export interface Handler {
   readonly operation: Operation<unknown, unknown>
   readonly answer: Answer
@@ -76,16 +76,16 @@ export class FakeCluster {
   readonly seen: { readonly apiKey: number; readonly version: number; readonly node: number }[] = []
   /** Reads CreateTopics requests and never answers. */
   silent = false
-  /** What committed readers are told of aborted transactions. */
+  /** The aborted transactions reported to read-committed consumers. */
   aborted: AbortedRange[] = []
   #nextProducerId = 1000
   readonly #answers: readonly Handler[]
   readonly #servers: Server[] = []
   readonly #sockets = new Set<Socket>()
 
-  /** Use `startCluster`, which knows the answers. */
-  static async start(nodes: number, answers: readonly Handler[]): Promise<FakeCluster> {
-    const cluster = new FakeCluster(answers)
+  /** Tests call `startCluster`, which supplies the handlers. */
+  static async start(nodes: number, handlers: readonly Handler[]): Promise<FakeCluster> {
+    const cluster = new FakeCluster(handlers)
     for (let node = 0; node < nodes; node++) {
       const server = createServer((socket) => cluster.#serve(socket, node))
       await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -97,8 +97,8 @@ export class FakeCluster {
     return cluster
   }
 
-  private constructor(answers: readonly Handler[]) {
-    this.#answers = answers
+  private constructor(handlers: readonly Handler[]) {
+    this.#answers = handlers
   }
 
   get bootstrap(): string {
@@ -129,7 +129,7 @@ export class FakeCluster {
     return this.#nextProducerId++
   }
 
-  /** Appends as a broker does: offsets stamped, repeats of an idempotent producer dropped. */
+  /** Appends a batch, assigns its offsets, and deduplicates idempotent retries. */
   append(topic: string, data: PartitionProduceData, node: number): Input<object> {
     const partition = this.topics.get(topic)?.partitions[data.index]
     const refused = (errorCode: number): Input<object> => ({

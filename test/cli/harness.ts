@@ -1,5 +1,5 @@
-// Runs one command line in this process, with the terminal replaced by memory.
-// What it prints and how it ends come back as values.
+// Runs a command line in this process with an in-memory terminal, and returns its output and exit
+// code.
 import { run } from '../../src/cli/program.ts'
 import type { Io, Sink } from '../../src/cli/io.ts'
 import type { Services } from '../../src/cli/services.ts'
@@ -16,7 +16,7 @@ export interface RunOptions {
   readonly input?: Iterable<Uint8Array | string> | AsyncIterable<Uint8Array>
   readonly services?: Services
   readonly stopped?: AbortSignal
-  /** Whether standard error is a terminal; not, if absent. */
+  /** Whether standard error is a terminal. Defaults to false. */
   readonly isTerminal?: boolean
   /** Called with each write to standard output. */
   readonly onOut?: (text: string) => void

@@ -1,5 +1,5 @@
-// bin/stratalog: which file it runs on which runtime, from wherever it is called. Uses copies of
-// the launcher in folders of the shapes that it must recognise, and the real one for the runtimes.
+// Tests how bin/stratalog selects the entry file and the runtime. Layout tests copy the launcher
+// into each supported installation layout. Runtime tests use the real launcher.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, copyFile, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
@@ -28,7 +28,7 @@ async function put(path: string, text: string): Promise<void> {
   await writeFile(join(folder, path), text)
 }
 
-/** A folder of a package with the launcher in it; returns the launcher's path. */
+/** Creates a package folder with the launcher and returns the launcher's path. */
 async function install(root: string, main: string, code = ECHO): Promise<string> {
   await put(join(root, main), code)
   await put(join(root, 'package.json'), '{"type":"module"}')
@@ -53,8 +53,8 @@ function call(bin: string, words: readonly string[], env: Record<string, string>
   return { code: done.status, out: done.stdout, err: done.stderr }
 }
 
-/** The real launcher, while this process goes on serving. */
-function callAside(words: readonly string[], runtime: string, input: string) {
+/** Runs the real launcher asynchronously, so that this process can serve its requests. */
+function callAsync(words: readonly string[], runtime: string, input: string) {
   const env = { PATH: '/usr/bin:/bin', STRATALOG_RUNTIME: runtime }
   const child = spawn(launcher, words, { cwd: tmpdir(), env })
   let out = ''
@@ -65,7 +65,7 @@ function callAside(words: readonly string[], runtime: string, input: string) {
   return new Promise((resolve) => child.once('close', (code) => resolve({ code, out, err })))
 }
 
-test('npm start hands SIGTERM on: the broker drains, and is not left behind', async () => {
+test('npm start forwards SIGTERM, and the broker drains and exits', async () => {
   const listeners = ['--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const words = ['start', '--', '--data-dir', folder, ...listeners]
   const npm = spawn('npm', words, { cwd: repository, stdio: ['ignore', 'pipe', 'inherit'] })
@@ -126,7 +126,7 @@ describe('bin/stratalog', () => {
     const app = join(folder, 'app')
     const newer = `run 'npm install node@24' in ${app}, or install Node 22.18 or newer`
     expect(call(bin, [], path)).toMatchObject({ code: 2, err: expect.stringContaining(newer) })
-    // That is what the advice leads to.
+    // Follow the advice in the error message.
     await linkNode('app/node_modules/.bin')
     expect(call(bin, [], path)).toMatchObject({ code: 0, err: '' })
     await rm(join(app, 'package.json'))
@@ -134,7 +134,7 @@ describe('bin/stratalog', () => {
     expect(call(bin, [], path).err).toMatch(/too old; install Node 22\.18 or newer\n$/)
   })
 
-  test('says what to do without anything to run, and with an unknown runtime', async () => {
+  test('explains a missing entry file and an unknown runtime', async () => {
     const bin = await install('clone', 'src/other.ts')
     expect(call(bin, [])).toMatchObject({ code: 2 })
     expect(call(bin, []).err).toContain("run 'npm run build'")
@@ -173,9 +173,9 @@ describe('bin/stratalog', () => {
     cluster.topic('orders')
     const at = ['--bootstrap', cluster.bootstrap]
     const codec = ['--compression', 'zstd']
-    const made = await callAside(['produce', 'orders', ...codec, ...at], runtime, 'one\ntwo\n')
+    const made = await callAsync(['produce', 'orders', ...codec, ...at], runtime, 'one\ntwo\n')
     expect(made).toMatchObject({ code: 0, err: '' })
-    const read = await callAside(['consume', 'orders', '--until-end', ...at], runtime, '')
+    const read = await callAsync(['consume', 'orders', '--until-end', ...at], runtime, '')
     expect(read).toEqual({ code: 0, out: 'one\ntwo\n', err: '' })
     await cluster.stop()
   })

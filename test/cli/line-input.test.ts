@@ -1,3 +1,4 @@
+// Tests how each mode of --lines handles encodings, line endings and chunk boundaries.
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
 import type { LINE_KINDS } from '../../src/cli/line-input.ts'
@@ -52,9 +53,9 @@ describe.each([1, 2, 3, 1000])('lineInput() in chunks of %i bytes', (size) => {
   test.each([
     ['auto', utf16('a\n'), '--lines text'],
     ['auto', utf16be('a\n'), '--lines text'],
-    ['text', latin1('a\ngr\xfcn\n'), 'Line 2 is not UTF-8 from its byte 2 on'],
+    ['text', latin1('a\ngr\xfcn\n'), 'Line 2 is not UTF-8 at byte 2'],
     ['text', utf16('a\nb').subarray(0, -1), 'UTF-16'],
-  ] as const)('%s refuses what is torn or unclear (%#)', async (kind, bytes, message) => {
+  ] as const)('%s rejects invalid or ambiguous input (%#)', async (kind, bytes, message) => {
     const reading = recordsOf(bytes, kind, size)
     await expect(reading).rejects.toThrow(UsageError)
     await expect(reading).rejects.toThrow(message)

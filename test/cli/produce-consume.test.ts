@@ -1,5 +1,5 @@
-// `produce` and `consume` against the fake cluster: bytes in are bytes out, order and offsets hold
-// through refusals, lost connections and moving leaders.
+// Tests `produce` and `consume` against the fake cluster. Bytes, order and offsets must survive
+// rejected requests, lost connections and leader changes.
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type AddressInfo } from 'node:net'
@@ -30,7 +30,7 @@ const consumeAll = (...flags: string[]) =>
   runCli(['consume', 'orders', ...at(), '--until-end', ...flags])
 
 describe('produce', () => {
-  test('sends each line as a record and tells where they went', async () => {
+  test('sends each line as a record and prints the offsets', async () => {
     const done = await runCli(['produce', 'orders', '--json', ...at()], {
       input: ['one\ntw', 'o\n', '\nlast without a line feed'],
     })
@@ -59,7 +59,7 @@ describe('produce', () => {
     expect((await consumeAll()).out).toBe(lines.join(''))
   })
 
-  test('sends again what was refused for a while, once', async () => {
+  test('retries transient errors without duplicates', async () => {
     cluster.refusals.push(ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.REQUEST_TIMED_OUT)
     const { code } = await runCli(['produce', 'orders', ...at()], { input: ['a\nb\n'] })
     expect(code).toBe(0)
@@ -79,17 +79,17 @@ describe('produce', () => {
     ])
   })
 
-  test('tells a refusal that will not pass in one sentence', async () => {
+  test('reports a permanent error in one line', async () => {
     cluster.refusals.push(ErrorCode.MESSAGE_TOO_LARGE)
     const { code, err } = await runCli(['produce', 'orders', ...at()], { input: ['a\n'] })
     expect(code).toBe(1)
     expect(err).toBe('stratalog: Cannot produce to orders-0 (MESSAGE_TOO_LARGE)\n')
   })
 
-  test('does not make a topic by a typing error', async () => {
+  test('does not auto-create a mistyped topic', async () => {
     const { code, err } = await runCli(['produce', 'odrers', ...at()], { input: ['a\n'] })
     expect(code).toBe(1)
-    expect(err).toContain('There is no topic odrers; make it with: stratalog topic create odrers')
+    expect(err).toContain('There is no topic odrers; create it with: stratalog topic create odrers')
     expect(cluster.topics.has('odrers')).toBe(false)
   })
 
@@ -128,7 +128,7 @@ describe('produce', () => {
     expect(records[3]).toMatchObject({ key: 'k', headers: [['a', '1']] })
   })
 
-  test('with acks=0 waits for no answer and knows no offsets', async () => {
+  test('with acks=0 awaits no response and prints no offsets', async () => {
     const { out, code } = await runCli(['produce', 'orders', '--acks', '0', '--json', ...at()], {
       input: ['a\n'],
     })
@@ -156,7 +156,7 @@ describe('consume', () => {
     expect(out).toBe('b\nc\n')
   })
 
-  test('reads several answers up to the end that was there', async () => {
+  test('fetches repeatedly up to the initial end offset', async () => {
     for (const line of ['a', 'b', 'c', 'd', 'e']) await produce(line)
     expect((await consumeAll()).out).toBe('a\nb\nc\nd\ne\n')
   })
@@ -165,7 +165,7 @@ describe('consume', () => {
     expect(await consumeAll()).toMatchObject({ code: 0, out: '' })
   })
 
-  test('stops cleanly when told to, with what it has read', async () => {
+  test('flushes its output on interrupt', async () => {
     await produce('a')
     const stop = new AbortController()
     const done = runCli(['consume', 'orders', ...at()], {
@@ -185,7 +185,7 @@ describe('consume', () => {
     expect((await consumeAll()).out).toBe('a\nb\n')
   })
 
-  test('goes on where a group has committed and commits what it read', async () => {
+  test('resumes from committed offsets and commits its progress', async () => {
     await produce('a', 'b', 'c')
     const group = ['--group', 'readers', '--count', '2']
     expect((await runCli(['consume', 'orders', ...group, ...at()])).out).toBe('a\nb\n')
@@ -194,7 +194,7 @@ describe('consume', () => {
     expect(cluster.groups.get('readers')?.offsets.get('orders/0')).toBe(3)
   })
 
-  test('prints bytes that are no text as base64 in JSON', async () => {
+  test('prints binary data as base64 in JSON', async () => {
     await runCli(['produce', 'orders', ...at()], { input: [Uint8Array.of(0xff, 0xfe)] })
     const { out } = await consumeAll('--format', 'json')
     expect(JSON.parse(out)).toMatchObject({ offset: 0, value: { base64: '//4=' } })
@@ -227,7 +227,7 @@ describe('consume', () => {
     expect(err).toBe('stratalog: The batch at offset 0 does not match its checksum\n')
   })
 
-  test('tells an offset that is not in the log', async () => {
+  test('reports an out-of-range offset', async () => {
     const { code, err } = await runCli(['consume', 'orders', '--from', '99', ...at()])
     expect(code).toBe(1)
     expect(err).toContain('Offset 99 of orders-0 is not in its log')
@@ -241,13 +241,13 @@ describe('consume', () => {
     )
   })
 
-  test('says that a port is one for HTTP', async () => {
+  test('detects an HTTP port', async () => {
     const server = createServer((socket) => socket.end('HTTP/1.1 400 Bad Request\r\n\r\n'))
     server.listen(0, '127.0.0.1')
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo
     const { err } = await runCli(['consume', 'orders', '--bootstrap', `127.0.0.1:${port}`])
     server.close()
-    expect(err).toContain('it speaks HTTP; Kafka has a port of its own')
+    expect(err).toContain('it speaks HTTP; use the Kafka port instead')
   })
 })

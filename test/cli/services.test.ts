@@ -1,5 +1,5 @@
-// `start`, `config explain` and `dump`: what they hand to the rest of the program and what they
-// print, with services that are stated in the test.
+// Tests the service calls and the output of `start`, `config explain` and `dump` with fake
+// services.
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,7 +12,7 @@ import { runCli } from './harness.ts'
 const address = { host: '127.0.0.1', port: 9092 }
 
 describe('start', () => {
-  test('prints one line when it serves, and closes when told to stop', async () => {
+  test('prints the ready line and closes on interrupt', async () => {
     const stop = new AbortController()
     let closed = 0
     const broker: RunningBroker = {
@@ -33,7 +33,7 @@ describe('start', () => {
     expect(closed).toBe(1)
   })
 
-  test('hands on what the flags say and nothing else', async () => {
+  test('passes only the given flags to the broker', async () => {
     const seen: StartOptions[] = []
     const startBroker = (options: StartOptions): Promise<RunningBroker> => {
       seen.push(options)
@@ -76,7 +76,7 @@ describe('start', () => {
     ])
   })
 
-  test('ends with the reason when the broker has to stop', async () => {
+  test('exits with the cause of a broker failure', async () => {
     const failed = Promise.resolve(new OperatingError('broken', 'Cannot sync the journal: EIO'))
     const broker = { kafka: address, http: address, close: () => Promise.resolve(), failed }
     const services = { startBroker: () => Promise.resolve(broker) }
@@ -85,7 +85,7 @@ describe('start', () => {
   })
 })
 
-test('config explain prints the settings whose names begin as asked', async () => {
+test('config explain filters settings by prefix', async () => {
   const row = (name: string): ExplainedSetting => ({
     ...{ name, value: '1', source: 'flag', default: '0', type: 'int', dynamic: false },
     ...{ environment: `STRATALOG_${name}`, doc: 'what it means', noEffect: null },
@@ -121,6 +121,6 @@ test('dump picks the decoder by name and first bytes, and prints each row', asyn
   expect(missing.err).toContain('ENOENT')
   await writeFile(join(folder, 'other'), '')
   const other = await runCli(['dump', join(folder, 'other')], { services })
-  expect(other.err).toContain('is none of ours; dump reads segment')
+  expect(other.err).toContain('has an unknown format; dump reads segment')
   await rm(folder, { recursive: true })
 })

@@ -1,3 +1,4 @@
+// Tests table layout and the display width of Unicode text.
 import { describe, expect, test } from 'vitest'
 import { tableLines, widthOf } from '../../src/cli/table.ts'
 
@@ -20,13 +21,13 @@ describe('tableLines()', () => {
     ])
   })
 
-  test('decorates titles without counting what decorates them', () => {
+  test('excludes title styling from column widths', () => {
     const bold = (text: string): string => `<b>${text}</b>`
     const lines = tableLines(columns, [['orders', '3', 'x']], bold)
     expect(lines).toEqual(['<b>NAME</b>    <b>COUNT</b>  <b>NOTE</b>', 'orders      3  x'])
   })
 
-  test('gives a cell of several lines as many', () => {
+  test('expands multi-line cells', () => {
     expect(tableLines(columns, [['a\nbb', '1', 'x\n\ny']])).toEqual([
       'NAME  COUNT  NOTE',
       'a         1  x',
@@ -35,7 +36,7 @@ describe('tableLines()', () => {
     ])
   })
 
-  test('prints many rows in time that grows with their number', () => {
+  test('prints rows in linear time', () => {
     const rows = (count: number) =>
       Array.from({ length: count }, (_, i) => [`topic-${i}`, String(i), 'é日本'])
     const time = (count: number): number => {

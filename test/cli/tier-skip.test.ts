@@ -1,5 +1,5 @@
-// `tier skip --bootstrap` as an operator uses it: a broker runs, and the bucket has lost records that
-// the broker has let go of.
+// Tests `tier skip --bootstrap` with a running broker, after the bucket loses records that the
+// broker has already deleted locally.
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,14 +18,14 @@ afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
 const tier = (...words: string[]) => runCli(['tier', ...words, ...store], { services })
 
-/** Removes what the bucket has under a name that matches, but for the first. */
+/** Deletes the objects that match `pattern`, except the first `kept`. */
 function lose(pattern: RegExp, kept: number): void {
   const names = fs.readdirSync(folder, { recursive: true }).map(String)
   const found = names.filter((name) => pattern.test(name)).sort()
   for (const name of found.slice(kept)) fs.rmSync(join(folder, name))
 }
 
-test('lets a running leader archive on behind offsets that nobody has', async () => {
+test('lets a running leader resume archiving after lost offsets', async () => {
   const lab = await Lab.disk(
     {
       'store.url': `file://${folder}`,

@@ -1,6 +1,4 @@
-// The commands on a bucket, run as a user runs them against what a real broker has archived:
-// listing, verifying, also of a bucket in which somebody has changed a byte, restoring, and the
-// price.
+// Tests the `tier` commands on the archive of a real broker, both intact and corrupted.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -86,7 +84,7 @@ describe('tier ls', () => {
 })
 
 describe('tier verify', () => {
-  test('finds nothing wrong with what is as it was archived', async () => {
+  test('passes an intact archive', async () => {
     const { code, out } = await tier('verify', '--store', url)
     expect([code, out.trim().split('\n').at(-1)]).toEqual([
       0,
@@ -117,7 +115,7 @@ describe('tier verify', () => {
   })
 })
 
-/** The bucket as it is now, for a test to damage. */
+/** Copies the bucket so that a test can corrupt it. */
 function copyOfBucket(): { readonly there: string; readonly files: (pattern: RegExp) => string[] } {
   const there = fs.mkdtempSync(join(folder, 'copy-'))
   fs.cpSync(bucket, there, { recursive: true })
@@ -128,14 +126,14 @@ function copyOfBucket(): { readonly there: string; readonly files: (pattern: Reg
 }
 
 describe('tier skip', () => {
-  test('lets readers go on behind a damaged block, and skips only what is named', async () => {
+  test('skips exactly the requested offsets of a damaged block', async () => {
     const copy = copyOfBucket()
     const victim = must(copy.files(/\.seg$/)[1], 'a segment')
     const bytes = fs.readFileSync(victim)
     bytes[700_000] = (bytes[700_000] ?? 0) ^ 0x10
     fs.writeFileSync(victim, bytes)
     const words = ['skip', 'history', '--partition', '0', '--store', `file://${copy.there}`]
-    expect((await tier(...words)).err).toContain('--dry-run tells which are lost')
+    expect((await tier(...words)).err).toContain('use --dry-run to list the lost ones')
     const dry = await tier(...words, '--dry-run', '--json')
     const [lost] = JSON.parse(dry.out) as { first: number; last: number; offsets: number }[]
     expect(lost?.offsets).toBeGreaterThan(0)
@@ -153,8 +151,8 @@ describe('tier skip', () => {
 
   test.each([
     [['--partition', '7', '--dry-run'], 1, 'history-7 is not archived'],
-    [['--partition', '0', '--offsets', '9-3'], 2, 'the first and the last'],
-    [['--partition', '0', '--offsets', 'all'], 2, 'the first and the last'],
+    [['--partition', '0', '--offsets', '9-3'], 2, 'an inclusive range'],
+    [['--partition', '0', '--offsets', 'all'], 2, 'an inclusive range'],
   ])('of %j says what is wrong', async (words, exitCode, sentence) => {
     const { code, err } = await tier('skip', 'history', '--store', url, ...words)
     expect([code, err]).toEqual([exitCode, expect.stringContaining(sentence)])
@@ -162,7 +160,7 @@ describe('tier skip', () => {
 })
 
 describe('tier recover', () => {
-  test('makes a manifest anew that is missing', async () => {
+  test('rebuilds a missing manifest', async () => {
     const copy = copyOfBucket()
     fs.rmSync(must(copy.files(/\/head$/)[0], 'a manifest'))
     const store = ['--store', `file://${copy.there}`]
@@ -170,12 +168,12 @@ describe('tier recover', () => {
     expect((await tier('verify', ...store)).out).toContain(' 0 records')
     expect((await tier('recover', ...store)).code).toBe(0)
     expect((await tier('verify', ...store)).out).toContain('60 records')
-    expect((await tier('recover', ...store)).out).toContain('every manifest is whole')
+    expect((await tier('recover', ...store)).out).toContain('every manifest is intact')
   })
 })
 
 describe('tier restore', () => {
-  test('builds a directory from which a broker starts, and only from nothing', async () => {
+  test('restores a working broker, only into an empty directory', async () => {
     const dataDir = join(folder, 'restored')
     const words = ['restore', '--store', url, '--data-dir', dataDir]
     const restored = await tier(...words, '--json')
@@ -193,7 +191,7 @@ describe('tier mirror', () => {
 
   test('makes a copy that is verified and restored from like the original', async () => {
     fs.mkdirSync(there)
-    // Three with records, and the gap that the restore has declared.
+    // Three segments hold records, and one is the offset gap from the restore.
     const copied = await mirror('--json')
     expect([copied.code, JSON.parse(copied.out)]).toEqual([
       0,
@@ -211,12 +209,12 @@ describe('tier mirror', () => {
     expect(words.split('\n')).toEqual(expect.arrayContaining([odd, to]))
   })
 
-  test('leaves alone what a later life of the cluster has in the copy', async () => {
+  test('preserves the data of a later incarnation in the target', async () => {
     expect(await mirror()).toMatchObject({ code: 1, err: expect.stringContaining('restored') })
     expect((await tier('verify', '--store', to)).code).toBe(0)
   })
 
-  test('says what is wrong with what it is to copy from, or to', async () => {
+  test('reports an invalid source or target', async () => {
     const other = join(folder, 'other')
     fs.mkdirSync(other)
     const owner = { clusterId: 'another', life: '0'.repeat(32), generation: 0 }
@@ -228,7 +226,7 @@ describe('tier mirror', () => {
     expect((await tier('mirror', 'strange', '--store', url, '--to', to)).code).toBe(1)
   })
 
-  test('gives nothing on that is not what was archived', async () => {
+  test('does not copy corrupt data', async () => {
     const victim = must(files(/\.seg$/)[1], 'a segment')
     const bytes = fs.readFileSync(victim)
     const changed = Uint8Array.from(bytes)
@@ -265,8 +263,8 @@ describe('tier ls, verify, mirror', () => {
     expect((await list('a')).map(({ partition }) => partition)).toEqual([0, 9, 10])
   })
 
-  /** Every read takes a while. */
-  const slowly: Services = {
+  /** Delays every read. */
+  const slowServices: Services = {
     tier: async () => {
       const tools = await must(services.tier, 'Tools')()
       const openStore = async (place: string): Promise<ObjectStore> => {
@@ -284,18 +282,18 @@ describe('tier ls, verify, mirror', () => {
   test.each([
     ['verify', /verified [\d,]+ records, \d+\.\d MB/],
     ['mirror', /copied [\d,]+ segments, \d+\.\d MB/],
-  ])('%s shows how far it is, on a terminal alone', async (command, line) => {
+  ])('%s shows progress only on a terminal', async (command, line) => {
     const to = `file://${fs.mkdtempSync(join(folder, 'progress-'))}`
     const words = ['tier', command, '--store', url, ...(command === 'mirror' ? ['--to', to] : [])]
-    const shown = await runCli(words, { services: slowly, isTerminal: true })
+    const shown = await runCli(words, { services: slowServices, isTerminal: true })
     expect([shown.code, shown.err]).toEqual([0, expect.stringMatching(line)])
     const lines = shown.err.split('\r').length
     expect(lines).toBeLessThan(40)
-    expect((await runCli(words, { services: slowly })).err).toBe('')
+    expect((await runCli(words, { services: slowServices })).err).toBe('')
   })
 
-  /** As Google says it: an object is absent, and only a listing tells that the bucket is. */
-  const nowhere: ObjectStore = {
+  /** Like GCS, this store reports a missing bucket only in a listing. */
+  const missingBucket: ObjectStore = {
     ...keptOpen(openMemoryStore()),
     get: () => Promise.resolve(null),
     list: () => Promise.reject(new OperatingError('refused', 'there is no such bucket')),
@@ -304,7 +302,8 @@ describe('tier ls, verify, mirror', () => {
   const none: Services = {
     tier: async () => ({
       ...(await must(services.tier, 'Tools')()),
-      openStore: (place) => (place === url ? openObjectStore(url, {}) : Promise.resolve(nowhere)),
+      openStore: (place) =>
+        place === url ? openObjectStore(url, {}) : Promise.resolve(missingBucket),
     }),
   }
 
@@ -320,7 +319,7 @@ describe('tier ls, verify, mirror', () => {
     expect([code, err]).toEqual([1, expect.stringContaining('there is no such bucket')])
   })
 
-  test('mirror names a bucket that is missing where it is to write', async () => {
+  test('mirror reports a missing target bucket', async () => {
     const words = ['tier', 'mirror', '--store', url, '--to', 'gs://x']
     expect((await runCli(words, { services: none })).err).toContain('there is no such bucket')
   })
@@ -337,7 +336,7 @@ describe('tier plan', () => {
 
   test.each([
     [['--rate', '10MX', '--retention', '30d'], '--rate takes a number of bytes such as 10MB'],
-    [['--rate', '1MB', '--retention', 'long'], '--retention takes a length of time such as 12h'],
+    [['--rate', '1MB', '--retention', 'long'], '--retention takes a duration such as 12h'],
     [['--rate', '1MB', '--retention', '1y', '--store', 'tape'], '--store takes one of s3'],
     [['--rate', '1MB', '--retention', '1y', '--egress', '2'], '--egress takes a number from 0'],
   ])('of %j says what is wrong', async (words, sentence) => {

@@ -1,5 +1,5 @@
-// Mistakes on the command line: exit code 2 and one sentence that says what to do. And what the
-// help lists: only what works.
+// Tests that usage errors exit with code 2 and a one-line hint, and that the help lists only
+// available commands.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
@@ -18,8 +18,8 @@ describe('a usage error', () => {
     [['topic', 'alter', 'x'], 'changes nothing; give --config, --unset or --partitions'],
     [['produce', 'x', '--acks', 'most'], "--acks takes all, 1, 0; not 'most'"],
     [['produce', 'x', '--compression', 'rar'], '--compression takes none, gzip'],
-    [['produce', 'x', '--key', 'a', '--key-separator', ':'], 'exclude each other'],
-    [['produce', 'x', '--record-bytes', '5'], 'give --file too'],
+    [['produce', 'x', '--key', 'a', '--key-separator', ':'], 'cannot be used together'],
+    [['produce', 'x', '--record-bytes', '5'], 'requires --file'],
     [['consume', 'x', '--from', 'yesterday'], '--from takes start, end, an offset'],
     [['consume', 'x', '--count', '-1'], '--count takes a whole number from 0'],
     [['topic', 'list', '--bootstrap', 'nowhere'], '--bootstrap takes HOST:PORT'],
@@ -28,7 +28,7 @@ describe('a usage error', () => {
     [['start', '--cores', '0'], '--cores takes a whole number from 1'],
     [['gateway'], 'A gateway needs --store, --brokers or both'],
     [['gateway', '--brokers', 'b:8080'], '--brokers takes http://HOST:PORT'],
-    [['gateway', 'key', 'joe'], 'give --grant read:orders'],
+    [['gateway', 'key', 'joe'], 'such as --grant read:orders'],
   ])('of %j reads well', async (argv, sentence) => {
     const services = {
       startBroker: () => Promise.reject(new Error('must not start')),
@@ -46,21 +46,21 @@ describe('a usage error', () => {
 test.each([
   [['gateway', 'key', 'joe', '--grant', 'wrte:x'], '--grant takes read:orders, write:logs.* or'],
   [['gateway', '--store', 'file:///no/such'], 'Cannot open file:///no/such: there is no such'],
-])('what the services refuse of %j reads well', async (argv, sentence) => {
+])('a service error for %j is readable', async (argv, sentence) => {
   const { code, err, out } = await runCli(argv, { services })
   expect(err).toContain(sentence)
   expect([code > 0, out]).toEqual([true, ''])
 })
 
 describe('help', () => {
-  test('goes to standard output and ends well', async () => {
+  test('goes to standard output with exit code 0', async () => {
     const { code, out, err } = await runCli(['--help'])
     expect(code).toBe(0)
     expect(out).toContain('Usage: stratalog')
     expect(err).toBe('')
   })
 
-  test('or the version, if that is asked for', async () => {
+  test('prints the version on request', async () => {
     const file = new URL('../../package.json', import.meta.url)
     const { version } = JSON.parse(readFileSync(file, 'utf8')) as { version: string }
     const { code, out, err } = await runCli(['--version'])
@@ -83,7 +83,7 @@ describe('help', () => {
     ])
   })
 
-  test('without any word is shown as a mistake', async () => {
+  test('is a usage error without arguments', async () => {
     const { code, out, err } = await runCli([])
     expect(code).toBe(2)
     expect(out).toBe('')

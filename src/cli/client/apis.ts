@@ -1,6 +1,5 @@
-// The requests that the command line sends, each with its tables and the highest version in which
-// it is sent. Produce, Fetch and the offset APIs stop below the versions that name topics by id,
-// so that one code path serves every broker.
+// The Kafka APIs that the CLI uses, each with its schemas and maximum version. Produce, Fetch and
+// the offset APIs stop before the versions that use topic ids, so one code path fits all brokers.
 import { must } from '../../base/assert.ts'
 import { produceRequest, produceResponse } from '../../wire/messages/00-produce.ts'
 import { fetchRequest, fetchResponse } from '../../wire/messages/01-fetch.ts'
@@ -41,12 +40,12 @@ import { apiOf } from '../../wire/registry.ts'
 import type { Api } from '../../wire/registry.ts'
 import type { Schema } from '../../wire/schema.ts'
 
-/** One kind of request and its answer. */
+/** A Kafka API with its request and response schemas. */
 export interface Operation<Request, Response> {
   readonly api: Api
   readonly request: Schema<Request>
   readonly response: Schema<Response>
-  /** Highest version in which it is sent, inclusive. */
+  /** The highest version that the client sends. */
   readonly versionMax: number
 }
 
@@ -60,78 +59,76 @@ function operation<Request, Response>(
 }
 
 type Body<S> = S extends Schema<infer T> ? T : never
-type Asks<A, B> = Operation<Body<A>, Body<B>>
+type OperationOf<A, B> = Operation<Body<A>, Body<B>>
 
 /** Produce, up to the last version that names topics by name. */
-export const produce: Asks<typeof produceRequest, typeof produceResponse> = operation(
+export const produce: OperationOf<typeof produceRequest, typeof produceResponse> = operation(
   produceRequest,
   produceResponse,
   12,
 )
 /** Fetch, up to the last version that names topics by name. */
-export const fetch: Asks<typeof fetchRequest, typeof fetchResponse> = operation(
+export const fetch: OperationOf<typeof fetchRequest, typeof fetchResponse> = operation(
   fetchRequest,
   fetchResponse,
   12,
 )
 /** ListOffsets. */
-export const listOffsets: Asks<typeof listOffsetsRequest, typeof listOffsetsResponse> = operation(
-  listOffsetsRequest,
-  listOffsetsResponse,
-)
+export const listOffsets: OperationOf<typeof listOffsetsRequest, typeof listOffsetsResponse> =
+  operation(listOffsetsRequest, listOffsetsResponse)
 /** Metadata. */
-export const metadata: Asks<typeof metadataRequest, typeof metadataResponse> = operation(
+export const metadata: OperationOf<typeof metadataRequest, typeof metadataResponse> = operation(
   metadataRequest,
   metadataResponse,
 )
 /** OffsetCommit, by topic name. */
-export const offsetCommit: Asks<typeof offsetCommitRequest, typeof offsetCommitResponse> =
+export const offsetCommit: OperationOf<typeof offsetCommitRequest, typeof offsetCommitResponse> =
   operation(offsetCommitRequest, offsetCommitResponse, 9)
 /** OffsetFetch, by topic name. */
-export const offsetFetch: Asks<typeof offsetFetchRequest, typeof offsetFetchResponse> = operation(
-  offsetFetchRequest,
-  offsetFetchResponse,
-  9,
-)
+export const offsetFetch: OperationOf<typeof offsetFetchRequest, typeof offsetFetchResponse> =
+  operation(offsetFetchRequest, offsetFetchResponse, 9)
 /** FindCoordinator. */
-export const findCoordinator: Asks<typeof findCoordinatorRequest, typeof findCoordinatorResponse> =
-  operation(findCoordinatorRequest, findCoordinatorResponse)
+export const findCoordinator: OperationOf<
+  typeof findCoordinatorRequest,
+  typeof findCoordinatorResponse
+> = operation(findCoordinatorRequest, findCoordinatorResponse)
 /** DescribeGroups. */
-export const describeGroups: Asks<typeof describeGroupsRequest, typeof describeGroupsResponse> =
-  operation(describeGroupsRequest, describeGroupsResponse)
+export const describeGroups: OperationOf<
+  typeof describeGroupsRequest,
+  typeof describeGroupsResponse
+> = operation(describeGroupsRequest, describeGroupsResponse)
 /** ListGroups. */
-export const listGroups: Asks<typeof listGroupsRequest, typeof listGroupsResponse> = operation(
-  listGroupsRequest,
-  listGroupsResponse,
-)
-/** ApiVersions, in the version that every broker in use answers. */
-export const apiVersions: Asks<typeof apiVersionsRequest, typeof apiVersionsResponse> = operation(
-  apiVersionsRequest,
-  apiVersionsResponse,
-  3,
-)
+export const listGroups: OperationOf<typeof listGroupsRequest, typeof listGroupsResponse> =
+  operation(listGroupsRequest, listGroupsResponse)
+/** ApiVersions v3, which all current brokers support. */
+export const apiVersions: OperationOf<typeof apiVersionsRequest, typeof apiVersionsResponse> =
+  operation(apiVersionsRequest, apiVersionsResponse, 3)
 /** CreateTopics. */
-export const createTopics: Asks<typeof createTopicsRequest, typeof createTopicsResponse> =
+export const createTopics: OperationOf<typeof createTopicsRequest, typeof createTopicsResponse> =
   operation(createTopicsRequest, createTopicsResponse)
 /** DeleteTopics, by name. */
-export const deleteTopics: Asks<typeof deleteTopicsRequest, typeof deleteTopicsResponse> =
+export const deleteTopics: OperationOf<typeof deleteTopicsRequest, typeof deleteTopicsResponse> =
   operation(deleteTopicsRequest, deleteTopicsResponse, 5)
 /** InitProducerId. */
-export const initProducerId: Asks<typeof initProducerIdRequest, typeof initProducerIdResponse> =
-  operation(initProducerIdRequest, initProducerIdResponse, 5)
+export const initProducerId: OperationOf<
+  typeof initProducerIdRequest,
+  typeof initProducerIdResponse
+> = operation(initProducerIdRequest, initProducerIdResponse, 5)
 /** DescribeConfigs. */
-export const describeConfigs: Asks<typeof describeConfigsRequest, typeof describeConfigsResponse> =
-  operation(describeConfigsRequest, describeConfigsResponse)
+export const describeConfigs: OperationOf<
+  typeof describeConfigsRequest,
+  typeof describeConfigsResponse
+> = operation(describeConfigsRequest, describeConfigsResponse)
 /** CreatePartitions. */
-export const createPartitions: Asks<
+export const createPartitions: OperationOf<
   typeof createPartitionsRequest,
   typeof createPartitionsResponse
 > = operation(createPartitionsRequest, createPartitionsResponse)
 /** DeleteGroups. */
-export const deleteGroups: Asks<typeof deleteGroupsRequest, typeof deleteGroupsResponse> =
+export const deleteGroups: OperationOf<typeof deleteGroupsRequest, typeof deleteGroupsResponse> =
   operation(deleteGroupsRequest, deleteGroupsResponse)
 /** IncrementalAlterConfigs. */
-export const incrementalAlterConfigs: Asks<
+export const incrementalAlterConfigs: OperationOf<
   typeof incrementalAlterConfigsRequest,
   typeof incrementalAlterConfigsResponse
 > = operation(incrementalAlterConfigsRequest, incrementalAlterConfigsResponse)

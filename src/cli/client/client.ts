@@ -1,6 +1,6 @@
-// A cluster as a client sees it: which brokers there are, who leads what, and one connection to
-// each broker that is asked. Answers about leaders are cached until a caller says that they were
-// wrong. What is asked of the brokers is the business of the files beside this one.
+// The core of the CLI's Kafka client. It tracks brokers and partition leaders and keeps one
+// connection per broker. Leaders stay cached until a caller invalidates them. The other files in
+// this folder build the requests.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, UsageError } from '../../base/errors.ts'
 import type { MetadataResponse, MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
@@ -20,15 +20,15 @@ export interface Broker extends HostPort {
   readonly nodeId: number
 }
 
-/** A topic's partitions by index, with the leader of each (-1 for none). */
+/** The leader of each partition, by partition index. -1 means no leader. */
 export interface TopicLayout {
   readonly name: string
   readonly leaders: readonly number[]
 }
 
-/** A connection to a cluster. `close` it; it opens what it needs. */
+/** A cluster client that opens connections on demand. The caller must close it. */
 export class Client {
-  /** Aborted when the user wants to stop; long waits end then. */
+  /** Aborted when the user interrupts the command. Cancels long waits. */
   readonly stopped: AbortSignal
   readonly #bootstrap: HostPort
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
@@ -41,7 +41,7 @@ export class Client {
     this.stopped = stopped
   }
 
-  /** Connects to one broker and learns of the others. Throws OperatingError `retry`. */
+  /** Connects to one broker and discovers the others. Throws OperatingError `retry`. */
   static async connect(bootstrap: HostPort, stopped: AbortSignal): Promise<Client> {
     const client = new Client(bootstrap, stopped)
     await client.metadata([])
@@ -59,28 +59,28 @@ export class Client {
     this.#connections.clear()
   }
 
-  /** The brokers known from the last answer about the cluster. */
+  /** The brokers in the latest Metadata response. */
   get brokers(): readonly Broker[] {
     return [...this.#brokers.values()]
   }
 
-  /** Asks about topics (null: all) and remembers brokers and controller. */
+  /** Fetches metadata for `names`, or all topics if null. Caches the brokers and controller. */
   async metadata(names: readonly string[] | null): Promise<MetadataResponse> {
-    const answer = await this.callAny(metadata, {
+    const response = await this.callAny(metadata, {
       topics: names === null ? null : names.map((name) => ({ name })),
       allowAutoTopicCreation: false,
     })
-    this.#controllerId = answer.controllerId
+    this.#controllerId = response.controllerId
     this.#brokers = new Map(
-      answer.brokers.map(({ nodeId, host, port }) => [nodeId, { nodeId, host, port }]),
+      response.brokers.map(({ nodeId, host, port }) => [nodeId, { nodeId, host, port }]),
     )
-    return answer
+    return response
   }
 
-  /** A topic's layout, asked again after `forget`. Throws KafkaError when there is no topic. */
+  /** Returns a topic's leaders, cached until `invalidate`. Throws KafkaError if it is unknown. */
   async layout(name: string): Promise<TopicLayout> {
-    const known = this.#topics.get(name)
-    if (known !== undefined) return known
+    const cached = this.#topics.get(name)
+    if (cached !== undefined) return cached
     const topic = await retrying(this.stopped, async () => {
       const [found] = (await this.metadata([name])).topics
       checkTopic(found, name)
@@ -93,12 +93,12 @@ export class Client {
     return layout
   }
 
-  /** Drops what is known of a topic: a leader has moved. */
+  /** Drops the cached leaders of a topic. */
   forget(name: string): void {
     this.#topics.delete(name)
   }
 
-  /** The broker that leads a partition. Throws `retry` while it has no leader. */
+  /** Returns a connection to the partition leader. Throws `retry` if there is no leader. */
   async leaderOf(topic: string, partition: number): Promise<BrokerConnection> {
     const { leaders } = await this.layout(topic)
     const leader = leaders[partition]
@@ -116,7 +116,7 @@ export class Client {
     throw new OperatingError('retry', `Partition ${topic}-${String(partition)} has no leader now`)
   }
 
-  /** A connection to a broker by its id. Throws `retry` when it is not there now. */
+  /** Returns a connection to a broker. Throws `retry` if the broker is unavailable. */
   async node(nodeId: number): Promise<BrokerConnection> {
     let broker = this.#brokers.get(nodeId)
     if (broker === undefined) {
@@ -129,7 +129,7 @@ export class Client {
     return this.#connection(broker)
   }
 
-  /** Asks any broker, first the one given at the start. */
+  /** Sends a request to the first reachable broker, starting with the bootstrap address. */
   async callAny<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
@@ -144,10 +144,10 @@ export class Client {
         failure ??= error
       }
     }
-    throw failure ?? new OperatingError('retry', 'There is no broker to ask')
+    throw failure ?? new OperatingError('retry', 'No broker is available')
   }
 
-  /** Asks the controller, or any broker while it is unknown: brokers pass such requests on. */
+  /** Sends a request to the controller. If it is unknown, any broker forwards the request. */
   async callController<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
@@ -157,26 +157,26 @@ export class Client {
     return connection.call(operation, body)
   }
 
-  /** The broker that coordinates a consumer group. */
+  /** Returns a connection to the group coordinator. */
   async coordinatorOf(group: string): Promise<BrokerConnection> {
-    const answer = await this.callAny(findCoordinator, {
+    const response = await this.callAny(findCoordinator, {
       key: group,
       keyType: GROUP_KEY,
       coordinatorKeys: [group],
     })
-    const found = answer.coordinators[0] ?? answer
+    const found = response.coordinators[0] ?? response
     check(found.errorCode, `Cannot find the coordinator of group ${group}`, found.errorMessage)
     return this.#connection({ host: found.host, port: found.port })
   }
 
   async #connection(address: HostPort): Promise<BrokerConnection> {
     const key = hostPortText(address)
-    const known = this.#connections.get(key)
-    if (known !== undefined) {
-      const connection = await known
+    const cached = this.#connections.get(key)
+    if (cached !== undefined) {
+      const connection = await cached
       if (connection.isOpen) return connection
-      // Another caller may have replaced it while this one waited.
-      if (this.#connections.get(key) === known) this.#connections.delete(key)
+      // Another caller may have replaced the connection during the await.
+      if (this.#connections.get(key) === cached) this.#connections.delete(key)
       return this.#connection(address)
     }
     const opening = BrokerConnection.open(address)
@@ -190,7 +190,7 @@ export class Client {
   }
 }
 
-/** Throws when a topic is absent or has an error of its own. */
+/** Throws KafkaError if the topic is missing or its metadata has an error code. */
 export function checkTopic(
   topic: MetadataResponseTopic | undefined,
   name: string,
@@ -199,7 +199,7 @@ export function checkTopic(
     const create = commandLine('stratalog', 'topic', 'create', name)
     throw new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-      `There is no topic ${name}; make it with: ${create}`,
+      `There is no topic ${name}; create it with: ${create}`,
     )
   }
   check(topic.errorCode, `Cannot describe topic ${name}`)

@@ -1,6 +1,5 @@
-// One connection to one broker: frames out, frames in, answers matched by correlation id. Requests
-// are pipelined; the broker answers in order. A connection that fails rejects all that waits and is
-// of no more use: whoever owns it opens another. It knows nothing of topics.
+// One connection to a broker. Requests are pipelined and responses are matched by correlation id. A
+// failure rejects all requests in flight and closes the connection. The owner must reconnect.
 import { Socket } from 'node:net'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -17,43 +16,45 @@ import type { Operation } from './apis.ts'
 
 const CLIENT_ID = 'stratalog-cli'
 const CONNECT_MS = 10_000
-/** Longer than any wait that a request asks of the broker. */
+/** Exceeds every broker-side timeout that the CLI requests. */
 const REQUEST_MS = 60_000
 const FRAME_BYTES_MAX = 128 * 1024 * 1024
 
-interface Waiting {
+interface PendingRequest {
   readonly finish: (frame: Uint8Array) => void
   readonly fail: (error: unknown) => void
   readonly timer: NodeJS.Timeout
 }
 
-/** An open connection whose broker has said which versions it speaks. */
+/** An open connection with negotiated API versions. */
 export class BrokerConnection {
   readonly address: HostPort
   readonly #socket: Socket
   readonly #frames = new FrameAssembler(FRAME_BYTES_MAX)
-  readonly #waiting = new Map<number, Waiting>()
+  readonly #inFlight = new Map<number, PendingRequest>()
   readonly #versions = new Map<number, { readonly min: number; readonly max: number }>()
   #correlationId = 0
-  #broken: Error | null = null
+  #closeCause: Error | null = null
 
   private constructor(address: HostPort, socket: Socket) {
     this.address = address
     this.#socket = socket
     socket.on('data', (chunk: Uint8Array) => this.#receive(chunk))
-    socket.on('error', (error) => this.#break(error))
-    socket.on('close', () => this.#break(new Error('the broker closed the connection')))
+    socket.on('error', (error) => this.#fail(error))
+    socket.on('close', () => this.#fail(new Error('the broker closed the connection')))
   }
 
-  /** Connects and asks for versions. Throws OperatingError `retry` when nobody answers. */
+  /**
+   * Connects and negotiates versions. Throws OperatingError `retry` if the broker is unreachable.
+   */
   static async open(address: HostPort): Promise<BrokerConnection> {
     const socket = await connect(address)
     const connection = new BrokerConnection(address, socket)
-    const answer = await connection.#send(apiVersions, apiVersions.versionMax, {
+    const response = await connection.#send(apiVersions, apiVersions.versionMax, {
       clientSoftwareName: 'stratalog',
       clientSoftwareVersion: VERSION,
     })
-    for (const { apiKey, minVersion, maxVersion } of answer.apiKeys) {
+    for (const { apiKey, minVersion, maxVersion } of response.apiKeys) {
       connection.#versions.set(apiKey, { min: minVersion, max: maxVersion })
     }
     return connection
@@ -61,22 +62,22 @@ export class BrokerConnection {
 
   /** Whether requests can still be sent. */
   get isOpen(): boolean {
-    return this.#broken === null
+    return this.#closeCause === null
   }
 
   /**
-   * Sends one request and resolves with its answer, whose bytes are borrowed from a frame that
-   * nobody else writes to. `body` has been copied when this returns. Rejects with OperatingError:
-   * `retry` when the connection fails, `refused` when the broker lacks the API.
+   * Sends a request and resolves with the response. Byte fields of the response are views that stay
+   * valid until `recycle`. `body` is copied before this returns. Rejects with OperatingError
+   * `retry` if the connection fails, or `refused` if the broker lacks the API.
    */
   call<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
   ): Promise<Response> {
     const { api, versionMax } = operation
-    const served = this.#versions.get(api.key)
-    const version = Math.min(versionMax, served?.max ?? -1)
-    if (served === undefined || version < Math.max(api.min, served.min)) {
+    const supported = this.#versions.get(api.key)
+    const version = Math.min(versionMax, supported?.max ?? -1)
+    if (supported === undefined || version < Math.max(api.min, supported.min)) {
       const where = hostPortText(this.address)
       const text = `The broker at ${where} does not serve ${api.name}`
       return Promise.reject(new OperatingError('refused', text))
@@ -84,17 +85,14 @@ export class BrokerConnection {
     return this.#send(operation, version, body)
   }
 
-  /**
-   * Sends one request that the broker does not answer (Produce with acks=0); resolves once it was
-   * given to the system.
-   */
+  /** Sends a request that has no response (Produce with acks=0). Resolves once the OS has it. */
   tell<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
   ): Promise<void> {
-    if (this.#broken !== null) return Promise.reject(this.#failure(this.#broken))
-    const served = this.#versions.get(operation.api.key)
-    const version = Math.min(operation.versionMax, served?.max ?? operation.versionMax)
+    if (this.#closeCause !== null) return Promise.reject(this.#failure(this.#closeCause))
+    const supported = this.#versions.get(operation.api.key)
+    const version = Math.min(operation.versionMax, supported?.max ?? operation.versionMax)
     const frame = this.#frame(operation, version, body)
     return new Promise((resolve, reject) => {
       this.#socket.write(frame, (error) => {
@@ -104,17 +102,14 @@ export class BrokerConnection {
     })
   }
 
-  /**
-   * Takes back the memory of an answer's bytes, for later answers. The caller reads none of them
-   * any more.
-   */
+  /** Releases a response buffer for reuse. The caller must not read that response again. */
   recycle({ buffer }: Uint8Array): void {
     if (buffer instanceof ArrayBuffer) this.#frames.recycle(buffer)
   }
 
-  /** Closes at once; what waits is rejected. Idempotent. */
+  /** Closes the socket and rejects all requests in flight. Idempotent. */
   close(): void {
-    this.#break(new Error('the client is closed'))
+    this.#fail(new Error('the client is closed'))
   }
 
   #frame<Request, Response>(
@@ -139,14 +134,14 @@ export class BrokerConnection {
     version: number,
     body: Input<Request>,
   ): Promise<Response> {
-    if (this.#broken !== null) return Promise.reject(this.#failure(this.#broken))
+    if (this.#closeCause !== null) return Promise.reject(this.#failure(this.#closeCause))
     const frame = this.#frame(operation, version, body)
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         const seconds = String(REQUEST_MS / 1000)
-        this.#break(new Error(`no answer to ${operation.api.name} in ${seconds} s`))
+        this.#fail(new Error(`no answer to ${operation.api.name} in ${seconds} s`))
       }, REQUEST_MS)
-      this.#waiting.set(this.#correlationId, {
+      this.#inFlight.set(this.#correlationId, {
         timer,
         fail: reject,
         finish: (bytes) => {
@@ -161,33 +156,33 @@ export class BrokerConnection {
 
   #receive(chunk: Uint8Array): void {
     try {
-      this.#frames.push(chunk, (frame) => this.#answer(frame))
+      this.#frames.push(chunk, (frame) => this.#onResponse(frame))
     } catch (error) {
       const isHttp = new TextDecoder().decode(chunk.subarray(0, 5)) === 'HTTP/'
-      this.#break(
-        isHttp ? new Error('it speaks HTTP; Kafka has a port of its own') : (error as Error),
+      this.#fail(
+        isHttp ? new Error('it speaks HTTP; use the Kafka port instead') : (error as Error),
       )
     }
   }
 
-  #answer(frame: Uint8Array): void {
+  #onResponse(frame: Uint8Array): void {
     const correlationId = new Reader(frame).int32()
-    const waiting = this.#waiting.get(correlationId)
-    if (waiting === undefined) throw new FormatError('An answer has an unknown correlation id')
-    waiting.finish(frame) // when it throws, the request still waits and fails with the rest
-    this.#waiting.delete(correlationId)
-    clearTimeout(waiting.timer)
+    const request = this.#inFlight.get(correlationId)
+    if (request === undefined) throw new FormatError('A response has an unknown correlation id')
+    request.finish(frame) // if this throws, #fail rejects the request with the others
+    this.#inFlight.delete(correlationId)
+    clearTimeout(request.timer)
   }
 
-  #break(error: Error): void {
-    if (this.#broken !== null) return
-    this.#broken = error
+  #fail(error: Error): void {
+    if (this.#closeCause !== null) return
+    this.#closeCause = error
     this.#socket.destroy()
-    for (const { fail, timer } of this.#waiting.values()) {
+    for (const { fail, timer } of this.#inFlight.values()) {
       clearTimeout(timer)
       fail(this.#failure(error))
     }
-    this.#waiting.clear()
+    this.#inFlight.clear()
   }
 
   #failure(cause: Error): OperatingError {
@@ -217,7 +212,7 @@ function connect(address: HostPort): Promise<Socket> {
   })
 }
 
-/** Node's errors by their code, which says more than their text when several addresses failed. */
+/** Prefers the error code, because Node's message is uninformative when several addresses fail. */
 function reason(cause: Error): string {
   const code = (cause as NodeJS.ErrnoException).code
   if (code === 'ECONNREFUSED') return 'connection refused; is it running?'

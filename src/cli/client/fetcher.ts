@@ -1,6 +1,6 @@
-// Reads a topic's records from its leaders: one request outstanding per leader, the next sent
-// before the last answer is read. Checks every batch's CRC, leaves out control records and, for
-// committed readers, records of aborted transactions (KIP-98). Leaders that move are followed.
+// Fetches a topic's records with one request in flight per leader. The next request is sent before
+// the previous response is consumed. The fetcher verifies each batch's CRC, skips control records,
+// and follows leader changes. With `committed` isolation it skips aborted transactions (KIP-98).
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError, KafkaError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
@@ -22,28 +22,28 @@ const WAIT_MS = 500
 const FETCH_BYTES_MAX = 4 * MiB
 const PARTITION_BYTES_MAX = MiB
 const DECOMPRESSED_BYTES_MAX = 128 * MiB
-const PAUSE_MS = 100
+const BACKOFF_MS = 100
 
-/** What to read. */
+/** The topic and offset ranges to fetch. */
 export interface FetchOptions {
   readonly topic: string
-  /** Partition → first offset wanted. */
+  /** The first offset to read, by partition. */
   readonly starts: ReadonlyMap<number, number>
-  /** Partition → offset at which to stop, exclusive; a partition that has none is never done. */
+  /** The exclusive end offset, by partition. A partition without one is read indefinitely. */
   readonly ends: ReadonlyMap<number, number>
   readonly isolation: IsolationName
 }
 
-/** Records of one partition, from one answer. */
+/** The records of one partition in one response. */
 export interface Fetched {
   readonly partition: number
-  /** To be read once, before the next `Fetched` is asked for. Throws FormatError. */
+  /** Iterate once, before requesting the next result. Throws FormatError for a corrupt batch. */
   readonly records: Iterable<BatchRecord>
-  /** Offset of the first record not in it. */
+  /** The offset after these records. */
   readonly next: number
 }
 
-interface Answer {
+interface FetchResult {
   readonly leader: number
   readonly connection: BrokerConnection
   readonly response: FetchResponse | null
@@ -58,29 +58,29 @@ export async function* fetchRecords(
 ): AsyncGenerator<Fetched, void, undefined> {
   const positions = new Map(options.starts)
   const running = new Set<number>()
-  const answers = new Arrivals<Answer>()
+  const results = new Arrivals<FetchResult>()
   let failingSince: number | null = null
   dropFinished(positions, options.ends)
   while (positions.size > 0 && !client.stopped.aborted) {
     try {
-      await launch(client, options, positions, { running, answers })
-      const answer = await answers.next(client.stopped)
-      if (answer === null) return
-      running.delete(answer.leader)
-      if (answer.response === null) throw answer.error
-      const parts = take(answer.response, options, positions, tools)
+      await sendFetches(client, options, positions, { running, results })
+      const result = await results.next(client.stopped)
+      if (result === null) return
+      running.delete(result.leader)
+      if (result.response === null) throw result.error
+      const parts = readResponse(result.response, options, positions, tools)
       failingSince = null
       dropFinished(positions, options.ends)
-      await launch(client, options, positions, { running, answers })
+      await sendFetches(client, options, positions, { running, results })
       yield* parts
       const read = parts[0]?.bytes
-      if (read !== undefined) answer.connection.recycle(read)
+      if (read !== undefined) result.connection.recycle(read)
     } catch (error) {
       const now = performance.now()
       failingSince ??= now
       if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
       client.forget(options.topic)
-      await pause(PAUSE_MS, client.stopped)
+      await pause(BACKOFF_MS, client.stopped)
     }
   }
 }
@@ -91,21 +91,21 @@ function dropFinished(positions: Map<number, number>, ends: ReadonlyMap<number, 
   }
 }
 
-/** Asks every leader that is not being asked already. */
-async function launch(
+/** Sends a fetch to every leader that has none in flight. */
+async function sendFetches(
   client: Client,
   options: FetchOptions,
   positions: ReadonlyMap<number, number>,
-  { running, answers }: { readonly running: Set<number>; readonly answers: Arrivals<Answer> },
+  { running, results }: { readonly running: Set<number>; readonly results: Arrivals<FetchResult> },
 ): Promise<void> {
   const { leaders } = await client.layout(options.topic)
   const byLeader = Map.groupBy(positions.keys(), (partition) => leaders[partition] ?? -1)
   for (const [leader, partitions] of byLeader) {
     if (running.has(leader)) continue
-    // Reaching a leader that is not there tells whether to look again.
+    // `leaderOf` invalidates the cached leaders if this one is unreachable.
     const [first = 0] = partitions
     const connection = await client.leaderOf(options.topic, first)
-    const asked = connection.call(fetch, {
+    const request = connection.call(fetch, {
       replicaId: -1,
       maxWaitMs: WAIT_MS,
       minBytes: 1,
@@ -127,15 +127,15 @@ async function launch(
       rackId: '',
     })
     running.add(leader)
-    asked.then(
-      (response) => answers.add({ leader, connection, response, error: null }),
-      (error: unknown) => answers.add({ leader, connection, response: null, error }),
+    request.then(
+      (response) => results.add({ leader, connection, response, error: null }),
+      (error: unknown) => results.add({ leader, connection, response: null, error }),
     )
   }
 }
 
-/** Moves the positions over an answer's batches and returns what they hold. */
-function take(
+/** Returns the records of a response and advances `positions` past them. */
+function readResponse(
   response: FetchResponse,
   options: FetchOptions,
   positions: Map<number, number>,
@@ -143,7 +143,7 @@ function take(
 ): (Fetched & { readonly bytes: Uint8Array })[] {
   check(response.errorCode, `Cannot read ${options.topic}`)
   const parts: (Fetched & { readonly bytes: Uint8Array })[] = []
-  let moved: KafkaError | null = null
+  let retriableError: KafkaError | null = null
   for (const data of response.responses.flatMap(({ partitions }) => partitions)) {
     const partition = data.partitionIndex
     const from = positions.get(partition)
@@ -151,7 +151,7 @@ function take(
     if (data.errorCode !== ErrorCode.NONE) {
       const error = partitionError(data, options.topic, from)
       if (!isRetriable(error)) throw error
-      moved ??= error
+      retriableError ??= error
       continue
     }
     const bytes = data.records
@@ -159,14 +159,15 @@ function take(
     const end = options.ends.get(partition) ?? Infinity
     const starts = wholeBatches(bytes)
     const last = starts.at(-1)
-    if (last === undefined) throw new FormatError('A fetch answer holds no whole batch')
+    if (last === undefined) throw new FormatError('A fetch response contains no complete batch')
     const next = Math.max(from, header.nextOffset(bytes, last))
     positions.set(partition, next)
-    const hidden = options.isolation === 'committed' ? (data.abortedTransactions ?? []) : []
-    const records = recordsOf({ bytes, starts, from, end, hidden }, tools)
+    const abortedTransactions =
+      options.isolation === 'committed' ? (data.abortedTransactions ?? []) : []
+    const records = recordsOf({ bytes, starts, from, end, abortedTransactions }, tools)
     parts.push({ partition, records, next: Math.min(next, end), bytes })
   }
-  if (moved !== null && parts.length === 0) throw moved
+  if (retriableError !== null && parts.length === 0) throw retriableError
   return parts
 }
 
@@ -179,7 +180,7 @@ function partitionError(data: PartitionData, topic: string, from: number): Kafka
   return new KafkaError(data.errorCode, text)
 }
 
-/** Where each whole batch begins; a last one that was cut off by the broker's limit is left out. */
+/** Returns the start of each complete batch. The fetch size limit may truncate the last batch. */
 function wholeBatches(bytes: Uint8Array): number[] {
   const starts: number[] = []
   let at = 0
@@ -198,19 +199,27 @@ interface Batches {
   readonly starts: readonly number[]
   readonly from: number
   readonly end: number
-  readonly hidden: readonly { readonly producerId: number; readonly firstOffset: number }[]
+  readonly abortedTransactions: readonly {
+    readonly producerId: number
+    readonly firstOffset: number
+  }[]
 }
 
 function* recordsOf(batches: Batches, tools: RecordTools): Generator<BatchRecord, void, undefined> {
   const { bytes, starts, from, end } = batches
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
-  const hidden = batches.hidden.toSorted((a, b) => a.firstOffset - b.firstOffset)
+  const abortedTransactions = batches.abortedTransactions.toSorted(
+    (a, b) => a.firstOffset - b.firstOffset,
+  )
   const aborted = new Set<number>()
   for (const at of starts) {
     checkCrc(bytes, at, tools)
-    while (hidden[0] !== undefined && hidden[0].firstOffset <= header.lastOffset(bytes, at)) {
-      aborted.add(hidden[0].producerId)
-      hidden.shift()
+    while (
+      abortedTransactions[0] !== undefined &&
+      abortedTransactions[0].firstOffset <= header.lastOffset(bytes, at)
+    ) {
+      aborted.add(abortedTransactions[0].producerId)
+      abortedTransactions.shift()
     }
     const producerId = header.producerId(bytes, at)
     if (header.isControl(bytes, at)) {

@@ -1,5 +1,5 @@
-// Acts on consumer groups: list, describe with lag, delete. Groups are spread over the brokers, so
-// a listing asks every one of them.
+// Admin requests for consumer groups: list, describe with lag, and delete. Each broker lists only
+// the groups that it coordinates, so a listing queries all brokers.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -15,27 +15,27 @@ export interface GroupEntry extends ListedGroup {
   readonly coordinator: number
 }
 
-/** One partition of a group: how far it has come and who reads it. */
+/** A group's progress in one partition, and the assigned member. */
 export interface GroupPartition {
   readonly topic: string
   readonly partition: number
   /** Next offset that the group will read; null when it has committed none. */
   readonly committed: number | null
   readonly end: number
-  /** Records behind; null when nothing is committed. */
+  /** End offset minus committed offset, or null if there is no commit. */
   readonly lag: number | null
   readonly member: string | null
   readonly host: string | null
 }
 
-/** All groups of all brokers, in the order of their ids. */
+/** Lists the groups of all brokers, sorted by id. */
 export async function allGroups(client: Client): Promise<GroupEntry[]> {
   const lists = await Promise.all(
     client.brokers.map(async ({ nodeId }) => {
       const connection = await client.node(nodeId)
-      const answer = await connection.call(listGroups, {})
-      check(answer.errorCode, `Cannot list the groups of broker ${String(nodeId)}`)
-      return answer.groups.map((group) => ({ ...group, coordinator: nodeId }))
+      const response = await connection.call(listGroups, {})
+      check(response.errorCode, `Cannot list the groups of broker ${String(nodeId)}`)
+      return response.groups.map((group) => ({ ...group, coordinator: nodeId }))
     }),
   )
   return lists.flat().toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1))
@@ -45,8 +45,8 @@ export async function allGroups(client: Client): Promise<GroupEntry[]> {
 export async function describeGroup(client: Client, group: string): Promise<DescribedGroup> {
   return retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
-    const answer = await coordinator.call(describeGroups, { groups: [group] })
-    const [found] = answer.groups
+    const response = await coordinator.call(describeGroups, { groups: [group] })
+    const [found] = response.groups
     const missing = found === undefined || found.groupState === 'Dead'
     if (missing || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) {
       throw new KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, `There is no group ${group}`)
@@ -91,11 +91,11 @@ export async function groupPartitions(
   )
 }
 
-/** `topic/partition` of each assigned partition, from the consumer protocol's assignment. */
+/** Decodes a consumer protocol assignment into `topic/partition` keys. */
 function assignedPartitions(assignment: Uint8Array): string[] {
   if (assignment.length === 0) return []
   const reader = new Reader(assignment)
-  reader.int16() // version; all of them begin alike
+  reader.int16() // version; all versions start with the same fields
   const found: string[] = []
   for (let topics = reader.int32(); topics > 0; topics--) {
     const topic = reader.text(reader.int16())
@@ -110,8 +110,8 @@ function assignedPartitions(assignment: Uint8Array): string[] {
 export async function deleteGroup(client: Client, group: string): Promise<void> {
   await retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
-    const answer = await coordinator.call(deleteGroups, { groupsNames: [group] })
-    const code = answer.results[0]?.errorCode ?? 0
+    const response = await coordinator.call(deleteGroups, { groupsNames: [group] })
+    const code = response.results[0]?.errorCode ?? 0
     if (code === ErrorCode.GROUP_ID_NOT_FOUND) check(code, `There is no group ${group}`)
     if (code === ErrorCode.NON_EMPTY_GROUP) {
       check(code, `Group ${group} has members; stop them first`)

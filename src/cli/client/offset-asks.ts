@@ -1,11 +1,11 @@
-// Questions for offsets, asked together: those that come for many partitions in one turn go to each
-// leader as one request, so that a listing of ten thousand partitions costs as many requests as
-// there are brokers. A request names a partition once, as Kafka wants it.
+// Batches concurrent offset lookups into one ListOffsets request per leader. The request count then
+// depends on the number of brokers, not partitions. Duplicate lookups are merged, because Kafka
+// allows each partition only once per request.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { listOffsets } from './apis.ts'
 import type { BrokerConnection } from './connection.ts'
 
-/** What is asked of one partition. */
+/** An offset lookup for one partition. */
 export interface OffsetAsk {
   readonly topic: string
   readonly partition: number
@@ -14,52 +14,55 @@ export interface OffsetAsk {
   readonly isolationLevel: 0 | 1
 }
 
-/** The leader's answer for one partition. */
+/** The result of a lookup. */
 export interface OffsetAnswer {
   readonly errorCode: number
   readonly offset: number
 }
 
-/** One request to come, by `topic/partition`. */
+/** The lookups and results of one request, keyed by `topic/partition`. */
 interface Batch {
-  readonly asks: Map<string, OffsetAsk>
-  readonly answers: Promise<ReadonlyMap<string, OffsetAnswer>>
+  readonly queries: Map<string, OffsetAsk>
+  readonly results: Promise<ReadonlyMap<string, OffsetAnswer>>
 }
 
-const placeOf = (topic: string, partition: number): string => `${topic}/${String(partition)}`
+const partitionKey = (topic: string, partition: number): string => `${topic}/${String(partition)}`
 
-/** Batches that were not sent yet, by what all their questions have in common. */
-const waiting = new WeakMap<BrokerConnection, Map<string, Batch>>()
+/** Unsent batches per connection, keyed by isolation level and timestamp. */
+const openBatches = new WeakMap<BrokerConnection, Map<string, Batch>>()
 
-/** Asks the leader of a partition, together with everything else that is asked of it now. */
-export async function askOffsetOf(leader: BrokerConnection, ask: OffsetAsk): Promise<OffsetAnswer> {
-  const batches = waiting.get(leader) ?? new Map<string, Batch>()
-  waiting.set(leader, batches)
-  const common = `${String(ask.isolationLevel)}/${String(ask.timestamp)}`
-  let batch = batches.get(common)
+/** Looks up an offset at the leader, batched with concurrent lookups. */
+export async function askOffsetOf(
+  leader: BrokerConnection,
+  query: OffsetAsk,
+): Promise<OffsetAnswer> {
+  const batches = openBatches.get(leader) ?? new Map<string, Batch>()
+  openBatches.set(leader, batches)
+  const batchKey = `${String(query.isolationLevel)}/${String(query.timestamp)}`
+  let batch = batches.get(batchKey)
   if (batch === undefined) {
-    const asks = new Map<string, OffsetAsk>()
-    batch = { asks, answers: send(leader, asks, () => batches.delete(common)) }
-    batches.set(common, batch)
+    const queries = new Map<string, OffsetAsk>()
+    batch = { queries, results: send(leader, queries, () => batches.delete(batchKey)) }
+    batches.set(batchKey, batch)
   }
-  const place = placeOf(ask.topic, ask.partition)
-  batch.asks.set(place, ask)
-  const answers = await batch.answers
-  return answers.get(place) ?? { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, offset: -1 }
+  const key = partitionKey(query.topic, query.partition)
+  batch.queries.set(key, query)
+  const results = await batch.results
+  return results.get(key) ?? { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, offset: -1 }
 }
 
-/** Waits for the questions of this turn, calls `close`, after which none is added, and asks. */
+/** Collects lookups for one microtask, calls `close` to end the batch, and sends the request. */
 async function send(
   leader: BrokerConnection,
-  asks: ReadonlyMap<string, OffsetAsk>,
+  queries: ReadonlyMap<string, OffsetAsk>,
   close: () => void,
 ): Promise<ReadonlyMap<string, OffsetAnswer>> {
   await Promise.resolve()
   close()
-  const topics = Map.groupBy(asks.values(), ({ topic }) => topic)
-  const answer = await leader.call(listOffsets, {
+  const topics = Map.groupBy(queries.values(), ({ topic }) => topic)
+  const response = await leader.call(listOffsets, {
     replicaId: -1,
-    isolationLevel: asks.values().next().value?.isolationLevel ?? 0,
+    isolationLevel: queries.values().next().value?.isolationLevel ?? 0,
     topics: [...topics].map(([name, ofTopic]) => ({
       name,
       partitions: ofTopic.map(({ partition, timestamp }) => ({
@@ -68,11 +71,11 @@ async function send(
       })),
     })),
   })
-  const answers = new Map<string, OffsetAnswer>()
-  for (const { name, partitions } of answer.topics) {
+  const results = new Map<string, OffsetAnswer>()
+  for (const { name, partitions } of response.topics) {
     for (const { partitionIndex, errorCode, offset } of partitions) {
-      answers.set(placeOf(name, partitionIndex), { errorCode, offset })
+      results.set(partitionKey(name, partitionIndex), { errorCode, offset })
     }
   }
-  return answers
+  return results
 }

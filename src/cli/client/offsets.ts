@@ -1,5 +1,5 @@
-// Positions in partitions: the first, the last, the one at a time, and what a group has committed.
-// Each question goes to the partition's leader or the group's coordinator, again when they move.
+// Resolves partition offsets, and reads and commits group offsets. Requests go to the partition
+// leader or the group coordinator and are retried when it moves.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Position } from '../values.ts'
@@ -23,16 +23,16 @@ export interface PlaceOffset extends Place {
   readonly offset: number
 }
 
-/** What a reader may see: also records of open transactions, or only committed ones. */
+/** The isolation level. `committed` hides open and aborted transactions. */
 export type IsolationName = 'uncommitted' | 'committed'
 
-/** The wire's number for an isolation. */
+/** Returns the protocol's code for an isolation level. */
 export const isolationLevel = (name: IsolationName): 0 | 1 => (name === 'committed' ? 1 : 0)
 
 /** Turns a position into an offset: a time becomes the first record at or after it, or the end. */
 export async function resolvePosition(
   client: Client,
-  place: Place,
+  target: Place,
   position: Position,
   isolation: IsolationName = 'uncommitted',
 ): Promise<number> {
@@ -40,21 +40,21 @@ export async function resolvePosition(
     case 'offset':
       return position.offset
     case 'start':
-      return askOffset(client, place, EARLIEST, isolation)
+      return lookUpOffset(client, target, EARLIEST, isolation)
     case 'end':
-      return askOffset(client, place, LATEST, isolation)
+      return lookUpOffset(client, target, LATEST, isolation)
     case 'time': {
-      const found = await askOffset(client, place, position.timeMs, isolation)
-      return found >= 0 ? found : askOffset(client, place, LATEST, isolation)
+      const found = await lookUpOffset(client, target, position.timeMs, isolation)
+      return found >= 0 ? found : lookUpOffset(client, target, LATEST, isolation)
     }
   }
 }
 
 /** First offset that the partition's leader has on its disk. */
-export const localStart = (client: Client, place: Place): Promise<number> =>
-  askOffset(client, place, EARLIEST_LOCAL, 'uncommitted')
+export const localStart = (client: Client, target: Place): Promise<number> =>
+  lookUpOffset(client, target, EARLIEST_LOCAL, 'uncommitted')
 
-function askOffset(
+function lookUpOffset(
   client: Client,
   { topic, partition }: Place,
   timestamp: number,
@@ -62,48 +62,45 @@ function askOffset(
 ): Promise<number> {
   return retrying(client.stopped, async () => {
     const leader = await client.leaderOf(topic, partition)
-    const ask = { topic, partition, timestamp, isolationLevel: isolationLevel(isolation) }
-    const { errorCode, offset } = await askOffsetOf(leader, ask)
+    const query = { topic, partition, timestamp, isolationLevel: isolationLevel(isolation) }
+    const { errorCode, offset } = await askOffsetOf(leader, query)
     if (isRetriableCode(errorCode)) client.forget(topic)
     check(errorCode, `Cannot find an offset of ${topic}-${String(partition)}`)
     return offset
   })
 }
 
-/** Everything that a group has committed, in the order of topics and partitions. */
+/** Returns a group's committed offsets, sorted by topic and partition. */
 export async function committedOffsets(client: Client, group: string): Promise<PlaceOffset[]> {
   return retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
-    const answer = await coordinator.call(offsetFetch, {
+    const response = await coordinator.call(offsetFetch, {
       groupId: group,
       topics: null,
       groups: [{ groupId: group, topics: null }],
       requireStable: false,
     })
-    const act = `Cannot read the offsets of group ${group}`
-    const ours = answer.groups[0] ?? answer
-    check(ours.errorCode, act)
+    const action = `Cannot read the offsets of group ${group}`
+    const result = response.groups[0] ?? response
+    check(result.errorCode, action)
     const found: PlaceOffset[] = []
-    for (const { name, partitions } of ours.topics) {
+    for (const { name, partitions } of result.topics) {
       for (const { partitionIndex, committedOffset, errorCode } of partitions) {
-        check(errorCode, act)
+        check(errorCode, action)
         if (committedOffset < 0) continue
         found.push({ topic: name, partition: partitionIndex, offset: committedOffset })
       }
     }
-    return found.toSorted(inOrder)
+    return found.toSorted(compareByPartition)
   })
 }
 
-function inOrder(a: PlaceOffset, b: PlaceOffset): number {
+function compareByPartition(a: PlaceOffset, b: PlaceOffset): number {
   if (a.topic !== b.topic) return a.topic < b.topic ? -1 : 1
   return a.partition - b.partition
 }
 
-/**
- * Commits offsets for a group without being a member, which the coordinator takes only while the
- * group has none. Throws KafkaError otherwise.
- */
+/** Commits offsets without joining the group. Throws KafkaError if the group has members. */
 export async function commitOffsets(
   client: Client,
   group: string,
@@ -113,7 +110,7 @@ export async function commitOffsets(
   const topics = Map.groupBy(offsets, ({ topic }) => topic)
   await retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
-    const answer = await coordinator.call(offsetCommit, {
+    const response = await coordinator.call(offsetCommit, {
       groupId: group,
       generationIdOrMemberEpoch: -1,
       memberId: '',
@@ -127,7 +124,7 @@ export async function commitOffsets(
         })),
       })),
     })
-    for (const { partitions } of answer.topics) {
+    for (const { partitions } of response.topics) {
       for (const { errorCode } of partitions) checkCommit(errorCode, group)
     }
   })

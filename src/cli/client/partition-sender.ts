@@ -1,7 +1,7 @@
-// Sends the batches of one partition in order, a few at a time. Batches wait in a queue until they
-// are acknowledged; when anything goes wrong that may pass, the leader is looked up again and all
-// that is not acknowledged is sent again. An idempotent producer's brokers drop what they already
-// have, so that nothing is doubled; without it one batch at a time keeps at least the order.
+// Sends the batches of one partition in order. A batch stays queued until it is acknowledged. After
+// a retriable error the sender refreshes the leader and resends the queue. Brokers deduplicate the
+// retries of an idempotent producer. Other producers keep one batch in flight, which preserves
+// order but may create duplicates.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
@@ -13,9 +13,9 @@ import type { BrokerConnection } from './connection.ts'
 import type { Place } from './offsets.ts'
 import { RETRY_MS, isRetriable, pause } from './retry.ts'
 
-/** Batches of an idempotent producer in flight: as many as a broker remembers. */
+/** Brokers deduplicate only the last five batches of an idempotent producer. */
 const IN_FLIGHT_MAX = 5
-const PAUSE_MS = 100
+const BACKOFF_MS = 100
 const ACK_TIMEOUT_MS = 30_000
 
 /** How many acknowledgements a batch needs: none, the leader's, or the write quorum's. */
@@ -27,11 +27,14 @@ export interface SealedBatch {
   readonly records: number
 }
 
-/** What a sender tells its owner. */
+/** Callbacks from a sender to its producer. */
 export interface SenderEvents {
-  /** A batch is acknowledged; `baseOffset` is -1 with acks=0. `ms` since it was first sent. */
+  /**
+   * Reports an acknowledged batch and the time since its first send. With acks=0, `baseOffset` is
+   * -1.
+   */
   onSent(batch: SealedBatch, baseOffset: number, ms: number): void
-  /** Nothing more will be sent. */
+  /** Reports a fatal error. The sender stops. */
   onFailure(error: unknown): void
 }
 
@@ -41,13 +44,13 @@ interface Queued extends SealedBatch {
 
 interface InFlight {
   readonly batch: Queued
-  readonly answer: Promise<PartitionProduceResponse>
+  readonly response: Promise<PartitionProduceResponse>
 }
 
 /** The queue of one partition. */
 export class PartitionSender {
   readonly #client: Client
-  readonly #place: Place
+  readonly #target: Place
   readonly #acks: Acks
   readonly #windowMax: number
   readonly #events: SenderEvents
@@ -56,18 +59,18 @@ export class PartitionSender {
 
   constructor(
     client: Client,
-    place: Place,
+    target: Place,
     options: { readonly acks: Acks; readonly idempotent: boolean },
     events: SenderEvents,
   ) {
     this.#client = client
-    this.#place = place
+    this.#target = target
     this.#acks = options.acks
     this.#windowMax = options.idempotent ? IN_FLIGHT_MAX : 1
     this.#events = events
   }
 
-  /** Adds a batch behind the others; its bytes must not change any more. */
+  /** Enqueues a batch. The caller must not modify its bytes afterwards. */
   send(batch: SealedBatch): void {
     this.#queue.push({ ...batch, sentAt: -1 })
     if (this.#running) return
@@ -81,21 +84,21 @@ export class PartitionSender {
   async #run(): Promise<void> {
     let failingSince: number | null = null
     while (this.#queue.length > 0) {
-      const waiting = this.#queue.length
+      const queuedBefore = this.#queue.length
       try {
-        const leader = await this.#client.leaderOf(this.#place.topic, this.#place.partition)
-        await (this.#acks === 0 ? this.#tell(leader) : this.#stream(leader))
+        const leader = await this.#client.leaderOf(this.#target.topic, this.#target.partition)
+        await (this.#acks === 0 ? this.#sendWithoutAcks(leader) : this.#sendPipelined(leader))
       } catch (error) {
         const now = performance.now()
-        if (failingSince === null || this.#queue.length < waiting) failingSince = now
+        if (failingSince === null || this.#queue.length < queuedBefore) failingSince = now
         if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
-        this.#client.forget(this.#place.topic)
-        await pause(PAUSE_MS, this.#client.stopped)
+        this.#client.forget(this.#target.topic)
+        await pause(BACKOFF_MS, this.#client.stopped)
       }
     }
   }
 
-  async #tell(leader: BrokerConnection): Promise<void> {
+  async #sendWithoutAcks(leader: BrokerConnection): Promise<void> {
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       const sentAt = performance.now()
       await leader.tell(produce, this.#request(batch))
@@ -104,40 +107,42 @@ export class PartitionSender {
     }
   }
 
-  /** Sends until the queue is empty; throws at the first batch that was not taken. */
-  async #stream(leader: BrokerConnection): Promise<void> {
+  /** Sends until the queue is empty. Throws at the first failed batch. */
+  async #sendPipelined(leader: BrokerConnection): Promise<void> {
     const inFlight: InFlight[] = []
     try {
       for (;;) {
         while (inFlight.length < this.#windowMax && inFlight.length < this.#queue.length) {
-          inFlight.push(this.#ask(leader, must(this.#queue[inFlight.length], 'A batch is missing')))
+          inFlight.push(
+            this.#sendBatch(leader, must(this.#queue[inFlight.length], 'A batch is missing')),
+          )
         }
         const [first] = inFlight
         if (first === undefined) return
-        const { baseOffset } = this.#checked(await first.answer)
+        const { baseOffset } = this.#checkResponse(await first.response)
         inFlight.shift()
         this.#queue.shift()
         this.#events.onSent(first.batch, baseOffset, performance.now() - first.batch.sentAt)
       }
     } finally {
-      // What is in flight must be settled before any of it is sent again.
-      await Promise.allSettled(inFlight.map(({ answer }) => answer))
+      // All requests in flight must settle before a retry.
+      await Promise.allSettled(inFlight.map(({ response }) => response))
     }
   }
 
-  #ask(leader: BrokerConnection, batch: Queued): InFlight {
+  #sendBatch(leader: BrokerConnection, batch: Queued): InFlight {
     if (batch.sentAt < 0) batch.sentAt = performance.now()
-    const answer = leader.call(produce, this.#request(batch)).then(({ responses }) => {
+    const response = leader.call(produce, this.#request(batch)).then(({ responses }) => {
       const found = responses[0]?.partitionResponses[0]
-      if (found === undefined) throw new OperatingError('refused', 'A produce answer is empty')
+      if (found === undefined) throw new OperatingError('refused', 'A produce response is empty')
       return found
     })
-    answer.catch(() => undefined) // looked at in its turn
-    return { batch, answer }
+    response.catch(() => undefined) // #sendPipelined handles the rejection
+    return { batch, response }
   }
 
   #request(batch: SealedBatch): Input<ProduceRequest> {
-    const { topic, partition } = this.#place
+    const { topic, partition } = this.#target
     return {
       transactionalId: null,
       acks: this.#acks,
@@ -146,12 +151,12 @@ export class PartitionSender {
     }
   }
 
-  #checked(answer: PartitionProduceResponse): PartitionProduceResponse {
-    if (answer.errorCode === ErrorCode.NONE) return answer
-    const { topic, partition } = this.#place
-    const [bad] = answer.recordErrors
-    const why = bad?.batchIndexErrorMessage ?? answer.errorMessage
-    const act = `Cannot produce to ${topic}-${String(partition)}`
-    throw new KafkaError(answer.errorCode, why === null ? act : `${act}: ${why}`)
+  #checkResponse(response: PartitionProduceResponse): PartitionProduceResponse {
+    if (response.errorCode === ErrorCode.NONE) return response
+    const { topic, partition } = this.#target
+    const [recordError] = response.recordErrors
+    const reason = recordError?.batchIndexErrorMessage ?? response.errorMessage
+    const action = `Cannot produce to ${topic}-${String(partition)}`
+    throw new KafkaError(response.errorCode, reason === null ? action : `${action}: ${reason}`)
   }
 }

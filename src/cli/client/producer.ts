@@ -1,6 +1,6 @@
-// Gathers records into batches, one open batch per partition, and hands full ones to the
-// partition's sender. Memory is bounded by the bytes that are sealed but not acknowledged: above
-// the limit `append` makes its caller wait. Idempotent unless told otherwise (KIP-98).
+// Accumulates records into one open batch per partition and passes full batches to the partition's
+// sender. `append` applies backpressure when too many bytes are unacknowledged. The producer
+// supports idempotence (KIP-98).
 import { must } from '../../base/assert.ts'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
@@ -15,27 +15,27 @@ import type { Acks } from './partition-sender.ts'
 import { Partitioner } from '../../record/partitioner.ts'
 import { check, retrying } from './retry.ts'
 
-/** Sealed bytes that may wait for acknowledgement before `append` makes its caller wait. */
+/** Above this many unacknowledged bytes, `append` applies backpressure. */
 const UNACKED_BYTES_MAX = 8 * MiB
-/** Bytes that a record takes in a batch besides key, value and headers, at most. */
+/** The maximum encoded size of a record, excluding key, value and headers. */
 const RECORD_OVERHEAD_BYTES = 40
 const SEQUENCES = 0x80000000
 
-/** How to produce. */
+/** Options of a Producer. */
 export interface ProducerOptions {
   readonly topic: string
-  /** All records to this partition; by key if absent. */
+  /** Sends all records to this partition. By default records are partitioned by key. */
   readonly partition?: number
   readonly acks: Acks
   readonly codec: Codec
   readonly idempotent: boolean
-  /** A batch is sealed when the next record would make it larger, before compression. */
+  /** The target batch size before compression. Only a single large record can exceed it. */
   readonly batchBytes: number
-  /** Called with each batch's time from first sending to acknowledgement. */
+  /** Receives the latency of each batch, from first send to acknowledgement. */
   readonly onAck?: (ms: number, records: number) => void
 }
 
-/** What one partition took. Offsets are -1 where the broker told none (acks=0). */
+/** The totals produced to one partition. Offsets are -1 with acks=0. */
 export interface PartitionTotal {
   readonly partition: number
   records: number
@@ -44,7 +44,7 @@ export interface PartitionTotal {
   lastOffset: number
 }
 
-interface Open {
+interface PartitionState {
   readonly sender: PartitionSender
   readonly total: PartitionTotal
   records: NewRecord[]
@@ -58,25 +58,25 @@ export class Producer {
   readonly #options: ProducerOptions
   readonly #partitioner: Partitioner
   readonly #identity: { readonly producerId: number; readonly producerEpoch: number } | null
-  readonly #open: Open[] = []
+  readonly #partitions: PartitionState[] = []
   #unackedBytes = 0
   #failure: unknown = null
-  #wake: (() => void)[] = []
+  #waiters: (() => void)[] = []
 
   private constructor(
     client: Client,
     tools: RecordTools,
     options: ProducerOptions,
-    known: {
+    setup: {
       readonly partitions: number
       readonly identity: { readonly producerId: number; readonly producerEpoch: number } | null
     },
   ) {
     this.#tools = tools
     this.#options = options
-    this.#identity = known.identity
-    this.#partitioner = new Partitioner(known.partitions)
-    for (let partition = 0; partition < known.partitions; partition++) {
+    this.#identity = setup.identity
+    this.#partitioner = new Partitioner(setup.partitions)
+    for (let partition = 0; partition < setup.partitions; partition++) {
       const total = { partition, records: 0, bytes: 0, firstOffset: -1, lastOffset: -1 }
       const sender = new PartitionSender(client, { topic: options.topic, partition }, options, {
         onSent: (batch, baseOffset, ms) => {
@@ -93,7 +93,7 @@ export class Producer {
           this.#wakeAll()
         },
       })
-      this.#open.push({ sender, total, records: [], bytes: 0, sequence: 0 })
+      this.#partitions.push({ sender, total, records: [], bytes: 0, sequence: 0 })
     }
   }
 
@@ -114,68 +114,68 @@ export class Producer {
   }
 
   /**
-   * Adds a record; its bytes are borrowed until its batch is sealed. Returns a promise when the
-   * caller must wait before the next one. Throws the failure of any batch before.
+   * Adds a record and borrows its bytes until the batch is sealed. Returns a promise if the caller
+   * must wait before appending again. Throws if an earlier batch failed.
    */
   append(record: NewRecord): Promise<void> | undefined {
-    if (this.#failure !== null) throw failureOf(this.#failure)
+    if (this.#failure !== null) throw toError(this.#failure)
     const partition = this.#options.partition ?? this.#partitioner.choose(record.key)
-    const open = must(this.#open[partition], 'A record was given a partition that is not there')
+    const state = must(this.#partitions[partition], 'The chosen partition exists')
     const size = recordBytes(record)
-    if (open.records.length > 0 && open.bytes + size > this.#options.batchBytes) this.#seal(open)
-    open.records.push(record)
-    open.bytes += size
-    return this.#unackedBytes > UNACKED_BYTES_MAX ? this.#until(UNACKED_BYTES_MAX) : undefined
+    if (state.records.length > 0 && state.bytes + size > this.#options.batchBytes) this.#seal(state)
+    state.records.push(record)
+    state.bytes += size
+    return this.#unackedBytes > UNACKED_BYTES_MAX ? this.#drainTo(UNACKED_BYTES_MAX) : undefined
   }
 
-  /** Sends what has been gathered, without waiting. */
+  /** Seals and sends all open batches without waiting. */
   seal(): void {
-    for (const open of this.#open) if (open.records.length > 0) this.#seal(open)
+    for (const state of this.#partitions) if (state.records.length > 0) this.#seal(state)
   }
 
-  /** Sends what has been gathered and waits until all of it is acknowledged. */
+  /** Sends all open batches and waits for every acknowledgement. */
   async flush(): Promise<void> {
     this.seal()
-    await this.#until(0)
+    await this.#drainTo(0)
   }
 
-  /** What each partition took, without those that took nothing. */
+  /** The totals of the partitions that received records. */
   get totals(): readonly PartitionTotal[] {
-    return this.#open.map(({ total }) => total).filter(({ records }) => records > 0)
+    return this.#partitions.map(({ total }) => total).filter(({ records }) => records > 0)
   }
 
-  #seal(open: Open): void {
-    const { records } = open
+  #seal(state: PartitionState): void {
+    const { records } = state
     const batch = buildBatch(
       records,
       {
         codec: this.#options.codec,
         ...(this.#identity === null
           ? {}
-          : { ...this.#identity, baseSequence: open.sequence % SEQUENCES }),
+          : { ...this.#identity, baseSequence: state.sequence % SEQUENCES }),
       },
       this.#tools,
     )
-    open.records = []
-    open.bytes = 0
-    open.sequence += records.length
-    open.total.records += records.length
-    open.total.bytes += batch.length
+    state.records = []
+    state.bytes = 0
+    state.sequence += records.length
+    state.total.records += records.length
+    state.total.bytes += batch.length
     this.#unackedBytes += batch.length
-    this.#partitioner.moveOn(open.total.partition)
-    open.sender.send({ bytes: batch, records: records.length })
+    this.#partitioner.moveOn(state.total.partition)
+    state.sender.send({ bytes: batch, records: records.length })
   }
 
-  async #until(bytes: number): Promise<void> {
+  async #drainTo(bytes: number): Promise<void> {
     while (this.#unackedBytes > bytes && this.#failure === null) {
-      await new Promise<void>((resolve) => this.#wake.push(resolve))
+      await new Promise<void>((resolve) => this.#waiters.push(resolve))
     }
-    if (this.#failure !== null) throw failureOf(this.#failure)
+    if (this.#failure !== null) throw toError(this.#failure)
   }
 
   #wakeAll(): void {
-    const waiting = this.#wake
-    this.#wake = []
+    const waiting = this.#waiters
+    this.#waiters = []
     for (const wake of waiting) wake()
   }
 }
@@ -184,18 +184,18 @@ async function newProducerId(
   client: Client,
 ): Promise<{ readonly producerId: number; readonly producerEpoch: number }> {
   return retrying(client.stopped, async () => {
-    const answer = await client.callAny(initProducerId, {
+    const response = await client.callAny(initProducerId, {
       transactionalId: null,
       transactionTimeoutMs: 60_000,
       producerId: -1,
       producerEpoch: -1,
     })
-    check(answer.errorCode, 'Cannot get a producer id')
-    return { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
+    check(response.errorCode, 'Cannot get a producer id')
+    return { producerId: response.producerId, producerEpoch: response.producerEpoch }
   })
 }
 
-function failureOf(failure: unknown): Error {
+function toError(failure: unknown): Error {
   if (failure instanceof Error) return failure
   return new OperatingError('refused', String(failure))
 }

@@ -1,13 +1,12 @@
-// When to try again. Codes that pass by themselves, connections that break, and leaders that move
-// are retried with growing pauses until a deadline; everything else is told at once. It knows
-// nothing of what is tried.
+// The CLI's retry policy. Transient error codes, lost connections and leader changes are retried
+// with exponential backoff until a deadline. All other errors are thrown immediately.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 
-/** How long an act of the command line is retried. */
+/** The total time for which an operation is retried. */
 export const RETRY_MS = 30_000
-const PAUSE_MS_MIN = 50
-const PAUSE_MS_MAX = 1000
+const BACKOFF_MS_MIN = 50
+const BACKOFF_MS_MAX = 1000
 
 const retriable: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
@@ -30,36 +29,38 @@ const retriable: ReadonlySet<number> = new Set([
   ErrorCode.THROTTLING_QUOTA_EXCEEDED,
 ])
 
-/** Whether the code says that the same request may succeed later. */
+/** Whether a Kafka error code is transient. */
 export const isRetriableCode = (code: number): boolean => retriable.has(code)
 
-/** Whether an error says so. */
+/** Whether an error is transient. */
 export function isRetriable(error: unknown): boolean {
   if (error instanceof KafkaError) return isRetriableCode(error.code)
   return error instanceof OperatingError && error.kind === 'retry'
 }
 
-/** Throws KafkaError unless `code` is 0. `act` is how the sentence begins: `Cannot do this`. */
-export function check(code: number, act: string, message?: string | null): void {
+/**
+ * Throws KafkaError unless `code` is 0. `action` starts the message, as in `Cannot read orders`.
+ */
+export function check(code: number, action: string, message?: string | null): void {
   if (code === ErrorCode.NONE) return
-  const why = message === null || message === undefined || message === '' ? '' : `: ${message}`
-  throw new KafkaError(code, `${act}${why}`)
+  const detail = message === null || message === undefined || message === '' ? '' : `: ${message}`
+  throw new KafkaError(code, `${action}${detail}`)
 }
 
-/** Runs `work` again while it fails retriably, until `RETRY_MS` have passed or `stopped` aborts. */
+/** Runs `work` and retries transient errors until `RETRY_MS` elapses or `stopped` aborts. */
 export async function retrying<Result>(
   stopped: AbortSignal,
   work: () => Promise<Result>,
 ): Promise<Result> {
   const deadline = performance.now() + RETRY_MS
-  for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(pauseMs * 2, PAUSE_MS_MAX)) {
+  for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(backoffMs * 2, BACKOFF_MS_MAX)) {
     try {
       return await work()
     } catch (error) {
       if (!isRetriable(error) || stopped.aborted) throw error
-      if (performance.now() + pauseMs > deadline) throw error
+      if (performance.now() + backoffMs > deadline) throw error
     }
-    await pause(pauseMs, stopped)
+    await pause(backoffMs, stopped)
   }
 }
 

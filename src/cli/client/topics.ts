@@ -1,5 +1,5 @@
-// Acts on topics: create, list, describe, alter, delete. Each is one request or two, with an
-// answer in plain objects; what it means for the user is the commands' charge.
+// Admin requests for topics: create, list, describe, alter and delete. The functions return plain
+// objects, which the commands format.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
 import {
@@ -17,10 +17,10 @@ const TOPIC_RESOURCE = 2
 const SET = 0
 const DELETE = 1
 const TIMEOUT_MS = 20_000
-/** Where a setting's value comes from, as DescribeConfigs numbers it. */
+/** Names of the DescribeConfigs source codes, indexed by code. */
 const SOURCES = ['unknown', 'topic', 'broker', 'cluster', 'static', 'default', 'group', 'client']
 
-/** A topic to make; what is absent is the broker's default. */
+/** A topic to create. Absent fields use the broker's defaults. */
 export interface NewTopic {
   readonly name: string
   readonly partitions?: number
@@ -35,10 +35,10 @@ export interface TopicSetting {
   readonly source: string
 }
 
-/** Makes a topic. Throws KafkaError with the broker's reason. */
+/** Creates a topic. Throws KafkaError with the broker's error message. */
 export async function createTopic(client: Client, topic: NewTopic): Promise<void> {
   await retrying(client.stopped, async () => {
-    const answer = await client.callController(createTopics, {
+    const response = await client.callController(createTopics, {
       topics: [
         {
           name: topic.name,
@@ -49,18 +49,18 @@ export async function createTopic(client: Client, topic: NewTopic): Promise<void
       ],
       timeoutMs: TIMEOUT_MS,
     })
-    const [made] = answer.topics
-    check(made?.errorCode ?? 0, `Cannot create topic ${topic.name}`, made?.errorMessage)
+    const [result] = response.topics
+    check(result?.errorCode ?? 0, `Cannot create topic ${topic.name}`, result?.errorMessage)
   })
 }
 
-/** All topics, internal ones too, in the order of their names. */
+/** Lists all topics, including internal ones, sorted by name. */
 export async function listTopics(client: Client): Promise<MetadataResponseTopic[]> {
   const { topics } = await client.metadata(null)
   return topics.toSorted((a, b) => ((a.name ?? '') < (b.name ?? '') ? -1 : 1))
 }
 
-/** One topic with its partitions in order. Throws when there is none of that name. */
+/** Returns a topic with its partitions sorted. Throws if it does not exist. */
 export async function describeTopic(client: Client, name: string): Promise<MetadataResponseTopic> {
   const [topic] = (await client.metadata([name])).topics
   checkTopic(topic, name)
@@ -68,12 +68,12 @@ export async function describeTopic(client: Client, name: string): Promise<Metad
   return { ...topic, partitions }
 }
 
-/** A topic's settings in the order of their names. */
+/** Returns a topic's settings, sorted by name. */
 export async function topicSettings(client: Client, name: string): Promise<TopicSetting[]> {
-  const answer = await client.callAny(describeConfigs, {
+  const response = await client.callAny(describeConfigs, {
     resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys: null }],
   })
-  const [result] = answer.results
+  const [result] = response.results
   if (result === undefined) return []
   check(result.errorCode, `Cannot read the settings of ${name}`, result.errorMessage)
   return result.configs
@@ -85,7 +85,7 @@ export async function topicSettings(client: Client, name: string): Promise<Topic
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Sets and unsets settings of a topic, all or none. */
+/** Sets and unsets topic settings atomically. */
 export async function alterTopicSettings(
   client: Client,
   name: string,
@@ -94,7 +94,7 @@ export async function alterTopicSettings(
     readonly unset: readonly string[]
   },
 ): Promise<void> {
-  const answer = await client.callController(incrementalAlterConfigs, {
+  const response = await client.callController(incrementalAlterConfigs, {
     resources: [
       {
         resourceType: TOPIC_RESOURCE,
@@ -106,29 +106,29 @@ export async function alterTopicSettings(
       },
     ],
   })
-  const [result] = answer.responses
+  const [result] = response.responses
   check(result?.errorCode ?? 0, `Cannot alter topic ${name}`, result?.errorMessage)
 }
 
 /** Raises a topic's number of partitions to `count`. */
 export async function addPartitions(client: Client, name: string, count: number): Promise<void> {
-  const answer = await client.callController(createPartitions, {
+  const response = await client.callController(createPartitions, {
     topics: [{ name, count, assignments: null }],
     timeoutMs: TIMEOUT_MS,
   })
-  const [result] = answer.results
-  const act = `Cannot give topic ${name} ${String(count)} partitions`
-  check(result?.errorCode ?? 0, act, result?.errorMessage)
+  const [result] = response.results
+  const action = `Cannot give topic ${name} ${String(count)} partitions`
+  check(result?.errorCode ?? 0, action, result?.errorMessage)
   client.forget(name)
 }
 
 /** Deletes a topic with all its records. */
 export async function deleteTopic(client: Client, name: string): Promise<void> {
-  const answer = await client.callController(deleteTopics, {
+  const response = await client.callController(deleteTopics, {
     topicNames: [name],
     timeoutMs: TIMEOUT_MS,
   })
-  const [result] = answer.responses
+  const [result] = response.responses
   const code = result?.errorCode ?? 0
   if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) check(code, `There is no topic ${name}`)
   check(code, `Cannot delete topic ${name}`, result?.errorMessage)

@@ -1,6 +1,5 @@
-// `bench`: how fast a cluster takes and gives records, seen by one client. It makes a topic of its
-// own and deletes it again. The client is one process in JavaScript: on a machine that it shares
-// with the broker the figures are the pair's, not the broker's.
+// `bench` measures produce and consume throughput from one client on a temporary topic. The client
+// is a single JavaScript process. If it shares a machine with the broker, the results reflect both.
 import { randomBytes } from 'node:crypto'
 import { Command } from 'commander'
 import { KiB, MiB } from '../../base/units.ts'
@@ -43,22 +42,22 @@ interface Plan {
 /** The `bench` command. */
 export function benchCommand(io: Io, recordTools: NonNullable<Services['recordTools']>): Command {
   return withListing(new Command('bench'))
-    .description('produce and consume records on a topic of its own, and print how fast')
-    .option('--records <n>', 'how many records', '1000000')
-    .option('--record-bytes <n>', 'bytes of each value', '100')
-    .option('--batch-bytes <n>', 'most bytes of a batch', '16384')
-    .option('--partitions <n>', 'partitions of the topic', '1')
+    .description('measure produce and consume throughput on a temporary topic')
+    .option('--records <n>', 'number of records', '1000000')
+    .option('--record-bytes <n>', 'size of each value', '100')
+    .option('--batch-bytes <n>', 'maximum batch size', '16384')
+    .option('--partitions <n>', 'number of partitions', '1')
     .option('--compression <codec>', CODECS.join(', '), 'none')
-    .option('--acks <all|1>', 'who must have a record', 'all')
+    .option('--acks <all|1>', 'wait for the write quorum (all) or the leader (1)', 'all')
     .addCommand(limitsCommand(io))
     .action(async (flags: Flags) => {
-      const plan = planOf(flags)
+      const plan = parsePlan(flags)
       const tools = await recordTools()
       await withClient(flags, io, async (client) => {
         await createTopic(client, { name: plan.topic, partitions: plan.partitions, settings: [] })
         try {
-          const facts = await measure(io, client, tools, plan)
-          await printFacts(io, facts, flags.json === true)
+          const results = await measure(io, client, tools, plan)
+          await printFacts(io, results, flags.json === true)
         } finally {
           await deleteTopic(client, plan.topic)
         }
@@ -66,13 +65,13 @@ export function benchCommand(io: Io, recordTools: NonNullable<Services['recordTo
     })
 }
 
-function planOf(flags: Flags): Plan {
+function parsePlan(flags: Flags): Plan {
   return {
     topic: `stratalog-bench-${randomBytes(4).toString('hex')}`,
-    records: wholeNumber(flags.records, '--records', { least: 1, most: 1e10 }),
-    recordBytes: wholeNumber(flags.recordBytes, '--record-bytes', { least: 1, most: MiB }),
-    batchBytes: wholeNumber(flags.batchBytes, '--batch-bytes', { least: KiB, most: 16 * MiB }),
-    partitions: wholeNumber(flags.partitions, '--partitions', { least: 1, most: 10_000 }),
+    records: wholeNumber(flags.records, '--records', { min: 1, max: 1e10 }),
+    recordBytes: wholeNumber(flags.recordBytes, '--record-bytes', { min: 1, max: MiB }),
+    batchBytes: wholeNumber(flags.batchBytes, '--batch-bytes', { min: KiB, max: 16 * MiB }),
+    partitions: wholeNumber(flags.partitions, '--partitions', { min: 1, max: 10_000 }),
     codec: oneOf(CODECS, flags.compression, '--compression'),
     acks: ACKS[oneOf(['all', '1'], flags.acks, '--acks')],
   }
@@ -89,8 +88,8 @@ async function measure(
   const produceMs = await timed(() => produceAll(io, client, tools, plan, ackMs))
   const consumeMs = await timed(() => consumeAll(io, client, tools, plan))
   ackMs.sort((a, b) => a - b)
-  const at = (share: number): number => {
-    const index = Math.min(ackMs.length - 1, Math.floor(ackMs.length * share))
+  const percentile = (fraction: number): number => {
+    const index = Math.min(ackMs.length - 1, Math.floor(ackMs.length * fraction))
     return Math.round((ackMs[index] ?? 0) * 100) / 100
   }
   const rate = (ms: number): number => Math.round(plan.records / (ms / 1000))
@@ -103,9 +102,9 @@ async function measure(
     compression: plan.codec,
     produceRecordsPerSecond: rate(produceMs),
     produceRate: `${megabytes(bytes / (produceMs / 1000))}/s`,
-    ackP50Ms: at(0.5),
-    ackP99Ms: at(0.99),
-    ackP999Ms: at(0.999),
+    ackP50Ms: percentile(0.5),
+    ackP99Ms: percentile(0.99),
+    ackP999Ms: percentile(0.999),
     consumeRecordsPerSecond: rate(consumeMs),
     consumeRate: `${megabytes(bytes / (consumeMs / 1000))}/s`,
   }
@@ -133,7 +132,7 @@ async function produceAll(
     batchBytes: plan.batchBytes,
     onAck: (ms) => ackMs.push(ms),
   })
-  // Values are windows of one random block: neither equal nor costly to make.
+  // Slices of one random block give distinct values cheaply.
   const payload = Uint8Array.from(randomBytes(PAYLOAD_BYTES))
   let from = 0
   for (let record = 0; record < plan.records; record++) {

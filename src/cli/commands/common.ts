@@ -1,5 +1,4 @@
-// What several commands share: flags that mean the same everywhere, and a client that is closed
-// whatever happens. Kept to that.
+// Flags and helpers that several commands share, including the lifecycle of the Kafka client.
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import type { Client } from '../client/client.ts'
@@ -19,7 +18,7 @@ export interface ListingFlags extends ClientFlags {
 /** Adds `--bootstrap`. */
 export function withBootstrap(command: Command): Command {
   return command.addOption(
-    new Option('--bootstrap <host:port>', 'any broker of the cluster')
+    new Option('--bootstrap <host:port>', 'address of any broker in the cluster')
       .default('127.0.0.1:9092')
       .env('STRATALOG_BOOTSTRAP'),
   )
@@ -30,26 +29,26 @@ export function withListing(command: Command): Command {
   return withBootstrap(command).option('--json', 'print JSON')
 }
 
-/** Gathers the values of a repeatable flag. */
+/** Collects the values of a repeatable flag. */
 export function collect(value: string, previous: readonly string[]): string[] {
   return [...previous, value]
 }
 
 /**
- * Runs `work` with a connected client and closes it afterwards. When the user stops the command the
- * client is closed at once and `work` fails, unless it `endsItself` and still needs the client.
+ * Runs `work` with a connected client, then closes the client. An interrupt closes it immediately,
+ * which makes `work` fail. With `handlesStop`, the client stays open so that `work` can finish.
  */
 export async function withClient<Result>(
   flags: ClientFlags,
   io: Io,
   work: (client: Client) => Promise<Result>,
-  options: { readonly endsItself: boolean } = { endsItself: false },
+  options: { readonly handlesStop: boolean } = { handlesStop: false },
 ): Promise<Result> {
   const bootstrap = hostPort(flags.bootstrap, '--bootstrap')
   const { Client } = await import('../client/client.ts')
   const client = await Client.connect(bootstrap, io.stopped)
   const close = (): void => client.close()
-  if (!options.endsItself) io.stopped.addEventListener('abort', close, { once: true })
+  if (!options.handlesStop) io.stopped.addEventListener('abort', close, { once: true })
   try {
     return await work(client)
   } finally {

@@ -1,5 +1,5 @@
-// `config explain`: every setting with its value, where the value comes from, and what it means.
-// The settings are the config folder's; this file prints them.
+// `config explain` prints every broker setting with its value, source and description.
+// src/config/explain.ts builds the rows.
 import { Command } from 'commander'
 import type { Io } from '../io.ts'
 import { printRows } from '../output.ts'
@@ -19,10 +19,10 @@ export function configCommand(
   explainConfig: NonNullable<Services['explainConfig']>,
 ): Command {
   const explain = new Command('explain')
-    .description('print every setting, its value and where the value comes from')
-    .argument('[name]', 'only settings whose name begins so')
-    .option('--config <file>', "settings in YAML, or Kafka's server.properties")
-    .option('--set <key=value>', 'a setting by its dotted name; repeatable', collect, [])
+    .description('show the value, source and description of each broker setting')
+    .argument('[name]', 'show only settings with this prefix')
+    .option('--config <file>', "settings file: YAML or Kafka's server.properties")
+    .option('--set <key=value>', 'override a setting; repeatable', collect, [])
     .option('--json', 'print JSON')
     .action(async (name: string | undefined, flags: Flags) => {
       const settings = await explainConfig({
@@ -41,5 +41,5 @@ export function configCommand(
       })
       await printRows(io, rows, { json: false, empty })
     })
-  return new Command('config').description('settings').addCommand(explain)
+  return new Command('config').description('inspect broker settings').addCommand(explain)
 }

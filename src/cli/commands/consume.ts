@@ -1,6 +1,6 @@
-// `consume TOPIC`: writes records to standard output, values byte for byte unless another format
-// is asked for. With --group it begins where the group has committed and commits at the end, as a
-// lone reader: it does not join the group, so it takes no partitions from its members.
+// `consume TOPIC` writes records to standard output, by default as raw values. With --group it
+// starts at the committed offsets and commits on exit. It never joins the group, so it causes no
+// rebalance.
 import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Client } from '../client/client.ts'
@@ -44,17 +44,17 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
   return withBootstrap(new Command('consume'))
     .description('write the records of a topic to standard output')
     .argument('<topic>')
-    .option('--from <position>', 'start, end, an offset, a time, or -15m (start)')
-    .option('--count <n>', 'end after n records')
-    .option('--until-end', 'end at the last record that was there at the beginning')
-    .option('--partition <n>', 'only this partition')
-    .option('--group <name>', 'begin where this group has committed, commit at the end')
+    .option('--from <position>', 'start, end, an offset, an ISO time, or -15m (default: start)')
+    .option('--count <n>', 'exit after n records')
+    .option('--until-end', 'exit at the current end of the topic')
+    .option('--partition <n>', 'read only this partition')
+    .option('--group <name>', 'resume from the offsets of this group and commit on exit')
     .option('--format <format>', FORMATS.join(', '), 'raw')
-    .option('--key-separator <text>', 'with --format kv: what stands between key and value', '\t')
-    .option('--no-newline', 'with --format raw: nothing after each value')
+    .option('--key-separator <text>', 'with --format kv: separator between key and value', '\t')
+    .option('--no-newline', 'with --format raw: omit the newline after each value')
     .option('--isolation <name>', 'committed or uncommitted', 'uncommitted')
     .action(async (topic: string, flags: Flags) => {
-      const plan = planOf(topic, flags)
+      const plan = parsePlan(topic, flags)
       const printer = new RecordPrinter(io.out, {
         format: oneOf(FORMATS, flags.format, '--format'),
         newline: flags.newline,
@@ -76,12 +76,18 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
           const reached = new Map<number, number>()
           const parts = fetchRecords(client, services, options)
           try {
-            const came = ({ partition, next }: Fetched): void => {
+            const onFetched = ({ partition, next }: Fetched): void => {
               positions.set(partition, next)
               notice.came()
             }
-            const to = { printer, progress, reached, came, written: () => notice.waits() }
-            if (plan.count > 0) await print(parts, plan.count, to)
+            const output = {
+              printer,
+              progress,
+              reached,
+              onFetched,
+              onWritten: () => notice.waits(),
+            }
+            if (plan.count > 0) await print(parts, plan.count, output)
           } finally {
             progress.clear()
             await printer.flush()
@@ -95,13 +101,13 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
             await commitOffsets(client, plan.group, offsets)
           }
         },
-        { endsItself: true },
+        { handlesStop: true },
       )
       await reading.finally(() => notice.close())
     })
 }
 
-function planOf(topic: string, flags: Flags): Plan {
+function parsePlan(topic: string, flags: Flags): Plan {
   const { from, count, partition, group } = flags
   return {
     topic,
@@ -109,11 +115,11 @@ function planOf(topic: string, flags: Flags): Plan {
     count:
       count === undefined
         ? Infinity
-        : wholeNumber(count, '--count', { least: 0, most: Number.MAX_SAFE_INTEGER }),
+        : wholeNumber(count, '--count', { min: 0, max: Number.MAX_SAFE_INTEGER }),
     partition:
       partition === undefined
         ? null
-        : wholeNumber(partition, '--partition', { least: 0, most: 0x7fffffff }),
+        : wholeNumber(partition, '--partition', { min: 0, max: 0x7fffffff }),
     group: group ?? null,
     untilEnd: flags.untilEnd === true,
     isolation: oneOf(['uncommitted', 'committed'], flags.isolation, '--isolation'),
@@ -159,33 +165,33 @@ async function endOffsets(
   return new Map(await Promise.all(ends))
 }
 
-/** Prints up to `count` records and notes how far each partition was read. */
+/** Prints up to `count` records and tracks the next offset of each partition. */
 async function print(
   parts: ReturnType<typeof fetchRecords>,
   count: number,
-  to: {
+  output: {
     readonly printer: RecordPrinter
     readonly progress: ReturnType<typeof startProgress>
     readonly reached: Map<number, number>
-    readonly came: (part: Fetched) => void
-    readonly written: () => void
+    readonly onFetched: (part: Fetched) => void
+    readonly onWritten: () => void
   },
 ): Promise<void> {
-  const { printer, progress, reached, came, written } = to
-  let left = count
+  const { printer, progress, reached, onFetched, onWritten } = output
+  let remaining = count
   for await (const part of parts) {
-    came(part)
+    onFetched(part)
     for (const record of part.records) {
       const wait = printer.print(record, part.partition)
       if (wait !== undefined) await wait
-      left -= 1
-      if (left > 0) continue
+      remaining -= 1
+      if (remaining > 0) continue
       reached.set(part.partition, record.offset + 1)
       return
     }
     reached.set(part.partition, part.next)
     await printer.flush()
     progress.show(printer.records, printer.bytes)
-    written()
+    onWritten()
   }
 }

@@ -1,6 +1,5 @@
-// `dump FILE`: prints any file that a broker writes, one line per entry, for people who look into
-// a data directory. Damage is listed where it lies and makes the run fail at its end. The formats
-// are known to the decoders that are handed in, not here.
+// `dump FILE` prints any file that a broker writes, one line per entry. It lists corrupt ranges in
+// place and fails at the end if it found any. The decoders are in src/cli/dump.
 import { open } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { Command } from 'commander'
@@ -13,19 +12,19 @@ const HEAD_BYTES = 4096
 /** The `dump` command over the given decoders. */
 export function dumpCommand(io: Io, decoders: NonNullable<Services['decoders']>): Command {
   return new Command('dump')
-    .description('print a file of a data directory, one line per entry')
-    .argument('<file>', 'journal, segment, snapshot or any other file of ours')
+    .description('decode a broker data file, one line per entry')
+    .argument('<file>', 'journal, segment, snapshot or other Stratalog file')
     .option('--json', 'print one JSON object per line')
-    .option('--verbose', 'print what indexes and snapshots inside the file hold')
+    .option('--verbose', 'include the contents of embedded indexes and snapshots')
     .action(async (file: string, flags: { readonly json?: true; readonly verbose?: true }) => {
-      const decoder = await pick(file, await decoders())
+      const decoder = await detectFormat(file, await decoders())
       const json = flags.json === true
       if (!json) await io.out.write(`${file}: ${decoder.name}\n`)
       let damages = 0
       for await (const row of decoder.dump(file, { verbose: flags.verbose === true })) {
         if (io.stopped.aborted) return
         if (row['what'] === 'damage') damages++
-        await io.out.write(`${json ? JSON.stringify(row) : rowText(row)}\n`)
+        await io.out.write(`${json ? JSON.stringify(row) : formatRow(row)}\n`)
       }
       if (damages === 0) return
       const places = damages === 1 ? 'one place' : `${damages} places`
@@ -33,8 +32,8 @@ export function dumpCommand(io: Io, decoders: NonNullable<Services['decoders']>)
     })
 }
 
-/** A row as `name=value` words; a value that is no single word stands as JSON. */
-function rowText(row: DumpRow): string {
+/** Formats a row as `name=value` pairs. A value that is not a single word is JSON-encoded. */
+function formatRow(row: DumpRow): string {
   const words = Object.entries(row).map(([name, value]) => {
     const plain = typeof value === 'object' && value !== null ? null : String(value)
     return `${name}=${plain !== null && /^[^\s"]+$/.test(plain) ? plain : JSON.stringify(value)}`
@@ -42,12 +41,12 @@ function rowText(row: DumpRow): string {
   return words.join(' ')
 }
 
-async function pick(file: string, decoders: readonly FileDecoder[]): Promise<FileDecoder> {
+async function detectFormat(file: string, decoders: readonly FileDecoder[]): Promise<FileDecoder> {
   const head = await readHead(file)
   const found = decoders.find((decoder) => decoder.matches(basename(file), head))
   if (found === undefined) {
     const names = decoders.map((decoder) => decoder.name).join(', ')
-    throw new UsageError(`${file} is none of ours; dump reads ${names}`)
+    throw new UsageError(`${file} has an unknown format; dump reads ${names}`)
   }
   return found
 }

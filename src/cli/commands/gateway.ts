@@ -1,6 +1,5 @@
-// `gateway`: runs a stateless HTTP gateway until a signal. `gateway key` draws an API key and
-// prints what belongs into the file of --auth, because the key itself belongs nowhere but to its
-// owner.
+// `gateway` runs a stateless HTTP gateway until SIGINT or SIGTERM. `gateway key` generates an API
+// key and prints its entry for the --auth file. The entry holds only the hash of the key.
 import { Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
@@ -21,27 +20,27 @@ interface Flags {
 export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']>): Command {
   const command = new Command('gateway')
     .description('run an HTTP gateway over brokers, a bucket, or both')
-    .option('--http <host:port>', 'where to listen', '127.0.0.1:8080')
-    .option('--store <url>', 'bucket of the cluster: cold reads, and intake without brokers')
+    .option('--http <host:port>', 'HTTP listen address', '127.0.0.1:8080')
+    .option('--store <url>', 'object store for archive reads and for writes without a broker')
     .option('--brokers <urls>', 'HTTP addresses of brokers, such as http://broker-1:8080,…')
-    .option('--auth <file>', 'who may ask for what (YAML)')
+    .option('--auth <file>', 'authentication and permissions file (YAML)')
     .addOption(
-      new Option('--cache <url>', 'Redis that gateways share, such as redis://host:6379/0').env(
+      new Option('--cache <url>', 'shared Redis cache, such as redis://host:6379/0').env(
         'STRATALOG_CACHE',
       ),
     )
-    .option('--open', 'let everybody in, on any address', false)
+    .option('--open', 'allow unauthenticated access on any address', false)
     .action(async (flags: Flags) => {
       const http = hostPort(flags.http, '--http')
       const isLocal = /^(localhost|127\.[\d.]+|::1)$/.test(http.host)
       if (flags.auth === undefined && !isLocal && !flags.open) {
-        const why = `Everybody who reaches ${http.host} could read and write`
-        throw new UsageError(`${why}: give --auth FILE, or --open if that is meant`)
+        const risk = `Any client that reaches ${http.host} could read and write`
+        throw new UsageError(`${risk}: give --auth FILE, or --open to allow this`)
       }
       const brokers = flags.brokers?.split(',').map((url) => url.trim()) ?? []
-      const strange = brokers.find((url) => !/^https?:\/\/[^/]/.test(url))
-      if (strange !== undefined) {
-        throw new UsageError(`--brokers takes http://HOST:PORT,… and not '${strange}'`)
+      const invalid = brokers.find((url) => !/^https?:\/\/[^/]/.test(url))
+      if (invalid !== undefined) {
+        throw new UsageError(`--brokers takes http://HOST:PORT,… and not '${invalid}'`)
       }
       if (flags.store === undefined && brokers.length === 0) {
         throw new UsageError('A gateway needs --store, --brokers or both')
@@ -61,16 +60,16 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
     })
   return command.addCommand(
     new Command('key')
-      .description('draw an API key, and print its entry for the file of --auth')
-      .argument('<name>', 'whose key it is')
+      .description('generate an API key and print its entry for the --auth file')
+      .argument('<name>', 'name of the key owner')
       .option('--grant <grant>', 'such as read:orders or write:logs.*; repeatable', collect, [])
       .action(async (name: string, { grant }: { readonly grant: readonly string[] }) => {
         if (grant.length === 0) {
-          throw new UsageError('A key that may do nothing opens nothing: give --grant read:orders')
+          throw new UsageError('A key needs at least one grant, such as --grant read:orders')
         }
         const { makeKey } = await services()
         const { key, sha256 } = makeKey(grant)
-        const grants = grant.map((one) => `'${one}'`).join(', ')
+        const grants = grant.map((text) => `'${text}'`).join(', ')
         await io.out.write(`${key}\n`)
         await io.err.write(
           `keys:\n  - name: ${name}\n    sha256: ${sha256}\n    grants: [${grants}]\n`,

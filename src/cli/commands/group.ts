@@ -1,5 +1,5 @@
-// `group list | describe | reset | delete`.
-// A reset commits for a group that has no members; a running group would overwrite it.
+// `group list | describe | reset | delete` manage consumer groups. A reset requires an empty group,
+// because active members would overwrite the new offsets.
 import { Command } from 'commander'
 import type { Client } from '../client/client.ts'
 import { allGroups, deleteGroup, describeGroup, groupPartitions } from '../client/groups.ts'
@@ -41,13 +41,13 @@ function listCommand(io: Io): Command {
 
 function describeCommand(io: Io): Command {
   return withListing(new Command('describe'))
-    .description('print how far a group has come, its lag and its members')
+    .description('show the offsets, lag and members of a group')
     .argument('<group>')
     .action(async (name: string, flags: ListingFlags) => {
       await withClient(flags, io, async (client) => {
         const group = await describeGroup(client, name)
         const partitions = await groupPartitions(client, group)
-        const facts = {
+        const summary = {
           group: name,
           state: group.groupState,
           protocol: group.protocolData,
@@ -55,10 +55,10 @@ function describeCommand(io: Io): Command {
           lag: partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0),
         }
         if (flags.json === true) {
-          await io.out.write(`${JSON.stringify({ ...facts, partitions }, null, 2)}\n`)
+          await io.out.write(`${JSON.stringify({ ...summary, partitions }, null, 2)}\n`)
           return
         }
-        await printFacts(io, facts, false)
+        await printFacts(io, summary, false)
         await io.out.write('\n')
         const rows = partitions.map((row): Row => ({ ...row }))
         await printRows(io, rows, { json: false, empty: 'the group has committed nothing' })
@@ -76,18 +76,18 @@ interface ResetFlags extends ClientFlags {
 
 function resetCommand(io: Io): Command {
   return withListing(new Command('reset'))
-    .description('move the offsets of a group without members')
+    .description('reset the offsets of a group that has no members')
     .argument('<group>')
-    .requiredOption('--topic <name>', 'the topic whose offsets to move')
-    .option('--partition <n>', 'only this partition')
-    .requiredOption('--to <position>', 'start, end, an offset, a time, or -15m')
-    .option('--dry-run', 'print what would be committed, commit nothing')
+    .requiredOption('--topic <name>', 'topic to reset')
+    .option('--partition <n>', 'reset only this partition')
+    .requiredOption('--to <position>', 'start, end, an offset, an ISO time, or -15m')
+    .option('--dry-run', 'show the new offsets without committing them')
     .action(async (group: string, flags: ResetFlags) => {
       const to = position(flags.to, '--to', Date.now())
       const only =
         flags.partition === undefined
           ? null
-          : wholeNumber(flags.partition, '--partition', { least: 0, most: 0x7fffffff })
+          : wholeNumber(flags.partition, '--partition', { min: 0, max: 0x7fffffff })
       await withClient(flags, io, async (client) => {
         const before = await committedOffsets(client, group)
         const after = await newOffsets(client, { topic: flags.topic, only }, to)
@@ -106,7 +106,7 @@ function resetCommand(io: Io): Command {
     })
 }
 
-/** The offsets to commit; those given in digits are held within what each partition has. */
+/** Resolves the offsets to commit and clamps them to the range of each partition. */
 async function newOffsets(
   client: Client,
   scope: { readonly topic: string; readonly only: number | null },

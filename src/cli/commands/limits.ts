@@ -1,6 +1,6 @@
-// `bench limits`: what this machine and this runtime allow a broker at most. Alone it measures the
-// device, the checksum and memory in a few seconds; with --serve it runs the bare server, which a
-// load generator aims at, so that the broker's figures can be read as a share of the possible.
+// `bench limits` measures the upper bounds that the machine and runtime put on a broker: disk,
+// checksum and memory speed. With --serve it runs the bare server instead, a baseline to compare
+// the broker with under the same load generator.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
 import { printFacts } from '../output.ts'
 import { hostPort, hostPortText, oneOf, wholeNumber } from '../values.ts'
+import { stopAsked } from './common.ts'
 
 const LEVELS = ['memory', 'write', 'fsync'] as const
 
@@ -23,14 +24,14 @@ interface Flags {
 /** The `limits` command. */
 export function limitsCommand(io: Io): Command {
   return new Command('limits')
-    .description('measure what device and runtime allow, or run the bare server to compare with')
-    .option('--serve <host:port>', 'run the bare server: Produce v7, one batch a request, no reads')
-    .option('--ack-after <level>', `of the bare server: ${LEVELS.join(', ')}`, 'write')
-    .option('--data-dir <dir>', 'where to write, on the device in question (a temporary directory)')
+    .description('measure disk, checksum and memory speed, or run a baseline server')
+    .option('--serve <host:port>', 'run the baseline server (single-batch Produce v7 only)')
+    .option('--ack-after <level>', `durability with --serve: ${LEVELS.join(', ')}`, 'write')
+    .option('--data-dir <dir>', 'directory on the disk to test (default: a temporary one)')
     .option('--mib <n>', 'MiB to write and read', '512')
     .option('--json', 'print JSON')
     .action(async (_own: Flags, command: Command) => {
-      // --json is an option of `bench` as well, which then takes it.
+      // `bench` also defines --json and consumes it, so include the parent's options.
       const flags = command.optsWithGlobals<Flags>()
       const parent = flags.dataDir ?? tmpdir()
       const directory = await mkdtemp(join(parent, 'stratalog-limits-')).catch((cause: unknown) => {
@@ -48,7 +49,7 @@ export function limitsCommand(io: Io): Command {
 
 async function measure(io: Io, directory: string, flags: Flags): Promise<void> {
   const { measureLimits } = await import('../limits/device.ts')
-  const mib = wholeNumber(flags.mib, '--mib', { least: 16, most: 65536 })
+  const mib = wholeNumber(flags.mib, '--mib', { min: 16, max: 65536 })
   await printFacts(io, { ...(await measureLimits(directory, mib)) }, flags.json === true)
 }
 
@@ -64,11 +65,4 @@ async function serve(io: Io, directory: string, listen: string, flags: Flags): P
   const failure = await Promise.race([server.failed, stopAsked(io.stopped)])
   await server.close()
   if (failure !== null) throw failure
-}
-
-function stopAsked(stopped: AbortSignal): Promise<null> {
-  return new Promise((resolve) => {
-    if (stopped.aborted) resolve(null)
-    else stopped.addEventListener('abort', () => resolve(null), { once: true })
-  })
 }

@@ -1,6 +1,6 @@
-// `produce TOPIC`: lines of standard input, or a file's bytes, become records. Bytes are sent as
-// they are, unless `--lines text` asks to read text. Full batches leave at once; a slow input's
-// records leave after a few milliseconds.
+// `produce TOPIC` sends lines of standard input, or the contents of a file, as records. Bytes are
+// sent unchanged unless `--lines text` is set. Full batches are sent immediately. Partial batches
+// are sent after the input has been idle for LINGER_MS.
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { Command } from 'commander'
@@ -22,7 +22,7 @@ import type { ListingFlags } from './common.ts'
 
 const LINGER_MS = 5
 const BATCH_BYTES = 256 * KiB
-/** A file that is one record is read whole. */
+/** Each record from a file is held in memory, so its size is limited. */
 const RECORD_BYTES_MAX = 64 * MiB
 const ACKS = { all: -1, '1': 1, '0': 0 } as const
 
@@ -45,62 +45,66 @@ export function produceCommand(io: Io, recordTools: NonNullable<Services['record
     .description('send each line of standard input as a record, or a file as one')
     .argument('<topic>')
     .option('--key <text>', 'the key of every record')
-    .option('--key-separator <text>', 'what stands before it in a line is the key')
+    .option('--key-separator <text>', 'split each line into key and value at this separator')
     .option('--header <name=value>', 'a header of every record; repeatable', collect, [])
     .option(
       '--lines <kind>',
-      'bytes as they are, or text: UTF-8, UTF-16 by its mark, CR LF',
+      'bytes (unchanged), text (UTF-8 or UTF-16, strips CR), or auto (bytes, rejects UTF-16)',
       'auto',
     )
     .option('--file <path>', "send this file's bytes as one record")
-    .option('--record-bytes <n>', 'with --file: cut the file into records of n bytes')
+    .option('--record-bytes <n>', 'with --file: split the file into records of n bytes')
     .option('--compression <codec>', CODECS.join(', '), 'none')
-    .option('--acks <all|1|0>', 'who must have a record: write quorum, leader, nobody', 'all')
+    .option('--acks <all|1|0>', 'wait for the write quorum, the leader, or not at all', 'all')
     .option('--partition <n>', 'the partition of every record')
-    .option('--no-idempotence', 'allow duplicates when a request is sent again')
+    .option('--no-idempotence', 'allow duplicates when a request is retried')
     .action(async (topic: string, flags: Flags) => {
       const acks = ACKS[oneOf(['all', '1', '0'], flags.acks, '--acks')]
-      const how = options(topic, flags, acks)
+      const options = producerOptions(topic, flags, acks)
       const tools = await recordTools()
       const totals = await withClient(
         flags,
         io,
         async (client) => {
-          const producer = await Producer.open(client, tools, how)
-          await feed(io, producer, flags)
+          const producer = await Producer.open(client, tools, options)
+          await appendInput(io, producer, flags)
           await producer.flush()
           return producer.totals
         },
-        { endsItself: true },
+        { handlesStop: true },
       )
       await printTotals(io, topic, totals, flags.json === true)
     })
 }
 
-function options(topic: string, flags: Flags, acks: Acks): Parameters<typeof Producer.open>[2] {
+function producerOptions(
+  topic: string,
+  flags: Flags,
+  acks: Acks,
+): Parameters<typeof Producer.open>[2] {
   if (flags.key !== undefined && flags.keySeparator !== undefined) {
-    throw new UsageError('--key and --key-separator exclude each other; give one of them')
+    throw new UsageError('--key and --key-separator cannot be used together')
   }
   if (flags.recordBytes !== undefined && flags.file === undefined) {
-    throw new UsageError('--record-bytes cuts a file; give --file too')
+    throw new UsageError('--record-bytes requires --file')
   }
   return {
     topic,
     acks,
     codec: oneOf(CODECS, flags.compression, '--compression'),
-    // The broker can tell a repeat only where it answers for all replicas.
+    // Idempotence requires acks=all.
     idempotent: flags.idempotence && acks === -1,
     batchBytes: BATCH_BYTES,
     ...(flags.partition === undefined
       ? {}
       : {
-          partition: wholeNumber(flags.partition, '--partition', { least: 0, most: 0x7fffffff }),
+          partition: wholeNumber(flags.partition, '--partition', { min: 0, max: 0x7fffffff }),
         }),
   }
 }
 
-/** Appends everything that the flags ask for. */
-async function feed(io: Io, producer: Producer, flags: Flags): Promise<void> {
+/** Reads the file or standard input and appends its records to the producer. */
+async function appendInput(io: Io, producer: Producer, flags: Flags): Promise<void> {
   const encoder = new TextEncoder()
   const key = flags.key === undefined ? null : encoder.encode(flags.key)
   const separator = flags.keySeparator === undefined ? null : encoder.encode(flags.keySeparator)
@@ -111,11 +115,11 @@ async function feed(io: Io, producer: Producer, flags: Flags): Promise<void> {
   const progress = startProgress(io, 'produced')
   let records = 0
   let bytes = 0
-  const append = (value: Uint8Array, ofRecord: Uint8Array | null): Promise<void> | undefined => {
+  const append = (value: Uint8Array, recordKey: Uint8Array | null): Promise<void> | undefined => {
     records += 1
     bytes += value.length
     progress.show(records, bytes)
-    return producer.append({ timestampMs: Date.now(), key: ofRecord, value, headers })
+    return producer.append({ timestampMs: Date.now(), key: recordKey, value, headers })
   }
   try {
     if (flags.file !== undefined) {
@@ -139,7 +143,7 @@ async function feed(io: Io, producer: Producer, flags: Flags): Promise<void> {
 }
 
 async function pieceBytes(flags: Flags): Promise<number> {
-  const range = { least: 1, most: RECORD_BYTES_MAX }
+  const range = { min: 1, max: RECORD_BYTES_MAX }
   if (flags.recordBytes !== undefined) {
     return wholeNumber(flags.recordBytes, '--record-bytes', range)
   }
@@ -149,7 +153,7 @@ async function pieceBytes(flags: Flags): Promise<number> {
     const { size } = await handle.stat()
     await handle.close()
     if (size > RECORD_BYTES_MAX) {
-      throw new UsageError(`${path} is too large for one record; cut it with --record-bytes`)
+      throw new UsageError(`${path} is too large for one record; split it with --record-bytes`)
     }
     return RECORD_BYTES_MAX
   } catch (cause) {
@@ -163,7 +167,7 @@ function fileChunks(path: string): AsyncIterable<Uint8Array> {
   return createReadStream(path, { highWaterMark: 256 * KiB })
 }
 
-/** Where `part` begins in `bytes`, or -1. */
+/** Returns the index of the first occurrence of `part` in `bytes`, or -1. */
 function indexOf(bytes: Uint8Array, part: Uint8Array): number {
   const first = part[0]
   if (first === undefined) return 0

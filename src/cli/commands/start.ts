@@ -1,5 +1,5 @@
-// `start`: runs a broker until a signal. Flags are only collected here; what they mean and what
-// the defaults are is the settings table's charge. One line on stdout says that it serves.
+// `start` runs a broker until SIGINT or SIGTERM, and prints a `ready` line once it accepts
+// requests. This file only parses flags. Defaults and validation are in src/config.
 import { Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
@@ -27,18 +27,18 @@ interface Flags {
 export function startCommand(io: Io, startBroker: NonNullable<Services['startBroker']>): Command {
   return (
     new Command('start')
-      .description('run a broker; with no flags on loopback with data under ./data')
-      .option('--data-dir <dir>', 'where data lies (./data)')
-      .option('--kafka <host:port>', 'listener for Kafka clients (127.0.0.1:9092)')
-      .option('--http <host:port>', 'listener for HTTP (127.0.0.1:8080)')
+      .description('run a broker (by default on loopback, with data in ./data)')
+      .option('--data-dir <dir>', 'data directory (default: ./data)')
+      .option('--kafka <host:port>', 'Kafka listen address (default: 127.0.0.1:9092)')
+      .option('--http <host:port>', 'HTTP listen address (default: 127.0.0.1:8080)')
       .option('--node-id <n>', 'id of this broker, unique in its cluster')
       .option('--cluster-id <id>', 'refuse to join any other cluster')
       .option('--rack <name>', 'failure domain of this machine')
-      .option('--store <url>', 'object store of tiered topics (file:// inside the data directory)')
-      .option('--mirror <name=url>', 'another store that topics may name; repeatable', collect, [])
-      .option('--set <key=value>', 'a setting by its dotted name; repeatable', collect, [])
-      .option('--config <file>', "settings in YAML, or Kafka's server.properties")
-      // Parsed, so that scripts need not change; listed once they are served.
+      .option('--store <url>', 'object store for tiered topics (default: in the data directory)')
+      .option('--mirror <name=url>', 'extra store for tier.stores; repeatable', collect, [])
+      .option('--set <key=value>', 'override a setting; repeatable', collect, [])
+      .option('--config <file>', "settings file: YAML or Kafka's server.properties")
+      // Cluster flags are parsed but hidden, because this version runs a single broker.
       .addOption(new Option('--cores <n>').hideHelp())
       .addOption(new Option('--peer <id@host:port>').argParser(collect).default([]).hideHelp())
       .addOption(new Option('--internal <host:port>').hideHelp())
@@ -56,8 +56,8 @@ export function startCommand(io: Io, startBroker: NonNullable<Services['startBro
   )
 }
 
-/** What the flags say, checked for form alone. */
-export function startOptions(flags: Flags): StartOptions {
+/** Converts the flags to options. Checks only their syntax. */
+function startOptions(flags: Flags): StartOptions {
   const peers = flags.peer.map(peerAddress)
   return {
     settings: Object.fromEntries(flags.set.map((text) => keyValue(text, '--set'))),
@@ -66,10 +66,10 @@ export function startOptions(flags: Flags): StartOptions {
     ...(flags.http === undefined ? {} : { http: hostPort(flags.http, '--http') }),
     ...(flags.nodeId === undefined
       ? {}
-      : { nodeId: wholeNumber(flags.nodeId, '--node-id', { least: 0, most: 0x7fffffff }) }),
+      : { nodeId: wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff }) }),
     ...(flags.cores === undefined
       ? {}
-      : { cores: wholeNumber(flags.cores, '--cores', { least: 1, most: 1024 }) }),
+      : { cores: wholeNumber(flags.cores, '--cores', { min: 1, max: 1024 }) }),
     ...(flags.clusterId === undefined ? {} : { clusterId: flags.clusterId }),
     ...(peers.length === 0 ? {} : { peers }),
     ...(flags.internal === undefined ? {} : { internal: hostPort(flags.internal, '--internal') }),
@@ -87,6 +87,6 @@ function peerAddress(text: string): PeerAddress {
   if (match === null) {
     throw new UsageError(`--peer takes ID@HOST:PORT such as 2@10.0.0.2:9093, not '${text}'`)
   }
-  const nodeId = wholeNumber(match[1] ?? '', '--peer', { least: 0, most: 0x7fffffff })
+  const nodeId = wholeNumber(match[1] ?? '', '--peer', { min: 0, max: 0x7fffffff })
   return { nodeId, ...hostPort(match[2] ?? '', '--peer') }
 }

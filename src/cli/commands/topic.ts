@@ -1,5 +1,5 @@
-// `topic create | list | describe | alter | delete`.
-// Talks to any Kafka broker; what is printed comes from its answers alone.
+// `topic create | list | describe | alter | delete` manage topics. They use only the Kafka
+// protocol, so they work with any Kafka broker.
 import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import { resolvePosition } from '../client/offsets.ts'
@@ -21,7 +21,7 @@ import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
 
 const PARTITIONS_MAX = 1_000_000
-/** Under this name a broker tells, beside the settings, why a topic is not archived. */
+/** The pseudo-setting in which DescribeConfigs reports why archiving fails. */
 const ARCHIVING_ERROR = 'tier.error'
 const REPLICAS_MAX = 0x7fff
 
@@ -44,10 +44,10 @@ interface CreateFlags extends ClientFlags {
 
 function createCommand(io: Io): Command {
   return withBootstrap(new Command('create'))
-    .description('make a topic')
+    .description('create a topic')
     .argument('<name>')
-    .option('--partitions <n>', "number of partitions (the broker's default)")
-    .option('--replicas <n>', "copies of each partition (the broker's default)")
+    .option('--partitions <n>', 'number of partitions (default: set by the broker)')
+    .option('--replicas <n>', 'replication factor (default: set by the broker)')
     .option('--config <key=value>', 'a setting such as retention.ms=60000; repeatable', collect, [])
     .action(async (name: string, flags: CreateFlags) => {
       const { partitions, replicas } = flags
@@ -57,7 +57,7 @@ function createCommand(io: Io): Command {
         ...(partitions === undefined ? {} : { partitions: partitionCount(partitions) }),
         ...(replicas === undefined
           ? {}
-          : { replicas: wholeNumber(replicas, '--replicas', { least: 1, most: REPLICAS_MAX }) }),
+          : { replicas: wholeNumber(replicas, '--replicas', { min: 1, max: REPLICAS_MAX }) }),
       }
       await withClient(flags, io, (client) => createTopic(client, topic))
       await say(io, false, `created topic ${name}`)
@@ -67,7 +67,7 @@ function createCommand(io: Io): Command {
 function listCommand(io: Io): Command {
   return withListing(new Command('list'))
     .description('list topics')
-    .option('--internal', 'internal topics too')
+    .option('--internal', 'include internal topics')
     .action(async (flags: ListingFlags & { readonly internal?: true }) => {
       const topics = await withClient(flags, io, listTopics)
       const rows = topics
@@ -78,7 +78,7 @@ function listCommand(io: Io): Command {
           replicas: partitions[0]?.replicaNodes.length ?? 0,
           id: topicId,
         }))
-      const empty = 'there are no topics; make one with: stratalog topic create NAME'
+      const empty = 'there are no topics; create one with: stratalog topic create NAME'
       await printRows(io, rows, { json: flags.json === true, empty })
     })
 }
@@ -87,19 +87,20 @@ function describeCommand(io: Io): Command {
   return withListing(new Command('describe'))
     .description("print a topic's partitions and settings")
     .argument('<name>')
-    .option('--all', 'settings that are at their defaults too')
+    .option('--all', 'include settings with default values')
     .action(async (name: string, flags: ListingFlags & { readonly all?: true }) => {
       await withClient(flags, io, async (client) => {
         const partitions = await partitionRows(client, name)
         const all = await topicSettings(client, name)
-        const archivingError = all.find((one) => one.name === ARCHIVING_ERROR)?.value ?? null
+        const archivingError =
+          all.find((setting) => setting.name === ARCHIVING_ERROR)?.value ?? null
         const settings = all
-          .filter((one) => one.name !== ARCHIVING_ERROR)
+          .filter((setting) => setting.name !== ARCHIVING_ERROR)
           .filter(({ source }) => flags.all === true || source !== 'default')
           .map((setting): Row => ({ ...setting }))
         if (flags.json === true) {
-          const told = { name, partitions, settings, archivingError }
-          await io.out.write(`${JSON.stringify(told, null, 2)}\n`)
+          const description = { name, partitions, settings, archivingError }
+          await io.out.write(`${JSON.stringify(description, null, 2)}\n`)
           return
         }
         await printRows(io, partitions, { json: false, empty: 'no partitions' })
@@ -114,7 +115,7 @@ async function partitionRows(client: Client, name: string): Promise<Row[]> {
   const topic = await describeTopic(client, name)
   return Promise.all(
     topic.partitions.map(async ({ partitionIndex: partition, ...rest }) => {
-      const served = rest.leaderId >= 0
+      const hasLeader = rest.leaderId >= 0
       const place = { topic: name, partition }
       return {
         partition,
@@ -122,8 +123,8 @@ async function partitionRows(client: Client, name: string): Promise<Row[]> {
         epoch: rest.leaderEpoch,
         replicas: rest.replicaNodes,
         isr: rest.isrNodes,
-        start: served ? await resolvePosition(client, place, { kind: 'start' }) : null,
-        end: served ? await resolvePosition(client, place, { kind: 'end' }) : null,
+        start: hasLeader ? await resolvePosition(client, place, { kind: 'start' }) : null,
+        end: hasLeader ? await resolvePosition(client, place, { kind: 'end' }) : null,
       }
     }),
   )
@@ -137,11 +138,11 @@ interface AlterFlags extends ClientFlags {
 
 function alterCommand(io: Io): Command {
   return withBootstrap(new Command('alter'))
-    .description('change the settings of a topic, or give it more partitions')
+    .description('change the settings of a topic or add partitions')
     .argument('<name>')
-    .option('--partitions <n>', 'the new number of partitions, more than now')
-    .option('--config <key=value>', 'set a setting; repeatable', collect, [])
-    .option('--unset <key>', 'give a setting its default back; repeatable', collect, [])
+    .option('--partitions <n>', 'increase the partition count to n')
+    .option('--config <key=value>', 'override a setting; repeatable', collect, [])
+    .option('--unset <key>', 'reset a setting to its default; repeatable', collect, [])
     .action(async (name: string, flags: AlterFlags) => {
       const set = flags.config.map((text) => keyValue(text, '--config'))
       const count = flags.partitions === undefined ? null : partitionCount(flags.partitions)
@@ -172,5 +173,5 @@ function deleteCommand(io: Io): Command {
 }
 
 function partitionCount(text: string): number {
-  return wholeNumber(text, '--partitions', { least: 1, most: PARTITIONS_MAX })
+  return wholeNumber(text, '--partitions', { min: 1, max: PARTITIONS_MAX })
 }

@@ -1,6 +1,6 @@
-// What belongs to the tier: manifests and their pages, snapshots of the cluster, and the small
-// files around them. A bucket that is a directory, or a copy of one, is read as it lies; the copy
-// of a manifest beside a partition's segments is the same as its original.
+// Decoders for tiered storage files: manifest heads and pages, cluster snapshots, ownership files
+// and the block cache. They read a `file:` bucket or downloaded objects. The local copy of a
+// manifest in a partition directory has the same format.
 import { FormatError } from '../../base/errors.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import { decodeRecord } from '../../group/records.ts'
@@ -22,51 +22,51 @@ const MAGIC_PAGE = 0x53545047
 const MAGIC_SNAPSHOT = 0x53544d53
 const MAGIC_SLOTS = 0x534c4243
 
-const begins = (head: Uint8Array, magic: number): boolean =>
+const hasMagic = (head: Uint8Array, magic: number): boolean =>
   head.length >= 4 && int32At(head, 0) === magic
 
-/** Everything of the tier that may lie in a file. */
+/** Returns the decoders for all tiered storage files. */
 export const archiveDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   {
     name: 'manifest',
-    matches: (_, head) => begins(head, MAGIC_HEAD),
-    dump: (path) => rowsOf(path, (bytes) => headRows(crypto, bytes)),
+    matches: (_, head) => hasMagic(head, MAGIC_HEAD),
+    dump: (path) => dumpFile(path, (bytes) => headRows(crypto, bytes)),
   },
   {
     name: 'manifest page',
-    matches: (_, head) => begins(head, MAGIC_PAGE),
-    dump: (path) => rowsOf(path, (bytes) => Page.open(crypto, bytes).entries().map(segmentRow)),
+    matches: (_, head) => hasMagic(head, MAGIC_PAGE),
+    dump: (path) => dumpFile(path, (bytes) => Page.open(crypto, bytes).entries().map(segmentRow)),
   },
   {
     name: 'cluster snapshot',
-    matches: (_, head) => begins(head, MAGIC_SNAPSHOT),
-    dump: (path) => rowsOf(path, (bytes) => snapshotRows(crypto, bytes)),
+    matches: (_, head) => hasMagic(head, MAGIC_SNAPSHOT),
+    dump: (path) => dumpFile(path, (bytes) => snapshotRows(crypto, bytes)),
   },
   {
     name: 'cluster.json',
     matches: (name) => name === 'cluster.json',
-    dump: (path) => rowsOf(path, (bytes) => [{ what: 'owner', ...decodeOwner(path, bytes) }]),
+    dump: (path) => dumpFile(path, (bytes) => [{ what: 'owner', ...decodeOwner(path, bytes) }]),
   },
   {
     name: 'store life',
     matches: (name) => name === 'store-life',
     dump: (path) =>
-      rowsOf(path, (bytes) => [{ what: 'life', life: new TextDecoder().decode(bytes) }]),
+      dumpFile(path, (bytes) => [{ what: 'life', life: new TextDecoder().decode(bytes) }]),
   },
   {
     name: 'block cache index',
-    matches: (name, head) => name === 'index' && begins(head, MAGIC_SLOTS),
-    dump: (path) => rowsOf(path, (bytes) => slotRows(decodeIndex(bytes, Infinity, crypto))),
+    matches: (name, head) => name === 'index' && hasMagic(head, MAGIC_SLOTS),
+    dump: (path) => dumpFile(path, (bytes) => slotRows(decodeIndex(bytes, Infinity, crypto))),
   },
   {
-    // Slots say nothing of themselves; the index beside them does.
+    // Cache slots have no headers. The index file describes them.
     name: 'block cache',
     matches: (name) => name === 'blocks',
-    dump: (path) => rowsOf(path, (_, size) => [{ what: 'slots', bytes: size }], 0),
+    dump: (path) => dumpFile(path, (_, size) => [{ what: 'slots', bytes: size }], 0),
   },
 ]
 
-async function* rowsOf(
+async function* dumpFile(
   path: string,
   decode: (bytes: Uint8Array, size: number) => readonly DumpRow[],
   bytesMax = FILE_BYTES_MAX,
@@ -120,7 +120,7 @@ function snapshotRows(crypto: Crypto, bytes: Uint8Array): DumpRow[] {
   }
   for (const { key, value } of groups) {
     const record = decodeRecord(key, value)
-    if (record === null) throw new FormatError('A snapshot has a record of no known kind')
+    if (record === null) throw new FormatError('A snapshot has a record of unknown kind')
     if (record.kind === 'offset') {
       const { groupId, topic, partition, committed } = record
       rows.push({ what: 'offset', groupId, topic, partition, offset: committed?.offset ?? null })

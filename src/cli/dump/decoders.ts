@@ -1,5 +1,5 @@
-// All formats that `dump` reads, the ones that a name or a magic number settles first: a segment is
-// known by a single byte, so it comes last.
+// Lists the formats that `dump` supports, in detection order. The segment decoder comes last
+// because it can match on a single byte.
 import type { Crypto } from '../../ports/crypto.ts'
 import type { FileDecoder } from '../services.ts'
 import { archiveDecoders } from './archive.ts'

@@ -1,8 +1,9 @@
-// `journal/NNNNNNNN.wal`: the file's header and each frame of its current lap. A recycled file has
-// frames of earlier laps behind its end; their checksums are seeded otherwise, so they are none,
-// and a last frame whose header is damaged cannot be told from one of them. A frame that does not
-// verify while a later one does, or whose header does and whose payload does not, is a torn write
-// or damage; below a position that a later frame knows durable, damage it is.
+// Decodes `journal/NNNNNNNN.wal`: the file header and the frames of the current lap.
+//
+// A recycled file still holds frames of earlier laps. Their checksums use another seed, so they
+// fail validation. A last frame with a corrupt header is indistinguishable from them. An invalid
+// payload, or an invalid frame before a valid one, is a torn write or corruption. It is certainly
+// corruption if a later frame records that position as durable.
 import { crc32cRange } from '../../base/crc32c.ts'
 import {
   FILE_HEADER_BYTES,
@@ -21,9 +22,9 @@ import { FileWindow, WINDOW_BYTES, attempt, isDamage } from './window.ts'
 const kindNames = new Map<number, string>(
   Object.entries(FrameKind).map(([name, kind]) => [kind, name]),
 )
-/** Bytes at the front of a batch that its own checksum leaves out. */
-const PREFIX_BYTES = Field.attributes
-/** A longer batch cannot have come in. */
+/** The leading bytes of a batch that its CRC does not cover. */
+const CRC_START = Field.attributes
+/** The default request size limit. A longer batch is treated as corrupt. */
 const BATCH_BYTES_MAX = 104_857_600
 
 /** Reads journal files. */
@@ -45,11 +46,11 @@ async function* dumpJournal(crypto: Crypto, path: string): AsyncGenerator<DumpRo
       yield damageRow(0, FILE_HEADER_BYTES, header.message)
     } else if (header !== null) {
       yield { what: 'file', bytes: window.size, ...header }
-      yield* new Walk(crypto, window, header).rows()
+      yield* new FrameScanner(crypto, window, header).rows()
     } else if (head.every((byte) => byte === 0)) {
       yield { what: 'unused', bytes: window.size }
     } else {
-      const text = 'no sound file header: no frame can be told from one of an earlier lap'
+      const text = 'invalid file header: cannot distinguish current frames from stale ones'
       yield damageRow(0, window.size, text)
     }
   } finally {
@@ -57,7 +58,7 @@ async function* dumpJournal(crypto: Crypto, path: string): AsyncGenerator<DumpRo
   }
 }
 
-/** What the payload of an append holds. */
+/** The result of validating the payload of a frame. */
 interface Payload {
   readonly valid: boolean
   readonly batches: number
@@ -65,7 +66,7 @@ interface Payload {
 }
 
 /** One pass over the frames of a file. */
-class Walk {
+class FrameScanner {
   readonly #crypto: Crypto
   readonly #window: FileWindow
   readonly #header: FileHeader
@@ -82,7 +83,7 @@ class Walk {
       const frame = await this.#frameAt(at)
       if (frame !== null) {
         const end = at + FRAME_HEADER_BYTES + frame.length
-        const payload = await this.#payload(frame, at + FRAME_HEADER_BYTES)
+        const payload = await this.#checkPayload(frame, at + FRAME_HEADER_BYTES)
         yield frameRow(frame, at, payload)
         if (!payload.valid) {
           const text = 'the payload of a frame does not verify; a torn write, or damage'
@@ -91,14 +92,14 @@ class Walk {
         at = end
         continue
       }
-      const next = await this.#search(at)
+      const next = await this.#findNextFrame(at)
       if (next === null) break
       const { frame: found, position } = next
       const broken = this.#header.basePosition + at
       const text =
         found.durable > broken
           ? `frames are damaged that were durable up to position ${found.durable}`
-          : 'no frame, but one behind it; a torn write, or damage'
+          : 'invalid bytes before a valid frame; a torn write, or damage'
       yield damageRow(at, position, text)
       at = position
     }
@@ -116,12 +117,14 @@ class Walk {
     return readFrameHeader(bytes, view, at, { salt, fileSequence, filePosition: position })
   }
 
-  /** The next valid frame behind `at`. */
-  async #search(at: number): Promise<{ readonly frame: Frame; readonly position: number } | null> {
+  /** Finds the next valid frame after `at`. */
+  async #findNextFrame(
+    at: number,
+  ): Promise<{ readonly frame: Frame; readonly position: number } | null> {
     let start = at + 1
     while (start + FRAME_HEADER_BYTES <= this.#window.size) {
       const bytes = await this.#window.view(start, WINDOW_BYTES)
-      // The magic "SF" stands at byte 4 of a frame.
+      // The magic "SF" is at byte 4 of a frame.
       for (let i = bytes.indexOf(0x53, 4); i >= 0; i = bytes.indexOf(0x53, i + 1)) {
         if (bytes[i + 1] !== 0x46) continue
         const frame = this.#frameIn(bytes, i - 4, start + i - 4)
@@ -132,8 +135,8 @@ class Walk {
     return null
   }
 
-  /** Walks the batches of a payload without taking it into memory as a whole. */
-  async #payload(frame: Frame, from: number): Promise<Payload> {
+  /** Validates a payload one batch at a time to bound memory. */
+  async #checkPayload(frame: Frame, from: number): Promise<Payload> {
     const end = from + frame.length
     let [digest, batches, records, at] = [0, 0, 0, from]
     const invalid = (): Payload => ({ valid: false, batches, records })
@@ -144,8 +147,8 @@ class Walk {
       const length = header.length < HEADER_BYTES ? 0 : batchLength(header, 0)
       if (length < HEADER_BYTES || length > Math.min(BATCH_BYTES_MAX, end - at)) return invalid()
       const batch = await this.#window.view(at, length)
-      digest = crc32cRange(batch, 0, PREFIX_BYTES, digest)
-      if (this.#crypto.crc32c(batch.subarray(PREFIX_BYTES)) !== crc(batch, 0)) return invalid()
+      digest = crc32cRange(batch, 0, CRC_START, digest)
+      if (this.#crypto.crc32c(batch.subarray(CRC_START)) !== crc(batch, 0)) return invalid()
       batches++
       records += int32At(batch, Field.recordCount)
       at += length

@@ -1,6 +1,6 @@
-// `raft/log-N.wal`: the file's header, its batches, and each entry with the metadata records in
-// it. A batch's checksums are seeded with its place, so a window of the file is decoded with
-// a seed that is moved by as much. Behind a batch that does not verify the next one is looked for.
+// Decodes `raft/log-N.wal`: the file header, batches, entries and their metadata records. Batch
+// checksums are seeded with the file position, so the decoder adds the window's position to the
+// seed. After a corrupt batch it scans for the next valid one.
 import { decodeEntry } from '../../cluster/records.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -70,7 +70,7 @@ interface Batch {
   readonly entries: readonly Entry[]
 }
 
-/** The whole batch at `at`; null when there is none. */
+/** Returns the valid batch at `at`, or null. */
 async function batchAt(
   crc: Crypto['crc32c'],
   path: string,
@@ -87,7 +87,7 @@ async function batchAt(
   return entries === null || isDamage(entries) ? null : { header, entries }
 }
 
-/** Where the next whole batch begins, from `from` on; null when there is none. */
+/** Returns the position of the first valid batch at or after `from`, or null. */
 async function findBatch(
   crc: Crypto['crc32c'],
   path: string,
@@ -107,7 +107,7 @@ async function findBatch(
   return null
 }
 
-/** Where in `bytes` a batch header stands; -1 for nowhere. */
+/** Returns the position of the first valid batch header in `bytes`, or -1. */
 function findHeader(crc: Crypto['crc32c'], bytes: Uint8Array, nonce: number): number {
   for (let at = 0; at + BATCH_HEADER_BYTES <= bytes.length; at++) {
     if (decodeBatchHeader(crc, bytes, { nonce, at }) !== null) return at
@@ -122,6 +122,6 @@ async function entryRow(entry: Entry): Promise<DumpRow> {
   const content = await attempt((): object =>
     kind === 'data' ? { records: decodeEntry(data) } : { members: decodeMembership(data) },
   )
-  // Whole by its checksum: written by a version that knows more, rather than damaged.
+  // The checksum matched, so an undecodable entry comes from a newer version.
   return isDamage(content) ? { ...row, unknown: content.message } : { ...row, ...content }
 }

@@ -1,6 +1,6 @@
-// The small files of the metadata quorum: `raft/state` with both copies of term and vote, and
-// `raft/S-T.snap` with the cluster's metadata record by record. A snapshot is read whole, as the
-// broker itself does; a gigabyte is its bound.
+// Decodes `raft/state`, which holds two copies of the term and vote, and the metadata snapshots
+// `raft/S-T.snap`. Like the broker, it loads a whole snapshot into memory, up to
+// SNAPSHOT_BYTES_MAX.
 import { imageRecords, decodeSnapshot as decodeImage } from '../../cluster/snapshot.ts'
 import {
   SNAPSHOT_BYTES_MAX,
@@ -15,7 +15,7 @@ import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
 import { FileWindow, attempt, isDamage } from './window.ts'
 
-/** Reads the file of identity, term and vote. */
+/** Decodes the Raft identity, term and vote. */
 export const raftStateDecoder = ({ crc32c }: Crypto): FileDecoder => ({
   name: 'raft state',
   matches: (name, head) =>
@@ -35,7 +35,7 @@ async function* dumpState(crc: Crypto['crc32c'], path: string): AsyncGenerator<D
       const slot = decodeSlot(crc, await window.view(at, STATE_BLOCK))
       if (slot !== null) yield { what: 'vote', at, copy, ...slot }
       else {
-        const text = `copy ${copy} of term and vote does not verify; the broker goes by the other`
+        const text = `copy ${copy} of term and vote does not verify; the broker uses the other`
         yield damageRow(at, at + STATE_BLOCK, text)
       }
     }
@@ -56,7 +56,7 @@ async function* dumpSnapshot(crc: Crypto['crc32c'], path: string): AsyncGenerato
   const window = await FileWindow.open(path)
   try {
     if (window.size > SNAPSHOT_BYTES_MAX) {
-      yield damageRow(0, window.size, `no snapshot is longer than ${SNAPSHOT_BYTES_MAX} bytes`)
+      yield damageRow(0, window.size, `the snapshot exceeds ${SNAPSHOT_BYTES_MAX} bytes`)
       return
     }
     const bytes = await window.view(0, window.size)
@@ -67,7 +67,7 @@ async function* dumpSnapshot(crc: Crypto['crc32c'], path: string): AsyncGenerato
     }
     const { index, term, membership, data } = snapshot
     yield { what: 'snapshot', index, term, members: membership, bytes: data.length }
-    if (data.length === 0) return // a cluster that is new
+    if (data.length === 0) return // a new cluster has no metadata
     const image = await attempt(() => decodeImage(data))
     if (isDamage(image)) {
       yield damageRow(window.size - data.length, window.size, image.message)

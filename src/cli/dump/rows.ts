@@ -1,6 +1,5 @@
-// Rows that several formats share: a record batch by its header, a damaged range, the contents of
-// index, aborted list, lineage and producer snapshot. Times are ISO 8601, absent ones null. Record
-// payloads are never looked into.
+// Builds the dump rows that several formats share: batch headers, corrupt ranges, index entries,
+// aborted transactions, lineage and producer state. Record payloads are never decoded.
 import { Reader } from '../../base/reader.ts'
 import type { AbortedList } from '../../log/state/aborted.ts'
 import type { Lineage } from '../../log/state/lineage.ts'
@@ -18,7 +17,7 @@ import {
 } from '../../record/header.ts'
 import type { DumpRow } from '../services.ts'
 
-/** Bytes `[from, to)` that are not as they were written. */
+/** Describes the corrupt byte range `[from, to)`. */
 export const damageRow = (from: number, to: number, text: string): DumpRow => ({
   what: 'damage',
   from,
@@ -26,17 +25,17 @@ export const damageRow = (from: number, to: number, text: string): DumpRow => ({
   text,
 })
 
-/** A time in milliseconds as ISO 8601; null for none, the number where no date can say it. */
+/** Formats epoch milliseconds as ISO 8601. Returns null for -1, and the number if out of range. */
 export function timeOf(ms: number): string | number | null {
   if (ms === -1) return null
   return Math.abs(ms) <= 8.64e15 ? new Date(ms).toISOString() : ms
 }
 
-/** The int64 at `at`; a double's precision will do for showing it. */
+/** Reads an int64 as a double, which is precise enough for display. */
 const int64At = (bytes: Uint8Array, at: number): number =>
   int32At(bytes, at) * 4294967296 + (int32At(bytes, at + 4) >>> 0)
 
-/** The batch whose header stands at `bytes[at]`, and at byte `position` of the file. */
+/** Describes the batch header at `bytes[at]`. `position` is its position in the file. */
 export function batchRow(bytes: Uint8Array, at: number, position: number): DumpRow {
   const base = int64At(bytes, at + Field.baseOffset)
   const bits = attributes(bytes, at)
@@ -67,29 +66,29 @@ export function batchRow(bytes: Uint8Array, at: number, position: number): DumpR
   }
 }
 
-/** The entries of a sparse index in their disk form, of the segment that begins at `base`. */
+/** Decodes the sparse index of the segment with base offset `base`. */
 export const indexRows = function* (entries: Uint8Array, base: number): Generator<DumpRow> {
-  const from = new Reader(entries)
+  const reader = new Reader(entries)
   for (let i = 0; i < Math.floor(entries.length / INDEX_ENTRY_BYTES); i++) {
     yield {
       what: 'index',
-      offset: base + from.uint32(),
-      position: from.uint32(),
-      maxTimestamp: timeOf(from.int64()),
-      prefixCrc: from.uint32().toString(16).padStart(8, '0'),
+      offset: base + reader.uint32(),
+      position: reader.uint32(),
+      maxTimestamp: timeOf(reader.int64()),
+      prefixCrc: reader.uint32().toString(16).padStart(8, '0'),
     }
   }
 }
 
-/** Aborted transactions. */
+/** Returns one row per aborted transaction. */
 export const abortedRows = (list: AbortedList): DumpRow[] =>
   list.spans.map((span) => ({ what: 'aborted', ...span }))
 
-/** Leader epochs and where they begin. */
+/** Returns one row per leader epoch, with its start offset. */
 export const lineageRows = (lineage: Lineage): DumpRow[] =>
   lineage.entries().map(({ epoch, start }) => ({ what: 'epoch', epoch, start }))
 
-/** Producers with the last of their batches, then their transactions. */
+/** Yields one row per producer, then one per open transaction. */
 export const producerRows = function* (producers: Producers): Generator<DumpRow> {
   const { entries, open } = producers.parts
   for (const entry of entries) {

@@ -1,7 +1,7 @@
-// `<base>.seg`: the batches of a segment in order, and of a sealed one its sections and footer. The
-// file is read twice: a scan finds the damaged ranges, then the batches between them are printed.
-// Of a sealed segment everything that its trailer promises is verified too. What is no batch at the
-// end of a growing segment is a torn write or damage: one file alone cannot tell, so it is listed.
+// Decodes `<base>.seg`. A first pass finds the corrupt ranges, and a second lists the batches
+// between them. For a sealed segment it also lists the trailer and verifies the data against it.
+// Invalid bytes at the end of an active segment are always reported, because the file alone cannot
+// show whether they are a torn write or corruption.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
@@ -30,7 +30,7 @@ import { FileWindow, attempt, isDamage } from './window.ts'
 
 const NAME = /^(\d{20})\.seg$/
 const TAIL_BYTES = 128
-/** Index sections above this are not loaded to be printed. */
+/** The contents of larger trailer sections are not printed. */
 const SECTION_BYTES_MAX = 64 * 1024 * 1024
 const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
@@ -38,7 +38,7 @@ const kindNames = new Map<number, string>(
   Object.entries(SectionKind).map(([name, kind]) => [kind, name]),
 )
 
-/** Reads segments, growing and sealed ones. */
+/** Decodes active and sealed segments. */
 export const segmentDecoder = (crypto: Crypto): FileDecoder => ({
   name: 'segment',
   matches: (name, head) =>
@@ -53,10 +53,10 @@ async function* dumpSegment(
 ): AsyncGenerator<DumpRow> {
   const window = await FileWindow.open(path)
   try {
-    const claims = looksSealed(await window.view(window.size - TAIL_BYTES, TAIL_BYTES))
-    const read = claims ? await attempt(() => readFooter(crypto, window.file)) : null
+    const hasFooter = looksSealed(await window.view(window.size - TAIL_BYTES, TAIL_BYTES))
+    const read = hasFooter ? await attempt(() => readFooter(crypto, window.file)) : null
     const footer = read === null || isDamage(read) ? null : read
-    const base = footer?.baseOffset ?? (await baseOf(window, path))
+    const base = footer?.baseOffset ?? (await findBaseOffset(window, path))
     const range = {
       from: 0,
       to: footer?.dataLength ?? window.size,
@@ -64,11 +64,11 @@ async function* dumpSegment(
       epoch: leaderEpoch(-1),
       gaps: footer?.compacted === true,
     }
-    yield { what: 'segment', bytes: window.size, sealed: claims, baseOffset: base }
+    yield { what: 'segment', bytes: window.size, sealed: hasFooter, baseOffset: base }
     const scan = await scanFile(crypto, window.file, range, () => undefined)
     yield* batchRows(window, scan, range.to)
     if (footer !== null) yield* trailerRows(window, footer, options)
-    if (claims) {
+    if (hasFooter) {
       for (const finding of await verifySegment(crypto, window.file)) {
         if (finding.part === 'data') continue // listed among the batches
         yield damageRow(finding.from, finding.to, `${finding.part}: ${finding.text}`)
@@ -79,8 +79,8 @@ async function* dumpSegment(
   }
 }
 
-/** Where the segment begins, by its name, else by its first batch. */
-async function baseOf(window: FileWindow, path: string): Promise<number> {
+/** Returns the base offset from the file name, or else from the first batch. */
+async function findBaseOffset(window: FileWindow, path: string): Promise<number> {
   const named = NAME.exec(path.slice(path.lastIndexOf('/') + 1))
   if (named?.[1] !== undefined) return Number(named[1])
   const head = await window.view(0, HEADER_BYTES)
@@ -89,7 +89,7 @@ async function baseOf(window: FileWindow, path: string): Promise<number> {
   return isDamage(first) ? 0 : Math.max(first, 0)
 }
 
-/** The valid batches, and between and behind them what is none. */
+/** Yields the valid batches and the invalid ranges in file order. */
 async function* batchRows(
   window: FileWindow,
   scan: ScanResult,
@@ -127,12 +127,12 @@ async function* trailerRows(
   footer: SegmentFooter,
   options: DumpOptions,
 ): AsyncGenerator<DumpRow> {
-  for (const place of footer.sections) {
-    const { position, length, kind } = place
+  for (const section of footer.sections) {
+    const { position, length, kind } = section
     yield { what: 'section', kind: kindNames.get(kind) ?? kind, at: position, bytes: length }
     if (!options.verbose || length > SECTION_BYTES_MAX) continue
     const bytes = await window.view(position, length)
-    const rows = await attempt(() => [...sectionRows(place, bytes, footer)])
+    const rows = await attempt(() => [...sectionRows(section, bytes, footer)])
     if (!isDamage(rows)) yield* rows // damage is listed by the verification
   }
   const { minTimestamp, maxTimestamp, sections, trailerCrc, ...rest } = footer
@@ -147,26 +147,26 @@ async function* trailerRows(
   }
 }
 
-/** What a section holds, as far as it can be shown. Throws FormatError where it is damaged. */
+/** Yields the contents of a trailer section. Throws FormatError if it is corrupt. */
 function* sectionRows(
-  place: SectionPlace,
+  section: SectionPlace,
   bytes: Uint8Array,
   footer: SegmentFooter,
 ): Generator<DumpRow> {
-  if (bytes.length < place.length) throw new FormatError('A segment section is cut short')
-  const from = new Reader(bytes)
-  if (place.kind === SectionKind.index) yield* indexRows(bytes, footer.baseOffset)
-  else if (place.kind === SectionKind.lineage) yield* lineageRows(Lineage.decode(from))
-  else if (place.kind === SectionKind.producers) {
-    yield* producerRows(decodeProducers(from, ANY_PRODUCERS))
-  } else if (place.kind === SectionKind.aborted) {
+  if (bytes.length < section.length) throw new FormatError('A segment section is truncated')
+  const reader = new Reader(bytes)
+  if (section.kind === SectionKind.index) yield* indexRows(bytes, footer.baseOffset)
+  else if (section.kind === SectionKind.lineage) yield* lineageRows(Lineage.decode(reader))
+  else if (section.kind === SectionKind.producers) {
+    yield* producerRows(decodeProducers(reader, ANY_PRODUCERS))
+  } else if (section.kind === SectionKind.aborted) {
     const aborted = new AbortedList()
-    aborted.decode(from)
+    aborted.decode(reader)
     yield* abortedRows(aborted)
-  } else if (place.kind === SectionKind.hashes) {
+  } else if (section.kind === SectionKind.hashes) {
     const hex = (length: number): string =>
-      [...from.raw(length)].map((byte) => byte.toString(16).padStart(2, '0')).join('')
+      [...reader.raw(length)].map((byte) => byte.toString(16).padStart(2, '0')).join('')
     yield { what: 'root', sha256: hex(32) }
-    for (let block = 0; from.left >= 32; block++) yield { what: 'block', block, sha256: hex(32) }
+    for (let block = 0; reader.left >= 32; block++) yield { what: 'block', block, sha256: hex(32) }
   }
 }

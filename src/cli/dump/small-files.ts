@@ -1,5 +1,5 @@
-// The two smallest files: `meta.json` at the root of a data directory, and `log-start` of a
-// partition whose first records were deleted. One row each.
+// Decodes two single-row files: `meta.json` at the root of a data directory, and the `log-start`
+// file of a partition whose first records were deleted.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
 import { decodeLogStart } from '../../log/partition/log-start.ts'
@@ -11,7 +11,7 @@ import { FileWindow, attempt, isDamage } from './window.ts'
 const META_BYTES_MAX = 65536
 const LOG_START_BYTES_MAX = 64
 
-/** Reads whose a data directory is. */
+/** Decodes the identity of a data directory. */
 export const metaDecoder: FileDecoder = {
   name: 'meta.json',
   matches: (name) => name === 'meta.json' || name === 'meta.json.new',
@@ -22,7 +22,7 @@ export const metaDecoder: FileDecoder = {
     })),
 }
 
-/** Reads where a partition's log starts. */
+/** Decodes the log start offset of a partition. */
 export const logStartDecoder: FileDecoder = {
   name: 'log start',
   matches: (name, head) =>

@@ -1,6 +1,6 @@
-// `<base>.tail`: the checkpoints of a growing segment, one row each; with --verbose also the index
-// entries, aborted transactions, epochs and producers that each of them brings. A block that does
-// not verify ends the file for the broker; here it is damage, and nothing behind it is believed.
+// Decodes `<base>.tail`, the sidecar of an active segment, into one row per checkpoint. --verbose
+// adds the index entries, aborted transactions, epochs and producers. Like the broker, the decoder
+// stops at the first invalid block. It reports the rest of the file as damage.
 import { AbortedList } from '../../log/state/aborted.ts'
 import { Lineage } from '../../log/state/lineage.ts'
 import { decodeProducers } from '../../log/state/producer-snapshot.ts'
@@ -14,7 +14,7 @@ import { FileWindow, attempt, isDamage } from './window.ts'
 
 const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
-/** Reads the sidecars of growing segments. */
+/** Decodes the sidecars of active segments. */
 export const tailDecoder = (crypto: Crypto): FileDecoder => ({
   name: 'segment tail',
   matches: (name, head) => name.endsWith('.tail') || tailBlockBytes(head) > 0,
@@ -39,8 +39,8 @@ async function* dumpTail(
         return block === null ? null : blockRows(block, start, options)
       })
       if (rows === null || isDamage(rows)) {
-        const why = rows === null ? 'no whole checkpoint' : rows.message
-        yield damageRow(at, window.size, `${why}; the broker scans the segment instead`)
+        const reason = rows === null ? 'no whole checkpoint' : rows.message
+        yield damageRow(at, window.size, `${reason}; the broker scans the segment instead`)
         return
       }
       yield* rows

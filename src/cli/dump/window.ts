@@ -1,17 +1,17 @@
-// A file read front to back through one buffer: what `dump` needs to print files larger than
-// memory. A view is good until the next one is asked for. It knows no format.
+// Reads a file through one sliding buffer, so that `dump` can print files larger than memory. Also
+// provides the helpers that turn decoding errors into values.
 import { basename, dirname } from 'node:path'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { openDisk } from '../../platform/disk.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 
-/** Bytes read at once. */
+/** The minimum size of a read. */
 export const WINDOW_BYTES = 1 << 20
 
-/** An open file and the part of it that was read last. */
+/** An open file with its most recently read range. */
 export class FileWindow {
   readonly file: DiskFile
-  /** Bytes of the file when it was opened; what is appended later is not shown. */
+  /** The file size at open. Bytes appended later are ignored. */
   readonly size: number
   #buffer = new Uint8Array(WINDOW_BYTES)
   #start = 0
@@ -30,15 +30,15 @@ export class FileWindow {
   }
 
   /**
-   * Bytes `[at, at + length)` of the file, fewer where it ends: borrowed until the next call. Takes
-   * as much memory as it is asked for, so the caller bounds `length`.
+   * Returns bytes `[at, at + length)`, or fewer at the end of the file. The view is valid until the
+   * next call. The buffer grows to `length`, so the caller must bound it.
    */
   async view(at: number, length: number): Promise<Uint8Array> {
     const end = Math.min(at + length, this.size)
     if (end <= at) return new Uint8Array(0)
     if (at < this.#start || end > this.#start + this.#filled) {
-      const room = Math.max(end - at, WINDOW_BYTES)
-      if (room !== this.#buffer.length) this.#buffer = new Uint8Array(room)
+      const capacity = Math.max(end - at, WINDOW_BYTES)
+      if (capacity !== this.#buffer.length) this.#buffer = new Uint8Array(capacity)
       this.#start = at
       this.#filled = await this.file.read(at, this.#buffer)
     }
@@ -51,10 +51,10 @@ export class FileWindow {
   }
 }
 
-/** Bytes that are wrong, and bytes of a version that this one cannot read. */
+/** The error kinds for corrupt data and for unsupported format versions. */
 const DAMAGE_KINDS: readonly string[] = ['corrupt', 'refused']
 
-/** What `run` gives, or the error by which it says that bytes are damaged. */
+/** Returns the result of `run`, or its decoding error. Rethrows all other errors. */
 export async function attempt<T>(
   run: () => T | Promise<T>,
 ): Promise<T | FormatError | OperatingError> {
@@ -67,6 +67,6 @@ export async function attempt<T>(
   }
 }
 
-/** True for what `attempt` gives when it failed. */
+/** Whether a result of `tryDecode` is an error. */
 export const isDamage = (value: unknown): value is FormatError | OperatingError =>
   value instanceof FormatError || value instanceof OperatingError

@@ -1,7 +1,7 @@
-// The limit that the broker is measured against: a server with the broker's sockets, checksum and
-// files, and none of its protocol, offsets, recovery or reads. It receives Produce v7 requests of
-// one batch, checks the batch's CRC-32C, gives it to the store and acknowledges. A ratio to it in
-// one run says what the broker's own work costs on this machine and this runtime.
+// The baseline for broker benchmarks. It uses the broker's network, checksum and disk code, but has
+// no general protocol handling, offsets, recovery or reads. For each single-batch Produce v7
+// request it verifies the CRC-32C, stores the batch and responds. Comparing the two in one run
+// shows the broker's overhead on that machine and runtime.
 import { FormatError, asError } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { createCrypto } from '../../platform/crypto.ts'
@@ -17,17 +17,17 @@ import type { AnswerTemplate, ProduceShape } from './produce-frame.ts'
 
 const PREFIX_BYTES = 4
 const FRAME_BYTES_MAX = 8 * MiB
-/** Receiving into a frame's own memory saves a copy, but ends the read with that frame. */
+/** Reading directly into the frame buffer saves a copy, but limits the read to that frame. */
 const DIRECT_BYTES_MIN = 64 * KiB
 const CRC_AT = 17
 const CRC_FROM = 21
 
-/** A bare server that runs. */
+/** A handle to a running bare server. */
 export interface BareServer {
   readonly address: HostPort
-  /** Whether segments are written by direct I/O here. */
+  /** Whether segment writes use direct I/O. */
   readonly direct: boolean
-  /** Resolves with the reason when it cannot go on. */
+  /** Resolves with the cause of a fatal error. */
   readonly failed: Promise<Error>
   close(): Promise<void>
 }
@@ -36,7 +36,7 @@ interface Shared {
   readonly store: BareStore
   readonly crypto: Crypto
   readonly ackAfter: AckAfter
-  readonly held: Set<Connection>
+  readonly paused: Set<Connection>
 }
 
 /** Starts a bare server with its files in the new or empty directory `directory`. */
@@ -49,16 +49,16 @@ export async function startBareServer(options: {
   const failed = new Promise<Error>((resolve) => {
     fail = resolve
   })
-  const held = new Set<Connection>()
+  const paused = new Set<Connection>()
   const open = new Set<Connection>()
   const store = await BareStore.open(await openDisk(options.directory), {
     onRoom: () => {
-      for (const connection of held) connection.resume()
-      held.clear()
+      for (const connection of paused) connection.resume()
+      paused.clear()
     },
     onFailure: (error) => fail(asError(error)),
   })
-  const shared: Shared = { store, crypto: createCrypto(), ackAfter: options.ackAfter, held }
+  const shared: Shared = { store, crypto: createCrypto(), ackAfter: options.ackAfter, paused }
   const listener = await createNetwork().listen(options.listen, (connection) => {
     open.add(connection)
     const producer = new BareConnection(connection, shared, () => open.delete(connection))
@@ -76,40 +76,40 @@ export async function startBareServer(options: {
   }
 }
 
-/** Cuts one connection's bytes into frames; all batches of one read are one commit. */
+/** Splits a connection's bytes into frames. All batches of one socket read share a commit. */
 class BareConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #shared: Shared
-  readonly #gone: () => void
-  /** A frame in pieces, prefix included: [0, have) has come, `want` is its whole length or 4. */
-  #room = new Uint8Array(64 * 1024)
-  #have = 0
-  #want = 0
+  readonly #onClosed: () => void
+  /** Buffers a partial frame. `#expected` is 4 until the prefix arrives, then the full length. */
+  #buffer = new Uint8Array(64 * 1024)
+  #received = 0
+  #expected = 0
   #shape: ProduceShape | null = null
-  #answer: AnswerTemplate | null = null
+  #response: AnswerTemplate | null = null
   #frameLength = 0
-  /** Answers that wait for the commit: correlation id and partition of each, as they came. */
+  /** Pairs of correlation id and partition for the uncommitted requests, in arrival order. */
   #ids: number[] = []
 
-  constructor(connection: Connection, shared: Shared, gone: () => void) {
+  constructor(connection: Connection, shared: Shared, onClosed: () => void) {
     this.#connection = connection
     this.#shared = shared
-    this.#gone = gone
+    this.#onClosed = onClosed
   }
 
   receiveInto(): Uint8Array | null {
-    const left = this.#want - this.#have
-    return left < DIRECT_BYTES_MIN ? null : this.#room.subarray(this.#have, this.#want)
+    const left = this.#expected - this.#received
+    return left < DIRECT_BYTES_MIN ? null : this.#buffer.subarray(this.#received, this.#expected)
   }
 
   onBytes(view: Uint8Array): void {
     try {
-      if (this.#want > PREFIX_BYTES && view.buffer === this.#room.buffer) {
-        this.#have += view.length
-        this.#completeIfWhole()
-      } else this.#cut(view)
+      if (this.#expected > PREFIX_BYTES && view.buffer === this.#buffer.buffer) {
+        this.#received += view.length
+        this.#advanceFrame()
+      } else this.#splitFrames(view)
     } catch (error) {
-      // The connection's wall: a peer that does not speak the one request is let go.
+      // Disconnect a client that sends a malformed or unsupported request.
       if (!(error instanceof FormatError)) throw error
       this.#connection.destroy()
       return
@@ -118,53 +118,53 @@ class BareConnection implements ConnectionHandler {
   }
 
   onDrain(): void {
-    // Answers are small: nothing waits for the queue.
+    // Responses are small, so writes need no backpressure.
   }
 
   onClose(): void {
-    this.#shared.held.delete(this.#connection)
-    this.#gone()
+    this.#shared.paused.delete(this.#connection)
+    this.#onClosed()
   }
 
-  #cut(view: Uint8Array): void {
+  #splitFrames(view: Uint8Array): void {
     let at = 0
     while (at < view.length) {
-      if (this.#want === 0 && view.length - at >= PREFIX_BYTES) {
+      if (this.#expected === 0 && view.length - at >= PREFIX_BYTES) {
         const end = at + frameBytes(view, at)
         if (end <= view.length) {
-          this.#take(view, at + PREFIX_BYTES, end)
+          this.#handleFrame(view, at + PREFIX_BYTES, end)
           at = end
           continue
         }
       }
-      if (this.#want === 0) this.#want = PREFIX_BYTES
-      const count = Math.min(this.#want - this.#have, view.length - at)
-      this.#room.set(view.subarray(at, at + count), this.#have)
-      this.#have += count
+      if (this.#expected === 0) this.#expected = PREFIX_BYTES
+      const count = Math.min(this.#expected - this.#received, view.length - at)
+      this.#buffer.set(view.subarray(at, at + count), this.#received)
+      this.#received += count
       at += count
-      this.#completeIfWhole()
+      this.#advanceFrame()
     }
   }
 
-  #completeIfWhole(): void {
-    if (this.#have < this.#want) return
-    if (this.#want === PREFIX_BYTES) {
-      this.#want = frameBytes(this.#room, 0)
-      if (this.#room.length < this.#want) this.#room = new Uint8Array(this.#want)
+  #advanceFrame(): void {
+    if (this.#received < this.#expected) return
+    if (this.#expected === PREFIX_BYTES) {
+      this.#expected = frameBytes(this.#buffer, 0)
+      if (this.#buffer.length < this.#expected) this.#buffer = new Uint8Array(this.#expected)
       return
     }
-    const end = this.#want
-    this.#have = this.#want = 0
-    this.#take(this.#room, PREFIX_BYTES, end)
+    const end = this.#expected
+    this.#received = this.#expected = 0
+    this.#handleFrame(this.#buffer, PREFIX_BYTES, end)
   }
 
-  /** One whole frame, [from, end) of `bytes`. */
-  #take(bytes: Uint8Array, from: number, end: number): void {
+  /** Handles the complete frame in `bytes[from, end)`. */
+  #handleFrame(bytes: Uint8Array, from: number, end: number): void {
     const frame = bytes.subarray(from, end)
-    // A generator's requests are alike; where the batch lies is read once for each length.
+    // A load generator sends uniform requests, so parse the layout only when the length changes.
     if (this.#shape === null || this.#frameLength !== frame.length) {
       this.#shape = shapeOf(new DataView(frame.buffer, frame.byteOffset, frame.length))
-      this.#answer = answerTo(frame, this.#shape)
+      this.#response = answerTo(frame, this.#shape)
       this.#frameLength = frame.length
     }
     const batch = frame.subarray(this.#shape.batchAt)
@@ -182,12 +182,12 @@ class BareConnection implements ConnectionHandler {
     this.#shared.store.commit(this.#shared.ackAfter, () => this.#acknowledge(ids))
     if (this.#shared.store.pressed) {
       this.#connection.pause()
-      this.#shared.held.add(this.#connection)
+      this.#shared.paused.add(this.#connection)
     }
   }
 
   #acknowledge(ids: readonly number[]): void {
-    const template = this.#answer
+    const template = this.#response
     if (template === null || ids[0] === -1) return
     const { length } = template.bytes
     const out = new Uint8Array((ids.length / 2) * length)

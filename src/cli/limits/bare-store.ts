@@ -1,7 +1,7 @@
-// What the bare server does with bytes, and no more: a ring of memory, one recycled journal that is
-// written before the acknowledgement, and segment files written behind it by direct I/O. It keeps
-// no offsets and no index, is never read and recovers nothing: only the work that no broker with
-// these guarantees can leave out. Old segments are deleted, so that it runs for ever.
+// The storage of the bare server: a ring buffer, a recycled journal written before each
+// acknowledgement, and segments written in the background with direct I/O. This is the minimum work
+// for the broker's durability guarantees. There are no offsets, indexes, reads or recovery. Old
+// segments are deleted to bound disk usage.
 import { assert } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
 import { pageAlignedMemory } from '../../ports/disk.ts'
@@ -11,10 +11,10 @@ const RING_BYTES = 128 * MiB
 const JOURNAL_BYTES = 256 * MiB
 const SEGMENT_BYTES = 512 * MiB
 const PIECE_BYTES = MiB
-const WRITES_AT_ONCE = 4
+const CONCURRENT_WRITES = 4
 const SEGMENTS_KEPT = 4
 
-/** When the server answers: once the batch is in memory, in the OS, or on the device. */
+/** When the server acknowledges a batch: once it is in memory, written to the OS, or synced. */
 export type AckAfter = 'memory' | 'write' | 'fsync'
 
 /** Ring, journal and segments of one bare server. */
@@ -24,7 +24,7 @@ export class BareStore {
   readonly #ring: Uint8Array
   readonly #onRoom: () => void
   readonly #onFailure: (error: unknown) => void
-  /** Bytes received, written to the journal, handed to segments, and wholly in segments; ever. */
+  /** Cumulative bytes received, journaled, submitted to segments and written to segments. */
   #head = 0
   #journaled = 0
   #issued = 0
@@ -53,8 +53,8 @@ export class BareStore {
   }
 
   /**
-   * Fills the journal of a new store, so that no write grows it. `onRoom` tells that producers who
-   * were held back may go on; `onFailure` that the device failed.
+   * Creates a store and prefills the journal so that writes never extend it. `onRoom` signals that
+   * paused producers may resume. `onFailure` reports a disk error.
    */
   static async open(
     disk: Disk,
@@ -76,7 +76,7 @@ export class BareStore {
     return this.#segment.direct
   }
 
-  /** So little room is left in the ring that producers must wait for `onRoom`. */
+  /** Whether the ring is so full that producers must pause until `onRoom`. */
   get pressed(): boolean {
     return this.#head - this.#flushed > RING_BYTES * 0.75
   }
@@ -95,7 +95,7 @@ export class BareStore {
     this.#head += batch.length
   }
 
-  /** Writes what was added to the journal (not `memory`), then calls `done` as `after` asks. */
+  /** Journals the added batches, unless `after` is `memory`. Calls `done` at that durability. */
   commit(after: AckAfter, done: () => void): void {
     if (after === 'memory') this.#journaled = this.#head
     while (this.#journaled < this.#head) {
@@ -113,7 +113,7 @@ export class BareStore {
     this.#flush()
   }
 
-  /** Waits for what runs, then closes the files. */
+  /** Waits for I/O in flight, then closes the files. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#syncing
@@ -124,7 +124,7 @@ export class BareStore {
     await this.#segment.close()
   }
 
-  /** One sync at a time; whoever comes meanwhile shares the next. */
+  /** Runs one sync at a time. Commits that arrive during a sync share the next one. */
   #sync(): void {
     if (this.#syncing !== null || this.#waiting.length === 0 || this.#closed) return
     const group = this.#waiting
@@ -140,7 +140,7 @@ export class BareStore {
   }
 
   #flush(): void {
-    while (this.#writing < WRITES_AT_ONCE && this.#head - this.#issued >= PIECE_BYTES) {
+    while (this.#writing < CONCURRENT_WRITES && this.#head - this.#issued >= PIECE_BYTES) {
       if (this.#closed || this.#rolling) return
       if (this.#segmentAt === SEGMENT_BYTES) {
         if (this.#writing === 0) this.#roll()
@@ -152,18 +152,18 @@ export class BareStore {
       this.#writing++
       this.#segment
         .writeBehind(this.#segmentAt, this.#ring.subarray(from, from + PIECE_BYTES))
-        .then(() => this.#written(at), this.#onFailure)
+        .then(() => this.#onWritten(at), this.#onFailure)
       this.#segmentAt += PIECE_BYTES
     }
   }
 
-  #written(at: number): void {
-    const wasPressed = this.#head - this.#flushed >= RING_BYTES / 2
+  #onWritten(at: number): void {
+    const wasHalfFull = this.#head - this.#flushed >= RING_BYTES / 2
     this.#writing--
     this.#finished.add(at)
     while (this.#finished.delete(this.#flushed)) this.#flushed += PIECE_BYTES
     this.#flush()
-    if (wasPressed && this.#head - this.#flushed < RING_BYTES / 2) this.#onRoom()
+    if (wasHalfFull && this.#head - this.#flushed < RING_BYTES / 2) this.#onRoom()
   }
 
   #roll(): void {

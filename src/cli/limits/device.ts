@@ -1,6 +1,5 @@
-// What the device, the checksum and memory of this machine allow, measured through the same ports
-// that the broker uses: sequential direct writes and reads, the latency of a sync after 16 KiB on a
-// recycled file, CRC-32C and copying. Each figure is one number to hold a ratio against.
+// Measures hardware baselines through the ports that the broker uses: sequential direct writes and
+// reads, sync latency after overwriting 16 KiB, CRC-32C speed and memory copy speed.
 import { KiB, MiB } from '../../base/units.ts'
 import { createCrypto } from '../../platform/crypto.ts'
 import { openDisk } from '../../platform/disk.ts'
@@ -8,14 +7,14 @@ import { pageAlignedMemory } from '../../ports/disk.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 
 const PIECE_BYTES = MiB
-const AT_ONCE = 4
+const CONCURRENCY = 4
 const SYNCS = 200
 const SYNC_BYTES = 16 * KiB
 const MEMORY_ROUNDS = 2000
 
-/** What `bench limits` prints. */
+/** The results of `bench limits`. */
 export interface Limits {
-  /** False where the file system has no direct I/O and the page cache took part. */
+  /** False if the file system lacks direct I/O, so the results include the page cache. */
   readonly direct: boolean
   readonly writeMibPerS: number
   readonly readMibPerS: number
@@ -25,10 +24,10 @@ export interface Limits {
   readonly copyMibPerS: number
 }
 
-/** Measures in `directory`, with a file of `mib` MiB that is gone afterwards. */
+/** Runs all measurements with a temporary file of `mib` MiB in `directory`. */
 export async function measureLimits(directory: string, mib: number): Promise<Limits> {
   const disk = await openDisk(directory)
-  const memory = pageAlignedMemory(AT_ONCE * PIECE_BYTES)
+  const memory = pageAlignedMemory(CONCURRENCY * PIECE_BYTES)
   for (let i = 0; i < memory.length; i++) memory[i] = i * 31
   const sequential = await measureSequential(disk, memory, mib)
   const syncs = await measureSyncs(disk, memory)
@@ -73,7 +72,7 @@ async function measureSyncs(
 ): Promise<Pick<Limits, 'syncP50Us' | 'syncP99Us'>> {
   const file = await disk.open('syncs', { mode: 'create' })
   const bytes = memory.subarray(0, SYNC_BYTES)
-  const one = async (file: DiskFile, index: number): Promise<void> => {
+  const writeAndSync = async (file: DiskFile, index: number): Promise<void> => {
     file.writeNow(index * SYNC_BYTES, [bytes])
     await file.sync()
   }
@@ -81,15 +80,16 @@ async function measureSyncs(
   for (let i = 0; i < SYNCS; i++) file.writeNow(i * SYNC_BYTES, [bytes])
   await file.sync()
   const us: number[] = []
-  for (let i = 0; i < SYNCS; i++) us.push((await timed(() => one(file, i))) * 1000)
+  for (let i = 0; i < SYNCS; i++) us.push((await timed(() => writeAndSync(file, i))) * 1000)
   await file.close()
   await disk.remove('syncs')
   us.sort((a, b) => a - b)
-  const at = (share: number): number => Math.round(us[Math.floor(us.length * share)] ?? 0)
-  return { syncP50Us: at(0.5), syncP99Us: at(0.99) }
+  const percentile = (fraction: number): number =>
+    Math.round(us[Math.floor(us.length * fraction)] ?? 0)
+  return { syncP50Us: percentile(0.5), syncP99Us: percentile(0.99) }
 }
 
-/** Runs `work` for [0, count), `AT_ONCE` at a time; a lane never overlaps with itself. */
+/** Runs `work` for `[0, count)` in `CONCURRENCY` lanes. Each lane is sequential. */
 async function inLanes(
   count: number,
   work: (index: number, lane: number) => Promise<void>,
@@ -98,7 +98,7 @@ async function inLanes(
   const run = async (lane: number): Promise<void> => {
     while (next < count) await work(next++, lane)
   }
-  await Promise.all(Array.from({ length: AT_ONCE }, (_, lane) => run(lane)))
+  await Promise.all(Array.from({ length: CONCURRENCY }, (_, lane) => run(lane)))
 }
 
 function mibPerS(bytes: number, work: (round: number) => void): number {

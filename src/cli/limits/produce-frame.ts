@@ -1,6 +1,6 @@
-// Just enough of Produce v7 for the bare server: where the one batch of a request lies, and an
-// answer made once per connection and patched. Requests of another shape are refused, because a
-// server that skipped work would be no limit of anything.
+// A minimal Produce v7 codec for the bare server. It locates the single batch in a request and
+// builds a reusable response template. It rejects all other requests, because skipping part of a
+// request would inflate the baseline.
 import { FormatError } from '../../base/errors.ts'
 
 /** Bytes before the client id of a request: key, version, correlation id. */
@@ -11,7 +11,7 @@ const VERSION = 7
 /** Smallest record batch: its header, without records. */
 const BATCH_BYTES_MIN = 61
 
-/** Where things lie in one request, all relative to the frame behind its length prefix. */
+/** Field positions in a request, relative to the end of the length prefix. */
 export interface ProduceShape {
   readonly acksAt: number
   readonly topicAt: number
@@ -42,8 +42,8 @@ export function shapeOf(frame: DataView): ProduceShape {
     }
     return { acksAt, topicAt, topicEnd, partitionAt, batchAt }
   } catch (cause) {
-    // The wall of this reader: a DataView complains of short frames with a RangeError.
-    if (cause instanceof RangeError) throw new FormatError('A request ends early')
+    // DataView throws RangeError on a truncated frame.
+    if (cause instanceof RangeError) throw new FormatError('The request is truncated')
     throw cause
   }
 }
@@ -52,16 +52,16 @@ function stringBytes(frame: DataView, at: number): number {
   return 2 + Math.max(0, frame.getInt16(at))
 }
 
-/** Where an answer to `shape` takes the correlation id and the partition. */
+/** An encoded response. The caller fills in the correlation id and the partition. */
 export interface AnswerTemplate {
   readonly bytes: Uint8Array
   readonly partitionAt: number
 }
 
-/** Answer positions: behind its length prefix lies the correlation id. */
+/** The position of the correlation id in a response, after the length prefix. */
 export const ANSWER_CORRELATION_AT = 4
 
-/** The answer to a request, length prefix included: no error, base offset 0. */
+/** Builds a success response with base offset 0, including the length prefix. */
 export function answerTo(frame: Uint8Array, shape: ProduceShape): AnswerTemplate {
   const topic = frame.subarray(shape.topicAt, shape.topicEnd)
   const partitionAt = 4 + 4 + 4 + topic.length + 4
@@ -71,6 +71,6 @@ export function answerTo(frame: Uint8Array, shape: ProduceShape): AnswerTemplate
   view.setInt32(8, 1)
   bytes.set(topic, 12)
   view.setInt32(partitionAt - 4, 1)
-  view.setBigInt64(partitionAt + 14, -1n) // append time: that of the client
+  view.setBigInt64(partitionAt + 14, -1n) // no log append time
   return { bytes, partitionAt }
 }

@@ -1,6 +1,6 @@
-// What the commands on buckets share: an open store, whose archive it is, and which partitions it
-// has. The newest snapshot of the cluster names them all with one read; where there is none, or it
-// is not to be trusted, all keys are listed.
+// Helpers for the `tier` commands that open a store and find its archived partitions. The newest
+// cluster snapshot lists all partitions in one read. Without a snapshot, or with --scan, the
+// helpers list all keys instead.
 import { OperatingError } from '../../../base/errors.ts'
 import { leaderEpoch } from '../../../base/units.ts'
 import { decodeSnapshot } from '../../../cluster/snapshot.ts'
@@ -15,18 +15,18 @@ import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import type { ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
 import type { Services, TierTools } from '../../services.ts'
 
-const HEADS_AT_ONCE = 16
+const CONCURRENT_READS = 16
 
-/** Flags of every command on a bucket. */
+/** Flags that the `tier` commands share. */
 export interface StoreFlags {
   readonly store: string
   readonly json?: true
 }
 
-/** What commands on a bucket work with. */
+/** The tier dependencies plus an open store. */
 export type OpenTools = TierTools & { readonly store: ObjectStore }
 
-/** Runs `work` with the tools and an open store, which is closed whatever happens. */
+/** Opens the store, runs `work`, and always closes the store. */
 export async function withTier<T>(
   services: NonNullable<Services['tier']>,
   flags: StoreFlags,
@@ -41,13 +41,13 @@ export async function withTier<T>(
   }
 }
 
-/** `store`, of which `told` hears how many bytes each read has brought: for progress. */
-export const watched = (store: ObjectStore, told: (bytes: number) => void): ObjectStore => ({
+/** Wraps `store` and reports the size of each read to `onRead`. */
+export const watched = (store: ObjectStore, onRead: (bytes: number) => void): ObjectStore => ({
   traits: store.traits,
   put: (key, body, options) => store.put(key, body, options),
   get: async (key, options) => {
     const found = await store.get(key, options)
-    told(found?.bytes.length ?? 0)
+    onRead(found?.bytes.length ?? 0)
     return found
   },
   head: (key, call) => store.head(key, call),
@@ -56,47 +56,51 @@ export const watched = (store: ObjectStore, told: (bytes: number) => void): Obje
   close: () => store.close(),
 })
 
-/** Whose archive it is. Throws with a sentence when there is none, or not even a bucket. */
+/** Returns the cluster that owns the archive. Throws if the archive or the bucket is missing. */
 export async function readArchive(store: ObjectStore): Promise<BucketOwner> {
   const owner = await readOwner(store)
   if (owner !== null) return owner
-  // Some stores say of an object alone that it is absent where the whole bucket is.
+  // Some stores report a missing bucket as a missing object. A listing gives the real error.
   await store.list({ prefix: '', limit: 1 })
   throw new OperatingError(
     'absent',
-    `${store.traits.url} is no archive: it has no cluster.json; check bucket and prefix`,
+    `${store.traits.url} is not an archive: it has no cluster.json; check bucket and prefix`,
   )
 }
 
-/** Where the partitions of a bucket are looked up. */
+/** The ports needed to read an archive. */
 export interface ArchivePorts {
   readonly store: ObjectStore
   readonly crypto: Crypto
 }
 
-/** Every partition that is archived: its manifest, or what is wrong with it. */
+/** Yields the manifest of each archived partition, or a finding if it is unreadable. */
 export async function* archives(
   ports: ArchivePorts,
   options: { readonly scan: boolean },
 ): AsyncGenerator<Manifest | AuditFinding, void, undefined> {
   await readArchive(ports.store)
-  let some: ArchiveIdentity[] = []
+  let pending: ArchiveIdentity[] = []
   const read = async function* (): AsyncGenerator<Manifest | AuditFinding, void, undefined> {
-    const heads = await Promise.all(some.map((identity) => auditHead(ports, identity)))
-    some = []
+    const heads = await Promise.all(pending.map((identity) => auditHead(ports, identity)))
+    pending = []
     for (const head of heads) if (head !== null) yield head
   }
-  for await (const identity of options.scan ? scanned(ports.store) : snapshotted(ports)) {
-    some.push(identity)
-    if (some.length === HEADS_AT_ONCE) yield* read()
+  for await (const identity of options.scan
+    ? partitionsFromKeys(ports.store)
+    : partitionsFromSnapshot(ports)) {
+    pending.push(identity)
+    if (pending.length === CONCURRENT_READS) yield* read()
   }
   yield* read()
 }
 
-async function* snapshotted(ports: ArchivePorts): AsyncGenerator<ArchiveIdentity, void, undefined> {
+async function* partitionsFromSnapshot(
+  ports: ArchivePorts,
+): AsyncGenerator<ArchiveIdentity, void, undefined> {
   const snapshot = await newestSnapshot(ports.store, ports.crypto, () => undefined)
   if (snapshot === null) {
-    yield* scanned(ports.store)
+    yield* partitionsFromKeys(ports.store)
     return
   }
   for (const topic of decodeSnapshot(snapshot.metadata).allTopics()) {
@@ -106,23 +110,25 @@ async function* snapshotted(ports: ArchivePorts): AsyncGenerator<ArchiveIdentity
   }
 }
 
-async function* scanned(store: ObjectStore): AsyncGenerator<ArchiveIdentity, void, undefined> {
+async function* partitionsFromKeys(
+  store: ObjectStore,
+): AsyncGenerator<ArchiveIdentity, void, undefined> {
   for await (const { key } of listAll(store, '')) {
     const parsed = parseKey(key)
     if (parsed?.kind === 'head') yield parsed.identity
   }
 }
 
-/** The manifests of a topic, in the order of its partitions. Throws when one is damaged. */
+/** Returns the manifests of one or all topics, by topic and partition. Throws if any is corrupt. */
 export async function manifestsOf(
   ports: ArchivePorts,
   flags: { readonly store: string; readonly scan?: true },
   topic?: string,
 ): Promise<Manifest[]> {
   const manifests: Manifest[] = []
-  for await (const one of archives(ports, { scan: flags.scan === true })) {
-    if ('fault' in one) throw new OperatingError('corrupt', `${one.key}: ${one.text}`)
-    if (topic === undefined || one.topicName === topic) manifests.push(one)
+  for await (const result of archives(ports, { scan: flags.scan === true })) {
+    if ('fault' in result) throw new OperatingError('corrupt', `${result.key}: ${result.text}`)
+    if (topic === undefined || result.topicName === topic) manifests.push(result)
   }
   if (topic !== undefined && manifests.length === 0) {
     throw new OperatingError('absent', `Topic ${topic} is not archived in ${flags.store}`)
@@ -134,7 +140,7 @@ export async function manifestsOf(
 
 const compareText = (a: string, b: string): number => (a === b ? 0 : a < b ? -1 : 1)
 
-/** Every partition that the newest snapshot knows, whether it has a manifest or not. */
+/** Returns the partitions in the newest snapshot, including those without a manifest. */
 export async function ownersOf(
   { store, crypto }: ArchivePorts,
   topicName?: string,
@@ -143,7 +149,7 @@ export async function ownersOf(
   if (snapshot === null) {
     throw new OperatingError(
       'absent',
-      `${store.traits.url} has no snapshot, which names the topics`,
+      `${store.traits.url} has no snapshot to read the topic list from`,
     )
   }
   const owners: ArchiveOwner[] = []
@@ -155,7 +161,7 @@ export async function ownersOf(
     }
   }
   if (topicName !== undefined && owners.length === 0) {
-    throw new OperatingError('absent', `${store.traits.url} knows no topic ${topicName}`)
+    throw new OperatingError('absent', `${store.traits.url} has no topic ${topicName}`)
   }
   return owners
 }

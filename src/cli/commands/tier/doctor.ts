@@ -1,5 +1,5 @@
-// `tier doctor`: puts a bucket to the test, and says what the tier can count on there. It writes
-// below a prefix of its own and removes that again.
+// `tier doctor` checks that a bucket supports the operations that tiered storage needs. It writes
+// test objects under a unique prefix and deletes them afterwards.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import type { Finding } from '../../../tier/doctor/finding.ts'
@@ -17,7 +17,7 @@ const NAMES_WIDTH = 'swap by token'.length + 2
 /** The `tier doctor` command. */
 export function doctorCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return new Command('doctor')
-    .description('put a bucket to the test: credentials, conditions, ranges, listings, speed')
+    .description('test a bucket: credentials, conditional writes, range reads, listing, speed')
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
     .option('--json', 'print JSON')
     .action(async (flags: DoctorFlags) => {
@@ -35,7 +35,7 @@ export function doctorCommand(io: Io, services: NonNullable<Services['tier']>): 
         })
         for await (const finding of probing) {
           findings.push(finding)
-          if (flags.json !== true) await io.out.write(lineOf(finding))
+          if (flags.json !== true) await io.out.write(formatFinding(finding))
         }
       } finally {
         await store.close()
@@ -43,21 +43,21 @@ export function doctorCommand(io: Io, services: NonNullable<Services['tier']>): 
       if (flags.json === true) await io.out.write(`${JSON.stringify(findings, null, 2)}\n`)
       const missing = findings.filter(({ verdict }) => verdict === 'no').length
       if (missing === 0) return
-      const things = missing === 1 ? 'something' : `${missing} things`
-      throw new OperatingError('refused', `${store.traits.url} lacks ${things} that the tier needs`)
+      const count = missing === 1 ? 'a capability' : `${missing} capabilities`
+      throw new OperatingError('refused', `${store.traits.url} lacks ${count} that the tier needs`)
     })
 }
 
-const lineOf = ({ check, verdict, text }: Finding): string =>
+const formatFinding = ({ check, verdict, text }: Finding): string =>
   `${verdict.padEnd(4)}  ${check.padEnd(NAMES_WIDTH)}${text}\n`
 
 async function readUrl(
   url: string,
 ): Promise<{ readonly status: number; readonly bytes: Uint8Array }> {
   try {
-    const answer = await fetch(url, { signal: AbortSignal.timeout(30_000) })
-    return { status: answer.status, bytes: new Uint8Array(await answer.arrayBuffer()) }
+    const response = await fetch(url, { signal: AbortSignal.timeout(30_000) })
+    return { status: response.status, bytes: new Uint8Array(await response.arrayBuffer()) }
   } catch (cause) {
-    throw new OperatingError('retry', 'A signed URL could not be fetched from here', cause)
+    throw new OperatingError('retry', 'Cannot fetch a signed URL from this machine', cause)
   }
 }

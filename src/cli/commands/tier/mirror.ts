@@ -1,6 +1,6 @@
-// `tier mirror`: copies an archive into another bucket, with no broker. Run again it brings what is
-// new. The other bucket belongs to the same cluster then: it can be verified and restored from, and
-// a broker that is told of it may go on with it.
+// `tier mirror` copies an archive to another bucket without a broker. Repeated runs are
+// incremental. The target belongs to the same cluster, so it can be verified, restored from, or
+// configured as a store of the broker.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
@@ -21,11 +21,11 @@ interface MirrorFlags {
 /** The `tier mirror` command. */
 export function mirrorCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return new Command('mirror')
-    .description('copy what is archived into another bucket, verified; again for what is new')
+    .description('copy an archive to another bucket and verify it; reruns are incremental')
     .argument('[topic]')
-    .requiredOption('--store <url>', 'the bucket to copy: file:///dir, s3://…, gs://… or az://…')
-    .requiredOption('--to <url>', 'an empty bucket or prefix, or one with an earlier copy')
-    .option('--scan', 'find partitions by listing all keys, not by the newest snapshot')
+    .requiredOption('--store <url>', 'source bucket: file:///dir, s3://…, gs://… or az://…')
+    .requiredOption('--to <url>', 'target bucket or prefix; empty or holding an earlier copy')
+    .option('--scan', 'find partitions by listing all keys instead of reading the snapshot')
     .option('--json', 'print JSON')
     .action(async (topic: string | undefined, flags: MirrorFlags) => {
       const { crypto, clock, openStore } = await services()
@@ -65,11 +65,12 @@ async function mirror(
     progress.show(segments, read)
   })
   await claimBucket(to, crypto, await readArchive(from))
-  for await (const one of archives({ store: from, crypto }, { scan: flags.scan === true })) {
-    if ('fault' in one) throw new OperatingError('corrupt', `${one.key}: ${one.text}`)
-    if (topic !== undefined && one.topicName !== topic) continue
+  for await (const manifest of archives({ store: from, crypto }, { scan: flags.scan === true })) {
+    if ('fault' in manifest)
+      throw new OperatingError('corrupt', `${manifest.key}: ${manifest.text}`)
+    if (topic !== undefined && manifest.topicName !== topic) continue
     const before = segments
-    const copied = await copyArchive({ ...ports, from }, one, (soFar) => {
+    const copied = await copyArchive({ ...ports, from }, manifest, (soFar) => {
       segments = before + soFar.segments
     })
     partitions++
@@ -80,6 +81,6 @@ async function mirror(
     throw new OperatingError('absent', `Topic ${topic} is not archived in ${flags.store}`)
   }
   await copySnapshot(from, to, crypto)
-  const facts = { partitions, segments, copied: flags.json === true ? bytes : megabytes(bytes) }
-  await printFacts(io, facts, flags.json === true)
+  const summary = { partitions, segments, copied: flags.json === true ? bytes : megabytes(bytes) }
+  await printFacts(io, summary, flags.json === true)
 }

@@ -1,5 +1,5 @@
-// `tier plan`: what an archive will cost in a month, before anything is deployed: on one store, and
-// what the same would cost on the others. Asks nobody; the prices are a dated table.
+// `tier plan` estimates the monthly cost of an archive and compares object stores. It works offline
+// from a dated table of list prices.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { planCost, type CostRow } from '../../../tier/cost/cost.ts'
@@ -25,15 +25,15 @@ const SCHEMES: Readonly<Record<string, StoreId>> = { gs: 'gcs', az: 'azure' }
 /** The `tier plan` command. */
 export function planCommand(io: Io): Command {
   return new Command('plan')
-    .description('estimate what an archive costs in a month')
-    .requiredOption('--rate <bytes/s>', 'what producers write, all partitions together: 10MB/s')
-    .requiredOption('--retention <time>', 'how long it is kept: 30d, 1y')
+    .description('estimate the monthly cost of an archive')
+    .requiredOption('--rate <bytes/s>', 'total produce rate, such as 10MB/s')
+    .requiredOption('--retention <time>', 'retention time, such as 30d or 1y')
     .option('--store <name>', `${Object.keys(PRICES).join(', ')} or a URL`, 's3')
-    .option('--segment <bytes>', 'segment.bytes', '1GiB')
-    .option('--lag <time>', 'tier.upload.max.lag.ms', '10m')
+    .option('--segment <bytes>', 'segment size (segment.bytes)', '1GiB')
+    .option('--lag <time>', 'maximum upload delay (tier.upload.max.lag.ms)', '10m')
     .option('--partitions <n>', 'partitions that share the rate', '1')
     .option('--reads <times>', 'how often a byte is read from the store', '0')
-    .option('--egress <share>', 'share of it that leaves the region, 0 to 1', '1')
+    .option('--egress <share>', 'fraction of reads that leaves the region, 0 to 1', '1')
     .option('--json', 'print JSON')
     .action(async (flags: PlanFlags) => {
       const { chosen, others } = planCost({
@@ -41,10 +41,10 @@ export function planCommand(io: Io): Command {
         retentionMs: duration(flags.retention, '--retention'),
         segmentBytes: byteCount(flags.segment, '--segment'),
         uploadLagMs: duration(flags.lag, '--lag'),
-        partitions: wholeNumber(flags.partitions, '--partitions', { least: 1, most: 1_000_000 }),
-        readFraction: number(flags.reads, '--reads', 1e6),
-        egressFraction: number(flags.egress, '--egress', 1),
-        store: storeOf(flags.store),
+        partitions: wholeNumber(flags.partitions, '--partitions', { min: 1, max: 1_000_000 }),
+        readFraction: parseNumber(flags.reads, '--reads', 1e6),
+        egressFraction: parseNumber(flags.egress, '--egress', 1),
+        store: parseStore(flags.store),
       })
       const json = flags.json === true
       await printRows(io, [chosen, ...others].map(json ? exact : rounded), { json, empty: '' })
@@ -53,17 +53,17 @@ export function planCommand(io: Io): Command {
     })
 }
 
-function storeOf(text: string): StoreId {
+function parseStore(text: string): StoreId {
   const name = text.split(':', 1)[0] ?? ''
   const id = SCHEMES[name] ?? name
   if (Object.hasOwn(PRICES, id)) return id as StoreId
   throw new UsageError(`--store takes one of ${Object.keys(PRICES).join(', ')}, not '${text}'`)
 }
 
-function number(text: string, name: string, most: number): number {
+function parseNumber(text: string, name: string, max: number): number {
   const value = Number(text)
-  if (!/^\d+(\.\d+)?$/.test(text) || value > most) {
-    throw new UsageError(`${name} takes a number from 0 to ${most}, not '${text}'`)
+  if (!/^\d+(\.\d+)?$/.test(text) || value > max) {
+    throw new UsageError(`${name} takes a number from 0 to ${max}, not '${text}'`)
   }
   return value
 }
@@ -82,5 +82,5 @@ const rounded = (row: CostRow): Row => ({
   total: dollars(row.total),
 })
 
-/** Dollars and cents. */
+/** Formats an amount with two decimals. */
 export const dollars = (amount: number): string => amount.toFixed(2)

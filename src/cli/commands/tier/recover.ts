@@ -1,5 +1,5 @@
-// `tier recover`: makes manifests anew from the segments that lie in a bucket, where an older
-// version of them has come back, or they are missing or damaged.
+// `tier recover` rebuilds manifests from the segments in a bucket. It repairs manifests that are
+// missing, corrupt or rolled back to an older version.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { rangeText } from '../../../tier/repair/skip.ts'
@@ -19,11 +19,11 @@ interface RecoverFlags extends StoreFlags {
 /** The `tier recover` command. */
 export function recoverCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return new Command('recover')
-    .description('name again what an older, missing or damaged manifest does not; a broker may run')
+    .description('rebuild outdated, missing or damaged manifests; safe while a broker runs')
     .argument('[topic]')
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
-    .option('--dry-run', 'say what can be recovered, and change nothing')
-    .option('--skip-lost', 'let consumers go on behind offsets that no segment has')
+    .option('--dry-run', 'show the recoverable segments without changing anything')
+    .option('--skip-lost', 'let consumers skip offsets that are in no segment')
     .option('--json', 'print JSON')
     .action(async (topic: string | undefined, flags: RecoverFlags) => {
       await withTier(services, flags, async (tools) => {
@@ -43,24 +43,24 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
         }
         progress.clear()
         const json = flags.json === true
-        await printRows(io, found.map(rowOf), { json, empty: 'every manifest is whole' })
+        await printRows(io, found.map(toRow), { json, empty: 'every manifest is intact' })
         if (flags.dryRun === true || found.length === 0) return
-        const holes = found.flatMap(({ lost }) => lost)
-        if (holes.length > 0 && flags.skipLost !== true) {
+        const gaps = found.flatMap(({ lost }) => lost)
+        if (gaps.length > 0 && flags.skipLost !== true) {
           throw new OperatingError(
             'refused',
-            `Nothing was changed: no segment has offsets ${holes.map(rangeText).join(' and ')}; ` +
-              'bring their objects back, or give --skip-lost to let consumers go on behind them',
+            `Nothing was changed: no segment has offsets ${gaps.map(rangeText).join(' and ')}; ` +
+              'restore their objects, or use --skip-lost to let consumers skip them',
           )
         }
         const { clock } = tools
-        await allInTurn(found.map((one) => () => recoveries.write(one, clock.wallMs())))
+        await allInTurn(found.map((plan) => () => recoveries.write(plan, clock.wallMs())))
         await say(io, json, 'recovered')
       })
     })
 }
 
-const rowOf = ({ owner, before, entries, adopted, lost }: Recovery): Row => ({
+const toRow = ({ owner, before, entries, adopted, lost }: Recovery): Row => ({
   topic: owner.topicName,
   partition: owner.partition,
   'named from': before === null ? null : archiveBase(before),

@@ -1,6 +1,6 @@
-// `tier skip`: lets consumers go on behind archived records that are lost. It skips exactly the
-// offsets that it is told, and refuses unless those and no others are lost. `--dry-run` tells them.
-// Offsets between the archive's end and what a broker has on its disk only that broker knows of.
+// `tier skip` lets consumers skip archived records that are lost. The requested offsets must match
+// the lost ones exactly, and `--dry-run` lists them. Finding a gap between the archive and the
+// local log requires `--bootstrap`, because only the broker knows its local start offset.
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
 import { offset } from '../../../base/units.ts'
@@ -34,25 +34,20 @@ const ALL = { from: offset(0), to: offset(Number.MAX_SAFE_INTEGER) }
 /** The `tier skip` command. */
 export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return new Command('skip')
-    .description('let consumers go on behind archived records that are lost; a broker may run')
+    .description('let consumers skip lost archived records; safe while a broker runs')
     .argument('<topic>')
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
     .requiredOption('--partition <n>', 'the partition with the lost records')
-    .option(
-      '--offsets <first-last>',
-      'lost offsets to skip, both included; repeatable',
-      collect,
-      [],
-    )
-    .option('--bootstrap <host:port>', 'a broker, for offsets it has neither archived nor on disk')
-    .option('--dry-run', 'say which offsets are lost, and change nothing')
+    .option('--offsets <first-last>', 'lost offsets to skip, inclusive; repeatable', collect, [])
+    .option('--bootstrap <host:port>', 'broker to check for a gap between archive and local log')
+    .option('--dry-run', 'list the lost offsets without changing anything')
     .option('--json', 'print JSON')
     .action(async (topic: string, flags: SkipFlags) => {
-      const index = wholeNumber(flags.partition, '--partition', { least: 0, most: 0x7fffffff })
-      const asked = flags.offsets.map(rangeOf)
-      const isDry = flags.dryRun === true
-      if (asked.length === 0 && !isDry) {
-        throw new UsageError('tier skip takes --offsets; --dry-run tells which are lost')
+      const index = wholeNumber(flags.partition, '--partition', { min: 0, max: 0x7fffffff })
+      const requested = flags.offsets.map(parseRange)
+      const isDryRun = flags.dryRun === true
+      if (requested.length === 0 && !isDryRun) {
+        throw new UsageError('tier skip requires --offsets; use --dry-run to list the lost ones')
       }
       await withTier(services, flags, async (tools) => {
         const manifests = await manifestsOf(tools, flags, topic)
@@ -61,54 +56,56 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
           throw new OperatingError('absent', `${topic}-${index} is not archived in ${flags.store}`)
         }
         const records = new LostRecords(tools, manifest)
-        const damaged = await find(io, records, asked)
-        const behind = await missingBehind(io, flags, manifest)
-        const lost = [...damaged.flatMap(({ survey }) => survey.lost), ...behind]
-        if (!isDry) {
-          checkAsked(asked, lost)
-          // Each is done by itself: one that fails leaves the others to be skipped.
+        const damaged = await findDamaged(io, records, requested)
+        const gaps = await gapAfterArchive(io, flags, manifest)
+        const lost = [...damaged.flatMap(({ survey }) => survey.lost), ...gaps]
+        if (!isDryRun) {
+          checkAsked(requested, lost)
+          // Each range is attempted even if an earlier one fails.
           await allInTurn([
-            ...behind.map((range) => () => records.skipBehind(range)),
-            ...damaged.map((one) => () => records.skip(one)),
+            ...gaps.map((range) => () => records.skipBehind(range)),
+            ...damaged.map((segment) => () => records.skip(segment)),
           ])
         }
         const rows = lost.map(({ from, to }) => ({ first: from, last: to - 1, offsets: to - from }))
         const empty = `every archived record of ${topic}-${index} can be read`
         await printRows(io, rows, { json: flags.json === true, empty })
         if (lost.length === 0) return
-        const skip = lineOf(topic, flags, lost)
-        const sentence = isDry
-          ? `these records are lost; to let consumers go on behind them: ${skip}`
-          : 'consumers go on behind these offsets'
-        await say(io, flags.json === true, sentence)
+        const skip = suggestedCommand(topic, flags, lost)
+        const message = isDryRun
+          ? `these records are lost; to let consumers skip them: ${skip}`
+          : 'consumers now skip these offsets'
+        await say(io, flags.json === true, message)
       })
     })
 }
 
-/** Every damaged segment that has one of the offsets; of the whole archive where none are asked. */
-async function find(
+/**
+ * Finds the damaged segments in the requested ranges, or in the whole archive if there are none.
+ */
+async function findDamaged(
   io: Io,
   records: LostRecords,
-  asked: readonly OffsetRange[],
+  requested: readonly OffsetRange[],
 ): Promise<DamagedSegment[]> {
   const progress = startProgress(io, 'read', 'segments')
   const found = new Map<string, DamagedSegment>()
   let segments = 0
   let bytes = 0
-  for (const range of asked.length === 0 ? [ALL] : asked) {
+  for (const range of requested.length === 0 ? [ALL] : requested) {
     const damaged = records.find(range, (entry) => {
       segments++
       bytes += entry.objectBytes
       progress.show(segments, bytes)
     })
-    for await (const one of damaged) found.set(one.entry.nonce, one)
+    for await (const segment of damaged) found.set(segment.entry.nonce, segment)
   }
   progress.clear()
   return [...found.values()]
 }
 
-/** Offsets that the archive does not reach to, and that are not on the leader's disk any more. */
-async function missingBehind(
+/** Returns the gap, if any, between the end of the archive and the leader's local start offset. */
+async function gapAfterArchive(
   io: Io,
   { bootstrap }: SkipFlags,
   manifest: Manifest,
@@ -122,17 +119,17 @@ async function missingBehind(
   return start < local && from < local ? [{ from, to: offset(local) }] : []
 }
 
-function rangeOf(text: string): OffsetRange {
+function parseRange(text: string): OffsetRange {
   const [, first = '', last = first] = /^(\d{1,16})(?:-(\d{1,16}))?$/.exec(text) ?? []
   const from = Number(first)
   const to = Number(last) + 1
   if (first === '' || from >= to || !Number.isSafeInteger(to)) {
-    throw new UsageError(`--offsets takes the first and the last, such as 100-199; not '${text}'`)
+    throw new UsageError(`--offsets takes an inclusive range such as 100-199; not '${text}'`)
   }
   return { from: offset(from), to: offset(to) }
 }
 
-const lineOf = (topic: string, flags: SkipFlags, lost: readonly OffsetRange[]): string =>
+const suggestedCommand = (topic: string, flags: SkipFlags, lost: readonly OffsetRange[]): string =>
   commandLine(
     ...['stratalog', 'tier', 'skip', topic, '--partition', flags.partition],
     ...lost.flatMap((range) => ['--offsets', rangeText(range)]),

@@ -1,6 +1,5 @@
-// `tier ls | verify | restore`, and the commands beside them: what an operator does with a bucket,
-// with or without a broker. Everything takes the bucket by `--store URL`; credentials come from the
-// environment.
+// Registers the `tier` commands and implements `ls`, `verify` and `restore`. They access the bucket
+// at `--store URL` directly and need no broker. Credentials come from the environment.
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { auditPartition, type AuditFinding } from '../../../tier/audit/audit-partition.ts'
@@ -35,7 +34,7 @@ import { skipCommand } from './skip.ts'
 /** The `tier` command with its subcommands. */
 export function tierCommand(io: Io, tier: NonNullable<Services['tier']>): Command {
   return new Command('tier')
-    .description('look into, verify and restore from an object store')
+    .description('inspect, verify and restore from an object store')
     .addCommand(lsCommand(io, tier))
     .addCommand(verifyCommand(io, tier))
     .addCommand(restoreCommand(io, tier))
@@ -51,7 +50,7 @@ const withStore = (command: Command): Command =>
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
     .option('--json', 'print JSON')
 
-const isFinding = (one: Manifest | AuditFinding): one is AuditFinding => 'fault' in one
+const isFinding = (result: Manifest | AuditFinding): result is AuditFinding => 'fault' in result
 
 const timeText = (ms: number): string | null => (ms < 0 ? null : new Date(ms).toISOString())
 
@@ -60,19 +59,19 @@ interface LsFlags extends StoreFlags {
   readonly cost?: true
 }
 
-/** Which prices hold for a store, by the scheme of its URL; those of S3 for one that has none. */
-const PRICED: Readonly<Record<string, StoreId>> = { s3: 's3', gs: 'gcs', az: 'azure' }
+/** Maps URL schemes to price lists. Other schemes use S3 prices. */
+const PRICE_LIST_BY_SCHEME: Readonly<Record<string, StoreId>> = { s3: 's3', gs: 'gcs', az: 'azure' }
 
 function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return withStore(new Command('ls'))
-    .description('list what is archived, by topic or by the partitions of one')
+    .description('list archived topics, or the partitions of one topic')
     .argument('[topic]')
-    .option('--scan', 'find partitions by listing all keys, not by the newest snapshot')
-    .option('--cost', 'what the bytes cost in a month, by list prices')
+    .option('--scan', 'find partitions by listing all keys instead of reading the snapshot')
+    .option('--cost', 'show the monthly storage cost at list prices')
     .action(async (topic: string | undefined, flags: LsFlags) => {
       const manifests = await withTier(services, flags, (tools) => manifestsOf(tools, flags, topic))
       const rows = topic === undefined ? topicRows(manifests) : manifests.map(partitionRow)
-      const prices = PRICES[PRICED[flags.store.split(':', 1)[0] ?? ''] ?? 's3']
+      const prices = PRICES[PRICE_LIST_BY_SCHEME[flags.store.split(':', 1)[0] ?? ''] ?? 's3']
       const priced = rows.map((row) => ({
         ...row,
         [`$/month (${prices.id}, ${prices.asOf})`]: dollars(
@@ -86,8 +85,8 @@ function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
     })
 }
 
-/** Smallest and largest timestamp of what a manifest names. */
-function span({ pages, entries }: Manifest): { readonly from: number; readonly to: number } {
+/** Returns the timestamp range of a manifest's segments. An unknown bound is -1. */
+function timeRange({ pages, entries }: Manifest): { readonly from: number; readonly to: number } {
   let from = Infinity
   let to = -1
   for (const { minTimestamp, maxTimestamp } of [...pages, ...entries]) {
@@ -99,7 +98,7 @@ function span({ pages, entries }: Manifest): { readonly from: number; readonly t
 
 function partitionRow(manifest: Manifest): Row {
   const { segments, dataBytes, records } = archiveSize(manifest)
-  const { from, to } = span(manifest)
+  const { from, to } = timeRange(manifest)
   return {
     topic: manifest.topicName,
     partition: manifest.partition,
@@ -116,16 +115,16 @@ function partitionRow(manifest: Manifest): Row {
 
 function topicRows(manifests: readonly Manifest[]): Row[] {
   const byTopic = new Map<string, Manifest[]>()
-  for (const one of manifests) {
-    byTopic.set(one.topicName, [...(byTopic.get(one.topicName) ?? []), one])
+  for (const manifest of manifests) {
+    byTopic.set(manifest.topicName, [...(byTopic.get(manifest.topicName) ?? []), manifest])
   }
-  return [...byTopic].map(([topic, some]) => {
+  return [...byTopic].map(([topic, partitions]) => {
     const sum = (of: (size: ReturnType<typeof archiveSize>) => number): number =>
-      some.reduce((total, one) => total + of(archiveSize(one)), 0)
-    const spans = some.map(span).filter(({ to }) => to >= 0)
+      partitions.reduce((total, manifest) => total + of(archiveSize(manifest)), 0)
+    const spans = partitions.map(timeRange).filter(({ to }) => to >= 0)
     return {
       topic,
-      partitions: some.length,
+      partitions: partitions.length,
       segments: sum(({ segments }) => segments),
       records: sum(({ records }) => records),
       bytes: sum(({ dataBytes }) => dataBytes),
@@ -141,10 +140,10 @@ interface VerifyFlags extends LsFlags {
 
 function verifyCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return withStore(new Command('verify'))
-    .description('check that every archived byte is there and as it was; fails if one is not')
+    .description('verify the archive; fails if any data is missing or corrupt')
     .argument('[topic]')
-    .option('--names', 'only existence and sizes, which reads no segment')
-    .option('--scan', 'find partitions by listing all keys, not by the newest snapshot')
+    .option('--names', 'check only existence and sizes, without reading segments')
+    .option('--scan', 'find partitions by listing all keys instead of reading the snapshot')
     .action(async (topic: string | undefined, flags: VerifyFlags) => {
       const findings: AuditFinding[] = []
       const names = new Map<string, string>()
@@ -160,14 +159,14 @@ function verifyCommand(io: Io, services: NonNullable<Services['tier']>): Command
         })
         const ports = { ...tools, store }
         const depth = flags.names === true ? 'names' : 'bytes'
-        for await (const one of archives(ports, { scan: flags.scan === true })) {
-          if (isFinding(one)) {
-            findings.push(one)
+        for await (const result of archives(ports, { scan: flags.scan === true })) {
+          if (isFinding(result)) {
+            findings.push(result)
             continue
           }
-          if (topic !== undefined && one.topicName !== topic) continue
-          names.set(one.topicId, one.topicName)
-          const audit = auditPartition(ports, one, {
+          if (topic !== undefined && result.topicName !== topic) continue
+          names.set(result.topicId, result.topicName)
+          const audit = auditPartition(ports, result, {
             depth,
             segment: (entry) => {
               segments++
@@ -184,7 +183,7 @@ function verifyCommand(io: Io, services: NonNullable<Services['tier']>): Command
       const bad = findings.filter(isHarm).length
       if (bad > 0) {
         const places = bad === 1 ? 'one place' : `${bad} places`
-        throw new OperatingError('corrupt', `${flags.store} is not as it was archived in ${places}`)
+        throw new OperatingError('corrupt', `${flags.store} is damaged in ${places}`)
       }
     })
 }
@@ -194,16 +193,16 @@ async function printFindings(
   flags: StoreFlags,
   findings: readonly AuditFinding[],
   topicName: (topicId: string) => string | undefined,
-  sums: { readonly segments: number; readonly bytes: number; readonly records: number },
+  totals: { readonly segments: number; readonly bytes: number; readonly records: number },
 ): Promise<void> {
   if (flags.json === true) {
-    await io.out.write(`${JSON.stringify({ ...sums, findings }, null, 2)}\n`)
+    await io.out.write(`${JSON.stringify({ ...totals, findings }, null, 2)}\n`)
     return
   }
   for (const line of reportOf(findings, topicName)) await io.out.write(`${line}\n`)
-  const { segments, bytes, records } = sums
-  const what = `${segments} segments, ${records} records, ${megabytes(bytes)}`
-  await say(io, false, `verified ${what}: ${findings.filter(isHarm).length} findings`)
+  const { segments, bytes, records } = totals
+  const summary = `${segments} segments, ${records} records, ${megabytes(bytes)}`
+  await say(io, false, `verified ${summary}: ${findings.filter(isHarm).length} findings`)
 }
 
 interface RestoreFlags extends StoreFlags {
@@ -213,19 +212,19 @@ interface RestoreFlags extends StoreFlags {
 
 function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Command {
   return withStore(new Command('restore'))
-    .description('build the data directory of a new broker from what is archived')
-    .requiredOption('--data-dir <dir>', 'an empty directory, or one to be made')
+    .description('build the data directory of a new broker from an archive')
+    .requiredOption('--data-dir <dir>', 'a new or empty directory')
     .option('--node-id <n>', 'id of the broker that will use it', '1')
     .action(async (flags: RestoreFlags) => {
-      const nodeId = wholeNumber(flags.nodeId, '--node-id', { least: 0, most: 0x7fffffff })
+      const nodeId = wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff })
       await withTier(services, flags, async ({ restore, store }) => {
         await readArchive(store)
         const restored = await restore(store, { dataDir: flags.dataDir, nodeId }, (text) => {
           void io.err.write(`${text}\n`)
         })
         const { snapshotMs, ...rest } = restored
-        const facts = { ...rest, snapshot: timeText(snapshotMs) }
-        await printFacts(io, facts, flags.json === true)
+        const summary = { ...rest, snapshot: timeText(snapshotMs) }
+        await printFacts(io, summary, flags.json === true)
         const { dataDir, store: url } = flags
         const start = commandLine('stratalog', 'start', '--data-dir', dataDir, '--store', url)
         await say(io, flags.json === true, `start it with: ${start}`)
