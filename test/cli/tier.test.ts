@@ -8,6 +8,7 @@ import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
+import { manifestsOf } from '../../src/cli/commands/tier/archives.ts'
 import type { Services } from '../../src/cli/services.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
@@ -76,6 +77,24 @@ describe('tier ls', () => {
     const { code, err } = await tier('ls', '--store', store)
     expect(code).toBeGreaterThan(0)
     expect(err).toContain(sentence)
+  })
+
+  test('lists a topic whose records have no timestamps', async () => {
+    const copy = copyOfBucket()
+    const crypto = createCrypto()
+    const store = await openObjectStore(`file://${copy.there}`, {})
+    for (const head of await manifestsOf({ store, crypto }, { store: copy.there })) {
+      const entries = head.entries.map((entry) => ({
+        ...entry,
+        minTimestamp: -1,
+        maxTimestamp: -1,
+      }))
+      fs.writeFileSync(join(copy.there, headKey(head)), encodeHead(crypto, { ...head, entries }))
+    }
+    await store.close()
+    const { out, err } = await tier('ls', '--store', `file://${copy.there}`, '--json')
+    expect(err).toBe('')
+    expect(JSON.parse(out)).toMatchObject([{ topic: 'history', from: null, to: null }])
   })
 
   test('says that a topic is not archived', async () => {

@@ -52,7 +52,9 @@ const withStore = (command: Command): Command =>
 
 const isFinding = (result: Manifest | AuditFinding): result is AuditFinding => 'fault' in result
 
-const timeText = (ms: number): string | null => (ms < 0 ? null : new Date(ms).toISOString())
+/** Formats a timestamp. Returns null for -1 and for Infinity, the minimum of no timestamps. */
+const timeText = (ms: number): string | null =>
+  ms < 0 || ms === Infinity ? null : new Date(ms).toISOString()
 
 interface LsFlags extends StoreFlags {
   readonly scan?: true
