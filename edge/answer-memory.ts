@@ -1,25 +1,26 @@
-// Memory for large answers. Made anew for each, it would call for a full collection every few of
-// them; where the server tells when an answer has left, it is used again.
+// A buffer pool for large response bodies. Allocating each body would trigger a full garbage
+// collection every few responses. Buffers are reused only if the server reports when it has sent a
+// response.
 import type { Context } from 'hono'
 import { MiB } from '../src/base/units.ts'
 import type { Upgrading } from '../src/ports/web-socket.ts'
 import { ReadMemory } from '../src/tier/read/read-memory.ts'
 
-/** What is kept for the next answers. */
-const KEPT_BYTES: number = 32 * MiB
-/** Smaller ones cost less than looking for a piece. */
+/** Maximum size of the pool. */
+const POOL_BYTES_MAX: number = 32 * MiB
+/** Below this size, allocating is cheaper than searching the pool. */
 const SMALL_BYTES = 65_536
 
-/** Gives memory to answers. */
+/** Lends buffers to responses. */
 export class AnswerMemory {
-  readonly #memory = new ReadMemory(KEPT_BYTES)
+  readonly #memory = new ReadMemory(POOL_BYTES_MAX)
 
-  /** So many bytes, of any content, that are the answer's until it has left. */
+  /** Returns `bytes` uninitialized bytes. The response owns them until it has been sent. */
   take(context: Context, bytes: number): Uint8Array {
     const { whenSent } = (context.env ?? {}) as Upgrading
     if (whenSent === undefined || bytes < SMALL_BYTES) return new Uint8Array(bytes)
-    const piece = this.#memory.take(bytes)
-    whenSent(() => this.#memory.give(piece))
-    return piece
+    const buffer = this.#memory.take(bytes)
+    whenSent(() => this.#memory.give(buffer))
+    return buffer
   }
 }

@@ -1,48 +1,51 @@
-// Reads the body of a request within a bound, whether it tells its length or comes in chunks, and
-// takes off `Content-Encoding`, where the bound holds for what comes out: a small body may not
-// become a large one.
+// Reads a request body, with a Content-Length or chunked, and decodes its `Content-Encoding`. The
+// size limit applies both before and after decompression, which stops decompression bombs.
 import type { Context } from 'hono'
+import { concatBytes } from '../src/base/bytes.ts'
 import { FormatError, OperatingError } from '../src/base/errors.ts'
 import type { Compression } from '../src/ports/compression.ts'
 import { countBody } from './auth/guard.ts'
 import { ProblemError, badRequest } from './problems.ts'
 
-/** How to read a body. */
+/** The size limit and the codecs for `readBody`. */
 export interface BodyOptions {
   readonly bodyBytesMax: number
   readonly compression: Compression
 }
 
-/** The body in memory of its own. Throws a problem when it is too large or in another encoding. */
+/**
+ * Returns the decoded body, which the caller owns. Throws ProblemError if the body is too large or
+ * its encoding is unsupported.
+ */
 export async function readBody(context: Context, options: BodyOptions): Promise<Uint8Array> {
   const length = context.req.header('content-length')
   let body: Uint8Array
   if (length === undefined) body = await readChunks(context, options.bodyBytesMax)
   else {
     if (Number(length) > options.bodyBytesMax) throw tooLarge(options)
-    body = new Uint8Array(await context.req.arrayBuffer().catch(broken))
+    body = new Uint8Array(await context.req.arrayBuffer().catch(throwInterrupted))
   }
   if (body.length > options.bodyBytesMax) throw tooLarge(options)
   const encoding = context.req.header('content-encoding')
-  return encoding === undefined ? body : decoded(body, encoding, options)
+  return encoding === undefined ? body : decompress(body, encoding, options)
 }
 
-function decoded(body: Uint8Array, encoding: string, options: BodyOptions): Uint8Array {
+function decompress(body: Uint8Array, encoding: string, options: BodyOptions): Uint8Array {
   if (encoding === 'identity') return body
   if (encoding !== 'gzip' && encoding !== 'zstd') {
     throw new ProblemError({
       status: 415,
       type: 'unsupported-encoding',
       title: 'Encoding not supported',
-      detail: 'Send the body plain, or with Content-Encoding gzip or zstd.',
+      detail: 'Send the body uncompressed, or with Content-Encoding gzip or zstd.',
     })
   }
   try {
     return options.compression.decompress(encoding, body, options.bodyBytesMax)
   } catch (error) {
     if (!(error instanceof FormatError)) throw error
-    const most = `${options.bodyBytesMax} bytes`
-    throw badRequest(`The body is not ${encoding}, or is more than ${most} when decompressed.`)
+    const limit = `${options.bodyBytesMax} bytes`
+    throw badRequest(`The body is not valid ${encoding}, or exceeds ${limit} when decompressed.`)
   }
 }
 
@@ -54,7 +57,7 @@ async function readChunks(context: Context, bytesMax: number): Promise<Uint8Arra
   const reader = stream.getReader()
   try {
     for (;;) {
-      const { done, value } = await reader.read().catch(broken)
+      const { done, value } = await reader.read().catch(throwInterrupted)
       if (done) break
       size += value.length
       if (size > bytesMax) {
@@ -66,18 +69,12 @@ async function readChunks(context: Context, bytesMax: number): Promise<Uint8Arra
   } finally {
     countBody(context, size)
   }
-  const body = new Uint8Array(size)
-  let at = 0
-  for (const chunk of chunks) {
-    body.set(chunk, at)
-    at += chunk.length
-  }
-  return body
+  return concatBytes(chunks)
 }
 
-/** The client has left, or the server has cut it off: that is no failure of ours. */
-function broken(cause: unknown): never {
-  throw new OperatingError('closed', 'The body has not come to its end: send it again', cause)
+/** Reports an interrupted upload as `closed`, so that it is not logged as a gateway failure. */
+function throwInterrupted(cause: unknown): never {
+  throw new OperatingError('closed', 'The request body is incomplete: send it again', cause)
 }
 
 const tooLarge = ({ bodyBytesMax }: Pick<BodyOptions, 'bodyBytesMax'>): ProblemError =>
@@ -85,6 +82,6 @@ const tooLarge = ({ bodyBytesMax }: Pick<BodyOptions, 'bodyBytesMax'>): ProblemE
     status: 413,
     type: 'too-large',
     title: 'Too large',
-    detail: `A body has at most ${bodyBytesMax} bytes: send the records in several requests.`,
+    detail: `The body exceeds ${bodyBytesMax} bytes: send the records in several requests.`,
     more: { bytesMax: bodyBytesMax },
   })

@@ -1,31 +1,31 @@
-// By when a request has to be answered. Its client waits once, however many questions its answer
-// takes: so each of them gets the same deadline, and a gateway that asks another one tells it how
-// much time is left.
+// The deadline of a request. All upstream calls made for one request share one deadline, so the
+// client's wait does not grow with their number. A gateway passes the remaining time to brokers in
+// a header.
 import type { Context } from 'hono'
 import type { Clock } from '../src/ports/clock.ts'
 import { ANSWER_MS, type DueCall, type ReadAhead } from '../src/ports/upstream.ts'
 import { parseWhole } from './query.ts'
 
-/** Header with the ms for which the client will go on waiting. */
+/** Request header that holds the client's remaining time, in ms. */
 export const TIME_LEFT = 'stratalog-time-left'
 
 const DEADLINE = 'deadline'
 const NEXT = 'next'
 
 /**
- * The call with which everything is asked that the answer to a request takes. The time begins with
- * the first use; `waitMs` is added for a request that waits for records.
+ * Returns the options for an upstream call made for this request. The first use starts the clock.
+ * `waitMs` extends the deadline of a long poll.
  */
 export function callOf(context: Context, clock: Pick<Clock, 'monotonicMs'>, waitMs = 0): DueCall {
-  const known = context.get(DEADLINE) as number | undefined
+  const storedMs = context.get(DEADLINE) as number | undefined
   const next = context.get(NEXT) as ReadAhead | undefined
-  const ahead = next && { next }
-  if (known !== undefined) return { deadlineMs: known + waitMs, ...ahead }
+  const hint = next && { next }
+  if (storedMs !== undefined) return { deadlineMs: storedMs + waitMs, ...hint }
   const leftMs = parseWhole(context.req.header(TIME_LEFT) ?? '')
   const deadlineMs = clock.monotonicMs() + Math.min(leftMs ?? ANSWER_MS, ANSWER_MS)
   context.set(DEADLINE, deadlineMs)
-  return { deadlineMs: deadlineMs + waitMs, ...ahead }
+  return { deadlineMs: deadlineMs + waitMs, ...hint }
 }
 
-/** Notes what the answer to a request is about to read. */
+/** Records the position that the request is about to read, as a hint for prefetching. */
 export const expect = (context: Context, next: ReadAhead): void => context.set(NEXT, next)

@@ -1,4 +1,4 @@
-// What a gateway is given: ports to act through, and limits on what clients may ask of it.
+// The dependencies of a gateway and the limits that it enforces on clients.
 import type { Archive } from './bucket/archive.ts'
 import type { Guard } from './auth/guard.ts'
 import type { Clock } from '../src/ports/clock.ts'
@@ -8,23 +8,23 @@ import type { Upstream } from '../src/ports/upstream.ts'
 import type { Relay } from './upstream/relay.ts'
 import type { Inbox } from '../src/tier/intake/inbox.ts'
 
-/** Sizes and times that a client could abuse. Bytes and milliseconds. */
+/** Limits on the resources that clients can use. */
 export interface GatewayLimits {
-  /** Largest body of a request, as it comes and when decompressed. */
+  /** Maximum size of a request body, both as received and decompressed. */
   readonly bodyBytesMax: number
-  /** Records of one request. */
+  /** Maximum number of records in one request. */
   readonly recordsMax: number
-  /** Largest answer to a read, in bytes of batches; a single batch may be larger. */
+  /** Maximum size of the batches in a read response. A single batch may exceed it. */
   readonly readBytesMax: number
-  /** What the records of one batch may become when decompressed to be read. */
+  /** Maximum decompressed size of one batch's records. */
   readonly decompressedBytesMax: number
-  /** Longest wait of a long poll. */
+  /** Maximum wait of a long poll. */
   readonly waitMsMax: number
-  /** Streams of events at once, WebSockets among them. */
+  /** Maximum number of open event streams, including WebSockets. */
   readonly tailsMax: number
 }
 
-/** What the limits are unless somebody says otherwise. */
+/** The default limits. */
 export const GATEWAY_LIMITS: GatewayLimits = {
   bodyBytesMax: 16 * 1024 * 1024,
   recordsMax: 1_000_000,
@@ -34,32 +34,32 @@ export const GATEWAY_LIMITS: GatewayLimits = {
   tailsMax: 20_000,
 }
 
-/** What a gateway acts through. */
+/** The ports and options of a gateway. */
 export interface GatewayDeps {
   readonly upstream: Upstream
   readonly clock: Clock
   readonly crypto: Crypto
   readonly compression: Compression
   readonly limits: GatewayLimits
-  /** Asks who clients are; everybody may do everything, if absent. */
+  /** Authenticates and authorizes requests. If absent, every request is allowed. */
   readonly guard?: Guard
-  /** Origins whose pages may ask from a browser, `*` for all; none, if absent. */
+  /** Allowed CORS origins, or `*` for all. Defaults to none. */
   readonly origins?: readonly string[]
-  /** Whether it asks nobody who he is because only its own machine reaches it. */
+  /** Whether the gateway is unauthenticated and meant only for clients on its own machine. */
   readonly isLocal?: boolean
-  /** Keeps records while no broker answers; they are refused then, if absent. */
+  /** Stores records while no broker is available. If absent, such records are rejected. */
   readonly inbox?: Inbox
-  /** What is archived, for those who read it from the bucket themselves; they cannot, if absent. */
+  /** The archive from which read plans are built. If absent, read plans are unavailable. */
   readonly archive?: Archive
   /**
-   * Whether a request may not wait for what another one has begun, as in Workers: then neither
-   * batches nor feeds are shared.
+   * Whether the runtime forbids a request to await I/O that another request started, as Workers do.
+   * Requests then share neither batches nor feeds.
    */
   readonly isolated?: boolean
-  /** Has brokers answer whole requests that would take many here; none are, if absent. */
+  /** Forwards requests to a broker if they would need many subrequests here. */
   readonly relay?: Relay
-  /** Whether headers come decoded as UTF-8, as in Workers; else each character is a byte. */
+  /** Whether the runtime decodes headers as UTF-8, as Workers do. Otherwise they are Latin-1. */
   readonly decodesHeaders?: boolean
-  /** Told of an exception that no route expected; the client gets a bare 500. */
+  /** Called with an unexpected exception. The client receives a 500 without details. */
   failed(error: unknown, method: string, path: string): void
 }

@@ -1,6 +1,6 @@
-// The gateway: one Hono app that takes records and serves them over HTTP, the same in a broker, on
-// Node, Deno and Bun and in a Worker. It keeps no state that matters; any instance can answer any
-// request. Everything outside comes in as a port; which one is which is for the entry files.
+// The HTTP gateway: one Hono app that accepts and serves records. The same app runs inside a
+// broker, standalone on Node, Deno and Bun, and in a Cloudflare Worker. It holds no durable state,
+// so any instance can serve any request. All I/O goes through ports, which the entry points supply.
 import { Hono } from 'hono'
 import { cors } from 'hono/cors'
 import { guardStreams, keepPrivate } from './auth/guard.ts'
@@ -31,8 +31,8 @@ import { Topics } from './topics.ts'
 export { GATEWAY_LIMITS } from './deps.ts'
 export type { GatewayDeps, GatewayLimits } from './deps.ts'
 
-/** Headers of answers that pages of other origins may read. */
-const EXPOSED = [
+/** Response headers exposed to cross-origin pages. */
+const EXPOSED_HEADERS = [
   'etag',
   'location',
   'retry-after',
@@ -43,7 +43,7 @@ const EXPOSED = [
   'stratalog-cut',
 ]
 
-/** The app over `deps`, to be served as it is or mounted into another. */
+/** Creates the app. Serve it directly or mount it in another Hono app. */
 export function createGateway(deps: GatewayDeps): Hono {
   const app = new Hono()
   app.onError((error, context) => {
@@ -54,7 +54,7 @@ export function createGateway(deps: GatewayDeps): Hono {
       status: 500,
       type: 'internal',
       title: 'The request failed',
-      detail: 'The log of the gateway says why.',
+      detail: 'See the gateway log for the cause.',
     })
   })
   app.notFound((context) =>
@@ -62,7 +62,7 @@ export function createGateway(deps: GatewayDeps): Hono {
       status: 404,
       type: 'not-found',
       title: 'Not found',
-      detail: 'There is nothing at this path.',
+      detail: 'No route matches this method and path.',
     }),
   )
   const { origins = [] } = deps
@@ -71,25 +71,26 @@ export function createGateway(deps: GatewayDeps): Hono {
     checkEscapes(context.req.url)
     const [origin, host] = [context.req.header('origin'), context.req.header('host')]
     if (deps.guard === undefined) checkOrigin(origin, host, origins)
-    // No browser asks before it lets a page of another site open a WebSocket.
-    else if (asksForSocket(context)) checkOrigin(origin, host, [...origins, ...originsAt(host)])
+    // CORS does not cover WebSockets, so the gateway must check their origin itself.
+    else if (asksForSocket(context)) checkOrigin(origin, host, [...origins, ...ownOrigins(host)])
     await next()
   })
-  if (origins.length > 0) app.use(cors({ origin: originOf(origins), exposeHeaders: EXPOSED }))
+  if (origins.length > 0)
+    app.use(cors({ origin: corsOrigin(origins), exposeHeaders: EXPOSED_HEADERS }))
   const topics = new Topics(deps.upstream, deps.clock)
   const tail = new Tail(deps, topics)
   const { relay } = deps
-  // What no broker answers as a whole is for the archive: none is asked again for each part.
-  const unrelayed = relay?.archived ? { ...deps, upstream: relay.archived } : deps
+  // If a relayed request finds no broker, read only the archive instead of retrying the brokers.
+  const fallbackDeps = relay?.archived ? { ...deps, upstream: relay.archived } : deps
   const routes = [
     ...topicRoutes(deps, topics),
     ...produceRoutes(new Produce(deps, topics)),
     ...readRoutes(new Read(deps, topics)),
-    ...archiveRoutes(unrelayed, topics),
+    ...archiveRoutes(fallbackDeps, topics),
     ...groupRoutes(deps),
     ...accessRoutes(deps),
     ...receiptRoutes(deps.inbox ?? null),
-    ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(unrelayed, topics) : tail)),
+    ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),
   ]
   const { guard = null, crypto } = deps
   if (guard !== null) app.use(keepPrivate)
@@ -105,9 +106,9 @@ export function createGateway(deps: GatewayDeps): Hono {
   return app
 }
 
-/** Origins of the pages that this gateway serves itself. */
-const originsAt = (host = ''): string[] => [`https://${host}`, `http://${host}`]
+/** The origins of the gateway's own pages. */
+const ownOrigins = (host = ''): string[] => [`https://${host}`, `http://${host}`]
 
-/** As the library wants it: a star only by itself. */
-const originOf = (origins: readonly string[]): string | string[] =>
+/** Hono's CORS middleware accepts the wildcard only as a string, not in a list. */
+const corsOrigin = (origins: readonly string[]): string | string[] =>
   origins.includes('*') ? '*' : [...origins]

@@ -1,12 +1,12 @@
-// The content types that the gateway takes and gives.
+// The content types that the gateway accepts and returns.
 
-/** Records with all there is to say of them. */
+/** Records as JSON, with keys, headers and timestamps. */
 export const JSON_TYPE = 'application/json'
-/** One value, or one record, a line. */
+/** One value or one record per line. */
 export const LINES_TYPE = 'application/x-ndjson'
-/** Whole record batches of magic 2, as Kafka's clients send and get them. */
+/** Whole Kafka record batches (magic 2), as Kafka clients send and receive them. */
 export const BATCH_TYPE = 'application/vnd.stratalog.batch'
-/** Bytes that say nothing of themselves. */
+/** Opaque bytes. */
 export const BYTES_TYPE = 'application/octet-stream'
 /** Server-sent events. */
 export const EVENTS_TYPE = 'text/event-stream'

@@ -1,14 +1,14 @@
-// The OpenAPI 3.1 document of a table of routes: what is served and what is told cannot differ.
+// Builds the OpenAPI 3.1 document from the route table, so it always matches the served routes.
 import { VERSION } from '../src/base/version.ts'
 import type { Answer, Operation, Parameter, Schema } from './route.ts'
 import { PROBLEM } from './schemas.ts'
 
-/** The document, ready for JSON. */
+/** Returns the OpenAPI document as a JSON-serializable object. */
 export function openapiOf(routes: readonly Operation[]): Schema {
   const paths: Record<string, Record<string, Schema>> = {}
   for (const route of routes) {
     const path = (paths[route.path] ??= {})
-    path[route.method.toLowerCase()] = operation(route)
+    path[route.method.toLowerCase()] = operationOf(route)
   }
   return {
     openapi: '3.1.0',
@@ -22,8 +22,8 @@ export function openapiOf(routes: readonly Operation[]): Schema {
   }
 }
 
-function operation(route: Operation): Schema {
-  const inPath = Array.from(route.path.matchAll(/\{(\w+)\}/g), ([, name]) => {
+function operationOf(route: Operation): Schema {
+  const pathParameters = Array.from(route.path.matchAll(/\{(\w+)\}/g), ([, name]) => {
     const schema = name === 'partition' ? { type: 'integer', minimum: 0 } : { type: 'string' }
     return { name, in: 'path', required: true, schema }
   })
@@ -31,28 +31,28 @@ function operation(route: Operation): Schema {
     'application/problem+json': { schema: { $ref: '#/components/schemas/Problem' } },
   }
   const responses: Record<string, Schema> = {}
-  for (const [status, answer] of Object.entries<Answer>(route.answers)) {
-    const told = Number(status) >= 400 ? problem : contentOf(answer.content ?? {})
-    const headers = Object.entries(answer.headers ?? {}).map(([name, description]) => {
+  for (const [status, response] of Object.entries<Answer>(route.answers)) {
+    const content = Number(status) >= 400 ? problem : contentOf(response.content ?? {})
+    const headers = Object.entries(response.headers ?? {}).map(([name, description]) => {
       return [name, { description, schema: { type: 'string' } }] as const
     })
     responses[status] = {
-      description: answer.what,
-      content: told,
+      description: response.what,
+      content,
       ...(headers.length === 0 ? {} : { headers: Object.fromEntries(headers) }),
     }
   }
-  responses['default'] = { description: 'What is wrong, and what to do', content: problem }
+  responses['default'] = { description: 'An RFC 9457 problem document', content: problem }
   return {
     summary: route.summary,
-    parameters: [...inPath, ...(route.parameters ?? []).map(parameterOf)],
+    parameters: [...pathParameters, ...(route.parameters ?? []).map(parameterOf)],
     ...(route.body === undefined ? {} : { requestBody: { content: contentOf(route.body) } }),
     responses,
   }
 }
 
-const parameterOf = ({ name, in: place, what, schema }: Parameter): Schema => {
-  return { name, in: place, description: what, schema: schema ?? { type: 'string' } }
+const parameterOf = ({ name, in: location, what, schema }: Parameter): Schema => {
+  return { name, in: location, description: what, schema: schema ?? { type: 'string' } }
 }
 
 const contentOf = (schemas: Readonly<Record<string, Schema>>): Schema =>

@@ -1,5 +1,5 @@
-// What URLs and headers say as text, read strictly: a whole number is digits and nothing else, and
-// a value out of its range is told with the range. Unknown parameters are not looked at.
+// Strict parsers for values in URLs and headers. An integer consists of digits only, and the error
+// for an out-of-range value states the valid range. Unknown parameters are ignored.
 import type { Context } from 'hono'
 import { badRequest } from './problems.ts'
 
@@ -8,42 +8,45 @@ const ISO =
   /^(\d{4})-(\d\d)-(\d\d)(?:T(\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?(?:Z|([+-]\d\d):(\d\d)))?$/
 const DAYS_TO_1970 = 719_468
 
-/** The whole number that a text is; null when it is none or beyond 2^53. */
+/** Parses a non-negative integer. Returns null if the text is malformed or at least 2^53. */
 export function parseWhole(text: string): number | null {
   if (!DIGITS.test(text)) return null
   const value = Number(text)
   return Number.isSafeInteger(value) ? value : null
 }
 
-/** Ms since 1970 of a text: digits, or a date with its zone, as in ISO 8601. Null for neither. */
+/**
+ * Parses a Unix time in ms, an ISO 8601 date, or an ISO 8601 time with a zone. Returns Unix time in
+ * ms, or null if the text is malformed.
+ */
 export function parseTime(text: string): number | null {
   const match = ISO.exec(text)
   if (match === null) return parseWhole(text)
   const part = (index: number): number => Number(match[index] ?? 0)
   const [year, month, day] = [part(1), part(2), part(3)]
   const [hour, minute, second] = [part(4), part(5), part(6)]
-  const isDate = month >= 1 && month <= 12 && day >= 1 && day <= daysIn(year, month)
+  const isDate = month >= 1 && month <= 12 && day >= 1 && day <= daysInMonth(year, month)
   if (!isDate || hour > 23 || minute > 59 || second > 59 || part(9) > 59) return null
   const zone = part(8) * 60 + (match[8]?.startsWith('-') === true ? -part(9) : part(9))
-  const minutes = (daysTo(year, month, day) * 24 + hour) * 60 + minute - zone
+  const minutes = (daysSinceEpoch(year, month, day) * 24 + hour) * 60 + minute - zone
   const ms = Math.floor(Number(`0.${match[7] ?? '0'}`) * 1000)
   return (minutes * 60 + second) * 1000 + ms
 }
 
-function daysIn(year: number, month: number): number {
+function daysInMonth(year: number, month: number): number {
   if (month !== 2) return month === 4 || month === 6 || month === 9 || month === 11 ? 30 : 31
   return year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0) ? 29 : 28
 }
 
 /** Days since 1970. Years are counted from March, so that leap days come last. */
-function daysTo(year: number, month: number, day: number): number {
+function daysSinceEpoch(year: number, month: number, day: number): number {
   const from = month <= 2 ? year - 1 : year
   const leaps = Math.floor(from / 4) - Math.floor(from / 100) + Math.floor(from / 400)
   const ofYear = Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 1
   return from * 365 + leaps + ofYear - DAYS_TO_1970
 }
 
-/** Throws a problem for %-escapes that are not UTF-8: they would be read as other text. */
+/** Throws a 400 problem for %-escapes that are not UTF-8, which would decode to the wrong text. */
 export function checkEscapes(url: string): void {
   if (!url.includes('%')) return
   for (const { 0: escapes, index } of url.matchAll(/(?:%[0-9A-Fa-f]{2})+/g)) {
@@ -55,48 +58,50 @@ export function checkEscapes(url: string): void {
 
 function isUtf8(escapes: string): boolean {
   try {
-    // The result must be used: bundlers remove a call whose result is not.
+    // Use the result, or bundlers remove the call as dead code.
     return decodeURIComponent(escapes) !== ''
   } catch {
     return false
   }
 }
 
-/** What a number in a URL may be. */
+/** An inclusive range of integers. */
 export interface WholeRange {
   readonly min: number
   readonly max: number
 }
 
-/** The number that a parameter of the URL gives; null without it. Throws a problem. */
+/** Returns an integer query parameter, or null if absent. Throws a 400 problem if invalid. */
 export function wholeOf(context: Context, name: string, range: WholeRange): number | null {
   const text = context.req.query(name)
   if (text === undefined) return null
   const value = parseWhole(text)
   if (value !== null && value >= range.min && value <= range.max) return value
-  throw badRequest(`'${name}' is a whole number from ${range.min} to ${range.max}.`)
+  throw badRequest(`'${name}' must be an integer from ${range.min} to ${range.max}.`)
 }
 
-/** One of the words that a parameter may be; `other` without it. Throws a problem. */
+/**
+ * Returns an enumerated query parameter, or `fallback` if absent. Throws a 400 problem if invalid.
+ */
 export function wordOf<T extends string>(
   context: Context,
   name: string,
-  words: readonly T[],
-  other: T,
+  choices: readonly T[],
+  fallback: T,
 ): T {
   const text = context.req.query(name)
-  if (text === undefined) return other
-  const word = words.find((candidate) => candidate === text)
-  if (word !== undefined) return word
-  throw badRequest(`'${name}' is one of ${words.join(', ')}.`)
+  if (text === undefined) return fallback
+  const choice = choices.find((candidate) => candidate === text)
+  if (choice !== undefined) return choice
+  throw badRequest(`'${name}' must be one of ${choices.join(', ')}.`)
 }
 
-/** The partition that the path names. Throws a problem. */
+/** Returns the `partition` path parameter. Throws a 400 problem if invalid. */
 export function partitionOf(context: Context): number {
   const partition = parseWhole(context.req.param('partition') ?? '')
   if (partition !== null && partition <= PARTITION_MAX) return partition
-  throw badRequest('A partition is a whole number from 0 on.')
+  throw badRequest('The partition must be a non-negative integer.')
 }
 
-/** Partitions are 32 bits on Kafka's wire. */
+/** The Kafka protocol encodes a partition as an int32. */
 export const PARTITION_MAX = 0x7fffffff

@@ -1,9 +1,9 @@
-// What the JSON of the routes looks like, as JSON schemas for the OpenAPI document. The code that
-// reads bodies is written by hand: it tells positions and copies nothing.
+// JSON Schemas of request and response bodies, used only for the OpenAPI document. Bodies are
+// validated by dedicated parsers, which report error positions and avoid copies.
 import { LINK_S_MAX, TOKEN_S_MAX } from './auth/permissions.ts'
 import type { Schema } from './route.ts'
 
-const whole = (description: string): Schema => ({ type: 'integer', minimum: 0, description })
+const unsigned = (description: string): Schema => ({ type: 'integer', minimum: 0, description })
 
 const object = (properties: Readonly<Record<string, Schema>>, required: string[]): Schema => ({
   type: 'object',
@@ -11,92 +11,99 @@ const object = (properties: Readonly<Record<string, Schema>>, required: string[]
   required,
 })
 
-const escaped: Schema = object(
-  { base64: { type: 'string', contentEncoding: 'base64', description: 'Bytes, not UTF-8.' } },
+const base64Bytes: Schema = object(
+  { base64: { type: 'string', contentEncoding: 'base64', description: 'Binary data.' } },
   ['base64'],
 )
 
-const given: Schema = {
+const inputBytes: Schema = {
   description:
-    'Text as a string, bytes as {"base64": "…"}, null as null; other JSON is stored as written.',
+    'A string is stored as UTF-8, {"base64": "…"} as the decoded bytes, and null as null. Any ' +
+    'other JSON value is stored as written.',
 }
 
-const told: Schema = {
-  oneOf: [{ type: 'string' }, { type: 'null' }, escaped],
-  description: 'Text as a string, other bytes as {"base64": "…"}.',
+const outputBytes: Schema = {
+  oneOf: [{ type: 'string' }, { type: 'null' }, base64Bytes],
+  description: 'A string if the bytes are valid UTF-8, otherwise {"base64": "…"}.',
 }
 
-/** A record that is sent. */
+/** A record in a produce request. */
 export const NEW_RECORD: Schema = {
   type: 'object',
   additionalProperties: false,
   properties: {
-    key: given,
-    value: given,
+    key: inputBytes,
+    value: inputBytes,
     headers: {
-      description: 'An object, or pairs [name, value] where names repeat.',
+      description: 'An object, or an array of [name, value] pairs if names repeat.',
       oneOf: [{ type: 'object' }, { type: 'array', items: { type: 'array' } }],
     },
     partition: { type: ['integer', 'null'], minimum: 0 },
     timestamp: {
-      description: 'Ms since 1970, or a date like 2026-01-01T00:00:00Z; now if absent.',
+      description: 'Unix time in ms, or a date like 2026-01-01T00:00:00Z. Defaults to now.',
       type: ['integer', 'string'],
     },
   },
 }
 
-/** A record that is read. */
-export const RECORD: Schema = object(
+/** A record in a read response. */
+const RECORD: Schema = object(
   {
-    offset: whole('Place in the partition.'),
-    timestamp: { type: 'integer', description: 'Ms since 1970, -1 for none.' },
-    key: told,
-    value: told,
-    headers: { type: 'array', items: { type: 'array', prefixItems: [told, told] } },
+    offset: unsigned('Offset of the record in its partition.'),
+    timestamp: { type: 'integer', description: 'Unix time in ms, or -1 if the record has none.' },
+    key: outputBytes,
+    value: outputBytes,
+    headers: { type: 'array', items: { type: 'array', prefixItems: [outputBytes, outputBytes] } },
   },
   ['offset', 'timestamp', 'key', 'value', 'headers'],
 )
 
-/** Where a partition begins and ends. */
+/** The offset range of a partition. */
 export const BOUNDS: Schema = object(
   {
-    start: whole('First offset that can be read.'),
-    end: whole('Behind the last one.'),
-    localStart: whole('Set where only the archive has what is before it.'),
+    start: unsigned('First readable offset.'),
+    end: unsigned('Offset after the last readable record.'),
+    localStart: unsigned(
+      'First offset on the broker. Present if earlier records are only in the archive.',
+    ),
     isArchiveEnd: {
       type: 'boolean',
-      description: 'No broker answers and the archive ends there: more may lie behind.',
+      description:
+        'True if no broker is available and `end` is the end of the archive. Newer records may ' +
+        'exist.',
     },
   },
   ['start', 'end'],
 )
 
-/** An answer to a read. */
+/** The response to a read. */
 export const RECORDS: Schema = object(
   {
     records: { type: 'array', items: RECORD },
-    nextOffset: whole('Where to go on.'),
-    start: whole('First offset that can be read; of the range, if `to` closes it.'),
-    end: whole('Behind the last one; of the range, if `to` closes it.'),
+    nextOffset: unsigned('Offset to request next.'),
+    start: unsigned('First readable offset. For an immutable range, the requested `offset`.'),
+    end: unsigned(
+      'Offset after the last readable record. For an immutable range, the requested `to`.',
+    ),
   },
   ['records', 'nextOffset', 'start', 'end'],
 )
 
 const RANGE: Schema = object(
   {
-    partition: whole('Where the records are.'),
-    baseOffset: whole('Offset of the first.'),
-    endOffset: whole('Behind the last.'),
-    duplicate: { type: 'boolean', description: 'They had been appended before.' },
+    partition: unsigned('Partition that holds the records.'),
+    baseOffset: unsigned('Offset of the first record.'),
+    endOffset: unsigned('Offset after the last record.'),
+    duplicate: { type: 'boolean', description: 'True if an earlier request appended them.' },
   },
   ['partition', 'baseOffset', 'endOffset', 'duplicate'],
 )
 
-/** An answer to a produce. */
+/** The response to a produce request. */
 export const PLACED: Schema = {
   oneOf: [
     RANGE,
-    object({ partitions: { type: 'array', items: RANGE }, count: whole('Records in all.') }, [
+    object({ partitions: { type: 'array', items: RANGE }, count: unsigned('Total records.') }, [
       'partitions',
       'count',
     ]),
@@ -111,11 +118,16 @@ const settings: Schema = {
 
 /** A topic. */
 export const TOPIC: Schema = object(
-  { id: { type: 'string' }, name: { type: 'string' }, partitions: whole('How many.'), settings },
+  {
+    id: { type: 'string' },
+    name: { type: 'string' },
+    partitions: unsigned('Number of partitions.'),
+    settings,
+  },
   ['id', 'name', 'partitions', 'settings'],
 )
 
-/** A topic to be made. */
+/** A request to create a topic. */
 export const NEW_TOPIC: Schema = {
   type: 'object',
   additionalProperties: false,
@@ -124,132 +136,149 @@ export const NEW_TOPIC: Schema = {
 
 const groupOffset = {
   topic: { type: 'string' },
-  partition: whole('Which one.'),
-  offset: whole('The next one that the group reads.'),
-  metadata: { type: 'string', description: 'What the committer noted.' },
+  partition: unsigned('Partition number.'),
+  offset: unsigned('Next offset that the group will read.'),
+  metadata: { type: 'string', description: 'Free text stored with the commit.' },
 }
 
-/** Where a consumer group shall go on. */
+/** An offset to commit for a consumer group. */
 export const GROUP_OFFSET: Schema = object(groupOffset, ['topic', 'partition', 'offset'])
 
-/** Where a consumer group is. */
+/** A committed offset with the end offset of its partition. */
 export const GROUP_POSITION: Schema = object(
   {
     ...groupOffset,
-    end: { type: ['integer', 'null'], description: 'Behind the last record; null if not known.' },
+    end: {
+      type: ['integer', 'null'],
+      description: 'End offset of the partition, or null if unknown.',
+    },
   },
   ['topic', 'partition', 'offset', 'metadata', 'end'],
 )
 
 const ttlSeconds = (maximum: number): Schema => ({ type: 'integer', minimum: 1, maximum })
 
-/** A token to be drawn. */
+/** A request to issue a token. */
 export const NEW_TOKEN: Schema = object(
   {
-    grants: { type: 'array', items: { type: 'string' }, description: 'Like read:orders.' },
+    grants: { type: 'array', items: { type: 'string' }, description: 'For example, read:orders.' },
     ttlSeconds: ttlSeconds(TOKEN_S_MAX),
   },
   ['grants', 'ttlSeconds'],
 )
 
-/** A token that was drawn. */
+/** An issued token. */
 export const TOKEN: Schema = object({ token: { type: 'string' } }, ['token'])
 
-/** A link to be made. */
+/** A request to sign a link. */
 export const NEW_LINK: Schema = object(
   {
-    path: { type: 'string', description: 'Of a GET below /v1/topics/ or /v1/archive/.' },
+    path: {
+      type: 'string',
+      description: 'Path and query of a GET request under /v1/topics/ or /v1/archive/.',
+    },
     ttlSeconds: ttlSeconds(LINK_S_MAX),
   },
   ['path', 'ttlSeconds'],
 )
 
-/** A link that was made. */
+/** A signed link. */
 export const LINK: Schema = object({ url: { type: 'string', format: 'uri' } }, ['url'])
 
 /** An RFC 9457 problem. */
 export const PROBLEM: Schema = object(
   {
-    type: { type: 'string', description: 'Stable: urn:stratalog:problem:…' },
+    type: { type: 'string', description: 'Stable identifier: urn:stratalog:problem:…' },
     title: { type: 'string' },
     status: { type: 'integer' },
-    detail: { type: 'string', description: 'What to do.' },
-    kafkaError: { type: 'string', description: "The name of Kafka's error, if it is one." },
+    detail: { type: 'string', description: 'The cause and the remedy.' },
+    kafkaError: { type: 'string', description: 'Name of the Kafka error, if there is one.' },
   },
   ['type', 'title', 'status', 'detail'],
 )
 
-/** The answer for records that the bucket has taken. */
+/** The 202 response for records stored in the intake. */
 export const TAKEN: Schema = object(
   {
-    receipt: { type: 'string', description: 'For GET /v1/receipts/{receipt}.' },
+    receipt: { type: 'string', description: 'ID to pass to GET /v1/receipts/{receipt}.' },
     state: { const: 'pending' },
   },
   ['receipt', 'state'],
 )
 
-/** What became of such records. */
+/** The state of records stored in the intake. */
 export const RECEIPT: Schema = object(
   {
     state: { enum: ['pending', 'committed', 'rejected'] },
-    partitions: { type: 'array', items: RANGE, description: 'Where they are, once committed.' },
-    why: { type: 'string', description: 'Why brokers refused them for good.' },
+    partitions: { type: 'array', items: RANGE, description: 'Offset ranges, once committed.' },
+    why: { type: 'string', description: 'Reason for the rejection, which is permanent.' },
     kafkaError: { type: 'string' },
   },
   ['state'],
 )
 
-const time: Schema = { type: ['integer', 'string'], description: 'Ms since 1970, or a date.' }
+const time: Schema = {
+  type: ['integer', 'string'],
+  description: 'Unix time in ms, or an ISO 8601 date.',
+}
 
-/** Asks for a plan of reads. */
+/** A request for a read plan. */
 export const PLAN_REQUEST: Schema = {
   type: 'object',
   required: ['topic', 'partition'],
   additionalProperties: false,
   properties: {
     topic: { type: 'string' },
-    partition: whole('Which one.'),
+    partition: unsigned('Partition number.'),
     from: time,
     to: time,
-    fromOffset: whole('Instead of from.'),
-    toOffset: whole('Instead of to: exclusive.'),
-    ttlSeconds: whole('How long the URLs hold: an hour if absent, a week at most.'),
+    fromOffset: unsigned('First offset. Alternative to `from`.'),
+    toOffset: unsigned('End offset, exclusive. Alternative to `to`.'),
+    ttlSeconds: unsigned('Lifetime of the URLs. Defaults to one hour. The maximum is seven days.'),
   },
 }
 
-/** A plan of reads. */
+/** A read plan. */
 export const PLAN: Schema = object(
   {
     topic: { type: 'string' },
-    partition: whole('Which one.'),
-    fromOffset: whole('First offset of the range.'),
-    toOffset: whole('Exclusive end of what is archived of it.'),
-    isCut: { type: 'boolean', description: 'More may lie behind toOffset: brokers have it.' },
-    expiresAt: whole(
-      'When the first of the URLs ends, in ms since 1970: earlier than asked for where the ' +
-        "store's credentials end before. Ask again then.",
+    partition: unsigned('Partition number.'),
+    fromOffset: unsigned('First offset of the range.'),
+    toOffset: unsigned('End offset of the archived part of the range, exclusive.'),
+    isCut: {
+      type: 'boolean',
+      description: 'True if brokers may hold requested records that are not archived yet.',
+    },
+    expiresAt: unsigned(
+      "Unix time in ms at which the first URL expires. Earlier than requested if the store's " +
+        'credentials expire first. Request a new plan after this time.',
     ),
     parts: {
       type: 'array',
       items: object(
         {
-          url: { type: 'string', description: 'GET it with the header Range.' },
-          range: { type: 'string', description: 'The value of that header.' },
-          bytes: whole('How many come.'),
-          fromOffset: whole('First offset that counts; earlier ones may be there.'),
-          toOffset: whole('Exclusive end of those that count.'),
-          batchesFrom: whole('Where in these bytes the first whole batch begins.'),
-          batchesTo: whole('Where the last one ends.'),
+          url: { type: 'string', description: 'Signed URL. GET it with a Range header.' },
+          range: { type: 'string', description: 'Value for the Range header.' },
+          bytes: unsigned('Length of the byte range.'),
+          fromOffset: unsigned('First offset to use. The batches may contain earlier records.'),
+          toOffset: unsigned('End of the offsets to use, exclusive.'),
+          batchesFrom: unsigned(
+            'Position in the returned bytes where the first whole batch starts.',
+          ),
+          batchesTo: unsigned('Position in the returned bytes where the last whole batch ends.'),
           sha256: {
             type: 'array',
             items: { type: 'string' },
-            description: 'For each MiB of them the first 16 bytes of its SHA-256, in hex.',
+            description: 'First 16 bytes of the SHA-256 of each MiB returned, in hex.',
           },
         },
         ['url', 'range', 'bytes', 'fromOffset', 'toOffset', 'batchesFrom', 'batchesTo', 'sha256'],
       ),
     },
-    next: { type: ['object', 'null'], description: 'The body of the request for the rest.' },
+    next: {
+      type: ['object', 'null'],
+      description: 'Request body for the next page of the plan, or null on the last page.',
+    },
   },
   ['topic', 'partition', 'fromOffset', 'toOffset', 'isCut', 'expiresAt', 'parts', 'next'],
 )

@@ -1,5 +1,5 @@
-// A gateway apart from brokers: over the bucket, over the brokers' HTTP ports, or over both, as it
-// is given them. What entry files share; they only say which port is which.
+// Wires a gateway that runs outside a broker. Its upstream is the bucket, the brokers' HTTP ports,
+// or both. The entry points share this code and supply only the runtime's adapters.
 import { OperatingError } from '../src/base/errors.ts'
 import { MiB } from '../src/base/units.ts'
 import type { ObjectStore } from '../src/ports/object-store.ts'
@@ -18,59 +18,63 @@ import { Brokers, type Fetch } from './upstream/brokers.ts'
 import { HttpUpstream } from './upstream/http-upstream.ts'
 import { Relay } from './upstream/relay.ts'
 
-/** What a gateway that stands apart is given. */
+/** The ports and options of a standalone gateway. */
 export interface ApartDeps extends Omit<
   GatewayDeps,
   'upstream' | 'archive' | 'inbox' | 'guard' | 'origins' | 'relay'
 > {
-  /** Where brokers archive; null: nothing is read from there. */
+  /** The bucket that brokers archive to, or null to use only the brokers. */
   readonly store: ObjectStore | null
-  /** Addresses of the brokers' HTTP ports; none: the archive is all there is. */
+  /** URLs of the brokers' HTTP ports. If empty, the gateway reads only the archive. */
   readonly brokers: readonly string[]
   readonly fetch: Fetch
-  /** Who may ask for what; null lets everybody in. */
+  /** Access rules, or null to allow every request. */
   readonly auth: AuthSettings | null
-  /** Memory for archived blocks that were read. */
+  /** Size of the in-memory cache of archive blocks. */
   readonly cacheBytes: number
-  /** Archived blocks that gateways have together; each reads its own, if absent. */
+  /** An optional block cache shared between gateways. */
   readonly sharedBlocks?: SharedBlocks | null
-  /** Where gateways count quotas together; each counts its own, if absent. */
+  /** Quota counters shared between gateways. If absent, each gateway counts separately. */
   readonly sharedQuotas?: SharedQuotas | null
 }
 
-/** Memory of reads that is kept for the next ones. */
-const READ_BYTES_KEPT: number = 64 * MiB
-/** Larger pieces than in a Worker: with the answer that is made of it a read takes 14 MiB. */
+/** Maximum size of the read buffer pool. */
+const READ_POOL_BYTES_MAX: number = 64 * MiB
+/** Servers allow larger reads than Workers. One read and its response take 14 MiB. */
 const SERVER_LIMITS = { ...ARCHIVE_UPSTREAM_LIMITS, readBytesMax: 6 * MiB }
 
-/** The same with an upstream over what there is, and an inbox where there is a store. */
-export function standingApart({ auth, ...given }: ApartDeps): GatewayDeps {
+/**
+ * Builds the guard and the upstream, and an inbox if there is a store. Throws `refused` if there is
+ * neither a store nor a broker.
+ */
+export function standingApart({ auth, ...options }: ApartDeps): GatewayDeps {
   const deps = {
-    ...given,
-    ...(auth && { guard: guardOf(auth, given), origins: auth.origins }),
+    ...options,
+    ...(auth && { guard: guardOf(auth, options), origins: auth.origins }),
   }
   const { store, brokers: urls, fetch, clock, crypto, compression, sharedBlocks } = deps
-  const hasStandIn = store !== null
-  const brokers = urls.length === 0 ? null : new HttpUpstream({ urls, fetch, clock, hasStandIn })
+  const hasFallback = store !== null
+  const brokers =
+    urls.length === 0 ? null : new HttpUpstream({ urls, fetch, clock, hasStandIn: hasFallback })
   const { isolated = false } = deps
   const relayOver = (archived: Upstream | null): Pick<GatewayDeps, 'relay'> =>
     isolated && brokers !== null
-      ? { relay: new Relay(new Brokers(urls, fetch, clock, hasStandIn), archived) }
+      ? { relay: new Relay(new Brokers(urls, fetch, clock, hasFallback), archived) }
       : {}
-  if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? nothingGiven() }
+  if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? throwNoUpstream() }
   const memory = blockMemory(deps.cacheBytes)
   const cache = sharedBlocks ? overShared(memory, sharedBlocks, store.traits.url) : memory
   const ports = { store, clock, crypto, compression, cache }
   const archived = isolated
     ? new ArchiveUpstream(ports)
-    : new ArchiveUpstream({ ...ports, memory: new ReadMemory(READ_BYTES_KEPT) }, SERVER_LIMITS)
+    : new ArchiveUpstream({ ...ports, memory: new ReadMemory(READ_POOL_BYTES_MAX) }, SERVER_LIMITS)
   const upstream = brokers === null ? archived : new SeamUpstream({ brokers, archived }, clock)
   const { archive } = archived
-  const timely = inTime(store, clock, () => clock.monotonicMs() + ANSWER_MS)
-  const inbox = new Inbox({ store: timely, clock, crypto, isolated })
+  const storeWithDeadline = inTime(store, clock, () => clock.monotonicMs() + ANSWER_MS)
+  const inbox = new Inbox({ store: storeWithDeadline, clock, crypto, isolated })
   return { ...deps, ...relayOver(archived), upstream, archive, inbox }
 }
 
-function nothingGiven(): Upstream {
+function throwNoUpstream(): Upstream {
   throw new OperatingError('refused', 'A gateway needs a store, addresses of brokers, or both')
 }

@@ -1,6 +1,6 @@
-// What the gateway knows of topics for a moment: a produce asks how many partitions there are and
-// how large a batch may be, and asking a broker each time would double its way. What is old by a
-// few seconds does no harm: brokers refuse what does not fit, and then it is asked again.
+// A short-lived cache of topic metadata. Every produce request needs the partition count and the
+// batch size limit, and fetching them each time would double its round trips. Stale entries are
+// safe because brokers validate every append. An unknown-topic error invalidates the entry.
 import { ErrorCode } from '../src/base/error-codes.ts'
 import { KafkaError } from '../src/base/errors.ts'
 import { INTERNAL_TOPICS, topicNameFault } from '../src/cluster/topic-name.ts'
@@ -9,57 +9,60 @@ import type { Call, TopicInfo, Upstream } from '../src/ports/upstream.ts'
 import { ProblemError, badRequest } from './problems.ts'
 import { parseWhole } from './query.ts'
 
-/** How long an answer is taken for true. */
-const FRESH_MS = 5_000
-/** How long it is taken for true that a topic has not a partition that somebody names. */
-const GROWTH_MS = 500
-/** Topics that are remembered. */
+/** Time to live of a cache entry. */
+const TTL_MS = 5_000
+/** Minimum interval between refreshes caused by requests for an unknown partition. */
+const REFRESH_INTERVAL_MS = 500
+/** Maximum number of cached topics. A full cache is cleared. */
 const TOPICS_MAX = 10_000
 /** Kafka's default for `max.message.bytes`. */
 const BATCH_BYTES_MAX = 1_048_588
-/** Bytes of records without a key after which the next ones go to another partition (KIP-794). */
+/** Keyless records move to the next partition after this many bytes (KIP-794). */
 const STICKY_BYTES = 65_536
 
-/** A topic that was asked for lately. */
+/** The cached metadata of a topic and the state of its sticky partitioner. */
 export class KnownTopic {
   readonly info: TopicInfo
-  /** Monotonic time until which it is taken for true. */
+  /** Monotonic time at which the entry expires. */
   readonly freshUntilMs: number
-  /** Largest batch that it takes, in bytes. */
+  /** The topic's `max.message.bytes`. */
   readonly batchBytesMax: number
-  /** Monotonic time from which it is worth to ask whether partitions were added. */
+  /** Monotonic time from which an unknown partition may trigger a refresh. */
   grownFromMs: number
   #sticky: number
   #stickyBytes = 0
 
-  constructor(info: TopicInfo, freshUntilMs: number, first: number) {
+  constructor(info: TopicInfo, freshUntilMs: number, firstPartition: number) {
     this.info = info
     this.freshUntilMs = freshUntilMs
-    this.grownFromMs = freshUntilMs - FRESH_MS + GROWTH_MS
-    const most = Number(info.settings['max.message.bytes'] ?? BATCH_BYTES_MAX)
-    this.batchBytesMax = most > 0 ? most : BATCH_BYTES_MAX
-    this.#sticky = first % info.partitions
+    this.grownFromMs = freshUntilMs - TTL_MS + REFRESH_INTERVAL_MS
+    const limit = Number(info.settings['max.message.bytes'] ?? BATCH_BYTES_MAX)
+    this.batchBytesMax = limit > 0 ? limit : BATCH_BYTES_MAX
+    this.#sticky = firstPartition % info.partitions
   }
 
-  /** Whether older records of a key may vanish from the middle of a partition. */
+  /** Whether compaction may remove records from the middle of a partition. */
   get isCompacted(): boolean {
     return this.info.settings['cleanup.policy']?.includes('compact') === true
   }
 
-  /** What `all`, or numbers like `0,1`, name, there or not. Throws a problem for over `most`. */
-  select(text: string, most: number): number[] {
+  /**
+   * Parses `all` or a list like `0,1`, without checking that the partitions exist. Throws a 400
+   * problem if the list is malformed or longer than `limit`.
+   */
+  select(text: string, limit: number): number[] {
     const { partitions: count } = this.info
-    const all = Array.from({ length: Math.min(count, most + 1) }, (_, index) => index)
+    const all = Array.from({ length: Math.min(count, limit + 1) }, (_, index) => index)
     const named = (): number[] => text.split(',').map((part) => parseWhole(part) ?? -1)
     const partitions = text === 'all' ? all : [...new Set(named())]
-    if (partitions.includes(-1)) throw badRequest("'partitions' is all, or numbers like 0,1.")
-    if (partitions.length > most) {
-      throw badRequest(`One answer has at most ${most} partitions: ask again for the rest.`)
+    if (partitions.includes(-1)) throw badRequest("'partitions' must be all or a list like 0,1.")
+    if (partitions.length > limit) {
+      throw badRequest(`A request can cover at most ${limit} partitions: split it into several.`)
     }
     return partitions
   }
 
-  /** The partition for `bytes` of records without a key: the same for some time, then the next. */
+  /** Picks the partition for `bytes` of keyless records, rotating every `STICKY_BYTES`. */
   sticky(bytes: number): number {
     const partition = this.#sticky
     this.#stickyBytes += bytes
@@ -71,12 +74,12 @@ export class KnownTopic {
   }
 }
 
-/** Looks topics up, and remembers them for a moment. */
+/** Looks up topics through the cache. */
 export class Topics {
   readonly #upstream: Pick<Upstream, 'topic' | 'autoCreateTopic'>
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  readonly #known = new Map<string, KnownTopic>()
-  #asked = 0
+  readonly #entries = new Map<string, KnownTopic>()
+  #loadCount = 0
 
   constructor(
     upstream: Pick<Upstream, 'topic' | 'autoCreateTopic'>,
@@ -86,34 +89,34 @@ export class Topics {
     this.#clock = clock
   }
 
-  /** The topic, if it was asked for lately. */
+  /** Returns the cached topic, or null if it is missing or expired. */
   recent(name: string): KnownTopic | null {
-    const known = this.#known.get(name)
-    return known !== undefined && known.freshUntilMs > this.#clock.monotonicMs() ? known : null
+    const entry = this.#entries.get(name)
+    return entry !== undefined && entry.freshUntilMs > this.#clock.monotonicMs() ? entry : null
   }
 
   /**
-   * The topic. Throws KafkaError when there is none, or when there cannot be one. One that `isMade`
-   * by naming it is made where the brokers do so for Kafka's clients.
+   * Returns the topic. Throws KafkaError if it does not exist or its name is invalid. With
+   * `autoCreate`, creates a missing topic if the brokers have `auto.create.topics.enable` set.
    */
-  async find(name: string, isMade = false, call: Call = {}): Promise<KnownTopic> {
+  async find(name: string, autoCreate = false, call: Call = {}): Promise<KnownTopic> {
     const recent = this.recent(name)
     if (recent !== null) return recent
     checkTopicName(name)
-    return this.#ask(name, isMade, call)
+    return this.#load(name, autoCreate, call)
   }
 
   /**
-   * The topic, or what it is by now, if it has the partition: some may have been added just now.
-   * Throws a problem when it has not.
+   * Returns topic metadata that includes `partition`, refreshing it in case the partition was just
+   * added. Throws a 404 problem if the partition does not exist.
    */
   async having(partition: number, topic: KnownTopic, call: Call = {}): Promise<KnownTopic> {
     const { name } = topic.info
-    let newest = this.#known.get(name) ?? topic
+    let newest = this.#entries.get(name) ?? topic
     const nowMs = this.#clock.monotonicMs()
     if (partition >= newest.info.partitions && nowMs >= newest.grownFromMs) {
-      newest.grownFromMs = nowMs + GROWTH_MS
-      newest = await this.#ask(name, false, call)
+      newest.grownFromMs = nowMs + REFRESH_INTERVAL_MS
+      newest = await this.#load(name, false, call)
     }
     const { partitions } = newest.info
     if (partition < partitions) return newest
@@ -126,36 +129,36 @@ export class Topics {
     })
   }
 
-  async #ask(name: string, isMade: boolean, call: Call): Promise<KnownTopic> {
+  async #load(name: string, autoCreate: boolean, call: Call): Promise<KnownTopic> {
     let info = await this.#upstream.topic(name, call)
-    if (info === null && isMade) info = await this.#upstream.autoCreateTopic(name)
-    this.#known.delete(name)
+    if (info === null && autoCreate) info = await this.#upstream.autoCreateTopic(name)
+    this.#entries.delete(name)
     if (info === null) throw unknownTopic()
-    if (this.#known.size >= TOPICS_MAX) this.#known.clear()
-    const known = new KnownTopic(info, this.#clock.monotonicMs() + FRESH_MS, this.#asked++)
-    this.#known.set(name, known)
-    return known
+    if (this.#entries.size >= TOPICS_MAX) this.#entries.clear()
+    const entry = new KnownTopic(info, this.#clock.monotonicMs() + TTL_MS, this.#loadCount++)
+    this.#entries.set(name, entry)
+    return entry
   }
 
-  /** Forgets a topic that turned out to be another than it was. */
+  /** Invalidates the entry of a topic that was created or deleted. */
   forget(name: string): void {
-    this.#known.delete(name)
+    this.#entries.delete(name)
   }
 }
 
-/** What every route says of a topic that there is not. */
+/** Creates the error that all routes use for a missing topic. */
 export const unknownTopic = (): KafkaError =>
   new KafkaError(
     ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-    'There is no topic of this name: PUT /v1/topics/{topic} makes one.',
+    'The topic does not exist: create it with PUT /v1/topics/{topic}.',
   )
 
-/** Throws KafkaError for what cannot be a topic, and for those that Kafka keeps to itself. */
+/** Throws KafkaError if the name is invalid or belongs to an internal topic. */
 export function checkTopicName(name: string): void {
   if (topicNameFault(name) !== null) {
     throw new KafkaError(
       ErrorCode.INVALID_TOPIC_EXCEPTION,
-      "A topic's name has 1 to 249 letters, digits, '.', '_' or '-', and is not '.' or '..'.",
+      "A topic name must have 1 to 249 letters, digits, '.', '_' or '-', and not be '.' or '..'.",
     )
   }
   if (INTERNAL_TOPICS.has(name)) {

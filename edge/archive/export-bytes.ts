@@ -1,7 +1,6 @@
-// The bytes of an export, made as they are taken: one read is looked at while the next is on its
-// way, and what a read lends is copied and given back at once, however slowly the client takes it.
-// Other requests get their turn after every piece. It ends when every record of the ranges has been
-// given, and throws in any other case.
+// Generates the body of an export on demand. It encodes one read while the next is in flight. Read
+// buffers are copied and released at once, so a slow client cannot pin them. The generator yields
+// to the event loop after every chunk. It returns only after the last record, and throws otherwise.
 import { FormatError, OperatingError, asError } from '../../src/base/errors.ts'
 import { MiB } from '../../src/base/units.ts'
 import { withRetries } from '../../src/flow/backoff.ts'
@@ -15,25 +14,25 @@ import { unreadable, type ReaderDeps } from '../read/records.ts'
 import type { Range } from './range.ts'
 import type { ExportFormat } from './rows.ts'
 
-/** What an export is made through. */
+/** The ports that an export uses. */
 export interface ExportDeps extends ReaderDeps {
   readonly clock: Clock
   readonly crypto: Pick<Crypto, 'random'>
 }
 
-/** Bytes of batches that are asked for at once. */
+/** Size of one upstream read. */
 const READ_BYTES = MiB
-/** Characters after which a piece is handed out. */
-const PIECE_CHARS = 64 * 1024
-/** What does not answer holds up an export under way so long, in ms, before that ends it. */
-const PATIENCE_MS = 60_000
+/** A text chunk is emitted once it reaches this length. */
+const CHUNK_CHARS = 64 * 1024
+/** How long a running export retries an unavailable upstream before it fails. */
+const RETRY_MS_MAX = 60_000
 const RETRIES = { firstMs: 200, waitMsMax: 5_000, attemptsMax: 100 }
 
-/** Who takes an export. */
+/** The abort signal and deadline of an export. */
 export interface ExportCall {
-  /** Ends a read under way. */
+  /** Aborts the read in flight. */
   readonly signal: AbortSignal
-  /** Monotonic time by which the first records are there: until then the client can be told why. */
+  /** Monotonic deadline of the first read, whose failure can still become an error response. */
   readonly deadlineMs: number
 }
 
@@ -43,8 +42,8 @@ interface Read {
 }
 
 /**
- * All records that `ranges` of a topic hold, piece by piece, without the format's head. Throws a
- * problem for a batch that cannot be read, and as upstreams do.
+ * Yields all records in `ranges` as encoded chunks, without the format's preamble. Throws
+ * ProblemError for an unreadable batch, and propagates upstream errors.
  */
 export async function* exportBytes(
   deps: ExportDeps,
@@ -58,19 +57,19 @@ export async function* exportBytes(
   for (const range of ranges) {
     const place = { topic, partition: range.partition }
     const readFrom = (from: number): Promise<Read> | null => {
-      const untilMs = isFirst ? deadlineMs : deps.clock.monotonicMs() + PATIENCE_MS
+      const untilMs = isFirst ? deadlineMs : deps.clock.monotonicMs() + RETRY_MS_MAX
       return from < range.to ? read(deps, place, { ...range, from }, { signal, untilMs }) : null
     }
-    let coming = readFrom(range.from)
-    while (coming !== null) {
-      const { parts, next }: Read = await coming
+    let pending = readFrom(range.from)
+    while (pending !== null) {
+      const { parts, next }: Read = await pending
       isFirst = false
-      coming = readFrom(next)
-      // Whoever takes the next piece hears of a failure; until then nobody needs to.
-      coming?.catch(() => undefined)
+      pending = readFrom(next)
+      // Avoid an unhandled rejection. The next iteration awaits the promise and throws.
+      pending?.catch(() => undefined)
       for (const part of parts) {
-        for (const piece of piecesOf(deps, part, range, format)) {
-          yield typeof piece === 'string' ? encoder.encode(piece) : piece
+        for (const chunk of chunksOf(deps, part, range, format)) {
+          yield typeof chunk === 'string' ? encoder.encode(chunk) : chunk
           await new Promise<void>((resolve) => deps.clock.turn(resolve))
         }
       }
@@ -78,7 +77,7 @@ export async function* exportBytes(
   }
 }
 
-/** Copies of whole batches from an offset on, and where to go on. */
+/** Reads whole batches at `from`, with retries. Returns copies and the next offset. */
 function read(
   { upstream, clock, crypto }: ExportDeps,
   place: Place,
@@ -90,24 +89,24 @@ function read(
     const request = { from, bytesMax: READ_BYTES, waitMs: 0 }
     const call = dueCall({ signal }, clock.monotonicMs())
     const due = { ...call, deadlineMs: Math.min(call.deadlineMs, deadlineMs) }
-    const found = await upstream.read(place, request, due).catch((error: unknown) => {
+    const batches = await upstream.read(place, request, due).catch((error: unknown) => {
       if (signal.aborted || !isUnanswered(error)) throw error
       throw new OperatingError('retry', asError(error).message, error)
     })
     try {
-      const parts = found.parts.map((part) => Uint8Array.from(part))
-      if (found.nextOffset > from) return { parts, next: found.nextOffset }
-      // Compaction may have left nothing up to the end; a log that ends before it is another one.
-      if (found.end >= to) return { parts, next: to }
+      const parts = batches.parts.map((part) => Uint8Array.from(part))
+      if (batches.nextOffset > from) return { parts, next: batches.nextOffset }
+      // Compaction may have removed the rest of the range. A shorter log must have been recreated.
+      if (batches.end >= to) return { parts, next: to }
       throw new OperatingError('absent', `Partition ${place.partition} ends before offset ${to}`)
     } finally {
-      found.release()
+      batches.release()
     }
   })
 }
 
-/** What a part has of a range: text, or the batches themselves. */
-function* piecesOf(
+/** Yields the records of `part` that are in the range, as text or as whole batches. */
+function* chunksOf(
   source: ReaderDeps,
   part: Uint8Array,
   { partition, from, to }: Range,
@@ -123,7 +122,7 @@ function* piecesOf(
         for (const record of readBatch(batch, 0, source)) {
           if (record.offset < from || record.offset >= to) continue
           text += row(partition, record)
-          if (text.length < PIECE_CHARS) continue
+          if (text.length < CHUNK_CHARS) continue
           yield text
           text = ''
         }

@@ -1,7 +1,7 @@
-// Answers exports: years of a topic as one download. Its headers tell the offsets that belong to
-// it; then it either ends well, with all of them, or the transfer is broken off, which every client
-// notices. What fails before the first record is a problem like any other, so whoever asks for the
-// rest after a break hears why it broke.
+// Serves exports, which download any range of a topic in one response. The headers state the
+// offsets up front. The transfer either completes with all of them or is aborted, which clients
+// detect. A failure before the first record returns a normal problem response, so a client that
+// resumes an aborted export learns the cause.
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import { eachAtOnce } from '../../src/flow/each.ts'
@@ -14,17 +14,17 @@ import { exportBytes, type ExportCall } from './export-bytes.ts'
 import { parseAsked, settle, type Range } from './range.ts'
 import { EXPORT_FORMATS, type ExportFormat } from './rows.ts'
 
-/** Exports at once: each holds some MiB, and a batch that may be large when decompressed. */
+/** Maximum concurrent exports. Each holds a few MiB and one decompressed batch. */
 const EXPORTS_MAX = 16
-/** Partitions of one export: each is told in a header, and many proxies take 4 KiB of them. */
+/** Maximum partitions per export. A header lists them all, and many proxies allow only 4 KiB. */
 const PARTITIONS_MAX = 64
-/** Partitions whose offsets are looked up at the same time. */
+/** Maximum concurrent offset lookups per export. */
 const LOOKUPS_MAX = 4
 
-/** Names of the formats; the first is what is given if none is asked for. */
+/** The export formats. The first is the default. */
 export const FORMAT_NAMES = ['ndjson', 'csv', 'kafka'] as const
 
-/** All exports of a gateway. */
+/** Runs the exports of one gateway and limits their number. */
 export class Exports {
   readonly #deps: GatewayDeps
   readonly #topics: Topics
@@ -35,23 +35,24 @@ export class Exports {
     this.#topics = topics
   }
 
-  /** Answers with the records. */
+  /** Resolves the requested ranges and responds with a stream of their records. */
   async answer(context: Context): Promise<Response> {
     const { req } = context
     const format = wordOf(context, 'format', FORMAT_NAMES, 'ndjson')
-    const asked = parseAsked((parameter) => req.query(parameter))
+    const requested = parseAsked((parameter) => req.query(parameter))
     const call = callOf(context, this.#deps.clock)
     const found = await this.#topics.find(req.param('topic') ?? '', false, call)
     const partitions = found.select(req.query('partitions') ?? 'all', PARTITIONS_MAX)
     const topic = await this.#topics.having(Math.max(...partitions), found, call)
-    const isOfOne = format === 'kafka' || asked.fromOffset !== null || asked.toOffset !== null
-    if (isOfOne && partitions.length > 1) {
-      throw badRequest('Offsets, and format=kafka, are of one partition: add partitions=0.')
+    const needsSinglePartition =
+      format === 'kafka' || requested.fromOffset !== null || requested.toOffset !== null
+    if (needsSinglePartition && partitions.length > 1) {
+      throw badRequest('Offsets and format=kafka require a single partition: add partitions=0.')
     }
     const { name } = topic.info
     const ranges: Range[] = []
     await eachAtOnce(partitions.entries(), LOOKUPS_MAX, async ([index, partition]) => {
-      ranges[index] = await settle(this.#deps.upstream, { topic: name, partition }, asked, call)
+      ranges[index] = await settle(this.#deps.upstream, { topic: name, partition }, requested, call)
     })
     const headers = headersOf(name, ranges, EXPORT_FORMATS[format])
     if (req.method === 'HEAD') return context.body(null, 200, headers)
@@ -65,9 +66,9 @@ export class Exports {
     format: ExportFormat,
     deadlineMs: number,
   ): Promise<ReadableStream<Uint8Array>> {
-    const gone = new AbortController()
-    const pieces = this.#counted(topic, ranges, format, { signal: gone.signal, deadlineMs })
-    let first: IteratorResult<Uint8Array, void> | null = await pieces.next()
+    const disconnect = new AbortController()
+    const chunks = this.#runInSlot(topic, ranges, format, { signal: disconnect.signal, deadlineMs })
+    let first: IteratorResult<Uint8Array, void> | null = await chunks.next()
     return new ReadableStream<Uint8Array>(
       {
         start: (controller) => {
@@ -75,7 +76,7 @@ export class Exports {
         },
         pull: async (controller) => {
           try {
-            const { done, value } = first ?? (await pieces.next())
+            const { done, value } = first ?? (await chunks.next())
             first = null
             if (done === true) controller.close()
             else controller.enqueue(value)
@@ -85,23 +86,26 @@ export class Exports {
           }
         },
         cancel: async () => {
-          gone.abort(new OperatingError('closed', 'The client has gone'))
-          await pieces.return()
+          disconnect.abort(new OperatingError('closed', 'The client disconnected'))
+          await chunks.return()
         },
       },
       { highWaterMark: 0 },
     )
   }
 
-  /** The bytes, as one of so many exports. */
-  async *#counted(
+  /** Runs `exportBytes` while holding one of the `EXPORTS_MAX` slots. */
+  async *#runInSlot(
     topic: string,
     ranges: readonly Range[],
     format: ExportFormat,
     call: ExportCall,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.#running >= EXPORTS_MAX) {
-      throw new OperatingError('retry', 'Too many exports run here: try again, or elsewhere')
+      throw new OperatingError(
+        'retry',
+        'Too many exports are running: retry later or use another gateway',
+      )
     }
     this.#running++
     const { limits, ...ports } = this.#deps
@@ -122,7 +126,7 @@ function headersOf(
   const cut = ranges.filter(({ isCut }) => isCut).map(({ partition }) => partition)
   return {
     'content-type': type,
-    // Names of topics have nothing that a header minds; files' names have 255 bytes at most.
+    // Topic names need no escaping. Truncate them because file names are limited to 255 bytes.
     'content-disposition': `attachment; filename="stratalog-${topic.slice(0, 200)}.${ending}"`,
     'stratalog-ranges': ranges
       .map(({ partition, from, to }) => `${partition}:${from}-${to}`)

@@ -1,7 +1,7 @@
-// Read plans: where the archived records of a range lie, with URLs that read the bucket without
-// credentials, so that terabytes go to whoever computes with them and none of them through here.
-// Each part can be parsed and verified by itself. A long plan goes on where `next`, the body of the
-// request for the rest, says.
+// Read plans. A plan lists the byte ranges in the bucket that hold a range of records, with signed
+// URLs. Bulk readers then download directly from the bucket instead of through the gateway. Each
+// part can be parsed and verified independently. Long plans are paginated, and `next` holds the
+// request body for the following page.
 import type { Context } from 'hono'
 import { hex } from '../../src/base/bytes.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
@@ -18,33 +18,33 @@ import { PARTITION_MAX, parseTime, parseWhole } from '../query.ts'
 import type { Topics } from '../topics.ts'
 import { parseAsked, settle } from './range.ts'
 
-/** A body that asks for a plan has no more bytes. */
+/** Maximum size of a plan request. */
 const BODY_BYTES_MAX = 4096
-/** Parts of one answer. */
+/** Maximum parts per page. */
 const PARTS_MAX = 64
-/** MiB of the bucket that one answer tells of, unless a single segment has more. */
+/** Maximum 1 MiB blocks per page. A single segment may exceed it. */
 const BLOCKS_MAX = 8192
 const TTL_SECONDS = 3600
-/** Seven days: no store signs for longer. */
+/** Seven days, the longest lifetime that the stores allow for a signed URL. */
 const TTL_SECONDS_MAX = 604_800
 
 const MEMBERS = ['topic', 'partition', 'from', 'to', 'fromOffset', 'toOffset', 'ttlSeconds']
 
-/** What one object has of a range. */
+/** The part of the requested range that one object holds. */
 interface Part {
   readonly entry: SegmentEntry
-  /** Offsets of it that belong to the range. */
+  /** The requested offsets in this object, `[fromOffset, toOffset)`. */
   readonly fromOffset: number
   readonly toOffset: number
-  /** Its blocks `[first, end)` hold them. */
+  /** The blocks `[first, end)` that hold those offsets. */
   readonly first: number
   readonly end: number
-  /** Positions of the whole batches that do, in the object. */
+  /** Byte range in the object of the whole batches that hold those offsets. */
   readonly batchesFrom: number
   readonly batchesTo: number
 }
 
-/** Answers with a plan. */
+/** Handles `POST /v1/plans`. */
 export async function answerPlan(
   deps: GatewayDeps,
   topics: Topics,
@@ -52,81 +52,81 @@ export async function answerPlan(
 ): Promise<Response> {
   const { compression, clock, archive } = deps
   const body = await readBody(context, { compression, bodyBytesMax: BODY_BYTES_MAX })
-  const told = textsOf(body)
-  const name = told.get('topic') ?? ''
+  const members = parseMembers(body)
+  const name = members.get('topic') ?? ''
   checkMay(context, 'read', name)
-  checkDraws(context, 'URLs of the bucket')
-  const ttlSeconds = parseWhole(told.get('ttlSeconds') ?? String(TTL_SECONDS)) ?? 0
+  checkDraws(context, 'signed bucket URLs')
+  const ttlSeconds = parseWhole(members.get('ttlSeconds') ?? String(TTL_SECONDS)) ?? 0
   if (ttlSeconds < 1 || ttlSeconds > TTL_SECONDS_MAX) {
-    throw badRequest(`'ttlSeconds' is a whole number from 1 to ${TTL_SECONDS_MAX}.`)
+    throw badRequest(`'ttlSeconds' must be an integer from 1 to ${TTL_SECONDS_MAX}.`)
   }
-  const partition = parseWhole(told.get('partition') ?? '')
+  const partition = parseWhole(members.get('partition') ?? '')
   if (partition === null || partition > PARTITION_MAX) {
-    throw badRequest("'partition' is a whole number from 0 on: a plan is of one.")
+    throw badRequest("'partition' must be a non-negative integer: a plan covers one partition.")
   }
-  const asked = parseAsked((member) => told.get(member))
-  if (archive?.signs !== true) throw noUrls(archive !== undefined)
+  const requested = parseAsked((member) => members.get(member))
+  if (archive?.signs !== true) throw cannotSign(archive !== undefined)
   const topic = await topics.having(partition, await topics.find(name))
-  const of = { topicId: topic.info.id, partition }
-  const range = await settle(sourceOf(archive, of), { topic: name, partition }, asked)
-  const { parts, next } = await partsOf(archive, of, range)
-  const wantedMs = clock.wallMs() + ttlSeconds * 1000
+  const identity = { topicId: topic.info.id, partition }
+  const range = await settle(sourceOf(archive, identity), { topic: name, partition }, requested)
+  const { parts, next } = await partsOf(archive, identity, range)
+  const requestedExpiryMs = clock.wallMs() + ttlSeconds * 1000
   const urls = await Promise.all(
-    parts.map(({ entry }) => archive.urlOf(of, entry, ttlSeconds * 1000)),
+    parts.map(({ entry }) => archive.urlOf(identity, entry, ttlSeconds * 1000)),
   )
   const { from: fromOffset, to: toOffset, isCut } = range
-  const answer = {
+  const plan = {
     ...{ topic: name, partition, fromOffset, toOffset, isCut },
-    expiresAt: Math.min(wantedMs, ...urls.map((url) => endOf(url) ?? wantedMs)),
-    parts: parts.map((part, index) => ({ url: urls[index], ...tellPart(part) })),
+    expiresAt: Math.min(requestedExpiryMs, ...urls.map((url) => endOf(url) ?? requestedExpiryMs)),
+    parts: parts.map((part, index) => ({ url: urls[index], ...partToJson(part) })),
     next:
       next < toOffset ? { topic: name, partition, fromOffset: next, toOffset, ttlSeconds } : null,
   }
-  return context.json(answer, 200, { 'cache-control': 'no-store' })
+  return context.json(plan, 200, { 'cache-control': 'no-store' })
 }
 
 /**
- * When a signed URL ends, in ms since 1970; null where it does not say. Stores sign for less than
- * was asked for where their credentials end before: with a session, or with a key that was lent.
+ * Returns the Unix time in ms at which a signed URL expires, or null if the URL does not state it.
+ * A store shortens the requested lifetime if its session or delegation key expires first.
  */
 export function endOf(url: string): number | null {
   const query = new URL(url).searchParams
   for (const provider of ['X-Amz', 'X-Goog']) {
     const time = query.get(`${provider}-Date`)
     const iso = time?.replace(/^(....)(..)(..T..)(..)(..Z)$/, '$1-$2-$3:$4:$5') ?? ''
-    const begunMs = parseTime(iso)
-    if (begunMs !== null) return begunMs + Number(query.get(`${provider}-Expires`)) * 1000
+    const signedMs = parseTime(iso)
+    if (signedMs !== null) return signedMs + Number(query.get(`${provider}-Expires`)) * 1000
   }
   return parseTime(query.get('se') ?? '')
 }
 
-/** The members of the body as text. */
-function textsOf(body: Uint8Array): ReadonlyMap<string, string> {
+/** Parses the request body and returns its members as strings. */
+function parseMembers(body: Uint8Array): ReadonlyMap<string, string> {
   const texts = new Map<string, string>()
   const reader = new JsonReader(jsonText(body))
   reader.object((member, at) => {
-    if (!MEMBERS.includes(member)) throw reader.problem(`A plan has only ${MEMBERS.join(', ')}`, at)
+    if (!MEMBERS.includes(member)) throw reader.problem(`Expected one of ${MEMBERS.join(', ')}`, at)
     texts.set(member, reader.kind() === 'string' ? reader.string() : String(reader.number()))
   })
   reader.finish()
   return texts
 }
 
-const sourceOf = (archive: Archive, of: ArchiveIdentity): Parameters<typeof settle>[0] => ({
-  bounds: async () => ({ ...(await archive.bounds(of)), isArchiveEnd: true }),
-  offsetAt: async (_, timeMs) => (await archive.offsetAt(of, timeMs)) ?? Infinity,
+const sourceOf = (archive: Archive, identity: ArchiveIdentity): Parameters<typeof settle>[0] => ({
+  bounds: async () => ({ ...(await archive.bounds(identity)), isArchiveEnd: true }),
+  offsetAt: async (_, timeMs) => (await archive.offsetAt(identity, timeMs)) ?? Infinity,
 })
 
-/** The objects that hold a range, as many as one answer takes, and the offset behind them. */
+/** Returns one page of parts and the offset at which the next page starts. */
 async function partsOf(
   archive: Archive,
-  of: ArchiveIdentity,
+  identity: ArchiveIdentity,
   { from, to }: { readonly from: number; readonly to: number },
 ): Promise<{ readonly parts: readonly Part[]; readonly next: number }> {
   const parts: Part[] = []
   let at = from
   for (let blocks = 0; at < to && parts.length < PARTS_MAX;) {
-    const entry = await archive.segmentAt(of, at)
+    const entry = await archive.segmentAt(identity, at)
     if (entry === null) break
     const part = entry.dataLength === 0 ? null : partOf(entry, at, Math.min(to, entry.end))
     if (part !== null) {
@@ -149,7 +149,7 @@ function partOf(entry: SegmentEntry, fromOffset: number, toOffset: number): Part
   }
 }
 
-function tellPart({ entry, first, end, batchesFrom, batchesTo, ...offsets }: Part): object {
+function partToJson({ entry, first, end, batchesFrom, batchesTo, ...offsets }: Part): object {
   const from = first * BLOCK_BYTES
   const to = Math.min(end * BLOCK_BYTES, entry.dataLength)
   const hashes = Array.from({ length: end - first }, (_, i) => hex(entry.blocks.hashAt(first + i)))
@@ -159,14 +159,13 @@ function tellPart({ entry, first, end, batchesFrom, batchesTo, ...offsets }: Par
   }
 }
 
-const noUrls = (hasStore: boolean): ProblemError =>
+const cannotSign = (hasStore: boolean): ProblemError =>
   new ProblemError({
     status: 501,
     type: 'no-signed-urls',
-    title: 'No URLs of the bucket here',
+    title: 'Signed URLs not available',
     detail: hasStore
-      ? 'The store of this gateway cannot sign URLs: give it the bucket as s3://, gs:// or az:// ' +
-        'with a key that can, or read by GET /v1/archive/{topic}.'
-      : 'This gateway has no store: ask one that was started with --store, or read by ' +
-        'GET /v1/archive/{topic}.',
+      ? "This gateway's store cannot sign URLs: configure an s3://, gs:// or az:// bucket with " +
+        'credentials that can sign, or use GET /v1/archive/{topic}.'
+      : 'This gateway has no store: start it with --store, or use GET /v1/archive/{topic}.',
   })

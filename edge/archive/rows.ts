@@ -1,24 +1,24 @@
-// Records as an export writes them, one behind the other: lines of JSON, or CSV (RFC 4180). A
-// column beside each key and value tells text from base64 and from null.
+// The export formats: NDJSON, CSV (RFC 4180) and Kafka batches. In CSV, a type column before each
+// key and value distinguishes text, base64 and null.
 //
-// Spreadsheets take a cell that begins like a formula for one, and some split lines at semicolons,
-// whatever is quoted. So an apostrophe stands before whatever they would run (OWASP, "CSV
-// Injection"), and before an apostrophe in the same place: a program that drops one there has what
-// was stored. Excel takes a file for UTF-8 only if a byte order mark says so.
+// Spreadsheets evaluate cells that start like a formula, and some split lines at semicolons even
+// inside quotes. The encoder inserts an apostrophe wherever a formula could start (OWASP, "CSV
+// Injection"). It also doubles an existing apostrophe there, so the escaping is reversible. The
+// file starts with a byte order mark because Excel needs one to detect UTF-8.
 import type { BatchRecord } from '../../src/record/reader.ts'
 import { toBase64 } from '../json/base64.ts'
 import { headersJson, recordJson, textOf } from '../json/records-out.ts'
 import { BATCH_TYPE, LINES_TYPE } from '../media-types.ts'
 
-/** A format of exports. */
+/** An export format. */
 export interface ExportFormat {
   /** Content type. */
   readonly type: string
-  /** Ending of the file's name. */
+  /** File name extension. */
   readonly ending: string
-  /** What stands before the first record. */
+  /** Text written before the first record. */
   readonly head: string
-  /** One record. Null: batches are given whole, and records are not looked at. */
+  /** Encodes one record. Null if the format passes whole batches through without decoding them. */
   readonly row: ((partition: number, record: BatchRecord) => string) | null
 }
 
@@ -46,21 +46,21 @@ export const EXPORT_FORMATS = {
 function typedCells(bytes: Uint8Array | null): string {
   if (bytes === null) return 'null,'
   const text = textOf(bytes)
-  // Many readers of CSV take a NUL for the end of the file.
+  // Many CSV readers treat NUL as the end of the file.
   const isText = text !== null && !text.includes('\0')
   return isText ? `text,${cell(text)}` : `base64,${cell(toBase64(bytes))}`
 }
 
-/** Characters that begin a formula, those of East Asian width too, and the one that prevents it. */
+/** Characters that start a formula, their full-width forms, and the escaping apostrophe. */
 const FORMULA = `=+\\-@'\uff1d\uff0b\uff0d\uff20`
-/** Where a cell begins, or might for a spreadsheet, with a formula. A number is none. */
-const RISKY: RegExp = new RegExp(
+/** Matches each position where a spreadsheet could see a formula. Plain numbers are exempt. */
+const FORMULA_START: RegExp = new RegExp(
   `^(?!-\\d+(?:\\.\\d+)?$)(?=[${FORMULA}\t\r\n])|(?<=[;\t\r\n])(?=[${FORMULA}])`,
   'g',
 )
 
-/** What somebody has stored, as a cell that stays text. */
+/** Escapes and quotes untrusted text as a CSV cell. */
 function cell(stored: string): string {
-  const text = stored.replace(RISKY, "'")
+  const text = stored.replace(FORMULA_START, "'")
   return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }

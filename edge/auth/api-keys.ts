@@ -1,11 +1,11 @@
-// API keys. Only their SHA-256 is kept, and a key is looked up by it: what a thief of the settings
-// has opens nothing, and how long a look-up takes says nothing of the keys there are. That is
-// enough because keys are drawn, not thought up; short ones are refused when they are made known.
+// API keys. The gateway stores only the SHA-256 of each key and looks keys up by that hash. Leaked
+// settings therefore reveal no key, and neither does lookup timing. A fast hash is enough because
+// keys are generated randomly. Short keys never authenticate.
 import { hex } from '../../src/base/bytes.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Grant, Principal } from './permissions.ts'
 
-/** A key as it is kept. */
+/** An API key as stored in the settings. */
 export interface ApiKey {
   readonly name: string
   /** SHA-256 of the key, 64 hex digits. */
@@ -13,7 +13,7 @@ export interface ApiKey {
   readonly grants: readonly Grant[]
 }
 
-/** Letters that a key has at least: 128 bits and more. */
+/** Minimum key length. 22 base64 characters hold at least 128 bits. */
 const LENGTH_MIN = 22
 const LENGTH_MAX = 256
 
@@ -29,7 +29,7 @@ export class ApiKeys {
     )
   }
 
-  /** Whose key it is; null when it is nobody's. */
+  /** Returns the key's principal, or null if the key is unknown. */
   find(key: string): Principal | null {
     if (key.length < LENGTH_MIN || key.length > LENGTH_MAX) return null
     const hash = this.#crypto.sha256(new TextEncoder().encode(key))

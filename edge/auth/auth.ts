@@ -1,7 +1,6 @@
-// Who asks, and whether he may. A request shows one thing: an API key or a token in its headers, a
-// token in its URL, which only reads there, or a URL that is signed as a whole. Whoever shows
-// nothing, or something that is nobody's, is told the same, so that nobody learns which keys,
-// issuers or topics there are.
+// Authenticates and authorizes requests. A request carries exactly one credential: an API key or
+// token in a header, a read-only token in the URL, or a URL signature. Missing and invalid
+// credentials get the same 401 response, so clients cannot probe for keys, issuers or topics.
 import { ProblemError, forbidden } from '../problems.ts'
 import type { ApiKeys } from './api-keys.ts'
 import type { JwtIssuers } from './jwt.ts'
@@ -9,40 +8,40 @@ import type { Links } from './links.ts'
 import { mayDo, type Action, type Principal } from './permissions.ts'
 import type { StreamTokens } from './stream-tokens.ts'
 
-/** What a gateway draws for others, by a secret of its own. */
+/** Issues and verifies the credentials that are signed with the gateway's own secret. */
 export interface Drawn {
   readonly tokens: StreamTokens
   readonly links: Links
 }
 
-/** What a gateway takes as a proof. */
+/** The verifiers for each kind of credential. */
 export interface AuthDeps {
   readonly keys: ApiKeys
   readonly issuers: JwtIssuers
-  /** Null where it has no secret. */
+  /** Null if `streamSecret` is not configured. */
   readonly drawn: Drawn | null
 }
 
-/** The part of a request that says who asks. */
+/** The parts of a request that can carry a credential. */
 export interface Asking {
-  /** Of a header, by name; null when it is absent. */
+  /** Returns a header's value, or null if it is absent. */
   header(name: string): string | null
-  /** The parameter `token` of the URL. */
+  /** The `token` query parameter. */
   readonly urlToken: string | null
-  /** Path and query of a URL that has a signature. */
+  /** The path and query, if the URL has a signature. */
   readonly signedUrl: string | null
 }
 
-const unknown = (): ProblemError =>
+const unauthenticated = (): ProblemError =>
   new ProblemError({
     status: 401,
     type: 'unauthenticated',
-    title: 'Who are you?',
-    detail: 'Send an API key or a token as Authorization: Bearer, and see that it is in date.',
+    title: 'Authentication required',
+    detail: 'Send a valid API key or an unexpired token as Authorization: Bearer.',
     headers: { 'www-authenticate': 'Bearer realm="stratalog"' },
   })
 
-/** Checks requests. */
+/** Checks the credentials and grants of requests. */
 export class Auth {
   readonly #deps: AuthDeps
 
@@ -50,46 +49,48 @@ export class Auth {
     this.#deps = deps
   }
 
-  /** What draws tokens and links; null where there is no secret for them. */
+  /** The token and link signers, or null if `streamSecret` is not configured. */
   get drawn(): Drawn | null {
     return this.#deps.drawn
   }
 
-  /** Who asks. Throws a 401 problem when that is not shown. */
-  async principal(asking: Asking): Promise<Principal> {
-    const { keys, issuers, drawn } = this.#deps
-    const { urlToken, signedUrl } = asking
-    const bearer = bearerOf(asking.header('authorization'))
-    const key = asking.header('x-api-key')
-    const shown = [bearer, key, urlToken, signedUrl].filter((one) => one !== null)
-    // Two proofs may be of two people: whose request it is must not depend on who looks.
-    if (shown.length !== 1) throw unknown()
-    let found: Principal | null = null
-    if (signedUrl !== null) found = (await drawn?.links.find(signedUrl)) ?? null
-    else if (urlToken !== null) found = reading(await drawn?.tokens.find(urlToken))
-    else if (key !== null) found = keys.find(key)
+  /** Returns the request's principal. Throws a 401 problem unless it has one valid credential. */
+  async principal(credentials: Asking): Promise<Principal> {
+    const { keys, issuers, drawn: signers } = this.#deps
+    const { urlToken, signedUrl } = credentials
+    const bearer = bearerOf(credentials.header('authorization'))
+    const key = credentials.header('x-api-key')
+    const presented = [bearer, key, urlToken, signedUrl].filter((value) => value !== null)
+    // Two credentials could name different principals, which would make the request ambiguous.
+    if (presented.length !== 1) throw unauthenticated()
+    let principal: Principal | null = null
+    if (signedUrl !== null) principal = (await signers?.links.find(signedUrl)) ?? null
+    else if (urlToken !== null) principal = readOnly(await signers?.tokens.find(urlToken))
+    else if (key !== null) principal = keys.find(key)
     else if (bearer !== null) {
-      found = keys.find(bearer) ?? (await issuers.find(bearer))
-      found ??= (await drawn?.tokens.find(bearer)) ?? null
+      principal = keys.find(bearer) ?? (await issuers.find(bearer))
+      principal ??= (await signers?.tokens.find(bearer)) ?? null
     }
-    if (found === null) throw unknown()
-    return found
+    if (principal === null) throw unauthenticated()
+    return principal
   }
 
-  /** Who asks, if he may do that to the topic. Throws a 401 or 403 problem when not. */
-  async allow(asking: Asking, action: Action, topic: string): Promise<Principal> {
-    const principal = await this.principal(asking)
+  /** Returns the principal if it may perform `action` on `topic`. Throws a 401 or 403 problem. */
+  async allow(credentials: Asking, action: Action, topic: string): Promise<Principal> {
+    const principal = await this.principal(credentials)
     if (mayDo(principal, action, topic)) return principal
     throw forbidden(`${action} this topic`)
   }
 }
 
-/** The token of an Authorization header; '' for one of another kind, which is nobody's. */
+/** Extracts a bearer token. Other schemes yield '', which matches no principal. */
 function bearerOf(header: string | null): string | null {
   if (header === null) return null
   return /^Bearer ([\w.~+/=-]+)$/i.exec(header)?.[1] ?? ''
 }
 
-/** The same with nothing but what he may read. */
-const reading = (found: Principal | null | undefined): Principal | null =>
-  found ? { ...found, grants: found.grants.filter(({ action }) => action === 'read') } : null
+/** Restricts a principal to its read grants. */
+const readOnly = (principal: Principal | null | undefined): Principal | null =>
+  principal
+    ? { ...principal, grants: principal.grants.filter(({ action }) => action === 'read') }
+    : null

@@ -1,5 +1,5 @@
-// Stands before every route of a gateway that asks who its clients are: the route says what it does
-// to which topic, the request who asks, and nothing of the route runs before both fit.
+// Access control for routes. A route declares the action that it performs on its topic. The guard
+// authenticates the request, checks the grant and charges the quota before the handler runs.
 import type { Context, MiddlewareHandler } from 'hono'
 import { forbidden } from '../problems.ts'
 import { parseWhole } from '../query.ts'
@@ -7,14 +7,14 @@ import type { Asking, Auth } from './auth.ts'
 import { mayDo, type Action, type Principal } from './permissions.ts'
 import type { Quotas } from './quota.ts'
 
-/** What a gateway asks of its clients. */
+/** The access checks of a gateway. */
 export interface Guard {
   readonly auth: Auth
-  /** Null where everybody may ask for as much as he likes. */
+  /** Null if no quotas are configured. */
   readonly quotas: Quotas | null
 }
 
-/** What a guard has to know of a route. */
+/** The part of a route that the guard uses. */
 export interface GuardedRoute {
   readonly method: string
   readonly needs?: Action | 'nothing'
@@ -25,13 +25,13 @@ const PRINCIPAL = 'principal'
 const QUOTAS = 'quotas'
 const ACTIONS: readonly Action[] = ['read', 'write', 'admin']
 
-/** What a route does to its topic if it does not say: by its method. */
+/** The default action for an HTTP method. */
 function actionOf(method: string): Action {
   if (method === 'GET' || method === 'HEAD') return 'read'
   return method === 'POST' ? 'write' : 'admin'
 }
 
-/** The route's handler behind `guard`; as it is without one. */
+/** Wraps the route's handler in the checks of `guard`, if there is one. */
 export function guarded(guard: Guard | null, route: GuardedRoute): GuardedRoute['handle'] {
   const handle = (context: Context): Response | Promise<Response> => route.handle(context)
   if (guard === null) return handle
@@ -42,19 +42,19 @@ export function guarded(guard: Guard | null, route: GuardedRoute): GuardedRoute[
   }
 }
 
-/** Lets requests to streams pass whose topics their clients may use so. */
+/** Middleware that authorizes a Durable Streams request against the stream's topic. */
 export function guardStreams(guard: Guard, topicOf: (path: string) => string): MiddlewareHandler {
   return async (context, next) => {
     const { method, path } = context.req
-    // What a browser asks beforehand has no proof with it, and does nothing.
+    // A CORS preflight carries no credentials and has no effect.
     if (method !== 'OPTIONS') await admit(guard, context, actionOf(method), topicOf(path))
     await next()
   }
 }
 
 /**
- * Keeps what somebody was allowed to read out of caches that serve others as well, and a browser
- * from giving it to the next who sits before it.
+ * Keeps authenticated responses out of shared caches. `Vary` also stops a browser from reusing them
+ * for another user.
  */
 export const keepPrivate: MiddlewareHandler = async (context, next) => {
   await next()
@@ -65,59 +65,61 @@ export const keepPrivate: MiddlewareHandler = async (context, next) => {
   headers.append('vary', 'authorization, x-api-key')
 }
 
-/** Throws a problem unless who asks has shown that he may. */
+/** Stores the principal in the context, or throws a 401, 403 or 429 problem. */
 async function admit(
   { auth, quotas }: Guard,
   context: Context,
   action: Action | 'nothing',
   topic: string,
 ): Promise<void> {
-  const asking = askingOf(context)
+  const credentials = credentialsOf(context)
   const principal =
-    action === 'nothing' ? await auth.principal(asking) : await auth.allow(asking, action, topic)
+    action === 'nothing'
+      ? await auth.principal(credentials)
+      : await auth.allow(credentials, action, topic)
   await quotas?.spend(principal.name, parseWhole(context.req.header('content-length') ?? '') ?? 0)
   context.set(PRINCIPAL, principal)
   context.set(QUOTAS, quotas)
 }
 
-/** Counts the bytes of a body that did not tell its length. */
+/** Charges the quota for a body that had no Content-Length. */
 export function countBody(context: Context, bytes: number): void {
   const quotas = context.get(QUOTAS) as Quotas | null | undefined
   quotas?.owe(askerOf(context)?.name ?? '', bytes)
 }
 
-/** Who asks; undefined where nobody is asked who he is. */
+/** Returns the request's principal, or undefined if authentication is off. */
 export const askerOf = (context: Context): Principal | undefined =>
   context.get(PRINCIPAL) as Principal | undefined
 
-/** Whether who asks may do that to the topic. */
+/** Whether the caller may perform `action` on `topic`. */
 export function may(context: Context, action: Action, topic: string): boolean {
   const principal = askerOf(context)
   return principal === undefined || mayDo(principal, action, topic)
 }
 
-/** Throws a 403 problem unless who asks may do that to a topic that only the body names. */
+/** Throws a 403 problem unless the action is allowed. Use it for topics named in the body. */
 export function checkMay(context: Context, action: Action, topic: string): void {
   if (!may(context, action, topic)) throw forbidden(`${action} this topic`)
 }
 
 /**
- * Throws a 403 problem for who comes by a token or link that somebody drew for him: `what` he would
- * draw with it could outlive it.
+ * Throws a 403 problem if the caller uses a token or link that a gateway issued. A credential
+ * derived from it could outlive it. `kind` names the requested credentials in the error.
  */
-export function checkDraws(context: Context, what: string): void {
-  if (askerOf(context)?.isGuest === true) throw forbidden(`draw ${what}`, 'use a key')
+export function checkDraws(context: Context, kind: string): void {
+  if (askerOf(context)?.isDelegated === true) throw forbidden(`create ${kind}`, 'use an API key')
 }
 
-/** Whether who asks may know that there is a topic of that name. */
+/** Whether the caller has any grant on the topic and may therefore see that it exists. */
 export const mayKnow = (context: Context, topic: string): boolean =>
   ACTIONS.some((action) => may(context, action, topic))
 
-function askingOf({ req }: Context): Asking {
+function credentialsOf({ req }: Context): Asking {
   const header = (name: string): string | null => req.header(name) ?? null
   if (req.method !== 'GET') return { header, urlToken: null, signedUrl: null }
   const isSigned = req.query('signature') !== undefined
-  // As it came: what is signed is not to be read in two ways.
+  // Verify the raw URL, because normalization could give one signature two meanings.
   const signedUrl = isSigned ? req.url.slice(req.url.indexOf('/', 'https://'.length)) : null
   return { header, urlToken: req.query('token') ?? null, signedUrl }
 }

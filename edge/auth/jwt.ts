@@ -1,6 +1,6 @@
-// JSON Web Tokens of issuers that the gateway trusts. An issuer has one algorithm, one audience and
-// one source of keys, all fixed in the settings: nothing in a token chooses any of them (RFC 8725).
-// Grants come from the `scope` claim (RFC 8693), one word each.
+// Verifies JSON Web Tokens from trusted issuers. The settings fix each issuer's algorithm, audience
+// and key source, so a token cannot choose them (RFC 8725). Each word of the `scope` claim (RFC
+// 8693) can be a grant.
 import {
   createLocalJWKSet,
   createRemoteJWKSet,
@@ -15,42 +15,42 @@ import {
 import { OperatingError } from '../../src/base/errors.ts'
 import { parseGrant, type Grant, type Principal } from './permissions.ts'
 
-/** Algorithms with a public key. Shared secrets would have to be kept by every gateway. */
+/** Public-key algorithms only. A shared secret would have to be stored on every gateway. */
 export const JWT_ALGORITHMS = ['ES256', 'ES384', 'EdDSA', 'RS256', 'PS256'] as const
 
-/** Somebody whose tokens are taken. */
+/** A trusted token issuer. */
 export interface JwtIssuer {
   readonly issuer: string
   readonly audience: string
   readonly algorithm: (typeof JWT_ALGORITHMS)[number]
-  /** Where its public keys are, or the keys themselves. */
+  /** The URL of the issuer's key set (JWKS), or the key set itself. */
   readonly keys: string | JSONWebKeySet
 }
 
-/** How far clocks may differ. */
+/** Tolerated clock skew. */
 const TOLERANCE_S = 30
 const TOKEN_LENGTH_MAX = 8_192
-/** Longest life of a token: one that lives for ever cannot be taken back. */
-const LIFE_S_MAX = 86_400
+/** Maximum token age. Tokens cannot be revoked, so they must expire. */
+const AGE_S_MAX = 86_400
 
-interface Trusted extends JwtIssuer {
+interface TrustedIssuer extends JwtIssuer {
   readonly find: JWTVerifyGetKey
 }
 
 /** The issuers of one gateway. */
 export class JwtIssuers {
-  readonly #issuers: ReadonlyMap<string, Trusted>
+  readonly #issuers: ReadonlyMap<string, TrustedIssuer>
 
-  /** `fetch` asks for keys that lie elsewhere; they are kept, and asked for when one is new. */
+  /** `fetch` loads remote key sets. They are cached, and reloaded for an unknown key. */
   constructor(issuers: readonly JwtIssuer[], fetch: FetchImplementation) {
     this.#issuers = new Map(
-      issuers.map((one) => [one.issuer, { ...one, find: keysOf(one.keys, fetch) }]),
+      issuers.map((entry) => [entry.issuer, { ...entry, find: keysOf(entry.keys, fetch) }]),
     )
   }
 
   /**
-   * Whose token it is; null when it is nobody's, altered, for others, or out of date. Throws
-   * `retry` while its issuer does not give the keys to tell.
+   * Returns the token's principal, or null if the token is untrusted, altered, expired or meant for
+   * another audience. Throws `retry` if the issuer's keys cannot be fetched.
    */
   async find(token: string): Promise<Principal | null> {
     if (token.length > TOKEN_LENGTH_MAX) return null
@@ -62,13 +62,13 @@ export class JwtIssuers {
         audience: issuer.audience,
         algorithms: [issuer.algorithm],
         clockTolerance: TOLERANCE_S,
-        maxTokenAge: LIFE_S_MAX,
+        maxTokenAge: AGE_S_MAX,
         requiredClaims: ['exp', 'iat', 'sub'],
       })
       return principalOf(issuer.issuer, payload)
     } catch (error) {
       if (error instanceof OperatingError) throw error
-      // The wall of this library: whatever is wrong with a token, it is nobody's.
+      // jose throws for every kind of invalid token.
       return null
     }
   }
@@ -76,26 +76,24 @@ export class JwtIssuers {
 
 const keysOf = (keys: JwtIssuer['keys'], fetch: FetchImplementation): JWTVerifyGetKey =>
   typeof keys === 'string'
-    ? createRemoteJWKSet(new URL(keys), { [customFetch]: (...request) => given(fetch(...request)) })
+    ? createRemoteJWKSet(new URL(keys), {
+        [customFetch]: (...request) => requireOk(fetch(...request)),
+      })
     : createLocalJWKSet(keys)
 
-/** The keys of an issuer. Who has a good token must not hear otherwise while they are missing. */
-async function given(asked: Promise<Response>): Promise<Response> {
-  const answer = await asked.catch((cause: unknown) => {
-    throw noKeys(cause)
+/** Maps a failed key fetch to `retry`, so that a valid token does not get a 401. */
+async function requireOk(pending: Promise<Response>): Promise<Response> {
+  const response = await pending.catch((cause: unknown) => {
+    throw keysUnavailable(cause)
   })
-  if (answer.ok) return answer
-  // Its connection is one of the six that a Worker has.
-  void answer.body?.cancel().catch(() => undefined)
-  throw noKeys()
+  if (response.ok) return response
+  // Release the connection. A Worker has only six.
+  void response.body?.cancel().catch(() => undefined)
+  throw keysUnavailable()
 }
 
-const noKeys = (cause?: unknown): OperatingError =>
-  new OperatingError(
-    'retry',
-    'The issuer of this token does not give its keys now: try again later',
-    cause,
-  )
+const keysUnavailable = (cause?: unknown): OperatingError =>
+  new OperatingError('retry', "Cannot fetch the keys of the token's issuer: try again later", cause)
 
 function principalOf(issuer: string, payload: JWTPayload): Principal | null {
   const { sub, scope } = payload
@@ -103,7 +101,7 @@ function principalOf(issuer: string, payload: JWTPayload): Principal | null {
   return { name: `${sub} of ${issuer}`, grants: grantsOf(scope) }
 }
 
-/** The grants of a `scope` claim; words that are none mean something to others. */
+/** Parses the grants in a `scope` claim, ignoring scopes meant for other services. */
 export function grantsOf(scope: unknown): Grant[] {
   if (typeof scope !== 'string') return []
   return scope.split(' ').flatMap((word) => parseGrant(word) ?? [])

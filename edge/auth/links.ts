@@ -1,21 +1,21 @@
-// Links that read one thing without a key, for whoever gets one: a URL of this gateway, signed from
-// the first slash of its path to its time of expiry. It is compared as it came, byte for byte, so
-// no two readings of a URL can differ: what is added, left out, doubled or moved is another URL.
-// Paths have no percent signs, which routers and proxies resolve at different times.
+// Signed links, which let their holder read one resource without a key. The signature covers the
+// URL from the start of the path through the expiry time. It is verified against the raw bytes, so
+// adding, removing, repeating or reordering a parameter invalidates it. Paths must not contain
+// percent signs, because routers and proxies decode them at different stages.
 import { FlattenedSign, base64url, flattenedVerify } from 'jose'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Principal } from './permissions.ts'
 
-/** Another type than that of tokens, whose secret this is: neither is ever taken for the other. */
+/** Links share their secret with tokens. A distinct `typ` stops one from passing as the other. */
 const HEADER = { alg: 'HS256', typ: 'link' }
 const PROTECTED = base64url.encode(JSON.stringify(HEADER))
 
-const THING = /^\/v1\/(?:topics|archive)\/([\w.-]{1,249})(?:\/[\w.-]+)*$/
+const LINKABLE_PATH = /^\/v1\/(?:topics|archive)\/([\w.-]{1,249})(?:\/[\w.-]+)*$/
 const SIGNED = /^([^?]+)(\?(?:.*&)?expires=(\d{1,12}))&signature=([\w-]{43})$/
-/** Parameters that say who asks. */
-const PROOFS = ['expires', 'signature', 'token']
+/** Query parameters reserved for credentials. */
+const CREDENTIAL_PARAMETERS = ['expires', 'signature', 'token']
 
-/** Makes and checks the links of one secret. */
+/** Signs and verifies links with one secret. */
 export class Links {
   readonly #secret: Uint8Array
   readonly #clock: Pick<Clock, 'wallMs'>
@@ -26,48 +26,48 @@ export class Links {
   }
 
   /**
-   * The path of a link to `path`, which may have a query, for so many seconds, and the topic that
-   * it reads; null when no link leads there. Whether its maker may read the topic is to be asked.
+   * Signs `path`, which may include a query, for `seconds`. Returns the signed path and its topic,
+   * or null if the path cannot be linked. The caller must check read access to the topic.
    */
   async make(
     path: string,
     seconds: number,
   ): Promise<{ readonly path: string; readonly topic: string } | null> {
-    const [before = '', ...rest] = path.split('?')
-    const topic = topicOf(before)
+    const [pathname = '', ...rest] = path.split('?')
+    const topic = topicOf(pathname)
     const query = new URLSearchParams(rest.join('?'))
-    if (topic === null || PROOFS.some((name) => query.has(name))) return null
+    if (topic === null || CREDENTIAL_PARAMETERS.some((name) => query.has(name))) return null
     query.set('expires', String(Math.floor(this.#clock.wallMs() / 1000) + seconds))
-    const signed = `${before}?${query}`
-    const payload = new TextEncoder().encode(textOf(signed))
+    const signed = `${pathname}?${query}`
+    const payload = new TextEncoder().encode(stringToSign(signed))
     const { signature } = await new FlattenedSign(payload)
       .setProtectedHeader(HEADER)
       .sign(this.#secret)
     return { path: `${signed}&signature=${signature}`, topic }
   }
 
-  /** Who comes by a link, from path and query as they came; null when it is none, or expired. */
+  /** Verifies a raw path and query. Returns null if the link is invalid or expired. */
   async find(url: string): Promise<Principal | null> {
     const [, path = '', query = '', expires, signature = ''] = SIGNED.exec(url) ?? []
     const topic = topicOf(path)
     if (topic === null || Number(expires) * 1000 <= this.#clock.wallMs()) return null
-    const payload = base64url.encode(textOf(path + query))
+    const payload = base64url.encode(stringToSign(path + query))
     try {
       const link = { protected: PROTECTED, payload, signature }
       await flattenedVerify(link, this.#secret, { algorithms: [HEADER.alg] })
     } catch {
-      // The wall of this library: whatever is wrong with a link, it is nobody's.
+      // jose throws for every kind of invalid signature.
       return null
     }
     const name = `link ${signature.slice(0, 8)}`
-    return { name, grants: [{ action: 'read', topics: topic }], isGuest: true }
+    return { name, grants: [{ action: 'read', topics: topic }], isDelegated: true }
   }
 }
 
-const textOf = (url: string): string => `GET ${url}`
+const stringToSign = (url: string): string => `GET ${url}`
 
-/** The topic that a path reads; null where no link leads. */
+/** Returns the topic that a path reads, or null if the path cannot be linked. */
 function topicOf(path: string): string | null {
   const isPlain = path.split('/').every((part) => part !== '.' && part !== '..')
-  return isPlain ? (THING.exec(path)?.[1] ?? null) : null
+  return isPlain ? (LINKABLE_PATH.exec(path)?.[1] ?? null) : null
 }

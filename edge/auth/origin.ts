@@ -1,22 +1,21 @@
-// Pages in a browser may send requests to any address that their reader reaches, also to a gateway
-// on his own machine that asks nobody who he is. So where nobody is asked, a request that a page
-// has sent counts only if the page came from this gateway, or from an origin that the settings
-// name. A site whose name was made to point here (DNS rebinding) is no such origin. It reads
-// without telling one, so a gateway for its own machine alone also looks at how it is called.
+// Protects an unauthenticated gateway from web pages. A page can send requests to any address that
+// the browser reaches, including localhost. The gateway therefore accepts a browser request only
+// from its own origin or a configured one. A page that uses DNS rebinding can read without sending
+// an Origin header, so a local gateway also checks the Host header.
 import type { MiddlewareHandler } from 'hono'
 import { ProblemError, answerProblem } from '../problems.ts'
 
-/** Addresses, and names that no stranger can have: of one word, or below a reserved one. */
+/** Hosts that an attacker cannot register: IP addresses, single labels and reserved domains. */
 const OWN_HOST =
   /^([\w-]+|([\w-]+\.)+(localhost|internal)|\d+\.\d+\.\d+\.\d+|\[[0-9a-f:]+\])(:\d+)?$/i
 
-/** Whether a request to `host` came by no name that a stranger may have made to point here. */
+/** Whether `host` is safe from DNS rebinding or explicitly allowed. */
 export const isOwnHost = (host: string | undefined, allowed: readonly string[]): boolean =>
   host === undefined ||
   OWN_HOST.test(host) ||
   ['*', `https://${host}`, `http://${host}`].some((origin) => allowed.includes(origin))
 
-/** Answers all other requests with a 403 problem, before any route sees them. */
+/** Middleware that responds with a 403 problem unless the Host header passes `isOwnHost`. */
 export const onlyOwnHosts =
   (allowed: readonly string[]): MiddlewareHandler =>
   async (context, next) =>
@@ -25,26 +24,26 @@ export const onlyOwnHosts =
       : answerProblem(context, {
           status: 403,
           type: 'foreign-host',
-          title: 'Asked by a foreign name',
+          title: 'Host not allowed',
           detail:
-            'This port is for its own machine: ask for localhost, or have a proxy send that as ' +
-            'Host. If everybody may ask, set --open of a gateway, or ' +
-            'network.unauthenticated.allow=true of a broker.',
+            'This port serves only local clients: connect to localhost, or have the proxy send ' +
+            'Host: localhost. To allow all clients, set --open on a gateway or ' +
+            'network.unauthenticated.allow=true on a broker.',
         })
 
-/** Throws a 403 problem for a request from a page that has no business here. */
+/** Throws a 403 problem unless `origin` is absent, allowed or the gateway's own. */
 export function checkOrigin(
   origin: string | undefined,
   host: string | undefined,
   allowed: readonly string[],
 ): void {
   if (origin === undefined || allowed.includes(origin) || allowed.includes('*')) return
-  const from = /^https?:\/\/(.+)$/.exec(origin)?.[1]
-  if (from !== undefined && from === host && OWN_HOST.test(from)) return
+  const originHost = /^https?:\/\/(.+)$/.exec(origin)?.[1]
+  if (originHost !== undefined && originHost === host && OWN_HOST.test(originHost)) return
   throw new ProblemError({
     status: 403,
     type: 'foreign-origin',
-    title: 'A page of another site asks',
-    detail: 'Name its origin in the settings of the gateway if it may, or ask from a server.',
+    title: 'Origin not allowed',
+    detail: "Add the origin to 'origins' in the auth settings, or send the request from a server.",
   })
 }

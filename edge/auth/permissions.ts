@@ -1,53 +1,53 @@
-// Who may do what: grants as they stand in keys and tokens, written `read:orders`, `write:logs.*`,
-// `admin:*`. Nothing is allowed that no grant names, and no grant contains another: who may write
-// need not be allowed to read.
+// Grants, as written in keys and tokens: `read:orders`, `write:logs.*`, `admin:*`. Access is denied
+// by default. No action implies another, so `write` does not include `read`.
 
-/** What somebody does to a topic. `admin` makes and deletes topics. */
+/** An action on a topic. `admin` creates and deletes topics. */
 export type Action = 'read' | 'write' | 'admin'
 
 const ACTIONS: readonly Action[] = ['read', 'write', 'admin']
 
-/** One action on the topics that a pattern names. */
+/** Permission for one action on the topics that match a pattern. */
 export interface Grant {
   readonly action: Action
-  /** A name, or what names begin with and a star. */
+  /** A topic name, or a prefix followed by `*`. */
   readonly topics: string
 }
 
-/** Somebody who has shown who he is. */
+/** An authenticated client. */
 export interface Principal {
-  /** For logs and limits. */
+  /** Identifies the client in logs and quotas. */
   readonly name: string
   readonly grants: readonly Grant[]
-  /** Known by a token or a link that somebody drew for him: he draws no others. */
-  readonly isGuest?: true
+  /** Set for holders of a gateway-issued token or link. They cannot create further credentials. */
+  readonly isDelegated?: true
 }
 
-/** Longest life of a token that is drawn here, in seconds: it may stand in a URL. */
+/** Maximum lifetime of a gateway-issued token. It is short because tokens appear in URLs. */
 export const TOKEN_S_MAX = 3_600
-/** Longest life of a link, in seconds. Nothing but another secret takes one back. */
+/** Maximum lifetime of a link. Only changing the secret revokes a link. */
 export const LINK_S_MAX: number = 7 * 86_400
 
 const GRANT = /^(read|write|admin):([\w.-]{0,249}\*?)$/
 
-/** Reads a grant; null when it is none. */
+/** Parses a grant. Returns null if it is malformed. */
 export function parseGrant(text: string): Grant | null {
   const [, word, topics = ''] = GRANT.exec(text) ?? []
-  const action = ACTIONS.find((one) => one === word)
+  const action = ACTIONS.find((candidate) => candidate === word)
   return action === undefined || topics === '' ? null : { action, topics }
 }
 
-/** A grant as it is written. */
+/** Formats a grant as `action:topics`. */
 export const grantText = ({ action, topics }: Grant): string => `${action}:${topics}`
 
-/** Whether all names that `wanted` stands for are among those of `pattern`. */
+/** Whether `pattern` matches every topic that `wanted` matches. */
 const covers = (pattern: string, wanted: string): boolean =>
   pattern.endsWith('*') ? wanted.startsWith(pattern.slice(0, -1)) : pattern === wanted
 
-/** Whether `principal` may do that to the topic of that name. */
+/** Whether the principal may perform `action` on `topic`. */
 export const mayDo = ({ grants }: Principal, action: Action, topic: string): boolean =>
-  !topic.includes('*') && grants.some((one) => one.action === action && covers(one.topics, topic))
+  !topic.includes('*') &&
+  grants.some((held) => held.action === action && covers(held.topics, topic))
 
-/** Whether `principal` may pass on `grant`: only what he has himself. */
+/** Whether the principal holds a grant and may therefore delegate it. */
 export const mayGrant = ({ grants }: Principal, { action, topics }: Grant): boolean =>
-  grants.some((one) => one.action === action && covers(one.topics, topics))
+  grants.some((held) => held.action === action && covers(held.topics, topics))

@@ -1,23 +1,23 @@
-// How much one principal may ask for: token buckets of requests and bytes, refilled all the time.
-// What is too much is refused with the time to wait, before anything of it is done. Buckets that
-// have filled up again are forgotten, so that who comes once leaves nothing. Gateways that share
-// their quotas count together; while that fails, each counts for itself.
+// Per-principal rate limits, implemented as token buckets for requests and bytes. A request over
+// the limit is rejected with Retry-After before any work is done. Refilled buckets are evicted when
+// the table is full. Gateways can share their counters, and fall back to local counters while the
+// shared store is unavailable.
 import type { Clock } from '../../src/ports/clock.ts'
 import type { SharedQuotas } from '../../src/ports/shared-cache.ts'
 import { ProblemError } from '../problems.ts'
 
-/** What one principal may do. Infinity stands for no limit. */
+/** The rate limits of one principal. Infinity means unlimited. */
 export interface QuotaLimits {
   readonly requestsPerSecond: number
-  /** Of bodies, as they come. */
+  /** Counts request bodies as received, before decompression. */
   readonly bytesPerSecond: number
-  /** Seconds for which somebody who was quiet may do it all at once. */
+  /** Bucket capacity, in seconds of the rate. */
   readonly burstSeconds: number
-  /** Principals that are remembered; more are let pass. */
+  /** Maximum number of tracked principals. Further principals are not limited. */
   readonly principalsMax: number
 }
 
-/** Stands for no limit, so that what is counted stays a number. */
+/** Replaces Infinity, which would produce NaN in the bucket arithmetic. */
 const UNLIMITED = 1e12
 
 interface Bucket {
@@ -26,13 +26,13 @@ interface Bucket {
   atMs: number
 }
 
-/** Quotas of all principals of one gateway, or of all that share them. */
+/** Enforces the quotas of all principals. */
 export class Quotas {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #limits: QuotaLimits
   readonly #shared: SharedQuotas | null
   readonly #buckets = new Map<string, Bucket>()
-  /** Bytes that the next request of a principal pays for. */
+  /** Bytes to charge to each principal's next request. */
   readonly #owed = new Map<string, number>()
 
   constructor(
@@ -49,33 +49,34 @@ export class Quotas {
     this.#shared = shared
   }
 
-  /** Principals that have asked for something lately. */
+  /** The number of principals tracked locally. */
   get size(): number {
     return this.#buckets.size
   }
 
   /**
-   * Takes one request of `bytes` from what `name` may do. One that is larger than a burst passes
-   * when nothing was asked for in a while, and is made up for afterwards. Throws a 429 problem.
+   * Charges one request of `bytes` to `name`, or throws a 429 problem. The byte balance may go
+   * negative, so a body larger than the burst is accepted and delays later requests.
    */
   async spend(name: string, bytes: number): Promise<void> {
     const owed = this.#owed.get(name) ?? 0
     this.#owed.delete(name)
-    const all = bytes + owed
-    const wait = (await this.#shared?.spend(name, all, this.#limits)) ?? this.#spend(name, all)
+    const total = bytes + owed
+    const wait =
+      (await this.#shared?.spend(name, total, this.#limits)) ?? this.#spendLocally(name, total)
     if (wait === 0) return
     this.owe(name, owed)
-    throw tooMuch(wait)
+    throw quotaExceeded(wait)
   }
 
-  /** Counts `bytes` of a body that had not told its length: they are here before one can judge. */
+  /** Defers `bytes` to the next request. The size of a chunked body is known only afterwards. */
   owe(name: string, bytes: number): void {
     if (this.#owed.size >= this.#limits.principalsMax) this.#owed.clear()
     if (bytes > 0) this.#owed.set(name, (this.#owed.get(name) ?? 0) + bytes)
   }
 
-  /** Takes it from this gateway's own buckets; returns the seconds to wait if it cannot. */
-  #spend(name: string, bytes: number): number {
+  /** Charges the local bucket. Returns 0 on success, otherwise the seconds to wait. */
+  #spendLocally(name: string, bytes: number): number {
     const bucket = this.#bucket(name)
     if (bucket === null) return 0
     const { requestsPerSecond, bytesPerSecond } = this.#limits
@@ -90,26 +91,26 @@ export class Quotas {
   #bucket(name: string): Bucket | null {
     const { requestsPerSecond, bytesPerSecond, burstSeconds, principalsMax } = this.#limits
     const nowMs = this.#clock.monotonicMs()
-    const known = this.#buckets.get(name)
-    if (known === undefined) {
-      if (this.#buckets.size >= principalsMax) this.#forget(nowMs)
+    const existing = this.#buckets.get(name)
+    if (existing === undefined) {
+      if (this.#buckets.size >= principalsMax) this.#evictFull(nowMs)
       if (this.#buckets.size >= principalsMax) return null
       const requests = Math.max(requestsPerSecond * burstSeconds, 1)
       const bucket = { requests, bytes: bytesPerSecond * burstSeconds, atMs: nowMs }
       this.#buckets.set(name, bucket)
       return bucket
     }
-    const seconds = (nowMs - known.atMs) / 1000
-    known.atMs = nowMs
-    const fill = (has: number, perSecond: number, least: number): number =>
-      Math.min(has + perSecond * seconds, Math.max(perSecond * burstSeconds, least))
-    known.requests = fill(known.requests, requestsPerSecond, 1)
-    known.bytes = fill(known.bytes, bytesPerSecond, 0)
-    return known
+    const seconds = (nowMs - existing.atMs) / 1000
+    existing.atMs = nowMs
+    const fill = (tokens: number, perSecond: number, capacityMin: number): number =>
+      Math.min(tokens + perSecond * seconds, Math.max(perSecond * burstSeconds, capacityMin))
+    existing.requests = fill(existing.requests, requestsPerSecond, 1)
+    existing.bytes = fill(existing.bytes, bytesPerSecond, 0)
+    return existing
   }
 
-  /** Forgets whoever may do all at once again. */
-  #forget(nowMs: number): void {
+  /** Evicts the buckets that have refilled completely. */
+  #evictFull(nowMs: number): void {
     const { burstSeconds, bytesPerSecond } = this.#limits
     for (const [name, { bytes, atMs }] of this.#buckets) {
       const seconds = burstSeconds + Math.max(-bytes / bytesPerSecond, 0)
@@ -118,11 +119,11 @@ export class Quotas {
   }
 }
 
-const tooMuch = (seconds: number): ProblemError =>
+const quotaExceeded = (seconds: number): ProblemError =>
   new ProblemError({
     status: 429,
     type: 'quota',
-    title: 'Too much at once',
-    detail: 'Wait as long as Retry-After says; send more records in each request.',
+    title: 'Quota exceeded',
+    detail: 'Retry after the time in Retry-After, and batch more records into each request.',
     headers: { 'retry-after': String(Math.min(Math.ceil(seconds), 3600)) },
   })

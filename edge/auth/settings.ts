@@ -1,5 +1,5 @@
-// Who may ask a gateway for what, as it stands in a file: keys, issuers, browsers' origins, quotas.
-// Every mistake is told with its place; a file that is half right lets nobody in.
+// Parses the auth settings: API keys, token issuers, browser origins and quotas. An error names the
+// offending field. One invalid field rejects the whole file.
 import type { FetchImplementation } from 'jose'
 import * as z from 'zod/mini'
 import { UsageError } from '../../src/base/errors.ts'
@@ -15,13 +15,13 @@ import { parseGrant, type Grant } from './permissions.ts'
 import { Quotas, type QuotaLimits } from './quota.ts'
 import { StreamTokens } from './stream-tokens.ts'
 
-/** The settings as they are used. */
+/** Validated auth settings. */
 export interface AuthSettings {
   readonly keys: readonly ApiKey[]
   readonly issuers: readonly JwtIssuer[]
-  /** Secret of tokens and links that are drawn here, 32 bytes and more; null where none are. */
+  /** Signs tokens and links. At least 32 bytes, or null to disable both. */
   readonly streamSecret: Uint8Array | null
-  /** Origins whose pages may ask. */
+  /** Allowed browser origins. */
   readonly origins: readonly string[]
   readonly quotas: QuotaLimits | null
 }
@@ -30,16 +30,18 @@ const PRINCIPALS_MAX = 100_000
 
 const grant = z.string().check(
   z.refine((text) => parseGrant(text) !== null, {
-    error: 'a grant is like read:orders, write:logs.* or admin:*',
+    error: 'expected a grant like read:orders, write:logs.* or admin:*',
   }),
 )
 
-const FILE = z.strictObject({
+const FILE_SCHEMA = z.strictObject({
   keys: z.optional(
     z.array(
       z.strictObject({
         name: z.string().check(z.minLength(1)),
-        sha256: z.string().check(z.regex(/^[0-9a-f]{64}$/i, 'the SHA-256 of a key in hex')),
+        sha256: z
+          .string()
+          .check(z.regex(/^[0-9a-f]{64}$/i, 'expected the SHA-256 of a key in hex')),
         grants: z.array(grant),
       }),
     ),
@@ -60,7 +62,7 @@ const FILE = z.strictObject({
   streamSecret: z.optional(z.string().check(z.minLength(32))),
   origins: z.optional(
     z.array(
-      z.string().check(z.regex(/^https?:\/\/[^/*]+$/, 'an origin, with no path and no star')),
+      z.string().check(z.regex(/^https?:\/\/[^/*]+$/, 'expected an origin without path or *')),
     ),
   ),
   quotas: z.optional(
@@ -72,34 +74,34 @@ const FILE = z.strictObject({
   ),
 })
 
-/** What is wrong in words: the small zod has none of its own. */
-function faultOf(issue: z.core.$ZodIssue): string {
+/** Describes a validation issue. zod/mini ships without messages. */
+function describeIssue(issue: z.core.$ZodIssue): string {
   switch (issue.code) {
     case 'unrecognized_keys':
-      return `there is no ${issue.keys.join()}`
+      return `unknown field ${issue.keys.join()}`
     case 'invalid_type':
       return issue.expected === 'string'
-        ? "a text is needed, in '' if it looks like a number"
-        : `a value of type ${issue.expected} is needed`
+        ? 'expected a string; quote it if it looks like a number'
+        : `expected a value of type ${issue.expected}`
     case 'invalid_value':
-      return `it is one of ${issue.values.map(String).join(', ')}`
+      return `must be one of ${issue.values.map(String).join(', ')}`
     case 'too_small':
       return issue.origin === 'string'
-        ? `${issue.minimum} characters or more are needed`
-        : `it is above ${issue.minimum}`
+        ? `must have at least ${issue.minimum} characters`
+        : `must be greater than ${issue.minimum}`
     default:
       return issue.message
   }
 }
 
-/** Reads what a file holds. Throws UsageError with the place of the first mistake. */
+/** Validates the content of an auth file. Throws UsageError naming the first invalid field. */
 export function parseAuthSettings(path: string, content: unknown): AuthSettings {
-  const parsed = FILE.safeParse(content ?? {})
+  const parsed = FILE_SCHEMA.safeParse(content ?? {})
   if (!parsed.success) {
     const [issue] = parsed.error.issues
-    const place = issue?.path.join('.') ?? ''
-    const what = issue === undefined ? 'it is not understood' : faultOf(issue)
-    throw new UsageError(`Cannot use ${path}: ${place === '' ? '' : `${place}: `}${what}`)
+    const field = issue?.path.join('.') ?? ''
+    const reason = issue === undefined ? 'invalid settings' : describeIssue(issue)
+    throw new UsageError(`Cannot use ${path}: ${field === '' ? '' : `${field}: `}${reason}`)
   }
   const { keys = [], issuers = [], streamSecret, origins = [], quotas } = parsed.data
   return {
@@ -120,14 +122,16 @@ export function parseAuthSettings(path: string, content: unknown): AuthSettings 
 }
 
 /**
- * Reads what the variable AUTH of a Worker holds: the same as a file, as JSON or its text. Null for
- * `open`, which lets everybody in. Throws UsageError as above, and when there is none: a Worker is
- * found by everybody.
+ * Parses a Worker's AUTH variable, which holds the settings as an object or as JSON text. Returns
+ * null for `open`, which disables authentication. Throws UsageError if the value is invalid. A
+ * missing value is also an error, because Workers are publicly reachable.
  */
 export function parseAuthVariable(value: unknown): AuthSettings | null {
   if (value === 'open') return null
   if (value !== undefined) return parseAuthSettings('AUTH', jsonOf(value))
-  throw new UsageError('AUTH is missing: say who may ask for what, or open if everybody may')
+  throw new UsageError(
+    "AUTH is missing: set it to the auth settings as JSON, or to 'open' to allow all clients",
+  )
 }
 
 function jsonOf(value: unknown): unknown {
@@ -135,21 +139,21 @@ function jsonOf(value: unknown): unknown {
   try {
     return JSON.parse(value)
   } catch {
-    // The parser's own words would repeat a part of it, and there are secrets in it.
+    // Drop the parser's message, which could quote a secret.
     throw new UsageError('Cannot use AUTH: it is not JSON')
   }
 }
 
 const grantsOf = (text: string): Grant[] => [parseGrant(text) ?? []].flat()
 
-/** What asks clients who they are, by these settings. */
+/** Creates the guard that enforces the settings. */
 export function guardOf(
   settings: AuthSettings,
   ports: {
     readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>
     readonly crypto: Pick<Crypto, 'sha256'>
     readonly fetch: FetchImplementation
-    /** Where gateways count quotas together; each counts its own, if absent. */
+    /** Quota counters shared between gateways. If absent, each gateway counts separately. */
     readonly sharedQuotas?: SharedQuotas | null
   },
 ): Guard {

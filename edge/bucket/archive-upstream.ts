@@ -1,6 +1,6 @@
-// What a gateway has when no broker answers: everything that is archived, from the bucket alone.
-// Topics are those of the newest snapshot there, a partition ends where its archive does, and
-// whatever would change something is refused until a broker answers.
+// A read-only upstream that needs only the bucket. Topics come from the newest metadata snapshot,
+// and each partition ends where its archive ends. Writes and consumer group operations need a
+// broker and fail with `retry`.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import {
@@ -25,19 +25,19 @@ import { TopicDirectory, type DirectoryLimits } from './directory.ts'
 import { foreseeing } from './foresight.ts'
 import type { ArchiveCall } from './heads.ts'
 
-/** What the limits are unless somebody says otherwise. */
+/** The default limits. */
 export const ARCHIVE_UPSTREAM_LIMITS: ArchiveLimits & DirectoryLimits = {
   ...ARCHIVE_LIMITS,
   topicsAgeMsMax: 30_000,
   topicsAgeMsMin: 2_000,
 }
 
-/** The archive in the place of brokers. */
+/** Serves the `Upstream` port from the archive. */
 export class ArchiveUpstream implements Upstream {
   readonly #clock: ArchivePorts['clock']
   readonly #store: ObjectStore
-  /** Stores of requests that are asked ahead. */
-  readonly #ahead = new WeakMap<ReadAhead, ObjectStore>()
+  /** The prefetching store of each request, keyed by the request's read hint. */
+  readonly #prefetchStores = new WeakMap<ReadAhead, ObjectStore>()
   readonly #headAgeMsMax: number
   readonly archive: Archive
   readonly directory: TopicDirectory
@@ -54,80 +54,80 @@ export class ArchiveUpstream implements Upstream {
   }
 
   topics(call: Call = {}): Promise<readonly TopicInfo[]> {
-    return this.directory.all(this.#due(call))
+    return this.directory.all(this.#prepareCall(call))
   }
 
   topic(name: string, call: Call = {}): Promise<TopicInfo | null> {
-    return this.directory.find(name, 0, this.#due(call))
+    return this.directory.find(name, 0, this.#prepareCall(call))
   }
 
   createTopic(): Promise<TopicInfo> {
-    return unanswered('create a topic')
+    return needsBroker('create a topic')
   }
 
   autoCreateTopic(): Promise<TopicInfo | null> {
-    return unanswered('create a topic')
+    return needsBroker('create a topic')
   }
 
   deleteTopic(): Promise<void> {
-    return unanswered('delete a topic')
+    return needsBroker('delete a topic')
   }
 
   append(): Promise<Appended> {
-    return unanswered('append')
+    return needsBroker('append')
   }
 
-  async read(place: Place, request: ReadRequest, given: Call = {}): Promise<Batches> {
+  async read(place: Place, request: ReadRequest, options: Call = {}): Promise<Batches> {
     const { from, bytesMax, waitMs } = request
-    const beganMs = this.#clock.monotonicMs()
-    const call = this.#due(given, waitMs)
-    const of = await this.#identityOf(place, call)
-    const untilMs = beganMs + waitMs
+    const startMs = this.#clock.monotonicMs()
+    const call = this.#prepareCall(options, waitMs)
+    const identity = await this.#identityOf(place, call)
+    const untilMs = startMs + waitMs
     for (;;) {
-      const read = await this.archive.read(of, from, bytesMax, call)
+      const read = await this.archive.read(identity, from, bytesMax, call)
       const leftMs = untilMs - this.#clock.monotonicMs()
       if (read.parts.length > 0 || read.nextOffset > from || leftMs <= 0) return read
       read.release()
-      // Leaders go on archiving though this gateway does not reach them.
+      // Poll the head, because a leader that this gateway cannot reach may still be archiving.
       await this.#pause(Math.min(leftMs, this.#headAgeMsMax), call.signal)
     }
   }
 
-  async bounds(of: Place, given: Call = {}): Promise<Bounds> {
-    const call = this.#due(given)
-    const identity = await this.#identityOf(of, call)
+  async bounds(place: Place, options: Call = {}): Promise<Bounds> {
+    const call = this.#prepareCall(options)
+    const identity = await this.#identityOf(place, call)
     return { ...(await this.archive.bounds(identity, call)), isArchiveEnd: true }
   }
 
-  async offsetAt(of: Place, timestampMs: number, given: Call = {}): Promise<number> {
-    const call = this.#due(given)
-    const identity = await this.#identityOf(of, call)
+  async offsetAt(place: Place, timestampMs: number, options: Call = {}): Promise<number> {
+    const call = this.#prepareCall(options)
+    const identity = await this.#identityOf(place, call)
     const found = await this.archive.offsetAt(identity, timestampMs, call)
     return found ?? (await this.archive.bounds(identity, call)).end
   }
 
   groupOffsets(): Promise<readonly GroupPosition[]> {
-    return unanswered('tell the offsets of a group')
+    return needsBroker('fetch the offsets of a group')
   }
 
   commitOffsets(): Promise<void> {
-    return unanswered('commit offsets')
+    return needsBroker('commit offsets')
   }
 
-  /** The call with its deadline, and with what is asked ahead for its request. */
-  #due(given: Call, waitMs = 0): ArchiveCall & DueCall {
-    const call = dueCall(given, this.#clock.monotonicMs(), waitMs)
+  /** Adds a deadline to the call and, on a cold start, the request's prefetching store. */
+  #prepareCall(options: Call, waitMs = 0): ArchiveCall & DueCall {
+    const call = dueCall(options, this.#clock.monotonicMs(), waitMs)
     const { next, deadlineMs } = call
     if (next === undefined) return call
-    let ahead = this.#ahead.get(next)
-    if (ahead === undefined && this.directory.isEmpty) {
-      ahead = foreseeing(
+    let prefetchStore = this.#prefetchStores.get(next)
+    if (prefetchStore === undefined && this.directory.isEmpty) {
+      prefetchStore = foreseeing(
         inTime(this.#store, this.#clock, () => deadlineMs),
         next,
       )
-      this.#ahead.set(next, ahead)
+      this.#prefetchStores.set(next, prefetchStore)
     }
-    return ahead === undefined ? call : { ...call, ahead }
+    return prefetchStore === undefined ? call : { ...call, ahead: prefetchStore }
   }
 
   async #identityOf({ topic, partition }: Place, call: ArchiveCall): Promise<ArchiveIdentity> {
@@ -135,7 +135,7 @@ export class ArchiveUpstream implements Upstream {
     if (found !== null && partition < found.partitions) return { topicId: found.id, partition }
     throw new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-      'The archive knows no such topic or partition, and no broker answers',
+      'The topic or partition is not in the archive, and no broker answers',
     )
   }
 
@@ -143,7 +143,7 @@ export class ArchiveUpstream implements Upstream {
     return new Promise((resolve, reject) => {
       const stop = (): void => {
         cancel()
-        reject(new OperatingError('closed', 'The reader has gone'))
+        reject(new OperatingError('closed', 'The read was aborted'))
       }
       const cancel = this.#clock.after(ms, () => {
         signal?.removeEventListener('abort', stop)
@@ -155,10 +155,10 @@ export class ArchiveUpstream implements Upstream {
   }
 }
 
-const unanswered = (what: string): Promise<never> =>
+const needsBroker = (action: string): Promise<never> =>
   Promise.reject(
     new OperatingError(
       'retry',
-      `Cannot ${what}: no broker answers, and the archive can only be read; try again later`,
+      `Cannot ${action}: no broker answers, and the archive is read-only; try again later`,
     ),
   )

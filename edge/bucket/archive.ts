@@ -1,10 +1,10 @@
-// The archive of any partition, read from its bucket with no broker: the head says what is archived
-// and where, one ranged request brings whole blocks, and nothing leaves here whose SHA-256 is not
-// the one in the head. So a first read costs two requests, three where the head has spilled, and
-// one while the head is known.
+// Reads any partition's archive from the bucket, without a broker. The manifest head locates the
+// data, and one range request fetches whole blocks. Every block is verified against its SHA-256 in
+// the manifest. A read takes one request if the head is cached, two if it is not, and three if it
+// also needs a manifest page.
 //
-// Between calls it keeps values, never a request under way or a turn to wait for: in a Worker those
-// end with the request that began them, and whoever waits for them waits for ever.
+// Calls share cached values, but never promises or locks. A Worker cancels I/O when the request
+// that started it ends, so another request that awaited it would hang.
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -29,37 +29,37 @@ import { boundedReads } from './bounded-reads.ts'
 import { Heads, type ArchiveCall } from './heads.ts'
 import { wholeBatches } from '../../src/record/whole-batches.ts'
 
-/** What an archive is read through. */
+/** The ports that an archive reader uses. */
 export interface ArchivePorts {
   readonly store: ObjectStore
   readonly clock: Clock
   readonly crypto: Crypto
   readonly compression: Compression
-  /** Where blocks are kept; each is verified again when it comes from there. */
+  /** The block cache. Blocks are verified again on every hit. */
   readonly cache: BlockCache | null
-  /** Where blocks are read into; each time anew, if absent. */
+  /** A pool of read buffers. If absent, every read allocates. */
   readonly memory?: ObjectMemory
 }
 
-/** Bounds on memory, in bytes, and on how old what is known may be, in ms. */
+/** Limits on memory use and on the age of cached heads. */
 export interface ArchiveLimits {
-  /** A head that is older is read again. */
+  /** An older head is reloaded. */
   readonly headAgeMsMax: number
-  /** A head that is younger is not, even for an offset that lies behind its end. */
+  /** A younger head is not reloaded, even for an offset past its end. */
   readonly headAgeMsMin: number
-  /** Heads that are kept. */
+  /** Size of the head cache. */
   readonly headsBytesMax: number
-  /** Spilled pages of heads that are kept. */
+  /** Size of the manifest page cache. */
   readonly pagesBytesMax: number
-  /** Batches of one answer, but for a single one that is larger. */
+  /** Maximum size of the batches that one read returns. A single batch may exceed it. */
   readonly readBytesMax: number
-  /** One request to the store: what a read in flight takes. A larger batch is not read here. */
+  /** Maximum size of a range request, which bounds a read's memory. Larger batches are rejected. */
   readonly rangeBytesMax: number
-  /** Records of one batch, decompressed, in a search by time. */
+  /** Maximum decompressed size of a batch during a timestamp search. */
   readonly decompressedBytesMax: number
 }
 
-/** What the limits are unless somebody says otherwise: for a Worker, which has 128 MiB. */
+/** The default limits, sized for a Worker's 128 MiB. */
 export const ARCHIVE_LIMITS: ArchiveLimits = {
   headAgeMsMax: 5_000,
   headAgeMsMin: 500,
@@ -86,48 +86,49 @@ export class Archive {
     this.#pages = new PageCache(ports.crypto, limits.pagesBytesMax, { joins: false })
   }
 
-  /** What is archived, as it was at most `ageMsMax` ago; both 0 where nothing ever was. */
+  /** Returns the archived range, at most `ageMsMax` stale. Both bounds are 0 without an archive. */
   async bounds(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     call: ArchiveCall = {},
     ageMsMax: number = this.#limits.headAgeMsMax,
   ): Promise<Bounds> {
-    return boundsOf(await this.#heads.get(of, ageMsMax, call))
+    return boundsOf(await this.#heads.get(identity, ageMsMax, call))
   }
 
   /**
-   * Whole batches from the one that holds `from` on; none at the archive's end. Throws
-   * OFFSET_OUT_OF_RANGE before the first record, `retry` behind the end, where only brokers know.
+   * Reads whole batches, starting with the one that holds `from`. Returns none at the end of the
+   * archive. Throws OFFSET_OUT_OF_RANGE before the start. Throws `retry` past the end, because only
+   * a broker knows whether that offset exists.
    */
   async read(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     from: number,
     bytesMax: number,
-    given: ArchiveCall = {},
+    options: ArchiveCall = {},
   ): Promise<Batches> {
     const { headAgeMsMin, headAgeMsMax } = this.#limits
-    const call = this.#due(given)
-    let manifest = await this.#heads.get(of, headAgeMsMax, call)
+    const call = this.#withDeadline(options)
+    let manifest = await this.#heads.get(identity, headAgeMsMax, call)
     if (from >= boundsOf(manifest).end) {
-      manifest = await this.#heads.get(of, headAgeMsMin, call)
+      manifest = await this.#heads.get(identity, headAgeMsMin, call)
     }
     try {
       return await this.#readFrom(manifest, from, bytesMax, call)
     } catch (error) {
       // Retention or a merge has removed the object since the head was read.
       if (!(error instanceof OperatingError) || error.kind !== 'absent') throw error
-      return this.#readFrom(await this.#heads.get(of, 0, call), from, bytesMax, call)
+      return this.#readFrom(await this.#heads.get(identity, 0, call), from, bytesMax, call)
     }
   }
 
-  /** Offset of the first record at or after a time; null when no archived one is. */
+  /** Returns the offset of the first archived record at or after a time, or null. */
   async offsetAt(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     timestampMs: number,
-    given: ArchiveCall = {},
+    options: ArchiveCall = {},
   ): Promise<number | null> {
-    const call = this.#due(given)
-    const manifest = await this.#heads.get(of, this.#limits.headAgeMsMax, call)
+    const call = this.#withDeadline(options)
+    const manifest = await this.#heads.get(identity, this.#limits.headAgeMsMax, call)
     if (manifest === null) return null
     const { crypto, compression } = this.#ports
     const limit = this.#limits.decompressedBytesMax
@@ -144,45 +145,46 @@ export class Archive {
     return (await findArchivedTime(reader, manifest, tools, timestampMs, range))?.offset ?? null
   }
 
-  /** The segment that holds an offset; null where none does. */
+  /** Returns the segment that holds the offset `at`, or null. */
   async segmentAt(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     at: number,
-    given: ArchiveCall = {},
+    options: ArchiveCall = {},
   ): Promise<SegmentEntry | null> {
-    const call = this.#due(given)
-    const manifest = await this.#heads.get(of, this.#limits.headAgeMsMax, call)
+    const call = this.#withDeadline(options)
+    const manifest = await this.#heads.get(identity, this.#limits.headAgeMsMax, call)
     if (manifest === null) return null
     const store = this.#storeFor(call)
-    return locateOffset(manifest, offset(at), (ref) => this.#pages.load(store, of, ref))
+    return locateOffset(manifest, offset(at), (ref) => this.#pages.load(store, identity, ref))
   }
 
-  /** Whether there are URLs of segments. */
+  /** Whether the store can sign URLs. */
   get signs(): boolean {
     return this.#ports.store.sign !== undefined
   }
 
-  /** A URL that reads a segment's object for `ttlMs` without credentials, where there are any. */
+  /** Returns a signed URL for a segment's object, valid for `ttlMs`. Requires `canSign`. */
   async urlOf(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     entry: SegmentEntry,
     ttlMs: number,
-    given: ArchiveCall = {},
+    options: ArchiveCall = {},
   ): Promise<string> {
     const { store, clock } = this.#ports
-    const { deadlineMs } = this.#due(given)
+    const { deadlineMs } = this.#withDeadline(options)
     const signing = inTime(store, clock, () => deadlineMs)
-    return must(await signing.sign?.(entryKey(of, entry), ttlMs), 'A store that signs')
+    return must(await signing.sign?.(entryKey(identity, entry), ttlMs), 'The store can sign URLs')
   }
 
-  #due(call: ArchiveCall): ArchiveCall & DueCall {
+  #withDeadline(call: ArchiveCall): ArchiveCall & DueCall {
     return dueCall(call, this.#ports.clock.monotonicMs())
   }
 
-  /** The store for one call, which no request outlasts. */
-  #storeFor({ ahead, deadlineMs }: ArchiveCall & DueCall): ObjectStore {
+  /** Returns the store with the call's deadline applied to every request. */
+  #storeFor({ ahead: prefetchStore, deadlineMs }: ArchiveCall & DueCall): ObjectStore {
     const { rangeBytesMax } = this.#limits
-    const store = ahead === undefined ? this.#store : boundedReads(ahead, rangeBytesMax)
+    const store =
+      prefetchStore === undefined ? this.#store : boundedReads(prefetchStore, rangeBytesMax)
     return inTime(store, this.#ports.clock, () => deadlineMs)
   }
 
@@ -197,40 +199,43 @@ export class Archive {
     if (from > end) {
       throw new OperatingError(
         'retry',
-        `Cannot read offset ${from}: the archive ends at ${end}, and no broker answers for what ` +
-          'lies behind; try again when one does',
+        `Cannot read offset ${from}: the archive ends at ${end}, and no broker answers for ` +
+          'later offsets; try again later',
       )
     }
     if (from < start) {
       throw new KafkaError(
         ErrorCode.OFFSET_OUT_OF_RANGE,
-        `There is no offset ${from} any more: read from ${start} on, up to ${end}`,
+        `Offset ${from} no longer exists: read from ${start} up to ${end}`,
       )
     }
-    const none = { start, end, parts: [], nextOffset: from, release: () => undefined }
-    if (manifest === null || from === end) return none
+    const empty = { start, end, parts: [], nextOffset: from, release: () => undefined }
+    if (manifest === null || from === end) return empty
     const maxBytes = Math.min(bytesMax, this.#limits.readBytesMax)
-    const read = await this.#readerOf(manifest, call, maxBytes >= LARGE_BYTES).read(offset(from), {
-      end: offset(end),
-      maxBytes,
-      atLeastOne: true,
-      ...(signal === undefined ? {} : { signal }),
-    })
+    const read = await this.#readerOf(manifest, call, maxBytes >= SCAN_BYTES_MIN).read(
+      offset(from),
+      {
+        end: offset(end),
+        maxBytes,
+        atLeastOne: true,
+        ...(signal === undefined ? {} : { signal }),
+      },
+    )
     const { parts, nextOffset, release } = read
     return { start, end, parts: wholeBatches(parts), nextOffset, release }
   }
 
-  /** A reader for one call, which shares nothing with others but what is known already. */
-  #readerOf(manifest: Manifest, call: ArchiveCall & DueCall, isLarge = false): ColdReader {
-    const { crypto, cache: whole, memory = FRESH_MEMORY } = this.#ports
-    const cache = isLarge && whole !== null ? passing(whole) : whole
+  /** Creates a reader for one call. It shares only cached values with other calls. */
+  #readerOf(manifest: Manifest, call: ArchiveCall & DueCall, isScan = false): ColdReader {
+    const { crypto, cache: blockCache, memory = FRESH_MEMORY } = this.#ports
+    const cache = isScan && blockCache !== null ? scanCache(blockCache) : blockCache
     const lane = new Semaphore({ unitsMax: this.#limits.rangeBytesMax, waitersMax: 16 })
     const blocks = new Blocks({ crypto, memory, cache, lane }, { aheadBytesMax: 0 })
-    const known = (): Promise<Manifest> => Promise.resolve(manifest)
+    const getManifest = (): Promise<Manifest> => Promise.resolve(manifest)
     return new ColdReader(
       {
         ...{ store: this.#storeFor(call), blocks, pages: this.#pages, readsAhead: false },
-        ...{ manifest: known, refresh: known },
+        ...{ manifest: getManifest, refresh: getManifest },
       },
       manifest,
     )
@@ -238,12 +243,12 @@ export class Archive {
 }
 
 /**
- * Who reads so much at once reads on, as a rule: in our own memory these blocks would only push out
- * what others come back for.
+ * Reads of this size are usually sequential scans. Their blocks bypass the memory cache if there is
+ * a shared one, so that they do not evict hot blocks.
  */
-const LARGE_BYTES: number = 4 * MiB
+const SCAN_BYTES_MIN: number = 4 * MiB
 
-const passing = (cache: BlockCache): BlockCache => ({
+const scanCache = (cache: BlockCache): BlockCache => ({
   get: (key) => cache.get(key),
   put: (key, bytes, done) => {
     if (cache.putPassing === undefined) cache.put(key, bytes, done)

@@ -1,13 +1,13 @@
-// A store that is only read from, and never much at once: how large a range is follows from what
-// lies in the bucket, and a gateway has little memory.
+// A read-only view of an object store with a limit on range size. The stored batches determine the
+// size of a range, and a large one could exhaust a gateway's memory.
 import { OperatingError } from '../../src/base/errors.ts'
 import { MiB } from '../../src/base/units.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 
-/** `store` for readers: a range of more than `bytesMax` bytes, and every change, is refused. */
+/** Wraps `store` so that writes and ranges larger than `bytesMax` fail with `refused`. */
 export function boundedReads(store: ObjectStore, bytesMax: number): ObjectStore {
   const refuse = (): Promise<never> =>
-    Promise.reject(new OperatingError('refused', `Cannot change ${store.traits.url} from here`))
+    Promise.reject(new OperatingError('refused', `Cannot write to ${store.traits.url}: read-only`))
   return {
     traits: store.traits,
     get: (key, options) => {
@@ -15,8 +15,8 @@ export function boundedReads(store: ObjectStore, bytesMax: number): ObjectStore 
       if (to - from <= bytesMax) return store.get(key, options)
       throw new OperatingError(
         'refused',
-        `Cannot read ${Math.ceil((to - from) / MiB)} MiB of ${key} at once: a batch there is ` +
-          `larger than this gateway takes (${Math.floor(bytesMax / MiB)} MiB); read it elsewhere`,
+        `Cannot read ${Math.ceil((to - from) / MiB)} MiB of ${key} at once: a batch exceeds ` +
+          `this gateway's limit of ${Math.floor(bytesMax / MiB)} MiB; read it from a broker`,
       )
     },
     head: (key, call) => store.head(key, call),

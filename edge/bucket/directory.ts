@@ -1,71 +1,61 @@
-// Which topics there are, when only the bucket can be asked: those of the newest snapshot of the
-// cluster's metadata. It is read once and looked at again when it is old, or when a name is not in
-// it, but never more often than every few seconds, whoever asks for what. Nobody waits for
-// another's request: in a Worker that would end with whoever began it.
+// Lists topics without a broker, from the newest cluster metadata snapshot in the bucket. The list
+// is cached. It is reloaded when it expires or a lookup misses, but at most every few seconds.
+// Concurrent callers do not share a load, because a Worker cancels I/O when the request that
+// started it ends.
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { INTERNAL_TOPICS } from '../../src/cluster/topic-name.ts'
-import type { Clock } from '../../src/ports/clock.ts'
-import type { Crypto } from '../../src/ports/crypto.ts'
-import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { dueCall, type TopicInfo } from '../../src/ports/upstream.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { inTime } from '../../src/tier/store/in-time.ts'
-import type { ArchiveCall } from './heads.ts'
+import type { ArchiveCall, BucketPorts } from './heads.ts'
 
-/** How old what is known of topics may be, in ms. */
+/** Limits on the age of the cached topic list. */
 export interface DirectoryLimits {
-  /** Older than this it is read again. */
+  /** An older list is reloaded. */
   readonly topicsAgeMsMax: number
-  /** Younger than this it is not, even for a name that is not in it. */
+  /** A younger list is not reloaded, even on a miss. */
   readonly topicsAgeMsMin: number
 }
 
 interface Listing {
   readonly readMs: number
-  /** In the order of their names. */
+  /** Sorted by name. */
   readonly topics: ReadonlyMap<string, TopicInfo>
 }
 
-/** The topics that a bucket tells of. */
+/** The topics recorded in a bucket. */
 export class TopicDirectory {
-  readonly #ports: {
-    readonly store: ObjectStore
-    readonly crypto: Crypto
-    readonly clock: Clock
-  }
+  readonly #ports: BucketPorts
   readonly #limits: DirectoryLimits
   #listing: Listing | null = null
 
-  constructor(
-    ports: { readonly store: ObjectStore; readonly crypto: Crypto; readonly clock: Clock },
-    limits: DirectoryLimits,
-  ) {
+  constructor(ports: BucketPorts, limits: DirectoryLimits) {
     this.#ports = ports
     this.#limits = limits
   }
 
-  /** Whether the bucket was never asked. */
+  /** Whether no list has been loaded yet. */
   get isEmpty(): boolean {
     return this.#listing === null
   }
 
-  /** All topics but internal ones, by name. Throws `retry` where there is no snapshot yet. */
+  /** Returns all non-internal topics, sorted by name. Throws `retry` if no snapshot exists yet. */
   async all(call: ArchiveCall = {}): Promise<readonly TopicInfo[]> {
-    return [...(await this.#known(this.#limits.topicsAgeMsMax, call)).topics.values()]
+    return [...(await this.#freshListing(this.#limits.topicsAgeMsMax, call)).topics.values()]
   }
 
-  /** The topic called `name`, with at least so many partitions if it may have them; else null. */
+  /** Returns the topic or null. A topic with fewer than `partitionsMin` partitions is a miss. */
   async find(name: string, partitionsMin = 0, call: ArchiveCall = {}): Promise<TopicInfo | null> {
-    const known = (await this.#known(this.#limits.topicsAgeMsMax, call)).topics.get(name)
-    if (known !== undefined && known.partitions >= partitionsMin) return known
-    return (await this.#known(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
+    const cached = (await this.#freshListing(this.#limits.topicsAgeMsMax, call)).topics.get(name)
+    if (cached !== undefined && cached.partitions >= partitionsMin) return cached
+    return (await this.#freshListing(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
   }
 
-  async #known(ageMsMax: number, call: ArchiveCall): Promise<Listing> {
+  async #freshListing(ageMsMax: number, call: ArchiveCall): Promise<Listing> {
     const readMs = this.#ports.clock.monotonicMs()
-    const known = this.#listing
-    if (known !== null && readMs - known.readMs < ageMsMax) return known
+    const cached = this.#listing
+    if (cached !== null && readMs - cached.readMs < ageMsMax) return cached
     const listing = { readMs, topics: await this.#read(call, dueCall(call, readMs).deadlineMs) }
     this.#listing = listing
     return listing
@@ -77,13 +67,13 @@ export class TopicDirectory {
     const damaged: string[] = []
     const snapshot = await newestSnapshot(store, crypto, (key) => damaged.push(key))
     if (snapshot === null && damaged.length > 0) {
-      throw new OperatingError('corrupt', `Cannot tell the topics: ${damaged.join()} are damaged`)
+      throw new OperatingError('corrupt', `Cannot list topics: ${damaged.join()} are damaged`)
     }
     if (snapshot === null) {
       throw new OperatingError(
         'retry',
-        `Cannot tell the topics of ${store.traits.url}: no broker has put a snapshot there yet; ` +
-          'if they have one elsewhere, give that bucket and prefix',
+        `Cannot list the topics of ${store.traits.url}: no broker has written a snapshot there ` +
+          "yet; check that the bucket and prefix match the brokers'",
       )
     }
     const image = decodeSnapshot(snapshot.metadata)

@@ -1,69 +1,70 @@
-// Two ways to the same answer. The second is taken when the first one has nothing, and as well when
-// that is late; the first good answer counts, and the other way is given up.
+// A hedged request. If the first source is slow, the second is queried as well. The earliest result
+// wins, and the other request is aborted.
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Call } from '../../src/ports/upstream.ts'
 
-/** Two ways to an answer. */
+/** Two sources for the same result. */
 export interface Ways<T> {
-  /** Null says that it is for the second to answer. */
+  /** Resolves with null to defer to the second source. */
   first(call: Call): Promise<T | null>
   second(call: Call): Promise<T>
-  /** How long the first may take before the second is asked as well, in ms. */
+  /** How long to wait for the first source before starting the second. */
   readonly patienceMs: number
-  /** Told when the second has answered while the first had not. */
+  /** Called if the second source succeeds while the first is still pending. */
   wasLate(): void
-  /** Takes what comes when there is an answer already. */
+  /** Releases a result that arrives after the race is decided. */
   drop(late: T | null): void
 }
 
 /**
- * The first good answer; null when the first way has none and the second was not asked. Throws what
- * the first throws, or the second when the first has nothing.
+ * Returns the earliest result, or null if the first source returns null before the second starts.
+ * Rejects if the first source fails, or if it returns null and the second fails.
  */
 export function eitherOf<T>(
   clock: Pick<Clock, 'after'>,
   call: Call,
-  ways: Ways<T>,
+  sources: Ways<T>,
 ): Promise<T | null> {
   const { promise, resolve, reject } = Promise.withResolvers<T | null>()
-  const enough = new AbortController()
+  const controller = new AbortController()
   const { signal } = call
-  const both = signal === undefined ? enough.signal : AbortSignal.any([signal, enough.signal])
-  const asked: Call = { ...call, signal: both }
-  let isOver = false
-  /** What the second has failed with, while the first is still asked. */
+  const combined =
+    signal === undefined ? controller.signal : AbortSignal.any([signal, controller.signal])
+  const hedgedCall: Call = { ...call, signal: combined }
+  let isSettled = false
+  /** The second source's error, held until the first source finishes. */
   let failure: unknown = null
-  let isSecondAsked = false
-  let isFirstOver = false
-  const end = (settle: () => void): void => {
-    if (isOver) return
-    isOver = true
+  let isSecondStarted = false
+  let isFirstDone = false
+  const finish = (settle: () => void): void => {
+    if (isSettled) return
+    isSettled = true
     cancel()
     settle()
-    enough.abort()
+    controller.abort()
   }
-  const cancel = clock.after(ways.patienceMs, () => {
-    isSecondAsked = true
-    ways.second(asked).then(
-      (answer) => {
-        if (isOver) ways.drop(answer)
-        else if (!isFirstOver) ways.wasLate()
-        end(() => resolve(answer))
+  const cancel = clock.after(sources.patienceMs, () => {
+    isSecondStarted = true
+    sources.second(hedgedCall).then(
+      (result) => {
+        if (isSettled) sources.drop(result)
+        else if (!isFirstDone) sources.wasLate()
+        finish(() => resolve(result))
       },
       (error: unknown) => {
         failure = error
-        if (isFirstOver) end(() => reject(error))
+        if (isFirstDone) finish(() => reject(error))
       },
     )
   })
-  ways.first(asked).then(
-    (answer) => {
-      isFirstOver = true
-      if (isOver) ways.drop(answer)
-      else if (answer !== null || !isSecondAsked) end(() => resolve(answer))
-      else if (failure !== null) end(() => reject(failure))
+  sources.first(hedgedCall).then(
+    (result) => {
+      isFirstDone = true
+      if (isSettled) sources.drop(result)
+      else if (result !== null || !isSecondStarted) finish(() => resolve(result))
+      else if (failure !== null) finish(() => reject(failure))
     },
-    (error: unknown) => end(() => reject(error)),
+    (error: unknown) => finish(() => reject(error)),
   )
   return promise
 }

@@ -1,9 +1,9 @@
-// The store for one request to a gateway that knows nothing yet. One answer after the other would
-// tell where to ask next: the listing names the snapshot, that the topic, its head the segment. So
-// with the listing of snapshots goes one of the whole bucket, and if that is small, the heads and
-// blocks that the request may need are asked for beside the snapshot: two rounds in place of four.
-// What was guessed is verified like everything from a store, and what was guessed wrongly is asked
-// for as ever.
+// Speculative prefetching for the first request to a cold gateway. A cold read takes four dependent
+// round trips: the snapshot listing, the snapshot, the manifest head and the segment. This wrapper
+// lists the whole bucket alongside the snapshots. If the bucket is small, it then fetches the
+// likely heads and blocks alongside the snapshot, which leaves two round trips.
+//
+// Prefetched data is verified like any other. A wrong guess falls back to a normal request.
 import { MiB } from '../../src/base/units.ts'
 import type {
   GetOptions,
@@ -15,30 +15,30 @@ import type { ReadAhead } from '../../src/ports/upstream.ts'
 import { META_PREFIX, headKey, parseKey } from '../../src/tier/keys.ts'
 import { BLOCK_BYTES } from '../../src/tier/manifest/block-table.ts'
 
-/** Keys of one listing. A bucket with more is not looked through. */
+/** Size of one listing page. Buckets with more keys get no prefetching. */
 const KEYS_MAX = 1_000
-/** Topics that may be meant; for more of them nothing is guessed. */
+/** Prefetching is skipped if more topics than this have the requested partition. */
 const TOPICS_MAX = 8
-/** Where a segment's first batches lie: one may reach into the second block. */
+/** Bytes prefetched at the start of a segment. A batch may extend into the second block. */
 const START_BYTES: number = 2 * BLOCK_BYTES
-/** Blocks around the place where an offset is expected. */
+/** Blocks prefetched around the estimated position of an offset. */
 const BLOCKS_MAX = 3
-/** Bytes of blocks that may be guessed. */
+/** Maximum total size of the prefetched blocks. */
 const GUESSED_BYTES_MAX: number = 8 * MiB
 
-/** Bytes `[from, to)` of an object that are on their way. */
+/** A speculative request for the bytes `[from, to)` of an object. */
 interface Guess {
   readonly from: number
   readonly to: number
   readonly found: Promise<ObjectBytes | null>
 }
 
-/** `store` for a request that is about to read `next`. */
+/** Wraps `store` for one request that is about to read `next`. */
 export function foreseeing(store: ObjectStore, next: ReadAhead): ObjectStore {
   const guesses = new Map<string, Guess>()
   const guess = (key: string, from: number, to: number): void => {
     const found = store.get(key, to === Infinity ? {} : { range: { from, to } })
-    // Whoever needs it hears of a failure.
+    // Avoid an unhandled rejection if the guess is never used.
     found.catch(() => undefined)
     guesses.set(key, { from, to, found })
   }
@@ -53,7 +53,7 @@ export function foreseeing(store: ObjectStore, next: ReadAhead): ObjectStore {
     let bytes = 0
     for (const identity of heads) {
       guess(headKey(identity), 0, Infinity)
-      const likely = segmentOf(objects, identity.topicId, next)
+      const likely = estimateRange(objects, identity.topicId, next)
       bytes += likely === null ? 0 : likely.to - likely.from
       if (likely !== null && bytes <= GUESSED_BYTES_MAX) guess(likely.key, likely.from, likely.to)
     }
@@ -70,9 +70,9 @@ export function foreseeing(store: ObjectStore, next: ReadAhead): ObjectStore {
     },
     get: async (key, options = {}) => {
       const guessed = guesses.get(key)
-      // Taken once: whoever asks again wants to know what there is now.
+      // Use a guess only once, because a repeated read needs fresh data.
       guesses.delete(key)
-      const found = guessed === undefined ? null : await partOf(guessed, options)
+      const found = guessed === undefined ? null : await readGuess(guessed, options)
       return found ?? store.get(key, options)
     },
     head: (key, call) => store.head(key, call),
@@ -82,8 +82,8 @@ export function foreseeing(store: ObjectStore, next: ReadAhead): ObjectStore {
   }
 }
 
-/** What was asked for, if the guess has it; null when it has not, or has failed. */
-async function partOf(
+/** Returns the requested range from a guess, or null if the guess failed or does not cover it. */
+async function readGuess(
   { from, to, found }: Guess,
   { range }: GetOptions,
 ): Promise<ObjectBytes | null> {
@@ -94,17 +94,17 @@ async function partOf(
   return { ...part, bytes: part.bytes.subarray(wanted.from - from, wanted.to - from) }
 }
 
-/** The segment that probably has the offset, and the part of it where that probably lies. */
-function segmentOf(
+/** Estimates the segment and the byte range that hold the requested offset. */
+function estimateRange(
   objects: readonly ListedObject[],
   topicId: string,
   { partition, from }: ReadAhead,
 ): { readonly key: string; readonly from: number; readonly to: number } | null {
-  // Listed in the order of their offsets.
+  // Segment keys sort by base offset.
   const segments = objects.flatMap(({ key, size }) => {
     const parsed = parseKey(key)
-    const isOurs = parsed?.kind === 'segment' && parsed.identity.topicId === topicId
-    return isOurs && parsed.identity.partition === partition
+    const isSameTopic = parsed?.kind === 'segment' && parsed.identity.topicId === topicId
+    return isSameTopic && parsed.identity.partition === partition
       ? [{ key, size, base: parsed.name.base }]
       : []
   })
@@ -116,10 +116,11 @@ function segmentOf(
   if (found === undefined) return null
   const offsets = Math.max(from - found.base, 0)
   if (offsets === 0) return { key: found.key, from: 0, to: Math.min(START_BYTES, found.size) }
-  // Where the last one ends is not known yet: its records are taken for as large as others.
-  const [one, other] = after === undefined ? [before, found] : [found, after]
-  const perOffset = one === undefined ? 0 : one.size / Math.max(other.base - one.base, 1)
-  const block = Math.max(Math.round((offsets * perOffset) / BLOCK_BYTES) - 1, 0)
+  // The last segment's end offset is unknown, so use the record size of the previous segment.
+  const [sample, successor] = after === undefined ? [before, found] : [found, after]
+  const bytesPerOffset =
+    sample === undefined ? 0 : sample.size / Math.max(successor.base - sample.base, 1)
+  const block = Math.max(Math.round((offsets * bytesPerOffset) / BLOCK_BYTES) - 1, 0)
   const to = Math.min((block + BLOCKS_MAX) * BLOCK_BYTES, found.size)
   return { key: found.key, from: Math.min(block * BLOCK_BYTES, to), to }
 }

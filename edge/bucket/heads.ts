@@ -1,6 +1,6 @@
-// Heads of archives, which say what is archived and where: read when first wanted and kept for some
-// seconds, the least recently used go when there are too many bytes of them. Only values are kept,
-// never a request under way: in a Worker that would end with whoever began it.
+// An LRU cache of manifest heads, bounded by bytes. Heads are loaded on demand, and each caller
+// states the age that it accepts. The cache holds values and never promises, because a Worker
+// cancels I/O when the request that started it ends.
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -11,59 +11,59 @@ import { decodeHead } from '../../src/tier/manifest/head.ts'
 import type { Manifest } from '../../src/tier/manifest/manifest.ts'
 import { inTime } from '../../src/tier/store/in-time.ts'
 
-/** What an entry takes beside the bytes of its head, about. */
+/** Approximate overhead of a cache entry. */
 const ENTRY_BYTES = 1024
 
-interface Known {
+interface Entry {
   readonly readMs: number
   readonly bytes: number
-  /** Null where nothing was ever archived. */
+  /** Null if the partition has no archive. */
   readonly manifest: Manifest | null
 }
 
-/** A call within one request, for which a store may have been asked ahead. */
+/** Call options that may carry the request's prefetching store. */
 export interface ArchiveCall extends Call {
   readonly ahead?: ObjectStore
 }
 
-/** Manifests by partition. */
+/** The ports needed to read metadata from a bucket. */
+export interface BucketPorts {
+  readonly store: ObjectStore
+  readonly crypto: Crypto
+  readonly clock: Clock
+}
+
+/** Caches the manifest head of each partition. */
 export class Heads {
-  readonly #ports: {
-    readonly store: ObjectStore
-    readonly crypto: Crypto
-    readonly clock: Clock
-  }
+  readonly #ports: BucketPorts
   readonly #bytesMax: number
-  readonly #known = new Map<string, Known>()
+  readonly #entries = new Map<string, Entry>()
   #bytes = 0
 
-  /** Keeps at most `bytesMax` bytes of heads, and the one that was read last. */
-  constructor(
-    ports: { readonly store: ObjectStore; readonly crypto: Crypto; readonly clock: Clock },
-    bytesMax: number,
-  ) {
+  /** Caches at most `bytesMax` bytes, but always keeps the head loaded last. */
+  constructor(ports: BucketPorts, bytesMax: number) {
     this.#ports = ports
     this.#bytesMax = bytesMax
   }
 
   /**
-   * What is archived, as it was at most `ageMsMax` ago; null when nothing is. Throws `corrupt` when
-   * the head is damaged, and as the store does.
+   * Returns the manifest, at most `ageMsMax` stale, or null if the partition has no archive. Throws
+   * `corrupt` if the head is damaged, and propagates store errors.
    */
   async get(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     ageMsMax: number,
     call: ArchiveCall = {},
   ): Promise<Manifest | null> {
-    const key = headKey(of)
+    const key = headKey(identity)
     const { clock } = this.#ports
     const { ahead: store = this.#ports.store } = call
     const nowMs = clock.monotonicMs()
-    const known = this.#known.get(key)
-    if (known !== undefined && nowMs - known.readMs < ageMsMax) {
-      this.#known.delete(key)
-      this.#known.set(key, known)
-      return known.manifest
+    const cached = this.#entries.get(key)
+    if (cached !== undefined && nowMs - cached.readMs < ageMsMax) {
+      this.#entries.delete(key)
+      this.#entries.set(key, cached)
+      return cached.manifest
     }
     const { deadlineMs } = dueCall(call, nowMs)
     const found = await inTime(store, clock, () => deadlineMs).get(
@@ -71,7 +71,7 @@ export class Heads {
       call.signal && { signal: call.signal },
     )
     const manifest = found === null ? null : this.#decode(key, found.bytes)
-    this.#keep(key, {
+    this.#insert(key, {
       readMs: nowMs,
       bytes: ENTRY_BYTES + (found?.bytes.length ?? 0),
       manifest,
@@ -79,19 +79,19 @@ export class Heads {
     return manifest
   }
 
-  #keep(key: string, head: Known): void {
-    this.#forget(key)
-    this.#known.set(key, head)
+  #insert(key: string, head: Entry): void {
+    this.#evict(key)
+    this.#entries.set(key, head)
     this.#bytes += head.bytes
-    for (const oldest of this.#known.keys()) {
+    for (const oldest of this.#entries.keys()) {
       if (this.#bytes <= this.#bytesMax || oldest === key) break
-      this.#forget(oldest)
+      this.#evict(oldest)
     }
   }
 
-  #forget(key: string): void {
-    this.#bytes -= this.#known.get(key)?.bytes ?? 0
-    this.#known.delete(key)
+  #evict(key: string): void {
+    this.#bytes -= this.#entries.get(key)?.bytes ?? 0
+    this.#entries.delete(key)
   }
 
   #decode(key: string, bytes: Uint8Array): Manifest {

@@ -1,10 +1,10 @@
-// Brokers for what is hot, the bucket for what is archived, and nobody who reads notices where the
-// one ends and the other begins: both have the same batches, byte for byte. Offsets below the
-// archive's end cost no broker anything. When no broker answers, what is archived still reads; when
-// the store fails, or takes longer than a moment, brokers are asked for everything.
+// An upstream that reads archived offsets from the bucket and newer offsets from the brokers. Both
+// hold identical batches, so readers cannot see the boundary. Archived reads put no load on the
+// brokers and keep working while they are down. If the store fails or is slow, all reads go to the
+// brokers.
 //
-// Which topic a name means is asked of the brokers every few seconds, because the bucket learns
-// only later that one was deleted and made anew.
+// Topic names are resolved through the brokers every few seconds, because the bucket's snapshot
+// lags when a topic is deleted and recreated.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -26,22 +26,21 @@ import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import type { ArchiveUpstream } from './archive-upstream.ts'
 import { eitherOf } from './either-of.ts'
 
-/** How long what is known is believed, in ms. */
+/** Cache limits and failover timing. */
 export interface SeamLimits {
-  /** Which topic a name means. */
+  /** Time to live of a cached topic lookup. */
   readonly namesAgeMsMax: number
-  /** Names that are remembered. */
+  /** Maximum number of cached topic lookups. */
   readonly namesMax: number
-  /** Where the archive ends, for those who read behind its end. */
+  /** Maximum age of the archive end offset that routes reads to the bucket or the brokers. */
   readonly endAgeMsMax: number
-  /** How long a store that has failed is not asked while brokers answer. */
+  /** How long reads skip a failed store, provided that brokers respond. */
   readonly storeRestMs: number
-  /** How long a store may take before brokers are asked as well. */
+  /** How long to wait for the store before sending the same read to the brokers. */
   readonly storePatienceMs: number
 }
 
-/** What the limits are unless somebody says otherwise. */
-export const SEAM_LIMITS: SeamLimits = {
+const DEFAULT_LIMITS: SeamLimits = {
   namesAgeMsMax: 10_000,
   namesMax: 10_000,
   endAgeMsMax: 60_000,
@@ -49,27 +48,27 @@ export const SEAM_LIMITS: SeamLimits = {
   storePatienceMs: 1_000,
 }
 
-interface KnownName {
+interface CachedLookup {
   readonly readMs: number
   readonly topic: TopicInfo | null
 }
 
-/** Brokers and their archive as one. */
+/** Combines the brokers and their archive into one upstream. */
 export class SeamUpstream implements Upstream {
   readonly #brokers: Upstream
   readonly #archived: ArchiveUpstream
   readonly #clock: Clock
   readonly #limits: SeamLimits
-  /** The one that was asked for last at the end. */
-  readonly #names = new Map<string, KnownName>()
-  #storeRestsUntilMs = -Infinity
-  /** Whether the last that was heard of the brokers is that they do not answer. */
-  #isDoubtful = false
+  /** Topic lookups, oldest first. */
+  readonly #names = new Map<string, CachedLookup>()
+  #storeBackoffUntilMs = -Infinity
+  /** Whether the latest request to the brokers got no response. */
+  #brokersMayBeDown = false
 
   constructor(
     { brokers, archived }: { readonly brokers: Upstream; readonly archived: ArchiveUpstream },
     clock: Clock,
-    limits: SeamLimits = SEAM_LIMITS,
+    limits: SeamLimits = DEFAULT_LIMITS,
   ) {
     this.#brokers = brokers
     this.#archived = archived
@@ -77,16 +76,16 @@ export class SeamUpstream implements Upstream {
     this.#limits = limits
   }
 
-  topics(given: Call = {}): Promise<readonly TopicInfo[]> {
-    const call = dueCall(given, this.#clock.monotonicMs())
-    return this.#orElse(this.#brokers.topics(call), call, () => this.#archived.topics(call))
+  topics(options: Call = {}): Promise<readonly TopicInfo[]> {
+    const call = dueCall(options, this.#clock.monotonicMs())
+    return this.#withFallback(this.#brokers.topics(call), call, () => this.#archived.topics(call))
   }
 
-  async topic(name: string, given: Call = {}): Promise<TopicInfo | null> {
+  async topic(name: string, options: Call = {}): Promise<TopicInfo | null> {
     const readMs = this.#clock.monotonicMs()
-    const call = dueCall(given, readMs)
-    const topic = await this.#orElse(this.#brokers.topic(name, call), call, async (cause) => {
-      // What brokers said last is newer than the bucket's snapshot, and knows their own settings.
+    const call = dueCall(options, readMs)
+    const topic = await this.#withFallback(this.#brokers.topic(name, call), call, async (cause) => {
+      // Prefer the brokers' last response. It is newer than the snapshot and has their settings.
       const found = this.#names.get(name)?.topic ?? (await this.#archived.topic(name, call))
       if (found !== null) return found
       throw cause
@@ -101,81 +100,85 @@ export class SeamUpstream implements Upstream {
   }
 
   async createTopic(topic: NewTopicInfo, call?: Call): Promise<TopicInfo> {
-    const made = await this.#change(topic.name, call, () => this.#brokers.createTopic(topic, call))
+    const created = await this.#write(topic.name, call, () =>
+      this.#brokers.createTopic(topic, call),
+    )
     this.#names.delete(topic.name)
-    return made
+    return created
   }
 
   async autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null> {
-    const made = await this.#brokers.autoCreateTopic(name, call)
+    const created = await this.#brokers.autoCreateTopic(name, call)
     this.#names.delete(name)
-    return made
+    return created
   }
 
   async deleteTopic(name: string, call?: Call): Promise<void> {
-    await this.#change(name, call, () => this.#brokers.deleteTopic(name, call))
+    await this.#write(name, call, () => this.#brokers.deleteTopic(name, call))
     this.#names.delete(name)
   }
 
   append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended> {
-    return this.#change(to.topic, call, () => this.#brokers.append(to, batch, call))
+    return this.#write(to.topic, call, () => this.#brokers.append(to, batch, call))
   }
 
   /**
-   * Not every runtime tells a broker that was never reached from one that went silent, and then the
-   * outcome is unknown. So one that may be gone is asked for something harmless first.
+   * Runs a write, preceded by a harmless read if the brokers may be down. Some runtimes cannot
+   * distinguish a failed connection from a lost response, which would leave the outcome unknown.
    */
-  async #change<T>(topic: string, call: Call | undefined, change: () => Promise<T>): Promise<T> {
-    if (this.#isDoubtful) await this.#brokers.topic(topic, call)
+  async #write<T>(topic: string, call: Call | undefined, write: () => Promise<T>): Promise<T> {
+    if (this.#brokersMayBeDown) await this.#brokers.topic(topic, call)
     try {
-      const changed = await change()
-      this.#isDoubtful = false
-      return changed
+      const result = await write()
+      this.#brokersMayBeDown = false
+      return result
     } catch (error) {
-      this.#isDoubtful = error instanceof OperatingError
+      this.#brokersMayBeDown = error instanceof OperatingError
       throw error
     }
   }
 
-  async read(place: Place, request: ReadRequest, given: Call = {}): Promise<Batches> {
-    const call = dueCall(given, this.#clock.monotonicMs(), request.waitMs)
-    const of = this.#mayAskStore() ? await this.#identityOf(place, call) : null
-    if (of === null) return this.#readHot(place, request, call)
+  async read(place: Place, request: ReadRequest, options: Call = {}): Promise<Batches> {
+    const call = dueCall(options, this.#clock.monotonicMs(), request.waitMs)
+    const identity = this.#shouldTryStore() ? await this.#identityOf(place, call) : null
+    if (identity === null) return this.#readBrokers(place, request, call)
     const cold = await eitherOf(this.#clock, call, {
-      first: (one) => this.#readArchived(of, place, request, one),
-      second: (one) => this.#readHot(place, request, one),
+      first: (hedged) => this.#readArchived(identity, place, request, hedged),
+      second: (hedged) => this.#readBrokers(place, request, hedged),
       patienceMs: this.#limits.storePatienceMs,
       wasLate: () => this.#storeFailed(),
       drop: (late) => late?.release(),
     })
-    return cold ?? this.#readHot(place, request, call)
+    return cold ?? this.#readBrokers(place, request, call)
   }
 
-  /** What brokers have; where none answers, what the bucket has all the same. */
-  #readHot(place: Place, request: ReadRequest, call: Call): Promise<Batches> {
-    return this.#orElse(this.#brokers.read(place, request, call), call, async (cause) => {
+  /** Reads from the brokers, and falls back to the bucket if none is available. */
+  #readBrokers(place: Place, request: ReadRequest, call: Call): Promise<Batches> {
+    return this.#withFallback(this.#brokers.read(place, request, call), call, async (cause) => {
       const read = await this.#archived.read(place, { ...request, waitMs: 0 }, call)
       if (read.parts.length > 0) return read
       read.release()
-      const why = cause instanceof Error ? cause.message : 'no broker answers'
+      const reason = cause instanceof Error ? cause.message : 'no broker answers'
       throw new OperatingError(
         'retry',
-        `Cannot read from offset ${request.from} on: the archive ends at ${read.end}, and no ` +
-          `broker answers for what lies behind: ${why}`,
+        `Cannot read offset ${request.from}: the archive ends at ${read.end}, and no broker ` +
+          `answers for later offsets: ${reason}`,
         cause,
       )
     })
   }
 
-  bounds(of: Place, given: Call = {}): Promise<Bounds> {
-    const call = dueCall(given, this.#clock.monotonicMs())
-    return this.#orElse(this.#brokers.bounds(of, call), call, () => this.#archived.bounds(of, call))
+  bounds(place: Place, options: Call = {}): Promise<Bounds> {
+    const call = dueCall(options, this.#clock.monotonicMs())
+    return this.#withFallback(this.#brokers.bounds(place, call), call, () =>
+      this.#archived.bounds(place, call),
+    )
   }
 
-  offsetAt(of: Place, timestampMs: number, given: Call = {}): Promise<number> {
-    const call = dueCall(given, this.#clock.monotonicMs())
-    return this.#orElse(this.#brokers.offsetAt(of, timestampMs, call), call, () =>
-      this.#archived.offsetAt(of, timestampMs, call),
+  offsetAt(place: Place, timestampMs: number, options: Call = {}): Promise<number> {
+    const call = dueCall(options, this.#clock.monotonicMs())
+    return this.#withFallback(this.#brokers.offsetAt(place, timestampMs, call), call, () =>
+      this.#archived.offsetAt(place, timestampMs, call),
     )
   }
 
@@ -192,24 +195,24 @@ export class SeamUpstream implements Upstream {
   }
 
   /**
-   * Whether the store is to be asked. Once one that has failed has rested, one read finds out
-   * whether it is back; the others still leave it alone.
+   * Whether this read should use the store. After the backoff, one read probes a failed store while
+   * the others keep skipping it.
    */
-  #mayAskStore(): boolean {
+  #shouldTryStore(): boolean {
     const nowMs = this.#clock.monotonicMs()
-    if (nowMs < this.#storeRestsUntilMs) return false
-    const { storePatienceMs } = this.#limits
-    if (this.#storeRestsUntilMs > -Infinity) this.#storeRestsUntilMs = nowMs + storePatienceMs
+    if (nowMs < this.#storeBackoffUntilMs) return false
+    const { storePatienceMs: hedgeDelayMs } = this.#limits
+    if (this.#storeBackoffUntilMs > -Infinity) this.#storeBackoffUntilMs = nowMs + hedgeDelayMs
     return true
   }
 
   #storeFailed(): void {
-    this.#storeRestsUntilMs = this.#clock.monotonicMs() + this.#limits.storeRestMs
+    this.#storeBackoffUntilMs = this.#clock.monotonicMs() + this.#limits.storeRestMs
   }
 
-  /** What the bucket has from an offset on; null when that is for brokers to say. */
+  /** Reads from the bucket. Returns null if the brokers must serve the read. */
   async #readArchived(
-    of: ArchiveIdentity,
+    identity: ArchiveIdentity,
     place: Place,
     request: ReadRequest,
     call: Call,
@@ -217,15 +220,15 @@ export class SeamUpstream implements Upstream {
     const { archive } = this.#archived
     let read: Batches
     try {
-      const { end } = await archive.bounds(of, call, this.#limits.endAgeMsMax)
+      const { end } = await archive.bounds(identity, call, this.#limits.endAgeMsMax)
       read =
         request.from < end
-          ? await archive.read(of, request.from, request.bytesMax, call)
+          ? await archive.read(identity, request.from, request.bytesMax, call)
           : { start: 0, end, parts: [], nextOffset: request.from, release: () => undefined }
-      this.#storeRestsUntilMs = -Infinity
+      this.#storeBackoffUntilMs = -Infinity
     } catch (error) {
       if (call.signal?.aborted === true) throw error
-      // Whether an offset is out of range is for brokers to say.
+      // Only the brokers can decide that an offset is out of range.
       if (error instanceof KafkaError) return null
       if (!(error instanceof OperatingError)) throw error
       this.#storeFailed()
@@ -236,46 +239,49 @@ export class SeamUpstream implements Upstream {
       return null
     }
     if (read.nextOffset < read.end) return read
-    // Whoever stops at the end has to hear of the one that counts.
+    // Report the end of the log, or a reader would stop at the end of the archive.
     const { end } = await this.bounds(place, call).catch(() => read)
     return { ...read, end: Math.max(end, read.end) }
   }
 
   async #identityOf(place: Place, call: Call): Promise<ArchiveIdentity | null> {
-    const known = this.#names.get(place.topic)
+    const cached = this.#names.get(place.topic)
     const isFresh =
-      known !== undefined && this.#clock.monotonicMs() - known.readMs < this.#limits.namesAgeMsMax
-    const topic = isFresh ? known.topic : await this.topic(place.topic, call)
+      cached !== undefined && this.#clock.monotonicMs() - cached.readMs < this.#limits.namesAgeMsMax
+    const topic = isFresh ? cached.topic : await this.topic(place.topic, call)
     if (topic === null || place.partition >= topic.partitions) return null
     return { topicId: topic.id, partition: place.partition }
   }
 
-  /** What brokers answer; what `other` gives if none does, and the caller is still there. */
-  async #orElse<T>(
-    asked: Promise<T>,
+  /**
+   * Awaits a broker request. Runs `fallback` if no broker is available, unless the call was
+   * aborted.
+   */
+  async #withFallback<T>(
+    pending: Promise<T>,
     { signal }: Call,
-    other: (cause: unknown) => Promise<T>,
+    fallback: (cause: unknown) => Promise<T>,
   ): Promise<T> {
     try {
-      const answer = await asked
-      this.#isDoubtful = false
-      return answer
+      const result = await pending
+      this.#brokersMayBeDown = false
+      return result
     } catch (error) {
       if (signal?.aborted === true || !isUnanswered(error)) throw error
-      this.#isDoubtful = error instanceof OperatingError
-      return other(error)
+      this.#brokersMayBeDown = error instanceof OperatingError
+      return fallback(error)
     }
   }
 }
 
-/** What brokers say of a partition that none of them serves now. */
+/** Error codes for a partition that no broker currently serves. */
 const LEADERLESS: readonly number[] = [
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.KAFKA_STORAGE_ERROR,
 ]
 
-/** Whether an error says that nobody could answer now, not that the answer is no. */
+/** Whether an error means that the upstream is unavailable, as opposed to a rejection. */
 export const isUnanswered = (error: unknown): boolean =>
   error instanceof KafkaError
     ? LEADERLESS.includes(error.code)

@@ -1,30 +1,30 @@
-// Blocks in the memory of this gateway before those that all gateways share. The bucket is part of
-// each shared name, so that clusters with the same cache never read each other's; the rest of a
-// name is never used again within a bucket. What comes from there is looked at like everything that
-// is cached: whoever reads has its hash, and has what is damaged replaced.
+// A two-level block cache: local memory in front of a cache shared between gateways. Shared keys
+// start with the bucket URL, so clusters that use the same cache never collide. Block keys are
+// never reused within a bucket. Readers verify each cached block against its hash and replace
+// corrupt ones.
 import type { SharedBlocks } from '../../src/ports/shared-cache.ts'
 import type { BlockCache } from '../../src/tier/read/blocks.ts'
 
-/** `memory` before `shared`, for the bucket at the URL `bucket`. */
+/** Layers `memory` over `shared`. `bucket` is the URL that prefixes the shared keys. */
 export function overShared(memory: BlockCache, shared: SharedBlocks, bucket: string): BlockCache {
-  const nameOf = (key: string): string => `${bucket}|${key}`
+  const sharedKey = (key: string): string => `${bucket}|${key}`
   const share = (key: string, bytes: Uint8Array, done?: () => void): void =>
-    shared.put(nameOf(key), bytes, done)
+    shared.put(sharedKey(key), bytes, done)
   return {
     get: async (key) => {
-      const known = await memory.get(key)
-      if (known !== null) return known
-      const found = await shared.get(nameOf(key))
+      const local = await memory.get(key)
+      if (local !== null) return local
+      const found = await shared.get(sharedKey(key))
       if (found !== null) memory.put(key, found)
       return found
     },
     put: (key, bytes, done) => {
-      let users = 2
-      const one = (): void => {
-        if (--users === 0) done?.()
+      let pending = 2
+      const onStored = (): void => {
+        if (--pending === 0) done?.()
       }
-      memory.put(key, bytes, one)
-      share(key, bytes, one)
+      memory.put(key, bytes, onStored)
+      share(key, bytes, onStored)
     },
     putPassing: share,
   }

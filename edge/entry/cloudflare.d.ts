@@ -1,5 +1,5 @@
-// What the runtime of Workers has by itself, as far as it is used.
+// Types for the parts of the Workers runtime that the gateway uses.
 declare module 'cloudflare:workers' {
-  /** Has the runtime wait for work that goes on behind the request that is being answered. */
+  /** Keeps the Worker alive until `work` settles, even after the response has been sent. */
   export function waitUntil(work: Promise<unknown>): void
 }

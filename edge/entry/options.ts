@@ -1,26 +1,27 @@
-// What the entries are given: a server by its command line, a Worker by its environment.
+// The configuration of the entry points: command-line options for a server, and the environment for
+// a Worker.
 import type { R2Binding } from '../../adapters/object-store/r2.ts'
 import type { StoreSecrets } from '../../adapters/object-store/open-web.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import type { AuthSettings } from '../auth/settings.ts'
 import type { GatewayDeps } from '../gateway.ts'
 
-/** Where a gateway listens and what it stands before. */
+/** The options of a standalone gateway server. */
 export interface GatewayOptions {
   readonly http: { readonly host: string; readonly port: number }
-  /** URL of the bucket; nothing is read or kept there without one. */
+  /** URL of the bucket. Null disables direct archive reads and the intake. */
   readonly store: string | null
-  /** HTTP addresses of brokers; none are asked without them. */
+  /** URLs of the brokers' HTTP ports. May be empty. */
   readonly brokers: readonly string[]
-  /** Null lets everybody in. */
+  /** Null disables authentication. */
   readonly auth: AuthSettings | null
-  /** Without `auth`: whether that is meant for others than this machine. */
+  /** Whether a gateway without `auth` also serves remote clients. */
   readonly open?: boolean
-  /** URL of the Redis that gateways share; null: each has only its own memory. */
+  /** URL of the Redis shared between gateways, or null to cache only in memory. */
   readonly cache: string | null
   readonly environment: Readonly<Record<string, string | undefined>>
   failed: GatewayDeps['failed']
-  /** Told when the shared cache goes and comes back. */
+  /** Logs outages and recoveries of the shared cache. */
   readonly log: Telemetry['log']
 }
 

@@ -1,5 +1,5 @@
-// A gateway of its own on Node, Deno or Bun: brokers over HTTP, a bucket of any cloud, or both. It
-// keeps nothing, so any number of them may stand behind one address.
+// Entry point of a standalone gateway on Node, Deno or Bun. It uses brokers over HTTP, a bucket, or
+// both. Gateways are stateless, so any number can run behind one load balancer.
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { MiB } from '../../src/base/units.ts'
 import { createClock } from '../../src/platform/clock.ts'
@@ -10,12 +10,12 @@ import { standingApart } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
 
-/** Starts a gateway; resolves when it serves. */
+/** Starts a gateway. Resolves once it is listening. */
 export async function startGateway(options: GatewayOptions): Promise<HttpServer> {
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const store = url === null ? null : await openObjectStore(url, environment)
-  // Redis's library is loaded only here: most gateways start without.
+  // Load the Redis client lazily, because most gateways do not use it.
   const openRedis = cache && (await import('../../adapters/cache/redis.ts')).openRedis
   const shared = openRedis ? openRedis(cache, { ...ports, log }) : null
   const realm = store?.traits.url ?? brokers.toSorted().join()

@@ -1,6 +1,6 @@
-// The gateway as a Cloudflare Worker: over the R2 bucket bound as BUCKET or the store at the URL in
-// STORE, and the brokers whose addresses are in BROKERS, separated by commas; either may be left
-// out. AUTH says who may ask for what. All of it stands in wrangler.toml beside this file.
+// Entry point of the gateway as a Cloudflare Worker. The bucket is the R2 binding BUCKET or the URL
+// in STORE. BROKERS lists broker URLs, separated by commas. Either the bucket or the brokers may be
+// omitted. AUTH holds the access rules. See wrangler.toml in this directory.
 import { waitUntil } from 'cloudflare:workers'
 import type { Hono } from 'hono'
 import { createScriptCompression } from '../../adapters/compression/script.ts'
@@ -18,7 +18,7 @@ import type { Environment } from './options.ts'
 
 const LIMITS = { ...GATEWAY_LIMITS, readBytesMax: 4 * MiB, decompressedBytesMax: 16 * MiB }
 
-function depsIn(environment: Environment, url: string): GatewayDeps {
+function createDeps(environment: Environment, url: string): GatewayDeps {
   const { BUCKET, STORE, BROKERS = '', AUTH } = environment
   const bucket = STORE === undefined ? null : openWebStore(STORE, environment)
   return standingApart({
@@ -32,9 +32,9 @@ function depsIn(environment: Environment, url: string): GatewayDeps {
 }
 
 let app: Hono | null = null
-const fetchBy = (request: Request, environment: Environment): Response | Promise<Response> =>
-  (app ??= createGateway(depsIn(environment, request.url))).fetch(request, {
+const handle = (request: Request, environment: Environment): Response | Promise<Response> =>
+  (app ??= createGateway(createDeps(environment, request.url))).fetch(request, {
     upgrade: upgradeInWorker,
   })
-const worker = { fetch: fetchBy }
+const worker = { fetch: handle }
 export { worker as default }

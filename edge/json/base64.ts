@@ -1,5 +1,6 @@
-// Base64 (RFC 4648) in plain JavaScript: the functions that runtimes have take strings of bytes,
-// which cost a copy, or are not there yet. Padding may be missing; the URL's alphabet is taken too.
+// Base64 (RFC 4648) in plain JavaScript. `atob` and `btoa` use binary strings, which cost a copy,
+// and not every runtime has the Uint8Array methods. The decoder also accepts missing padding and
+// the URL-safe alphabet.
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 
 const VALUES: Uint8Array = (() => {
@@ -12,7 +13,7 @@ const VALUES: Uint8Array = (() => {
 
 const ascii = new TextDecoder('latin1')
 
-/** The text of `bytes`, padded. */
+/** Encodes `bytes` with padding. */
 export function toBase64(bytes: Uint8Array): string {
   const out = new Uint8Array(Math.ceil(bytes.length / 3) * 4).fill(0x3d)
   let at = 0
@@ -29,7 +30,7 @@ export function toBase64(bytes: Uint8Array): string {
   return ascii.decode(out)
 }
 
-/** The bytes of `text`; null when it is none. */
+/** Decodes `text`. Returns null if it is not valid base64. */
 export function fromBase64(text: string): Uint8Array | null {
   const match = /^[^=]*/.exec(text)
   const length = match === null ? 0 : match[0].length

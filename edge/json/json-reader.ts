@@ -1,11 +1,12 @@
-// Steps through JSON in its bytes (RFC 8259). JSON.parse would do, but for three things: a value is
-// stored as it was written, with all digits of its numbers; who sends something malformed is told
-// where; and no object is made of what is only passed on. Depth is bounded. Positions are bytes
-// from the beginning of the body.
+// A pull parser for JSON bytes (RFC 8259). Unlike JSON.parse, it:
+//
+// - returns values exactly as written, so numbers keep all their digits
+// - reports the position of a syntax error, in bytes from the start of the body
+// - builds no objects for values that are only passed through
 import { markBytes } from '../../src/base/text.ts'
 import { badRequest } from '../problems.ts'
 
-/** Arrays and objects within each other. */
+/** Maximum nesting depth of arrays and objects. */
 const DEPTH_MAX = 200
 
 const QUOTE = 0x22
@@ -22,10 +23,10 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 const ascii = new TextDecoder('latin1')
 
-/** What begins at a position. */
+/** The type of a JSON value. */
 export type JsonKind = 'object' | 'array' | 'string' | 'number' | 'true' | 'false' | 'null'
 
-/** A position in JSON. What is malformed throws a problem that says where. */
+/** A cursor over JSON. Malformed input throws a 400 problem with the byte position. */
 export class JsonReader {
   readonly #bytes: Uint8Array
   readonly #end: number
@@ -33,7 +34,8 @@ export class JsonReader {
   #depth = 0
 
   /**
-   * Reads `bytes[from, end)`, which are UTF-8: see `jsonText`. A byte order mark is passed over.
+   * Reads `bytes[from, end)`, which must be UTF-8 (see `jsonText`). Skips a byte order mark by
+   * default.
    */
   constructor(bytes: Uint8Array, from: number = markBytes(bytes), end: number = bytes.length) {
     this.#bytes = bytes
@@ -41,14 +43,14 @@ export class JsonReader {
     this.#end = end
   }
 
-  /** The problem with what was just read, or is next. */
+  /** Creates a 400 problem that points at the byte `at`. */
   problem(detail: string, at: number = this.#at): Error {
     return badRequest(`${detail} (at byte ${at} of the body).`, { position: at })
   }
 
-  /** What comes next. */
+  /** Returns the type of the next value without consuming it. */
   kind(): JsonKind {
-    const byte = this.#next()
+    const byte = this.#peek()
     if (byte === QUOTE) return 'string'
     if (byte === OPEN_OBJECT) return 'object'
     if (byte === OPEN_ARRAY) return 'array'
@@ -62,79 +64,79 @@ export class JsonReader {
 
   /** The position of the next token. */
   position(): number {
-    this.#next()
+    this.#peek()
     return this.#at
   }
 
-  /** Calls `member` with each name of an object; it must read the value. */
+  /** Reads an object. Calls `member` for each name, and `member` must consume the value. */
   object(member: (name: string, at: number) => void): void {
     this.#enter(OPEN_OBJECT, 'An object is expected')
-    if (this.#next() !== CLOSE_OBJECT) {
+    if (this.#peek() !== CLOSE_OBJECT) {
       for (;;) {
         const at = this.position()
         const name = this.string()
-        this.#take(COLON, "A ':' is missing")
+        this.#expect(COLON, "A ':' is missing")
         member(name, at)
-        if (this.#next() !== COMMA) break
+        if (this.#peek() !== COMMA) break
         this.#at++
       }
     }
-    this.#take(CLOSE_OBJECT, "A ',' or '}' is missing")
+    this.#expect(CLOSE_OBJECT, "A ',' or '}' is missing")
     this.#depth--
   }
 
-  /** Calls `element` for each element of an array; it must read it. */
+  /** Reads an array. Calls `element` for each element, and `element` must consume it. */
   array(element: () => void): void {
     this.#enter(OPEN_ARRAY, 'An array is expected')
-    if (this.#next() !== CLOSE_ARRAY) {
+    if (this.#peek() !== CLOSE_ARRAY) {
       for (;;) {
         element()
-        if (this.#next() !== COMMA) break
+        if (this.#peek() !== COMMA) break
         this.#at++
       }
     }
-    this.#take(CLOSE_ARRAY, "A ',' or ']' is missing")
+    this.#expect(CLOSE_ARRAY, "A ',' or ']' is missing")
     this.#depth--
   }
 
-  /** A string. */
+  /** Reads a string. */
   string(): string {
     return utf8.decode(this.stringBytes())
   }
 
-  /** The UTF-8 of a string: borrowed from the body where that has it as it is. */
+  /** Reads a string as UTF-8. Returns a borrowed view of the body if it has no escapes. */
   stringBytes(): Uint8Array {
-    if (this.#next() !== QUOTE) throw this.problem('A string is expected')
+    if (this.#peek() !== QUOTE) throw this.problem('A string is expected')
     const from = this.#at
     const isPlain = this.#skipString()
     if (isPlain) return this.#bytes.subarray(from + 1, this.#at - 1)
-    // The escapes are known to be well formed.
+    // `#skipString` has validated the escapes.
     const text = JSON.parse(utf8.decode(this.#bytes.subarray(from, this.#at))) as string
     if (!text.isWellFormed()) throw this.problem('A string has half of a surrogate pair', from)
     return encoder.encode(text)
   }
 
-  /** A number, which may have lost digits. */
+  /** Reads a number, rounded to double precision. */
   number(): number {
     if (this.kind() !== 'number') throw this.problem('A number is expected')
     return Number(ascii.decode(this.raw()))
   }
 
-  /** The next value as it was written: a borrowed view. */
+  /** Reads the next value and returns its source text as a borrowed view. */
   raw(): Uint8Array {
     const from = this.position()
     this.#skip()
     return this.#bytes.subarray(from, this.#at)
   }
 
-  /** Nothing but white space may follow. */
+  /** Throws unless only white space remains. */
   finish(): void {
-    this.#next()
-    if (this.#at < this.#end) throw this.problem('JSON goes on behind its end')
+    this.#peek()
+    if (this.#at < this.#end) throw this.problem('Unexpected data after the JSON value')
   }
 
-  /** The next byte that is no white space, without taking it; 0 at the end. */
-  #next(): number {
+  /** Skips white space and returns the next byte without consuming it, or 0 at the end. */
+  #peek(): number {
     for (; this.#at < this.#end; this.#at++) {
       const byte = this.#bytes[this.#at] as number
       if (byte !== 0x20 && byte !== 0x0a && byte !== 0x0d && byte !== 0x09) return byte
@@ -142,13 +144,13 @@ export class JsonReader {
     return 0
   }
 
-  #take(byte: number, missing: string): void {
-    if (this.#next() !== byte || this.#at >= this.#end) throw this.problem(missing)
+  #expect(byte: number, message: string): void {
+    if (this.#peek() !== byte || this.#at >= this.#end) throw this.problem(message)
     this.#at++
   }
 
-  #enter(byte: number, missing: string): void {
-    this.#take(byte, missing)
+  #enter(byte: number, message: string): void {
+    this.#expect(byte, message)
     if (++this.#depth > DEPTH_MAX) throw this.problem(`JSON is nested over ${DEPTH_MAX} deep`)
   }
 
@@ -160,22 +162,22 @@ export class JsonReader {
     else if (kind !== 'object') this.#skipWord(kind)
     else {
       this.#enter(OPEN_OBJECT, 'An object is expected')
-      if (this.#next() !== CLOSE_OBJECT) {
+      if (this.#peek() !== CLOSE_OBJECT) {
         for (;;) {
-          if (this.#next() !== QUOTE) throw this.problem('The name of a member is missing')
+          if (this.#peek() !== QUOTE) throw this.problem('The name of a member is missing')
           this.#skipString()
-          this.#take(COLON, "A ':' is missing")
+          this.#expect(COLON, "A ':' is missing")
           this.#skip()
-          if (this.#next() !== COMMA) break
+          if (this.#peek() !== COMMA) break
           this.#at++
         }
       }
-      this.#take(CLOSE_OBJECT, "A ',' or '}' is missing")
+      this.#expect(CLOSE_OBJECT, "A ',' or '}' is missing")
       this.#depth--
     }
   }
 
-  /** Steps over a string; whether it has no escapes. */
+  /** Skips a string. Returns true if it has no escapes. */
   #skipString(): boolean {
     const bytes = this.#bytes
     let at = this.#at + 1
@@ -190,18 +192,18 @@ export class JsonReader {
       if (byte !== BACKSLASH) continue
       isPlain = false
       const size = escapeBytes(bytes, at + 1, this.#end)
-      if (size === 0) throw this.problem('A string has an escape that does not exist', at)
+      if (size === 0) throw this.problem('A string has an invalid escape', at)
       at += size
     }
-    throw this.problem('A string does not end')
+    throw this.problem('A string is not terminated')
   }
 
   #skipNumber(): void {
     const bytes = this.#bytes
     const from = this.#at
     let at = from
-    // Numbers are short; what is no number is told as one thing.
-    while (at < this.#end && isOfNumber(bytes[at] as number)) at++
+    // Numbers are short, so scan the whole token and validate it in one step.
+    while (at < this.#end && isNumberByte(bytes[at] as number)) at++
     const text = ascii.decode(bytes.subarray(from, at))
     if (!NUMBER.test(text)) throw this.problem('A number is malformed')
     this.#at = at
@@ -218,7 +220,7 @@ export class JsonReader {
 
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/
 
-const isOfNumber = (byte: number): boolean =>
+const isNumberByte = (byte: number): boolean =>
   (byte >= 0x30 && byte <= 0x39) ||
   byte === 0x2d ||
   byte === 0x2b ||
@@ -226,7 +228,7 @@ const isOfNumber = (byte: number): boolean =>
   byte === 0x45 ||
   byte === 0x65
 
-/** Bytes of the escape behind a backslash; 0 when there is no such escape. */
+/** Returns the length of the escape after a backslash, or 0 if it is invalid. */
 function escapeBytes(bytes: Uint8Array, at: number, end: number): number {
   if (at >= end) return 0
   const letter = String.fromCharCode(bytes[at] as number)

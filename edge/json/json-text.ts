@@ -1,10 +1,13 @@
-// The bytes of a request that are to be JSON, as UTF-8 (RFC 8259, 8.1). Somebody who sends
-// something else learns where it begins to be wrong: stored as it is, it would read as other
-// letters.
+// Normalizes a JSON request body to UTF-8 (RFC 8259, section 8.1). Unsupported encodings are
+// rejected with the position of the first invalid byte, because consumers would decode them to the
+// wrong characters.
 import { TextError, toUtf8 } from '../../src/base/text.ts'
 import { badRequest } from '../problems.ts'
 
-/** The body in UTF-8: itself, or a copy if it is UTF-16 with a mark. Throws a problem. */
+/**
+ * Returns a UTF-8 body unchanged, and converts UTF-16 that has a byte order mark. Throws a 400
+ * problem for other encodings.
+ */
 export function jsonText(body: Uint8Array): Uint8Array {
   try {
     return toUtf8(body)

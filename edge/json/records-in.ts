@@ -1,11 +1,11 @@
-// Records as JSON says them, on their way in:
+// Parses the JSON form of records in a produce request:
 //
 //   {"key": K, "value": V, "headers": {"name": V} or [["name", V], …], "partition": 0,
 //    "timestamp": 1700000000000 or "2026-01-01T00:00:00Z"}
 //
-// A string stands for its text in UTF-8, null for null, {"base64": "…"} for any bytes. Any other
-// JSON value is stored as it was written, byte for byte. Somebody who means the JSON object
-// {"base64": "…"} itself, or a JSON string with its quotes, sends that text in a string.
+// A string is stored as UTF-8, null as null, and {"base64": "…"} as the decoded bytes. Any other
+// JSON value is stored exactly as written. To store a literal {"base64": "…"} object or a quoted
+// JSON string, send its text inside a string.
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
 import { markBytes } from '../../src/base/text.ts'
@@ -14,25 +14,28 @@ import { fromBase64 } from './base64.ts'
 import { JsonReader } from './json-reader.ts'
 import { jsonText } from './json-text.ts'
 
-/** A record, and where it shall go if it says so. */
+/** A parsed record and its explicit partition, if it has one. */
 export interface IncomingRecord extends NewRecord {
   readonly partition: number | null
 }
 
 const JSON_BLANKS: ReadonlySet<number> = new Set([0x20, 0x09, 0x0a, 0x0d])
 
-/** Headers of one record. */
+/** Maximum headers per record. */
 const HEADERS_MAX = 1_000
 
-/** What records do not say themselves. */
+/** Defaults for omitted fields, and the record limit. */
 export interface IncomingDefaults {
   readonly timestampMs: number
   readonly key: Uint8Array | null
-  /** Records of one body, at most. */
+  /** Maximum records per body. */
   readonly recordsMax: number
 }
 
-/** One record or an array of them. Throws a problem with its position. Bytes are borrowed. */
+/**
+ * Parses one record or an array of records, which borrow from `body`. Throws a 400 problem with the
+ * position of the error.
+ */
 export function recordsOfJson(body: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
   const reader = new JsonReader(jsonText(body))
   const records: IncomingRecord[] = []
@@ -51,7 +54,7 @@ function isBlank(bytes: Uint8Array, from: number, end: number): boolean {
   return from === end
 }
 
-/** A record in every line that is not blank. Throws and borrows alike. */
+/** Like `recordsOfJson`, but parses one record from each non-blank line. */
 export function recordsOfLines(text: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
   const body = jsonText(text)
   const records: IncomingRecord[] = []
@@ -70,11 +73,11 @@ export function recordsOfLines(text: Uint8Array, defaults: IncomingDefaults): In
 }
 
 const tooMany = (reader: JsonReader, { recordsMax }: IncomingDefaults): Error =>
-  reader.problem(`A request brings at most ${recordsMax} records: send the rest in another`)
+  reader.problem(`A request can hold at most ${recordsMax} records: split it into several`)
 
 function readRecord(reader: JsonReader, defaults: IncomingDefaults): IncomingRecord {
   if (reader.kind() !== 'object') {
-    throw reader.problem('A record is an object like {"key": "k", "value": "v"}')
+    throw reader.problem('A record must be an object like {"key": "k", "value": "v"}')
   }
   let { key, timestampMs } = defaults
   let value: Uint8Array | null = null
@@ -87,8 +90,8 @@ function readRecord(reader: JsonReader, defaults: IncomingDefaults): IncomingRec
     else if (name === 'partition') partition = readPartition(reader)
     else if (name === 'timestamp') timestampMs = readTime(reader)
     else {
-      const known = 'key, value, headers, partition and timestamp'
-      throw reader.problem(`A record has no member of this name, only ${known}`, at)
+      const allowed = 'key, value, headers, partition and timestamp'
+      throw reader.problem(`Unknown member: a record allows only ${allowed}`, at)
     }
   })
   return { timestampMs, key, value, headers, partition }
@@ -103,12 +106,12 @@ function readBytes(reader: JsonReader): Uint8Array | null {
   return kind === 'object' ? (escapedBytes(raw, reader, at) ?? raw) : raw
 }
 
-/** The bytes of `{"base64": "…"}`, whatever white space it has; null for any other object. */
+/** Decodes `{"base64": "…"}`. Returns null for any other object. */
 function escapedBytes(raw: Uint8Array, outer: JsonReader, at: number): Uint8Array | null {
   let members = 0
   let text: string | null = null
   const reader = new JsonReader(raw)
-  // Long objects are not escapes unless they begin like one; the first member decides.
+  // Check the first member's name, to avoid parsing ordinary objects twice.
   if (!BEGINS_ESCAPE.test(String.fromCharCode(...raw.subarray(0, 64)))) return null
   reader.object((name) => {
     members++
@@ -117,7 +120,7 @@ function escapedBytes(raw: Uint8Array, outer: JsonReader, at: number): Uint8Arra
   })
   if (members !== 1 || text === null) return null
   const bytes = fromBase64(text)
-  if (bytes === null) throw outer.problem('This is not base64 (RFC 4648)', at)
+  if (bytes === null) throw outer.problem('The string is not base64 (RFC 4648)', at)
   return bytes
 }
 
@@ -127,7 +130,7 @@ function readHeaders(reader: JsonReader): RecordHeader[] {
   const headers: RecordHeader[] = []
   const add = (key: Uint8Array): void => {
     if (headers.length >= HEADERS_MAX) {
-      throw reader.problem(`A record has at most ${HEADERS_MAX} headers`)
+      throw reader.problem(`A record can have at most ${HEADERS_MAX} headers`)
     }
     headers.push({ key, value: readBytes(reader) })
   }
@@ -141,9 +144,9 @@ function readHeaders(reader: JsonReader): RecordHeader[] {
     reader.array(() => {
       if (part++ === 0) key = readBytes(reader)
       else if (part === 2 && key !== null) add(key)
-      else throw reader.problem('A header is a pair like ["name", "value"]')
+      else throw reader.problem('A header must be a pair like ["name", "value"]')
     })
-    if (part !== 2) throw reader.problem('A header is a pair like ["name", "value"]')
+    if (part !== 2) throw reader.problem('A header must be a pair like ["name", "value"]')
   })
   return headers
 }
@@ -155,9 +158,9 @@ function readPartition(reader: JsonReader): number | null {
   }
   const at = reader.position()
   const partition = reader.number()
-  const isOne = Number.isInteger(partition) && partition >= 0 && partition <= PARTITION_MAX
-  if (isOne) return partition
-  throw reader.problem('A partition is a whole number from 0 on', at)
+  const isValid = Number.isInteger(partition) && partition >= 0 && partition <= PARTITION_MAX
+  if (isValid) return partition
+  throw reader.problem('The partition must be a non-negative integer', at)
 }
 
 function readTime(reader: JsonReader): number {
@@ -165,5 +168,5 @@ function readTime(reader: JsonReader): number {
   const text = reader.kind() === 'string' ? reader.string() : String(reader.number())
   const timeMs = parseTime(text)
   if (timeMs !== null) return timeMs
-  throw reader.problem('A timestamp is in ms since 1970, or a date like 2026-01-01T00:00:00Z', at)
+  throw reader.problem('A timestamp must be Unix ms or a date like 2026-01-01T00:00:00Z', at)
 }

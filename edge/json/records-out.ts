@@ -1,11 +1,11 @@
-// Records as JSON says them, on their way out. What comes out can be sent in again and makes the
-// same bytes: text is a string, anything that is not UTF-8 is {"base64": "…"}, null is null.
-// Headers are pairs, because their names may repeat.
+// Encodes records as JSON. Valid UTF-8 becomes a string, other bytes become {"base64": "…"}, and
+// null stays null. Producing these values again stores the same bytes. Headers are encoded as pairs
+// because their names may repeat.
 import { equalBytes } from '../../src/base/bytes.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 import { toBase64 } from './base64.ts'
 
-// What was written must read back the same: a leading U+FEFF is data.
+// Keep a leading U+FEFF, which is part of the stored data.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 const encoder = new TextEncoder()
 
@@ -24,10 +24,10 @@ export function headersJson(headers: BatchRecord['headers']): string {
   return `[${pairs.join(',')}]`
 }
 
-/** The text that `bytes` are in UTF-8; null when they are none. */
+/** Decodes UTF-8. Returns null if `bytes` is not valid UTF-8. */
 export function textOf(bytes: Uint8Array): string | null {
   const text = decoder.decode(bytes)
-  // U+FFFD stands for what was malformed, unless it was there.
+  // U+FFFD marks malformed input, unless the input contained it. Encoding again tells which.
   return !text.includes('\ufffd') || equalBytes(encoder.encode(text), bytes) ? text : null
 }
 

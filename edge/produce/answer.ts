@@ -1,25 +1,25 @@
-// What a producer is told: where its records are, or why not all of them are there. One range of
-// offsets is the common case and costs no object.
+// The result of a produce request: the offsets of its records, or the error to report. The JSON is
+// built as a string, so the common case of a single range allocates no objects.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ProblemError, problemOf } from '../problems.ts'
 
-/** Records that were appended one behind the other. */
+/** A contiguous range of appended records. */
 export interface Placed {
   readonly partition: number
   readonly baseOffset: number
-  /** Exclusive. It moves while records are added behind. */
+  /** Exclusive. Grows as adjacent records are appended. */
   endOffset: number
-  /** They had been there before. */
+  /** Whether an earlier request had already appended the records. */
   readonly duplicate: boolean
 }
 
-/** The JSON that tells where records are. */
-export function placedJson(placed: readonly Placed[]): string {
-  const [first] = placed
-  if (placed.length === 1 && first !== undefined) return rangeJson(first)
-  const count = placed.reduce((sum, range) => sum + range.endOffset - range.baseOffset, 0)
-  return `{"partitions":[${placed.map(rangeJson).join(',')}],"count":${count}}`
+/** Serializes the body of a produce response. */
+export function placedJson(ranges: readonly Placed[]): string {
+  const [first] = ranges
+  if (ranges.length === 1 && first !== undefined) return rangeJson(first)
+  const count = ranges.reduce((sum, range) => sum + range.endOffset - range.baseOffset, 0)
+  return `{"partitions":[${ranges.map(rangeJson).join(',')}],"count":${count}}`
 }
 
 const rangeJson = ({ partition, baseOffset, endOffset, duplicate }: Placed): string =>
@@ -27,24 +27,24 @@ const rangeJson = ({ partition, baseOffset, endOffset, duplicate }: Placed): str
   `"duplicate":${duplicate}}`
 
 /**
- * Of what partitions failed with, the one that speaks for the request: nobody may hear, or act as
- * if, nothing was appended while that is not known of all of them.
+ * Picks the error to report if several partitions failed. An unknown outcome ranks first and a
+ * retryable error last, because a retry is safe only if no partition appended anything.
  */
 export const worstOf = (failures: readonly unknown[]): unknown =>
   failures.find((failure) => failure instanceof OperatingError && failure.kind === 'fenced') ??
   failures.find((failure) => !(failure instanceof OperatingError)) ??
   failures[0]
 
-/** What to throw when an append failed after some records of the same request were appended. */
-export function partialFailure(failure: unknown, placed: readonly Placed[]): unknown {
-  const appended = placed.reduce((sum, range) => sum + range.endOffset - range.baseOffset, 0)
+/** Adds the number of records already appended, if any, to the error of a failed request. */
+export function partialFailure(failure: unknown, ranges: readonly Placed[]): unknown {
+  const appended = ranges.reduce((sum, range) => sum + range.endOffset - range.baseOffset, 0)
   const problem = appended === 0 ? null : problemOf(failure)
   if (problem === null) return failure
-  const why = problem.detail.replace(/\.$/, '')
-  const detail = `${why}; ${appended} records of the request were appended before.`
+  const reason = problem.detail.replace(/\.$/, '')
+  const detail = `${reason}; ${appended} records of the request were already appended.`
   return new ProblemError({ ...problem, detail, more: { ...problem.more, appended } }, failure)
 }
 
-/** Whether a failure says that the topic is not what it was taken for. */
+/** Whether an error means that the cached topic or partition no longer exists. */
 export const isUnknownTopic = (failure: unknown): boolean =>
   failure instanceof KafkaError && failure.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

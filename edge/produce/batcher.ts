@@ -1,9 +1,9 @@
-// Gathers what requests bring for the same partition into shared batches. The first one waits for
-// the end of the turn, when all requests that are there have been read; while an append is under
-// way the next ones gather. So a thousand requests of one record cost the log a few appends, and
-// each hears its own offsets. One append of a partition is under way at a time: order is kept.
+// Merges concurrent produce requests for a partition into shared batches. The first request waits
+// for the end of the turn, when all pending requests have been read. Later requests queue while an
+// append is in flight. A thousand one-record requests thus cost a few appends, and each gets its
+// own offsets. A partition has at most one append in flight, which preserves order.
 //
-//   idle ──first records──▶ gathering ──end of the turn──▶ appending ──nothing waits──▶ idle
+//   idle ──first records──▶ gathering ──end of the turn──▶ appending ──queue empty──▶ idle
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { MiB } from '../../src/base/units.ts'
@@ -14,34 +14,36 @@ import { BatchWriter } from '../../src/record/batch-writer.ts'
 import type { Placed } from './answer.ts'
 import type { Records } from './records.ts'
 
-/** Bytes of requests that may wait to be appended; beyond it they are told to come back. */
+/** Maximum queued bytes. Beyond it, requests are rejected with `retry`. */
 const WAITING_BYTES_MAX = 256 * MiB
-/** Writers that are kept for the next partition that needs one, and how large each may be. */
+/** Maximum number and size of pooled batch writers. */
 const WRITERS_MAX = 16
 const WRITER_BYTES_MAX = 2 * MiB
 
-/** What became of the records of one request on one partition. */
+/** The result of one request on one partition. */
 export interface Outcome {
-  /** In order; several when others' records came between. */
-  readonly placed: Placed[]
-  /** Why the rest was not appended; null when everything was. */
+  /** The appended ranges, in order. There are several if other records were interleaved. */
+  readonly ranges: Placed[]
+  /** The error that stopped the remaining records, or null if all were appended. */
   readonly failure: unknown
 }
 
 interface Waiter {
   readonly records: Records
-  /** What is before this place was appended. */
+  /** Cursor of the first record not yet appended. */
   at: number
-  readonly placed: Placed[]
+  readonly ranges: Placed[]
   readonly settle: (outcome: Outcome) => void
 }
 
-interface Lane {
+interface PartitionQueue {
   readonly place: Place
   batchBytesMax: number
   readonly waiting: Waiter[]
-  /** How many of those in front go into a batch of their own: one of them spoilt a shared one. */
-  alone: number
+  /**
+   * Number of leading waiters to retry in separate batches, after their shared one was rejected.
+   */
+  isolateCount: number
 }
 
 interface Share {
@@ -51,15 +53,17 @@ interface Share {
   readonly next: number
 }
 
-/** What a batcher acts through. */
+/** The ports that a batcher uses. */
 export interface BatcherDeps {
   readonly upstream: Pick<Upstream, 'append'>
   readonly clock: Pick<Clock, 'turn'>
   readonly crypto: Pick<Crypto, 'crc32c'>
 }
 
-/** Refusals of a batch for what is in it: nothing was appended, and its neighbours are innocent. */
-const BLAMES_RECORDS: ReadonlySet<number> = new Set([
+/**
+ * Errors caused by a batch's content. Nothing was appended, so its requests can be retried singly.
+ */
+const CONTENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_RECORD,
   ErrorCode.INVALID_TIMESTAMP,
   ErrorCode.MESSAGE_TOO_LARGE,
@@ -69,7 +73,7 @@ const BLAMES_RECORDS: ReadonlySet<number> = new Set([
 /** Appends records of many requests in few batches. */
 export class Batcher {
   readonly #deps: BatcherDeps
-  readonly #lanes = new Map<string, Lane>()
+  readonly #queues = new Map<string, PartitionQueue>()
   readonly #writers: BatchWriter[] = []
   #waitingBytes = 0
 
@@ -78,93 +82,98 @@ export class Batcher {
   }
 
   /**
-   * Appends `records`, in batches of at most `batchBytesMax` shared with others. Resolves once the
-   * write quorum has them or something failed; it never rejects.
+   * Appends `records` in shared batches of at most `batchBytesMax`. Resolves when the write quorum
+   * has them or an append fails. Never rejects.
    */
   append(to: Place, records: Records, batchBytesMax: number): Promise<Outcome> {
     if (this.#waitingBytes > WAITING_BYTES_MAX) {
-      const failure = new OperatingError('retry', 'Too many records wait to be appended: try again')
-      return Promise.resolve({ placed: [], failure })
+      const failure = new OperatingError('retry', 'The append queue is full: try again later')
+      return Promise.resolve({ ranges: [], failure })
     }
     this.#waitingBytes += records.bytes
     return new Promise((settle) => {
-      const waiter: Waiter = { records, at: 0, placed: [], settle }
+      const waiter: Waiter = { records, at: 0, ranges: [], settle }
       const name = `${to.topic}/${to.partition}`
-      const lane = this.#lanes.get(name)
-      if (lane !== undefined) {
-        lane.batchBytesMax = batchBytesMax
-        lane.waiting.push(waiter)
+      const queue = this.#queues.get(name)
+      if (queue !== undefined) {
+        queue.batchBytesMax = batchBytesMax
+        queue.waiting.push(waiter)
         return
       }
-      const opened: Lane = { place: to, batchBytesMax, waiting: [waiter], alone: 0 }
-      this.#lanes.set(name, opened)
-      this.#deps.clock.turn(() => void this.#run(name, opened))
+      const created: PartitionQueue = {
+        place: to,
+        batchBytesMax,
+        waiting: [waiter],
+        isolateCount: 0,
+      }
+      this.#queues.set(name, created)
+      this.#deps.clock.turn(() => void this.#drain(name, created))
     })
   }
 
-  /** Appends until nothing waits. Every failure goes to those whose records it befell. */
-  async #run(name: string, lane: Lane): Promise<void> {
+  /** Drains the queue. A failed append affects only the requests in that batch. */
+  async #drain(name: string, queue: PartitionQueue): Promise<void> {
     let writer = this.#writers.pop() ?? new BatchWriter(this.#deps.crypto)
-    while (lane.waiting.length > 0) {
+    while (queue.waiting.length > 0) {
       writer.reset()
-      const shares = gather(lane, writer)
+      const shares = gather(queue, writer)
       try {
-        const { baseOffset } = await this.#deps.upstream.append(lane.place, writer.finish())
-        this.#appended(lane, shares, baseOffset)
+        const { baseOffset } = await this.#deps.upstream.append(queue.place, writer.finish())
+        this.#onAppended(queue, shares, baseOffset)
       } catch (error) {
-        this.#refused(lane, shares, error)
-        // Whoever failed may still hold the bytes.
+        this.#onFailed(queue, shares, error)
+        // The failed append may still reference the old writer's buffer.
         writer = new BatchWriter(this.#deps.crypto)
       }
     }
-    this.#lanes.delete(name)
-    const isKept = this.#writers.length < WRITERS_MAX && writer.capacity <= WRITER_BYTES_MAX
-    if (isKept) this.#writers.push(writer)
+    this.#queues.delete(name)
+    const canPool = this.#writers.length < WRITERS_MAX && writer.capacity <= WRITER_BYTES_MAX
+    if (canPool) this.#writers.push(writer)
   }
 
-  #appended(lane: Lane, shares: readonly Share[], baseOffset: number): void {
+  #onAppended(queue: PartitionQueue, shares: readonly Share[], baseOffset: number): void {
     let done = 0
     for (const { waiter, first, count, next } of shares) {
       const from = baseOffset + first
-      const last = waiter.placed.at(-1)
+      const last = waiter.ranges.at(-1)
       if (last?.endOffset === from) last.endOffset = from + count
       else {
-        const { partition } = lane.place
+        const { partition } = queue.place
         const endOffset = from + count
-        waiter.placed.push({ partition, baseOffset: from, endOffset, duplicate: false })
+        waiter.ranges.push({ partition, baseOffset: from, endOffset, duplicate: false })
       }
       waiter.at = next
       if (next === waiter.records.end) done++
     }
-    this.#settle(lane, done, null)
+    this.#settle(queue, done, null)
   }
 
-  #refused(lane: Lane, shares: readonly Share[], error: unknown): void {
-    if (shares.length > 1 && error instanceof KafkaError && BLAMES_RECORDS.has(error.code)) {
-      lane.alone = shares.length
+  #onFailed(queue: PartitionQueue, shares: readonly Share[], error: unknown): void {
+    if (shares.length > 1 && error instanceof KafkaError && CONTENT_ERRORS.has(error.code)) {
+      queue.isolateCount = shares.length
       return
     }
-    this.#settle(lane, shares.length, error)
+    this.#settle(queue, shares.length, error)
   }
 
-  #settle(lane: Lane, count: number, failure: unknown): void {
-    lane.alone = Math.max(lane.alone - count, 0)
-    for (const waiter of lane.waiting.splice(0, count)) {
+  #settle(queue: PartitionQueue, count: number, failure: unknown): void {
+    queue.isolateCount = Math.max(queue.isolateCount - count, 0)
+    for (const waiter of queue.waiting.splice(0, count)) {
       this.#waitingBytes -= waiter.records.bytes
-      waiter.settle({ placed: waiter.placed, failure })
+      waiter.settle({ ranges: waiter.ranges, failure })
     }
   }
 }
 
-/** Fills the batch from those who wait longest. */
-function gather(lane: Lane, batch: BatchWriter): Share[] {
+/** Fills the batch from the front of the queue. */
+function gather(queue: PartitionQueue, batch: BatchWriter): Share[] {
   const shares: Share[] = []
-  for (const waiter of lane.waiting) {
+  for (const waiter of queue.waiting) {
     const first = batch.count
-    const next = waiter.records.fill(batch, waiter.at, lane.batchBytesMax)
+    const next = waiter.records.fill(batch, waiter.at, queue.batchBytesMax)
     const count = batch.count - first
     if (count > 0) shares.push({ waiter, first, count, next })
-    if (next !== waiter.records.end || lane.alone > 0) break
+    if (next !== waiter.records.end || queue.isolateCount > 0) break
   }
   return shares
 }

@@ -1,12 +1,16 @@
-// Whether a stored batch has the records of one that was sent. Times are not compared: most are of
-// the moment when a request came. What compaction or retention took since is not missed.
+// Compares a retried batch with the stored original. Timestamps are ignored because most default to
+// the arrival time of the request. Records that compaction or retention has removed are ignored
+// too.
 import { equalBytes } from '../../src/base/bytes.ts'
 import { baseOffset, batchLength } from '../../src/record/header.ts'
 import { readBatch } from '../../src/record/reader.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 
-/** `stored` begins with the batch that holds the offset `base`; true when it begins elsewhere. */
+/**
+ * Whether the first batch in `stored` has the same records as `sent`. Also returns true if that
+ * batch does not start at the offset `base`, because the original is then gone.
+ */
 export function isSameBatch(
   stored: Uint8Array | undefined,
   base: number,
@@ -18,20 +22,20 @@ export function isSameBatch(
   const records = [...readBatch(sent, 0, source)]
   for (const record of readBatch(batch, 0, source)) {
     const other = records[record.offset - base]
-    if (other === undefined || !isSame(record, other)) return false
+    if (other === undefined || !isSameRecord(record, other)) return false
   }
   return true
 }
 
-function isSame(one: BatchRecord, other: BatchRecord): boolean {
-  if (!isSameField(one.key, other.key) || !isSameField(one.value, other.value)) return false
-  if (one.headers.length !== other.headers.length) return false
-  return one.headers.every(({ key, value }, index) => {
-    const second = other.headers[index]
-    return second !== undefined && equalBytes(key, second.key) && isSameField(value, second.value)
+function isSameRecord(a: BatchRecord, b: BatchRecord): boolean {
+  if (!isSameField(a.key, b.key) || !isSameField(a.value, b.value)) return false
+  if (a.headers.length !== b.headers.length) return false
+  return a.headers.every(({ key, value }, index) => {
+    const header = b.headers[index]
+    return header !== undefined && equalBytes(key, header.key) && isSameField(value, header.value)
   })
 }
 
-function isSameField(one: Uint8Array | null, other: Uint8Array | null): boolean {
-  return one === null || other === null ? one === other : equalBytes(one, other)
+function isSameField(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a === null || b === null ? a === b : equalBytes(a, b)
 }

@@ -1,20 +1,20 @@
-// Records that are appended once, however often they are sent. The log itself remembers producers
-// by id, epoch and sequence (KIP-98), and takes that along to any later leader. So a client's own
-// name for a request becomes a producer id, and no gateway has to remember anything.
+// Idempotent produce over HTTP. The log deduplicates by producer id, epoch and sequence (KIP-98),
+// and that state survives leader changes. The gateway hashes the client's identifier into a
+// producer id, so it needs no state of its own.
 //
-// - `Idempotency-Key` names one request to a topic. Its records are one batch of a producer of
-//   their own, at epoch 0 and sequence 0. A repeat gets the offsets of the first; the original is
-//   then read back and compared, because the same key with other records is a mistake.
-// - `Producer-Id`, `Producer-Epoch` and `Producer-Seq` name a producer that counts its requests, as
-//   in the Durable Streams protocol. The log counts records. So the first record of a request alone
-//   stands for it, at the request's sequence, and is what finds gaps, repeats and old epochs. The
-//   others follow in a batch that is named by id, epoch and sequence as if by an Idempotency-Key.
-//   If the way breaks between the two, the repeat that the client owes brings the rest. The next
-//   request has to wait for the answer, or its first record may come before the rest of this one.
+// - `Idempotency-Key` identifies one request to a topic. Its records form one batch per partition
+//   from a single-use producer, at epoch 0 and sequence 0. A retry gets the original offsets. The
+//   gateway reads the original back and rejects the retry if the records differ.
+// - `Producer-Id`, `Producer-Epoch` and `Producer-Seq` number requests, as in the Durable Streams
+//   protocol, but the log numbers records. The first record is therefore appended alone at the
+//   request's sequence, which detects gaps, duplicates and stale epochs. The rest follow in a batch
+//   keyed by id, epoch and sequence. After a failure between the two, the client's retry appends
+//   the rest. Clients must await each response, or two requests may interleave.
 //
-// An id is 2^52 and 52 bits of a SHA-256 above it: brokers hand out theirs from 0 on. The log knows
-// a producer until it was idle for `producer.id.expiration.ms` (a day) or 10,000 others came, and
-// its last five requests. Whoever it does not know may begin at any sequence.
+// A producer id is 2^52 plus 52 bits of a SHA-256, whereas brokers allocate ids from 0. The log
+// remembers a producer's last five requests. It evicts the producer after an idle period of
+// `producer.id.expiration.ms` (one day), or after 10,000 newer producers. An unknown producer may
+// start at any sequence.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
@@ -27,12 +27,12 @@ import { parseWhole } from '../query.ts'
 import { isSameBatch } from './compare.ts'
 import type { Records } from './records.ts'
 
-/** Characters of a key or an id. */
+/** Maximum length of an Idempotency-Key or Producer-Id. */
 const NAME_LENGTH_MAX = 256
 const EPOCH_MAX = 0x7fff
 const SEQUENCE_MAX = 0x7fffffff
 
-/** How a request names itself. */
+/** The identity by which a request is deduplicated. */
 export type Once =
   | { readonly kind: 'key'; readonly name: string }
   | {
@@ -42,7 +42,7 @@ export type Once =
       readonly seq: number
     }
 
-/** What the headers of a request say of repeats; null when they say nothing. Throws a problem. */
+/** Parses the idempotency headers. Returns null without them. Throws a 400 problem if invalid. */
 export function onceOf(header: (name: string) => string | undefined): Once | null {
   const key = header('idempotency-key')
   const id = header('producer-id')
@@ -53,7 +53,7 @@ export function onceOf(header: (name: string) => string | undefined): Once | nul
   }
   if (key !== undefined) throw badRequest('Send an Idempotency-Key or a Producer-Id, not both.')
   if (id === undefined || epoch === undefined || seq === undefined) {
-    throw badRequest('Producer-Id, Producer-Epoch and Producer-Seq come together.')
+    throw badRequest('Producer-Id, Producer-Epoch and Producer-Seq must be sent together.')
   }
   return {
     kind: 'producer',
@@ -65,57 +65,57 @@ export function onceOf(header: (name: string) => string | undefined): Once | nul
 
 function checkedName(header: string, name: string): string {
   if (name.length > 0 && name.length <= NAME_LENGTH_MAX) return name
-  throw badRequest(`${header} has 1 to ${NAME_LENGTH_MAX} characters.`)
+  throw badRequest(`${header} must have 1 to ${NAME_LENGTH_MAX} characters.`)
 }
 
 function checkedNumber(header: string, text: string, max: number): number {
   const value = parseWhole(text)
   if (value !== null && value <= max) return value
-  throw badRequest(`${header} is a whole number from 0 to ${max}.`)
+  throw badRequest(`${header} must be an integer from 0 to ${max}.`)
 }
 
-/** What appending once acts through. */
+/** The ports that an idempotent append uses. */
 export interface OnceDeps extends SectionSource {
   readonly upstream: Pick<Upstream, 'append' | 'read'>
   readonly crypto: Pick<Crypto, 'crc32c' | 'sha256'>
 }
 
-/** Where to, and whose. */
+/** The destination of an idempotent append. */
 export interface OnceTarget {
   readonly to: Place
-  /** Names the topic for ever, unlike its name. */
+  /** Unlike the topic's name, its id is never reused. */
   readonly topicId: string
   readonly batchBytesMax: number
 }
 
-/** Appends all `records`, or finds that it was done before: one answer for each batch. */
+/** Appends `records` unless an earlier request did. Returns one result per batch. */
 export async function appendOnce(
   deps: OnceDeps,
   target: OnceTarget,
-  once: Once,
+  idempotency: Once,
   records: Records,
 ): Promise<Appended[]> {
   const { to, topicId, batchBytesMax } = target
-  const own = (...names: string[]): number =>
-    producerIdOf(deps.crypto, [once.kind, topicId, once.name, ...names])
+  const deriveId = (...names: string[]): number =>
+    producerIdOf(deps.crypto, [idempotency.kind, topicId, idempotency.name, ...names])
   const batch = new BatchWriter(deps.crypto)
-  if (once.kind === 'key') {
+  if (idempotency.kind === 'key') {
     fillWhole(batch, records, 0, batchBytesMax)
-    return [await appendKeyed(deps, to, batch, own())]
+    return [await appendKeyed(deps, to, batch, deriveId())]
   }
-  const { epoch, seq } = once
-  // No room but for one: the record that stands for the request.
+  const { epoch, seq } = idempotency
+  // A size limit of 0 admits exactly one record, which carries the request's sequence.
   const rest = records.fill(batch, 0, 0)
-  const first = batch.finish({ producerId: own(), producerEpoch: epoch, baseSequence: seq })
+  const first = batch.finish({ producerId: deriveId(), producerEpoch: epoch, baseSequence: seq })
   if (rest === records.end) return [await deps.upstream.append(to, first)]
   const others = new BatchWriter(deps.crypto)
   fillWhole(others, records, rest, batchBytesMax)
   const appended = await deps.upstream.append(to, first)
-  const name = own(String(epoch), String(seq))
-  return [appended, await appendKeyed(deps, to, others, name)]
+  const restId = deriveId(String(epoch), String(seq))
+  return [appended, await appendKeyed(deps, to, others, restId)]
 }
 
-/** Appends a batch whose producer sends nothing else. */
+/** Appends the batch of a single-use producer. Throws a 422 problem if its key was reused. */
 async function appendKeyed(
   deps: OnceDeps,
   to: Place,
@@ -127,19 +127,19 @@ async function appendKeyed(
   try {
     appended = await deps.upstream.append(to, bytes)
   } catch (error) {
-    // Another number of records takes other sequences.
-    const isOther =
+    // A sequence error means that the original had a different number of records.
+    const isReused =
       error instanceof KafkaError && error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
-    throw isOther ? otherRecords() : error
+    throw isReused ? keyReused() : error
   }
-  if (appended.isDuplicate && !(await isOriginal(deps, to, appended.baseOffset, bytes))) {
-    throw otherRecords()
+  if (appended.isDuplicate && !(await matchesOriginal(deps, to, appended.baseOffset, bytes))) {
+    throw keyReused()
   }
   return appended
 }
 
-/** Whether the log has the records of `bytes` at `baseOffset`, as far as it still has any there. */
-async function isOriginal(
+/** Whether the records still stored at `baseOffset` match those in `bytes`. */
+async function matchesOriginal(
   deps: OnceDeps,
   from: Place,
   baseOffset: number,
@@ -159,7 +159,7 @@ async function isOriginal(
   }
 }
 
-/** Throws a problem unless `records` fit the one batch by which a request with a key is known. */
+/** Throws a 413 problem unless `records` fit in one batch, as an idempotent request requires. */
 export const checkWhole = (
   { crypto }: Pick<OnceDeps, 'crypto'>,
   records: Records,
@@ -172,25 +172,24 @@ function fillWhole(batch: BatchWriter, records: Records, at: number, batchBytesM
     status: 413,
     type: 'too-large',
     title: 'Too large',
-    detail: `Records that are to be appended once fit one batch of ${batchBytesMax} bytes.`,
+    detail: `The records of an idempotent request must fit in one batch of ${batchBytesMax} bytes.`,
     more: { bytesMax: batchBytesMax },
   })
 }
 
-const otherRecords = (): ProblemError =>
+const keyReused = (): ProblemError =>
   new ProblemError({
     status: 422,
     type: 'key-reused',
-    title: 'The key was used for other records',
-    detail:
-      'These are not the records that were sent with it first: take a new key for new records.',
+    title: 'Idempotency key reused',
+    detail: 'The key was first sent with different records: use a new key for new records.',
   })
 
-/** The producer id of a name that only its owner uses. */
+/** Hashes a client's identifiers into a producer id. */
 const producerIdOf = (crypto: Pick<Crypto, 'sha256'>, names: readonly string[]): number =>
   producerIdFrom(crypto.sha256(new TextEncoder().encode(JSON.stringify(names))))
 
-/** The producer id that eight bytes, which nobody can aim, stand for. */
+/** Derives a producer id from eight random or hashed bytes. */
 export function producerIdFrom(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset)
   return NAMED_PRODUCERS_FROM + (view.getUint32(0) >>> 12) * 2 ** 32 + view.getUint32(4)

@@ -1,7 +1,7 @@
-// What happens to records while no broker answers: they are put into the bucket, durably and at
-// once, and the client gets a receipt in place of offsets. Every batch gets a producer of its own,
-// or that of the request's own name, so that brokers append it once: also when the client, or
-// another gateway, has sent the same request to a broker as well.
+// Accepts records while no broker is available. They are written durably to the bucket, and the
+// client gets a receipt instead of offsets. Every batch carries a producer id, so brokers append it
+// only once. An idempotent request keeps its derived id, which also deduplicates it against a copy
+// sent directly to a broker. Other batches get a random id.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -17,22 +17,22 @@ import type { KnownTopic } from '../topics.ts'
 import { appendOnce, producerIdFrom, type Once } from './exactly-once.ts'
 import type { Records } from './records.ts'
 
-/** What the intake acts through. */
+/** The ports that the intake uses. */
 export interface IntakeDeps extends SectionSource {
   readonly crypto: Pick<Crypto, 'crc32c' | 'sha256' | 'randomBytes'>
   readonly inbox: Pick<Inbox, 'put' | 'isWaiting'>
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>
 }
 
-/** How long a request waits for brokers to have taken in what its producer sent before. */
-const FOLLOW_MS = 2_000
+/** How long a request waits for brokers to drain its producer's earlier requests. */
+const DRAIN_WAIT_MS = 2_000
 const PAUSE_MS_MAX = 200
 
-/** Whether a broker has refused records because those before are missing. */
+/** Whether a broker rejected records because of a sequence gap. */
 const isGap = (error: unknown): boolean =>
   error instanceof KafkaError && error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
 
-/** Puts requests into the bucket. */
+/** Writes produce requests to the bucket. */
 export class Intake {
   readonly #deps: IntakeDeps
 
@@ -41,71 +41,71 @@ export class Intake {
   }
 
   /**
-   * Whether records may go into the bucket that brokers have failed to append for that reason.
-   * Where it is not known whether they were appended, only a request that has a name of its own
-   * may.
+   * Whether a failed append may fall back to the intake. If its outcome is unknown, only an
+   * idempotent request may.
    */
-  mayTake(failure: unknown, once: Once | null): boolean {
+  mayTake(failure: unknown, idempotency: Once | null): boolean {
     if (!(failure instanceof OperatingError)) return false
-    return failure.kind === 'retry' || (failure.kind === 'fenced' && once !== null)
+    return failure.kind === 'retry' || (failure.kind === 'fenced' && idempotency !== null)
   }
 
   /**
-   * Appends by `append`. A broker that refuses records because it does not know those before may
-   * have them still on their way from the bucket: then these come behind them, or go the same way.
+   * Runs `append`, and retries a sequence gap while the topic has undrained intake objects, which
+   * may hold the missing records. Throws `retry` after `DRAIN_WAIT_MS`, so that the caller queues
+   * these records in the intake too.
    */
   async follow<T>(topicId: string, append: () => Promise<T>): Promise<T> {
     const { inbox, clock } = this.#deps
-    const beganMs = clock.monotonicMs()
-    let mayFollow = true
+    const startMs = clock.monotonicMs()
+    let shouldRetry = true
     for (let pauseMs = 25; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
         return await append()
       } catch (error) {
-        if (!isGap(error) || !mayFollow) throw error
-        if (clock.monotonicMs() - beganMs > FOLLOW_MS) {
-          throw new OperatingError('retry', 'Records before these are on their way', error)
+        if (!isGap(error) || !shouldRetry) throw error
+        if (clock.monotonicMs() - startMs > DRAIN_WAIT_MS) {
+          throw new OperatingError('retry', 'Earlier records are still in the intake', error)
         }
       }
-      mayFollow = await inbox.isWaiting(topicId)
-      if (mayFollow) await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
+      shouldRetry = await inbox.isWaiting(topicId)
+      if (shouldRetry) await new Promise<void>((resolve) => clock.after(pauseMs, resolve))
     }
   }
 
-  /** Takes records of one request; returns the receipt. */
+  /** Stores the records of one request and returns the receipt. */
   async take(
     topic: KnownTopic,
-    once: Once | null,
+    idempotency: Once | null,
     parts: readonly { readonly partition: number; readonly records: Records }[],
   ): Promise<string> {
     const batches: IntakeBatch[] = []
     for (const { partition, records } of parts) {
-      if (once === null) batches.push(...this.#unnamed(topic, partition, records))
-      else batches.push(...(await this.#named(topic, once, partition, records)))
+      if (idempotency === null) batches.push(...this.#plainBatches(topic, partition, records))
+      else batches.push(...(await this.#idempotentBatches(topic, idempotency, partition, records)))
     }
     return this.#deps.inbox.put(topic.info.id, batches)
   }
 
-  /** Takes a batch as a client has made it; returns the receipt. */
+  /** Validates and stores a client-built batch, and returns the receipt. */
   takeBatch(topic: KnownTopic, partition: number, batch: Uint8Array): Promise<string> {
     const { crypto, inbox } = this.#deps
-    const isWhole =
+    const isValid =
       batch.length >= header.HEADER_BYTES &&
       header.batchLength(batch, 0) === batch.length &&
       header.magic(batch, 0) === header.MAGIC &&
       header.crc(batch, 0) === crypto.crc32c(batch.subarray(header.Field.attributes))
-    if (!isWhole) {
-      const text = 'The body is not one whole record batch of magic 2: build it anew'
+    if (!isValid) {
+      const text = 'The body must be exactly one record batch with magic 2 and a valid checksum'
       return Promise.reject(new KafkaError(ErrorCode.CORRUPT_MESSAGE, text))
     }
     if (batch.length > topic.batchBytesMax) {
-      const text = `A batch of this topic has at most ${topic.batchBytesMax} bytes`
+      const text = `The batch exceeds the topic's limit of ${topic.batchBytesMax} bytes`
       return Promise.reject(new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, text))
     }
     const bytes = Uint8Array.from(batch)
     if (header.producerId(bytes, 0) < 0) {
       const view = new DataView(bytes.buffer)
-      view.setBigInt64(header.Field.producerId, BigInt(this.#anyProducer()))
+      view.setBigInt64(header.Field.producerId, BigInt(this.#randomProducerId()))
       view.setInt16(header.Field.producerEpoch, 0)
       view.setInt32(header.Field.baseSequence, 0)
       seal(bytes, crypto)
@@ -113,22 +113,22 @@ export class Intake {
     return inbox.put(topic.info.id, [{ partition, bytes }])
   }
 
-  #unnamed({ batchBytesMax }: KnownTopic, partition: number, records: Records): IntakeBatch[] {
+  #plainBatches({ batchBytesMax }: KnownTopic, partition: number, records: Records): IntakeBatch[] {
     const batches: IntakeBatch[] = []
     const batch = new BatchWriter(this.#deps.crypto)
     for (let at = 0; at < records.end;) {
       batch.reset()
       at = records.fill(batch, at, batchBytesMax)
-      const sender = { producerId: this.#anyProducer(), producerEpoch: 0, baseSequence: 0 }
+      const sender = { producerId: this.#randomProducerId(), producerEpoch: 0, baseSequence: 0 }
       if (batch.count > 0) batches.push({ partition, bytes: Uint8Array.from(batch.finish(sender)) })
     }
     return batches
   }
 
-  /** The very batches that brokers would have been sent. */
-  async #named(
+  /** Captures exactly the batches that `appendOnce` would send to a broker. */
+  async #idempotentBatches(
     { info, batchBytesMax }: KnownTopic,
-    once: Once,
+    idempotency: Once,
     partition: number,
     records: Records,
   ): Promise<IntakeBatch[]> {
@@ -141,11 +141,11 @@ export class Intake {
       read: () => Promise.reject(new OperatingError('retry', 'No broker answers')),
     }
     const target = { to: { topic: info.name, partition }, topicId: info.id, batchBytesMax }
-    await appendOnce({ ...this.#deps, upstream }, target, once, records)
+    await appendOnce({ ...this.#deps, upstream }, target, idempotency, records)
     return batches
   }
 
-  #anyProducer(): number {
+  #randomProducerId(): number {
     return producerIdFrom(this.#deps.crypto.randomBytes(8))
   }
 }

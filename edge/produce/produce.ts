@@ -1,6 +1,6 @@
-// From a request to the log: reads the body by its content type, finds the partition of each record
-// as Kafka's clients do, and appends. Everything a client can get wrong is found before the first
-// record is appended.
+// Handles produce requests. It parses the body by content type, partitions the records as Kafka
+// clients do, and appends them. The gateway validates the whole request before it appends the first
+// record.
 import type { Context } from 'hono'
 import { eachAtOnce } from '../../src/flow/each.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
@@ -33,16 +33,16 @@ const decoder = new TextDecoder()
 const TYPE_HEADER = utf8.encode('content-type')
 const JSON_HEADERS = { 'content-type': JSON_TYPE }
 
-/** What says where records go, and how often they may come. */
-const RELAYED: Relayed = {
+/** The parameters and headers that control parsing, partitioning and deduplication. */
+const RELAY_RULE: Relayed = {
   parameters: ['partition', 'envelope', 'key'],
   headers: ['content-type', 'idempotency-key', 'stratalog-key'],
   sign: ['content-type', JSON_TYPE],
 }
 
 /**
- * Partitions that a Worker appends to at the same time. Only six requests may wait for an answer
- * there, and without the sixth a health check would wait as well: a slow broker would look dead.
+ * Maximum concurrent appends in a Worker. One of its six connections must stay free for health
+ * checks, or a slow broker would look dead.
  */
 const WORKER_APPENDS_MAX = 5
 
@@ -52,20 +52,20 @@ interface Part {
   readonly records: Records
 }
 
-/** What the URL and headers say for all records. */
-interface Common {
+/** Options from the URL and headers that apply to all records. */
+interface ProduceOptions {
   readonly topic: KnownTopic
   readonly partition: number | null
   readonly key: Uint8Array | null
-  readonly once: Once | null
+  readonly idempotency: Once | null
 }
 
-/** Appends what requests bring. */
+/** Appends the records of produce requests. */
 export class Produce {
   readonly #deps: GatewayDeps
   readonly #topics: Topics
   readonly #batcher: Batcher
-  /** Null where records are refused while no broker answers. */
+  /** Null without a store. Requests then fail while no broker is available. */
   readonly #intake: Intake | null
 
   constructor(deps: GatewayDeps, topics: Topics) {
@@ -80,165 +80,169 @@ export class Produce {
         : new Intake({ crypto, clock, inbox, compression, decompressedMax })
   }
 
-  /** Answers when the write quorum has all records of the request, or the bucket in its place. */
+  /** Responds once the write quorum or the intake has all records of the request. */
   async answer(context: Context): Promise<Response> {
     const name = context.req.param('topic') ?? ''
     const type = context.req.header('content-type') ?? ''
     const isBatch = essenceOf(type) === BATCH_TYPE
-    const topic = this.#topics.recent(name) ?? (await this.#find(context, name, isBatch))
-    const common = commonOf(context, topic, this.#deps.decodesHeaders === true)
+    const topic = this.#topics.recent(name) ?? (await this.#findTopic(context, name, isBatch))
+    const options = parseOptions(context, topic, this.#deps.decodesHeaders === true)
     const { compression, limits, relay } = this.#deps
     const bodyOptions = { bodyBytesMax: limits.bodyBytesMax, compression }
     const body = await readBody(context, bodyOptions)
     const mode = modeOf(context)
     if (isBatch) {
-      const place = batchPlace(common)
-      await this.#topics.having(place, topic)
-      return this.#answer(context, common, mode, {
-        append: () => this.#appendBatch(common, place, body),
-        take: (intake) => intake.takeBatch(topic, place, body),
+      const target = batchPartition(options)
+      await this.#topics.having(target, topic)
+      return this.#appendOrStore(context, options, mode, {
+        append: () => this.#appendBatch(options, target, body),
+        take: (intake) => intake.takeBatch(topic, target, body),
       })
     }
-    const parts = this.#partsOf(context, common, body, type)
+    const parts = this.#partsOf(context, options, body, type)
     checkParts(topic, parts)
-    const last = parts.reduce((most, { partition }) => Math.max(most, partition), 0)
+    const last = parts.reduce((max, { partition }) => Math.max(max, partition), 0)
     if (last >= topic.info.partitions) await this.#topics.having(last, topic)
-    return this.#answer(context, common, mode, {
+    return this.#appendOrStore(context, options, mode, {
       append: () =>
-        relay !== undefined && parts.length > 1 && isPlain(context)
+        relay !== undefined && parts.length > 1 && hasAsciiHeaders(context)
           ? this.#relay(relay, context, body)
-          : this.#appendParts(common, parts),
-      take: (intake) => intake.take(topic, common.once, parts),
+          : this.#appendParts(options, parts),
+      take: (intake) => intake.take(topic, options.idempotency, parts),
     })
   }
 
   /**
-   * The topic, made if it has to be and may be: Kafka, too, asks who names a new one whether he may
-   * create it. A batch makes none, as in Kafka; gateways send them to what may have been deleted.
+   * Looks up the topic. As in Kafka, it is auto-created only if the caller may create topics. A raw
+   * batch never creates one, because another gateway may forward it to a deleted topic.
    */
-  #find(context: Context, name: string, isBatch: boolean): Promise<KnownTopic> {
+  #findTopic(context: Context, name: string, isBatch: boolean): Promise<KnownTopic> {
     const call = callOf(context, this.#deps.clock)
     return this.#topics.find(name, !isBatch && may(context, 'admin', name), call)
   }
 
-  /** Appends, or lets the bucket take what brokers cannot, or what is meant for it. */
-  async #answer(
+  /** Appends through the brokers, or uses the intake if they are unavailable or `mode` says so. */
+  async #appendOrStore(
     context: Context,
-    { once, topic }: Common,
+    { idempotency, topic }: ProduceOptions,
     mode: 'append' | 'intake',
-    ways: {
+    actions: {
       readonly append: () => Promise<Placed[] | Response>
       readonly take: (intake: Intake) => Promise<string>
     },
   ): Promise<Response> {
     const intake = this.#intake
     if (mode === 'append') {
-      const { append } = ways
+      const { append } = actions
       try {
-        const placed = await (intake?.follow(topic.info.id, append) ?? append())
-        return placed instanceof Response
-          ? placed
-          : context.body(placedJson(placed), 200, JSON_HEADERS)
+        const ranges = await (intake?.follow(topic.info.id, append) ?? append())
+        return ranges instanceof Response
+          ? ranges
+          : context.body(placedJson(ranges), 200, JSON_HEADERS)
       } catch (error) {
-        if (intake?.mayTake(error, once) !== true) throw error
+        if (intake?.mayTake(error, idempotency) !== true) throw error
       }
     }
-    if (intake === null) throw badRequest("There is no intake here: leave out '?mode=intake'.")
-    const receipt = await ways.take(intake)
+    if (intake === null) throw badRequest("This gateway has no intake: omit '?mode=intake'.")
+    const receipt = await actions.take(intake)
     const location = `/v1/receipts/${receipt}`
     return context.json({ receipt, state: 'pending' }, 202, { location })
   }
 
-  #partsOf(context: Context, common: Common, body: Uint8Array, type: string): Part[] {
+  #partsOf(context: Context, options: ProduceOptions, body: Uint8Array, type: string): Part[] {
     const essence = essenceOf(type)
     const timestampMs = this.#deps.clock.wallMs()
-    const { key } = common
+    const { key } = options
     const { recordsMax } = this.#deps.limits
     const defaults = { timestampMs, key, recordsMax }
     if (essence === JSON_TYPE) {
-      return partsOfRecords(common, recordsOfJson(body, defaults), body.length)
+      return partsOfRecords(options, recordsOfJson(body, defaults), body.length)
     }
     if (essence === LINES_TYPE) {
       if (context.req.query('envelope') === 'true') {
-        return partsOfRecords(common, recordsOfLines(body, defaults), body.length)
+        return partsOfRecords(options, recordsOfLines(body, defaults), body.length)
       }
       const lines = new Lines(jsonText(body), key, timestampMs)
       if (lines.count > recordsMax) {
-        throw badRequest(`A request brings at most ${recordsMax} lines: send the rest in another.`)
+        throw badRequest(`A request can hold at most ${recordsMax} lines: split it into several.`)
       }
       return lines.count === 0
         ? []
-        : [{ partition: choose(common, key, lines.bytes), records: lines }]
+        : [{ partition: choosePartition(options, key, lines.bytes), records: lines }]
     }
     const headers = type === '' ? [] : headersOfType(type)
     const records = new RecordList([{ timestampMs, key, value: body, headers }])
-    return [{ partition: choose(common, key, records.bytes), records }]
+    return [{ partition: choosePartition(options, key, records.bytes), records }]
   }
 
-  /** Has a broker append to all partitions: from here each would be a request of its own. */
+  /** Forwards the whole request to a broker, which avoids one subrequest per partition. */
   async #relay(relay: Relay, context: Context, body: Uint8Array): Promise<Response> {
-    const answer = await relay.post(context, RELAYED, body)
-    if (answer.status === 404) this.#topics.forget(context.req.param('topic') ?? '')
-    return answer
+    const response = await relay.post(context, RELAY_RULE, body)
+    if (response.status === 404) this.#topics.forget(context.req.param('topic') ?? '')
+    return response
   }
 
-  async #appendParts(common: Common, parts: readonly Part[]): Promise<Placed[]> {
-    const { topic, once } = common
+  async #appendParts(options: ProduceOptions, parts: readonly Part[]): Promise<Placed[]> {
+    const { topic, idempotency } = options
     const [only] = parts
-    if (once !== null && parts.length > 1) {
-      // The last one must not turn out too large when the first is appended.
+    if (idempotency !== null && parts.length > 1) {
+      // Check all sizes first, so that an oversized part cannot cause a partial append.
       for (const { records } of parts) checkWhole(this.#deps, records, topic.batchBytesMax)
     }
     const outcomes =
       only !== undefined && parts.length === 1
-        ? [await this.#append(topic, once, only)]
-        : await this.#appendEach(topic, once, parts)
-    const placed = outcomes.flatMap((outcome) => outcome.placed)
+        ? [await this.#append(topic, idempotency, only)]
+        : await this.#appendEach(topic, idempotency, parts)
+    const ranges = outcomes.flatMap((outcome) => outcome.ranges)
     const failures = outcomes.flatMap(({ failure }) => (failure === null ? [] : [failure]))
-    if (failures.length === 0) return placed
+    if (failures.length === 0) return ranges
     const worst = worstOf(failures)
     if (isUnknownTopic(worst)) this.#topics.forget(topic.info.name)
-    throw partialFailure(worst, placed)
+    throw partialFailure(worst, ranges)
   }
 
   async #appendEach(
     topic: KnownTopic,
-    once: Once | null,
+    idempotency: Once | null,
     parts: readonly Part[],
   ): Promise<Outcome[]> {
     const outcomes: Outcome[] = []
-    const atOnce = this.#deps.isolated === true ? WORKER_APPENDS_MAX : parts.length
-    await eachAtOnce(parts.entries(), atOnce, async ([index, part]) => {
-      outcomes[index] = await this.#append(topic, once, part)
+    const concurrency = this.#deps.isolated === true ? WORKER_APPENDS_MAX : parts.length
+    await eachAtOnce(parts.entries(), concurrency, async ([index, part]) => {
+      outcomes[index] = await this.#append(topic, idempotency, part)
     })
     return outcomes
   }
 
   async #append(
     topic: KnownTopic,
-    once: Once | null,
+    idempotency: Once | null,
     { partition, records }: Part,
   ): Promise<Outcome> {
     const to = { topic: topic.info.name, partition }
     const { batchBytesMax } = topic
-    if (once === null) {
+    if (idempotency === null) {
       const batcher = this.#deps.isolated === true ? new Batcher(this.#deps) : this.#batcher
       return batcher.append(to, records, batchBytesMax)
     }
     try {
       const target = { to, topicId: topic.info.id, batchBytesMax }
       const deps = { ...this.#deps, decompressedMax: this.#deps.limits.decompressedBytesMax }
-      const appended = await appendOnce(deps, target, once, records)
-      const placed = appended.map(({ baseOffset, endOffset, isDuplicate }) => {
+      const appended = await appendOnce(deps, target, idempotency, records)
+      const ranges = appended.map(({ baseOffset, endOffset, isDuplicate }) => {
         return { partition, baseOffset, endOffset, duplicate: isDuplicate }
       })
-      return { placed: joined(placed), failure: null }
+      return { ranges: mergeAdjacent(ranges), failure: null }
     } catch (failure) {
-      return { placed: [], failure }
+      return { ranges: [], failure }
     }
   }
 
-  async #appendBatch({ topic }: Common, partition: number, batch: Uint8Array): Promise<Placed[]> {
+  async #appendBatch(
+    { topic }: ProduceOptions,
+    partition: number,
+    batch: Uint8Array,
+  ): Promise<Placed[]> {
     try {
       const appended = await this.#deps.upstream.append(
         { topic: topic.info.name, partition },
@@ -256,16 +260,17 @@ export class Produce {
 function modeOf(context: Context): 'append' | 'intake' {
   const mode = context.req.query('mode') ?? 'append'
   if (mode === 'append' || mode === 'intake') return mode
-  throw badRequest("'mode' is append or intake.")
+  throw badRequest("'mode' must be append or intake.")
 }
 
-function batchPlace({ partition, once }: Common): number {
-  if (partition === null) throw badRequest("A batch needs '?partition=': it is stored as it is.")
-  if (once !== null) throw badRequest('A batch names its producer itself: send no such header.')
+function batchPartition({ partition, idempotency }: ProduceOptions): number {
+  if (partition === null) throw badRequest("A record batch requires '?partition='.")
+  if (idempotency !== null)
+    throw badRequest('A record batch has its own producer id: omit the idempotency headers.')
   return partition
 }
 
-/** Everything that a client can get wrong about sizes. */
+/** Rejects an empty request and oversized records. */
 function checkParts(topic: KnownTopic, parts: readonly Part[]): void {
   if (parts.length === 0) throw badRequest('There are no records in the body.')
   for (const { records } of parts) {
@@ -273,52 +278,62 @@ function checkParts(topic: KnownTopic, parts: readonly Part[]): void {
   }
 }
 
-function commonOf(context: Context, topic: KnownTopic, isDecoded: boolean): Common {
+function parseOptions(context: Context, topic: KnownTopic, isDecoded: boolean): ProduceOptions {
   const partition = wholeOf(context, 'partition', { min: 0, max: PARTITION_MAX })
-  const once = onceOf((name) => context.req.header(name))
+  const idempotency = onceOf((name) => context.req.header(name))
   const text = context.req.query('key')
-  if (text !== undefined) return { topic, partition, key: utf8.encode(text), once }
+  if (text !== undefined) return { topic, partition, key: utf8.encode(text), idempotency }
   const header = context.req.header('stratalog-key')
-  return { topic, partition, key: header === undefined ? null : keyIn(header, isDecoded), once }
+  return {
+    topic,
+    partition,
+    key: header === undefined ? null : parseKeyHeader(header, isDecoded),
+    idempotency,
+  }
 }
 
-/** The key in a header. Workers have lost bytes that are no UTF-8, so nobody takes such a key. */
-function keyIn(header: string, isDecoded: boolean): Uint8Array {
+/** Decodes Stratalog-Key. Workers lose non-UTF-8 header bytes, so all runtimes reject them. */
+function parseKeyHeader(header: string, isDecoded: boolean): Uint8Array {
   const key = isDecoded ? utf8.encode(header) : Uint8Array.from(header, (c) => c.charCodeAt(0))
   if (!decoder.decode(key).includes('\ufffd')) return key
-  throw badRequest('Stratalog-Key is no UTF-8: send such a key as {"base64": "…"} in JSON.')
+  throw badRequest('Stratalog-Key is not UTF-8: send a binary key as {"base64": "…"} in JSON.')
 }
 
-/** The partition for `bytes` of records that do not name theirs: all with the same key. */
-function choose(common: Common, key: Uint8Array | null, bytes: number): number {
-  const { topic, partition, once } = common
+/** Picks the partition for `bytes` of records that share `key` and have no explicit partition. */
+function choosePartition(options: ProduceOptions, key: Uint8Array | null, bytes: number): number {
+  const { topic, partition, idempotency } = options
   if (partition !== null) return partition
   const count = topic.info.partitions
-  if (once?.kind === 'producer' && key !== null && count > 1) throw onePartition()
-  if (key === null && once === null) return topic.sticky(bytes)
-  // A repeat has to come to the partition of the original.
-  return (murmur2(key ?? utf8.encode(once?.name)) & 0x7fffffff) % count
+  if (idempotency?.kind === 'producer' && key !== null && count > 1) throw partitionRequired()
+  if (key === null && idempotency === null) return topic.sticky(bytes)
+  // A retry must reach the same partition as the original.
+  return (murmur2(key ?? utf8.encode(idempotency?.name)) & 0x7fffffff) % count
 }
 
-/** Whether all that the headers say can be said again: runtimes write others than ASCII anyhow. */
-const isPlain = ({ req }: Context): boolean =>
-  RELAYED.headers.every((name) => /^[ -~]*$/.test(req.header(name) ?? ''))
+/** Whether the relayed headers are ASCII. Runtimes encode other characters inconsistently. */
+const hasAsciiHeaders = ({ req }: Context): boolean =>
+  RELAY_RULE.headers.every((name) => /^[ -~]*$/.test(req.header(name) ?? ''))
 
-const onePartition = (): ProblemError =>
-  badRequest("Producer-Seq counts the requests to one partition: name it with '?partition='.")
+const partitionRequired = (): ProblemError =>
+  badRequest("Producer-Seq applies to a single partition: specify it with '?partition='.")
 
-function partsOfRecords(common: Common, records: readonly IncomingRecord[], bytes: number): Part[] {
+function partsOfRecords(
+  options: ProduceOptions,
+  records: readonly IncomingRecord[],
+  bytes: number,
+): Part[] {
   const byPartition = new Map<number, NewRecord[]>()
   let keyless: number | null = null
   for (const record of records) {
     let { partition } = record
-    if (partition === null && record.key !== null) partition = choose(common, record.key, 0)
-    partition ??= keyless ??= choose(common, null, bytes)
+    if (partition === null && record.key !== null)
+      partition = choosePartition(options, record.key, 0)
+    partition ??= keyless ??= choosePartition(options, null, bytes)
     const list = byPartition.get(partition)
     if (list === undefined) byPartition.set(partition, [record])
     else list.push(record)
   }
-  if (common.once?.kind === 'producer' && byPartition.size > 1) throw onePartition()
+  if (options.idempotency?.kind === 'producer' && byPartition.size > 1) throw partitionRequired()
   return Array.from(byPartition, ([partition, list]) => {
     return { partition, records: new RecordList(list) }
   })
@@ -329,15 +344,16 @@ const tooLarge = ({ batchBytesMax }: KnownTopic): ProblemError =>
     status: 413,
     type: 'too-large',
     title: 'Too large',
-    detail: `A record of this topic has less than ${batchBytesMax} bytes (max.message.bytes).`,
+    detail: `A record exceeds the topic's limit of ${batchBytesMax} bytes (max.message.bytes).`,
     more: { bytesMax: batchBytesMax },
   })
 
-/** One range where a batch follows the one before. */
-function joined(placed: readonly Placed[]): Placed[] {
-  const [one, two] = placed
-  if (one === undefined || two === undefined || one.endOffset !== two.baseOffset) return [...placed]
-  return [{ ...one, endOffset: two.endOffset, duplicate: one.duplicate && two.duplicate }]
+/** Merges two ranges if they are adjacent. */
+function mergeAdjacent(ranges: readonly Placed[]): Placed[] {
+  const [first, second] = ranges
+  if (first === undefined || second === undefined || first.endOffset !== second.baseOffset)
+    return [...ranges]
+  return [{ ...first, endOffset: second.endOffset, duplicate: first.duplicate && second.duplicate }]
 }
 
 /** A content type without its parameters. */

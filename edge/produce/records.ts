@@ -1,35 +1,35 @@
-// What a request brings for one partition, in the shape that a batch takes it: a list of records,
-// or the lines of a body, of which no object is made. Both are read from any place on, so that a
-// request may fill several batches, or share one, or be put again when its batch was refused.
+// The records of one request for one partition. They are either a list of records or the lines of a
+// body, which need no object per line. Both can be read from any cursor, so a request can span
+// several batches, share a batch, or be retried after its batch is rejected.
 import { markBytes } from '../../src/base/text.ts'
 import { RECORD_OVERHEAD_BYTES } from '../../src/record/batch-writer.ts'
 import type { BatchWriter, RecordParts } from '../../src/record/batch-writer.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
 
-/** Records of a batch, at most: bounds what a reader has to hold of one. */
-export const BATCH_RECORDS_MAX = 100_000
+/** Maximum records per batch. Bounds the memory that a reader needs for one batch. */
+const BATCH_RECORDS_MAX = 100_000
 
-/** Records on their way to one partition. Places in them are numbers that only they understand. */
+/** Records to append to one partition, addressed by an opaque numeric cursor. */
 export interface Records {
   readonly count: number
-  /** Bytes that they keep in memory, about. */
+  /** Approximate memory use. */
   readonly bytes: number
-  /** Bytes that the largest of them may take in a batch, at most. */
+  /** Upper bound on the encoded size of the largest record. */
   readonly bytesMax: number
-  /** The place behind the last record; the first is at 0. */
+  /** The cursor after the last record. The first record is at 0. */
   readonly end: number
   /**
-   * Puts records from the place `at` on into `batch` while it stays within `batchBytesMax`, and at
-   * least one if it is empty. Returns the place of the first that was not put.
+   * Adds records from the cursor `at` while `batch` stays within `batchBytesMax`. An empty batch
+   * always takes one record. Returns the cursor of the first record not added.
    */
   fill(batch: BatchWriter, at: number, batchBytesMax: number): number
 }
 
-/** Whether a record of at most `bytes` goes into the batch. */
+/** Whether a record of at most `bytes` fits in the batch. */
 const hasRoom = (batch: BatchWriter, bytes: number, batchBytesMax: number): boolean =>
   batch.count === 0 || (batch.size + bytes <= batchBytesMax && batch.count < BATCH_RECORDS_MAX)
 
-/** Records that were made one by one. */
+/** A list of parsed records. The cursor is an index. */
 export class RecordList implements Records {
   readonly count: number
   readonly end: number
@@ -42,14 +42,14 @@ export class RecordList implements Records {
     this.count = records.length
     this.end = records.length
     let bytes = 0
-    let most = 0
+    let largest = 0
     for (const record of records) {
       const size = sizeOf(record)
       bytes += size
-      if (size > most) most = size
+      if (size > largest) largest = size
     }
     this.bytes = bytes
-    this.bytesMax = most
+    this.bytesMax = largest
   }
 
   fill(batch: BatchWriter, at: number, batchBytesMax: number): number {
@@ -74,15 +74,15 @@ const NEWLINE = 10
 const RETURN = 13
 
 /**
- * The lines of a body in UTF-8, each a value as it stands, without its LF or CR LF; empty ones are
- * none. A place is a position.
+ * The lines of a UTF-8 body. Each non-empty line, without its LF or CR LF, is one value. The cursor
+ * is a byte position.
  */
 export class Lines implements Records {
   readonly count: number
   readonly end: number
   readonly bytesMax: number
   readonly #body: Uint8Array
-  /** Behind the byte order mark. */
+  /** The position after the byte order mark, if any. */
   readonly #start: number
   readonly #parts: RecordParts
 
@@ -91,18 +91,18 @@ export class Lines implements Records {
     this.#body = body
     this.#parts = { timestampMs, key, bytes: body, from: 0, end: 0, headers: [] }
     let count = 0
-    let most = 0
+    let largest = 0
     this.#start = markBytes(body)
     for (let from = this.#start; from < body.length;) {
       const newline = newlineAt(body, from)
       const size = lineEnd(body, from, newline) - from
       if (size > 0) count++
-      if (size > most) most = size
+      if (size > largest) largest = size
       from = newline + 1
     }
     this.count = count
     this.end = body.length
-    this.bytesMax = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + most
+    this.bytesMax = RECORD_OVERHEAD_BYTES + (key?.length ?? 0) + largest
   }
 
   get bytes(): number {
@@ -133,7 +133,7 @@ function newlineAt(body: Uint8Array, from: number): number {
   return at < 0 ? body.length : at
 }
 
-/** Where the value of the line in `[from, newline)` ends: before a carriage return. */
+/** Returns the end of the line `[from, newline)`, excluding a trailing carriage return. */
 function lineEnd(body: Uint8Array, from: number, newline: number): number {
   return newline > from && body[newline - 1] === RETURN ? newline - 1 : newline
 }

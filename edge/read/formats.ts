@@ -1,5 +1,5 @@
-// The shapes in which records leave: JSON with all there is to say, values line by line, one value
-// as it is, or whole record batches. Each is a sink that gathers a body.
+// The formats of a read response: full records as JSON, one value per line, a single raw value, or
+// whole record batches. Each format is a sink that accumulates the response body.
 import { Writer } from '../../src/base/writer.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 import { recordJson } from '../json/records-out.ts'
@@ -7,35 +7,35 @@ import { BATCH_TYPE, BYTES_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts
 import { ProblemError } from '../problems.ts'
 import type { Reached, Sink } from './records.ts'
 
-/** Formats by name; the first is what is answered to whoever takes anything. */
+/** The format names. The first is the default. */
 export const FORMATS = ['json', 'ndjson', 'raw', 'batch'] as const
 
 /** The name of a format. */
 export type FormatName = (typeof FORMATS)[number]
 
-/** A body in the making. */
+/** Builds a response body. */
 export interface Format extends Sink {
-  /** Its content type, once all records are there. */
+  /** The content type. It is final only after all records have been added. */
   readonly type: string
-  /** The body; null for none. */
+  /** Returns the body, or null if there is no content. */
   finish(reached: Reached): string | Uint8Array | null
 }
 
 /**
- * An empty body of a format; `envelope` makes lines that tell what JSON does. Batches, which come
- * by the megabyte, are gathered in memory from `take`.
+ * Creates a body builder. With `envelope`, NDJSON lines hold full records instead of values. The
+ * batch format gets its buffer from `allocate`, because its bodies run to megabytes.
  */
-export function openFormat(name: FormatName, envelope: boolean, take: Take): Format {
+export function openFormat(name: FormatName, envelope: boolean, allocate: Allocate): Format {
   if (name === 'json') return new JsonFormat()
-  if (name === 'batch') return new BatchFormat(take)
+  if (name === 'batch') return new BatchFormat(allocate)
   if (name === 'raw') return new RawFormat()
   return envelope ? new EnvelopeFormat() : new LinesFormat()
 }
 
-/** Gives so many bytes of any content. */
-type Take = (bytes: number) => Uint8Array
+/** Returns an uninitialized buffer of the given size. */
+type Allocate = (bytes: number) => Uint8Array
 
-/** The format that an Accept header asks for first. */
+/** Returns the first supported format in an Accept header, or JSON. */
 export function acceptedFormat(accept: string | undefined): FormatName {
   for (const range of (accept ?? '').split(',')) {
     const type = range.split(';', 1)[0]?.trim().toLowerCase()
@@ -83,7 +83,7 @@ class LinesFormat implements Format {
 
   record({ offset, value }: BatchRecord): void {
     const line = value ?? NULL
-    if (line.includes(NEWLINE)) throw manyLines(offset)
+    if (line.includes(NEWLINE)) throw multilineValue(offset)
     this.#out.raw(line)
     this.#out.uint8(NEWLINE)
   }
@@ -93,28 +93,28 @@ class LinesFormat implements Format {
   }
 }
 
-const manyLines = (offset: number): ProblemError =>
+const multilineValue = (offset: number): ProblemError =>
   new ProblemError({
     status: 406,
     type: 'value-has-lines',
-    title: 'A value does not fit a line',
-    detail: `The value at offset ${offset} has a line break: ask for envelope=true or format=json.`,
+    title: 'Value contains a line break',
+    detail: `The value at offset ${offset} has a line break: use envelope=true or format=json.`,
     more: { offset },
   })
 
 class BatchFormat implements Format {
   readonly type = BATCH_TYPE
-  readonly #take: Take
+  readonly #allocate: Allocate
   #bytes: Uint8Array = new Uint8Array(0)
   #at = 0
 
-  constructor(take: Take) {
-    this.#take = take
+  constructor(allocate: Allocate) {
+    this.#allocate = allocate
   }
 
   expect(count: number): void {
     if (this.#at + count <= this.#bytes.length) return
-    const bytes = this.#take(this.#at + count)
+    const bytes = this.#allocate(this.#at + count)
     bytes.set(this.finish())
     this.#bytes = bytes
   }
@@ -132,7 +132,7 @@ class BatchFormat implements Format {
 }
 
 const latin1 = new TextDecoder('latin1')
-/** What may stand in a header: a type that somebody stored could hold anything. */
+/** A stored content type is untrusted and must match this to be sent as a header. */
 const SAFE_TYPE = /^[\w.+-]+\/[\w.+-]+(?:; ?[\w-]+=[\w."+-]+)*$/
 
 class RawFormat implements Format {

@@ -1,7 +1,8 @@
-// Answers reads of one partition. They are stateless: where to begin stands in the URL. A range
-// that is closed by `to` and lies wholly in the past never changes, unless the topic is compacted,
-// and says so to caches; its tag is its name, so that nothing has to be read to answer 304. All of
-// such an answer follows from the URL: it tells the range, not where the partition ends today.
+// Handles reads of one partition. Reads are stateless, because the URL holds the start position.
+//
+// A fully written range with `offset` and `to` is immutable and cacheable, unless the topic is
+// compacted. Its ETag derives from the request, so a 304 needs no records to be read. The response
+// reports the range instead of the partition's current bounds, which keeps it constant.
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
@@ -17,21 +18,21 @@ import type { FormatName } from './formats.ts'
 import { readRecords } from './records.ts'
 import type { Reached, Wanted } from './records.ts'
 
-/** Records and bytes of an answer that asks for no number. */
+/** Default and maximum of `limit`, and default of `maxBytes`. */
 const RECORDS_DEFAULT = 10_000
 const RECORDS_MAX = 100_000
 const BYTES_DEFAULT = 1024 * 1024
 
-/** What a request asks for. */
-interface Question extends Wanted {
+/** A parsed read request. */
+interface ReadQuery extends Wanted {
   readonly place: Place
   readonly format: FormatName
   readonly envelope: boolean
-  /** Names the answer if it is one of those that never change. */
+  /** The ETag to use if the range is fully written, or null if the read is never cacheable. */
   readonly tag: string | null
 }
 
-/** Answers reads. */
+/** Handles the read routes. */
 export class Read {
   readonly #deps: GatewayDeps
   readonly #topics: Topics
@@ -42,64 +43,68 @@ export class Read {
     this.#topics = topics
   }
 
-  /** Where a partition begins and ends. */
+  /** Responds with the partition's start and end offsets. */
   async bounds(context: Context): Promise<Response> {
-    const { place, call } = await this.#placeOf(context)
+    const { place, call } = await this.#findPartition(context)
     return context.json(await this.#deps.upstream.bounds(place, call))
   }
 
-  /** The offset that belongs to a time. */
+  /** Responds with the offset of the first record at or after a time. */
   async offset(context: Context): Promise<Response> {
-    const { place, call } = await this.#placeOf(context)
+    const { place, call } = await this.#findPartition(context)
     const timeMs = parseTime(context.req.query('time') ?? '')
-    if (timeMs === null) throw notTime('time')
+    if (timeMs === null) throw invalidTime('time')
     return context.json({ offset: await this.#deps.upstream.offsetAt(place, timeMs, call) })
   }
 
-  /** Records. */
+  /** Responds with records, or with 304 if the client has them cached. */
   async records(context: Context): Promise<Response> {
-    const question = await this.#questionOf(context)
+    const query = await this.#parseQuery(context)
     try {
-      return (await this.#unchanged(context, question)) ?? (await this.#read(context, question))
+      return (await this.#notModified(context, query)) ?? (await this.#read(context, query))
     } catch (error) {
-      const isOut = error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
+      const isOutOfRange =
+        error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
       const call = callOf(context, this.#deps.clock)
-      throw isOut ? await this.#outOfRange(question.place, call, error) : error
+      throw isOutOfRange ? await this.#outOfRange(query.place, call, error) : error
     }
   }
 
-  async #read(context: Context, question: Question): Promise<Response> {
-    const take = (bytes: number): Uint8Array => this.#memory.take(context, bytes)
-    const format = openFormat(question.format, question.envelope, take)
+  async #read(context: Context, query: ReadQuery): Promise<Response> {
+    const allocate = (bytes: number): Uint8Array => this.#memory.take(context, bytes)
+    const format = openFormat(query.format, query.envelope, allocate)
     const { upstream, compression, limits } = this.#deps
     const deps = { upstream, compression, decompressedMax: limits.decompressedBytesMax }
-    const reached = await readRecords(deps, question.place, question, format)
-    const isClosed = question.tag !== null && question.to <= reached.end
-    const told = isClosed ? { ...reached, start: question.from, end: question.to } : reached
-    const headers = headersOf(told, isClosed ? question.tag : null)
-    const body = format.finish(told)
+    const progress = await readRecords(deps, query.place, query, format)
+    const isImmutable = query.tag !== null && query.to <= progress.end
+    const reported = isImmutable ? { ...progress, start: query.from, end: query.to } : progress
+    const headers = headersOf(reported, isImmutable ? query.tag : null)
+    const body = format.finish(reported)
     if (body === null) return context.body(null, 204, headers)
     headers['content-type'] = format.type
     headers['x-content-type-options'] = 'nosniff'
-    // What somebody stored may be a page with scripts.
-    if (question.format === 'raw')
-      headers['content-security-policy'] = "default-src 'none'; sandbox"
-    // The bytes are ours alone: their buffer is never a shared one.
+    // A stored value may be HTML with scripts.
+    if (query.format === 'raw') headers['content-security-policy'] = "default-src 'none'; sandbox"
+    // The cast is safe because the body is never backed by a SharedArrayBuffer.
     return context.body(body as string | Uint8Array<ArrayBuffer>, 200, headers)
   }
 
-  /** The answer to a client that has this range already. */
-  async #unchanged(context: Context, { tag, place, from, to }: Question): Promise<Response | null> {
-    const known = context.req.header('if-none-match')
-    if (tag === null || known === undefined) return null
-    if (!known.split(',').some((one) => one.trim().replace(/^W\//, '') === tag)) return null
+  /** Returns a 304 if If-None-Match matches and the range still exists, otherwise null. */
+  async #notModified(
+    context: Context,
+    { tag, place, from, to }: ReadQuery,
+  ): Promise<Response | null> {
+    const clientTags = context.req.header('if-none-match')
+    if (tag === null || clientTags === undefined) return null
+    if (!clientTags.split(',').some((entry) => entry.trim().replace(/^W\//, '') === tag))
+      return null
     const call = callOf(context, this.#deps.clock)
     const { start, end } = await this.#deps.upstream.bounds(place, call)
     if (from < start || to > end) return null
     return context.body(null, 304, { etag: tag, 'cache-control': IMMUTABLE, vary: 'accept' })
   }
 
-  async #placeOf(
+  async #findPartition(
     context: Context,
   ): Promise<{ readonly topic: KnownTopic; readonly place: Place; readonly call: Call }> {
     const call = callOf(context, this.#deps.clock)
@@ -109,10 +114,10 @@ export class Read {
     return { topic, place: { topic: topic.info.name, partition }, call }
   }
 
-  async #questionOf(context: Context): Promise<Question> {
+  async #parseQuery(context: Context): Promise<ReadQuery> {
     const offset = wholeOf(context, 'offset', OFFSETS)
     expect(context, { partition: partitionOf(context), from: offset ?? 0 })
-    const { topic, place, call } = await this.#placeOf(context)
+    const { topic, place, call } = await this.#findPartition(context)
     const { readBytesMax, waitMsMax } = this.#deps.limits
     const { req } = context
     const format = wordOf(context, 'format', FORMATS, acceptedFormat(req.header('accept')))
@@ -121,11 +126,11 @@ export class Read {
     const bytesMax = bytes ?? Math.min(BYTES_DEFAULT, readBytesMax)
     const waitMs = wholeOf(context, 'waitMs', { min: 0, max: waitMsMax }) ?? 0
     const to = wholeOf(context, 'to', OFFSETS)
-    const from = offset ?? (await this.#beginning(place, req.query('from') ?? 'start', call))
-    if (to !== null && to <= from) throw badRequest("'to' is an offset behind the first one.")
+    const from = offset ?? (await this.#resolveStart(place, req.query('from') ?? 'start', call))
+    if (to !== null && to <= from) throw badRequest("'to' must be greater than the start offset.")
     const envelope = req.query('envelope') === 'true'
     const recordsMax = format === 'raw' ? 1 : limit
-    const name = [
+    const tagParts = [
       topic.info.id,
       place.partition,
       offset,
@@ -135,20 +140,20 @@ export class Read {
       recordsMax,
       bytesMax,
     ]
-    const isNamed = offset !== null && to !== null && !topic.isCompacted
-    const tag = isNamed ? `"${name.join('.')}"` : null
-    const wanted = { from, to: to ?? Infinity, recordsMax, bytesMax, waitMs }
+    const isCacheable = offset !== null && to !== null && !topic.isCompacted
+    const tag = isCacheable ? `"${tagParts.join('.')}"` : null
+    const options = { from, to: to ?? Infinity, recordsMax, bytesMax, waitMs }
     const signal = waitMs > 0 ? { signal: req.raw.signal } : {}
-    const asking = callOf(context, this.#deps.clock, waitMs)
-    return { ...wanted, ...signal, call: asking, place, format, envelope, tag }
+    const pollCall = callOf(context, this.#deps.clock, waitMs)
+    return { ...options, ...signal, call: pollCall, place, format, envelope, tag }
   }
 
-  async #beginning(place: Place, from: string, call: Call): Promise<number> {
+  async #resolveStart(place: Place, from: string, call: Call): Promise<number> {
     const { upstream } = this.#deps
     if (from === 'start') return (await upstream.bounds(place, call)).start
     if (from === 'end') return (await upstream.bounds(place, call)).end
     const timeMs = parseTime(from)
-    if (timeMs === null) throw notTime('from')
+    if (timeMs === null) throw invalidTime('from')
     return upstream.offsetAt(place, timeMs, call)
   }
 
@@ -159,7 +164,7 @@ export class Read {
         status: 416,
         type: 'offset-out-of-range',
         title: 'Offset out of range',
-        detail: `The partition has the offsets from ${start} up to ${end}: begin there.`,
+        detail: `The partition has offsets from ${start} up to ${end}: start in that range.`,
         more: { kafkaError: 'OFFSET_OUT_OF_RANGE', start, end },
         headers: { 'stratalog-start-offset': String(start), 'stratalog-end-offset': String(end) },
       },
@@ -171,18 +176,18 @@ export class Read {
 const OFFSETS = { min: 0, max: Number.MAX_SAFE_INTEGER }
 const IMMUTABLE = 'public, max-age=31536000, immutable'
 
-function headersOf(reached: Reached, tag: string | null): Record<string, string> {
+function headersOf(progress: Reached, tag: string | null): Record<string, string> {
   const headers: Record<string, string> = {
-    'stratalog-next-offset': String(reached.nextOffset),
-    'stratalog-start-offset': String(reached.start),
-    'stratalog-end-offset': String(reached.end),
+    'stratalog-next-offset': String(progress.nextOffset),
+    'stratalog-start-offset': String(progress.start),
+    'stratalog-end-offset': String(progress.end),
   }
   if (tag === null) headers['cache-control'] = 'no-store'
   else Object.assign(headers, { etag: tag, 'cache-control': IMMUTABLE, vary: 'accept' })
   return headers
 }
 
-const notTime = (name: string): ProblemError => {
-  const words = name === 'from' ? 'start, end, or a time' : 'a time'
-  return badRequest(`'${name}' is ${words}: ms since 1970 or a date like 2026-01-01T00:00:00Z.`)
+const invalidTime = (name: string): ProblemError => {
+  const expected = name === 'from' ? 'start, end, or a time' : 'a time'
+  return badRequest(`'${name}' must be ${expected}: Unix ms or a date like 2026-01-01T00:00:00Z.`)
 }

@@ -1,6 +1,6 @@
-// Reads the records of one partition from an offset on, over as many batches as it takes, and
-// hands each to a sink while its bytes are lent. Where it ends depends on the records alone, not on
-// how a broker cuts its answers: the same question about the past has the same answer for ever.
+// Reads a partition's records from an offset, across any number of batches, and passes them to a
+// sink. The stopping point depends only on the records, not on how the upstream splits its
+// responses. Repeating a read of a past range therefore gives the same result.
 import { FormatError } from '../../src/base/errors.ts'
 import type { Batches, Call, Place, Upstream } from '../../src/ports/upstream.ts'
 import { batchLength, isControl, nextOffset } from '../../src/record/header.ts'
@@ -9,117 +9,117 @@ import type { BatchRecord } from '../../src/record/reader.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import { ProblemError } from '../problems.ts'
 
-/** Bytes of batches that are asked for at once. */
-const PIECE_BYTES = 2 * 1024 * 1024
-/** What a record, and each of its headers, counts beside the bytes that somebody put there. */
-const RECORD_BYTES = 32
+/** Maximum size of one upstream read, if batches are decoded. */
+const FETCH_BYTES_MAX = 2 * 1024 * 1024
+/** Overhead charged against `bytesMax` for each record and each header. */
+const OVERHEAD_BYTES = 32
 
-/** What to read. */
+/** The range and limits of a read. */
 export interface Wanted {
   readonly from: number
-  /** Exclusive end; Infinity for as far as there is. */
+  /** Exclusive end offset, or Infinity for the end of the partition. */
   readonly to: number
-  /** Records at most. */
+  /** Maximum number of records. */
   readonly recordsMax: number
-  /** Bytes of keys, values and headers at most, but at least one record. */
+  /** Maximum size of keys, values and headers. The first record may exceed it. */
   readonly bytesMax: number
-  /** How long to wait for the first. */
+  /** How long to wait for the first record. */
   readonly waitMs: number
   readonly signal?: AbortSignal
-  /** With what the upstream is asked. */
+  /** Options for the upstream calls. */
   readonly call?: Call
 }
 
-/** Where a read came to. */
+/** The position after a read. */
 export interface Reached {
-  /** Where to go on. */
+  /** The offset to read next. */
   readonly nextOffset: number
-  /** What the partition has: `[start, end)`. */
+  /** The partition's bounds, `[start, end)`. */
   readonly start: number
   readonly end: number
 }
 
-/** What a reader acts through. */
+/** The ports that a reader uses. */
 export interface ReaderDeps extends SectionSource {
   readonly upstream: Pick<Upstream, 'read'>
 }
 
-/** Takes a record, or a whole batch, whose bytes are lent until it returns. */
+/** Receives records or whole batches. Their bytes are valid only during the call. */
 export interface Sink {
-  /** Absent, batches are taken apart for `record`. */
+  /** Receives whole batches. If absent, batches are decoded and passed to `record`. */
   batch?(batch: Uint8Array): void
-  /** Told how many bytes of batches come next, at most. */
+  /** Announces an upper bound on the size of the batches that follow. */
   expect?(bytes: number): void
   record(record: BatchRecord): void
 }
 
-/** Hands all that is `wanted` to `sink`. Throws as the upstream does. */
+/** Passes the requested records to `sink`. Propagates upstream errors. */
 export async function readRecords(
   deps: ReaderDeps,
   place: Place,
-  wanted: Wanted,
+  options: Wanted,
   sink: Sink,
 ): Promise<Reached> {
-  const walk = new PartitionWalk(deps, wanted, sink)
-  const { signal } = wanted
-  const call = { ...wanted.call, ...(signal !== undefined && { signal }) }
-  // Whole batches come in one piece, large or not: who wants more asks again.
+  const cursor = new ReadCursor(deps, options, sink)
+  const { signal } = options
+  const call = { ...options.call, ...(signal !== undefined && { signal }) }
+  // Whole batches are served from a single upstream read, even if it returns less than the limit.
   const isWhole = sink.batch !== undefined
-  const bytesMax = isWhole ? wanted.bytesMax : Math.min(wanted.bytesMax, PIECE_BYTES)
-  let { waitMs } = wanted
+  const bytesMax = isWhole ? options.bytesMax : Math.min(options.bytesMax, FETCH_BYTES_MAX)
+  let { waitMs } = options
   for (;;) {
-    const request = { from: walk.at, bytesMax, waitMs }
-    const found = await deps.upstream.read(place, request, call)
+    const request = { from: cursor.at, bytesMax, waitMs }
+    const batches = await deps.upstream.read(place, request, call)
     try {
-      walk.take(found)
+      cursor.take(batches)
     } finally {
-      found.release()
+      batches.release()
     }
-    const { start, end } = found
-    const isEmpty = found.parts.length === 0
-    const isThrough = isWhole || isEmpty || walk.isDone || walk.at >= Math.min(wanted.to, end)
-    if (isThrough) return { nextOffset: Math.min(walk.at, wanted.to), start, end }
+    const { start, end } = batches
+    const isEmpty = batches.parts.length === 0
+    const isFinished = isWhole || isEmpty || cursor.isDone || cursor.at >= Math.min(options.to, end)
+    if (isFinished) return { nextOffset: Math.min(cursor.at, options.to), start, end }
     waitMs = 0
   }
 }
 
-/** A read on its way through batches. */
-class PartitionWalk {
-  /** The next offset to hand out. */
+/** Tracks the offset and the limits of one read across batches. */
+class ReadCursor {
+  /** The next offset to deliver. */
   at: number
   isDone = false
   readonly #source: SectionSource
-  readonly #wanted: Wanted
+  readonly #options: Wanted
   readonly #sink: Sink
   #records = 0
   #bytes = 0
 
-  constructor(source: SectionSource, wanted: Wanted, sink: Sink) {
-    this.at = wanted.from
+  constructor(source: SectionSource, options: Wanted, sink: Sink) {
+    this.at = options.from
     this.#source = source
-    this.#wanted = wanted
+    this.#options = options
     this.#sink = sink
   }
 
-  take(found: Batches): void {
-    this.#sink.expect?.(found.parts.reduce((sum, { length }) => sum + length, 0))
-    for (const part of found.parts) {
+  take(batches: Batches): void {
+    this.#sink.expect?.(batches.parts.reduce((sum, { length }) => sum + length, 0))
+    for (const part of batches.parts) {
       for (let at = 0; at < part.length && !this.isDone;) {
         const end = at + batchLength(part, at)
         const batch = part.subarray(at, end)
-        if (this.#sink.batch !== undefined) this.#takeWhole(batch)
+        if (this.#sink.batch !== undefined) this.#emitBatch(batch)
         else if (isControl(batch, 0)) this.at = nextOffset(batch, 0)
-        else this.#takeApart(batch)
+        else this.#emitRecords(batch)
         at = end
       }
       if (this.isDone) return
     }
-    this.at = Math.max(this.at, found.nextOffset)
+    this.at = Math.max(this.at, batches.nextOffset)
   }
 
-  #takeWhole(batch: Uint8Array): void {
-    const isOver = this.#bytes > 0 && this.#bytes + batch.length > this.#wanted.bytesMax
-    if (isOver || this.at >= this.#wanted.to) {
+  #emitBatch(batch: Uint8Array): void {
+    const isOverLimit = this.#bytes > 0 && this.#bytes + batch.length > this.#options.bytesMax
+    if (isOverLimit || this.at >= this.#options.to) {
       this.isDone = true
       return
     }
@@ -128,14 +128,14 @@ class PartitionWalk {
     this.at = nextOffset(batch, 0)
   }
 
-  #takeApart(batch: Uint8Array): void {
-    const { to, recordsMax, bytesMax } = this.#wanted
+  #emitRecords(batch: Uint8Array): void {
+    const { to, recordsMax, bytesMax } = this.#options
     try {
       for (const record of readBatch(batch, 0, this.#source)) {
         if (record.offset < this.at) continue
         const bytes = bytesOf(record)
-        const isOver = this.#records > 0 && this.#bytes + bytes > bytesMax
-        if (isOver || record.offset >= to || this.#records >= recordsMax) {
+        const isOverLimit = this.#records > 0 && this.#bytes + bytes > bytesMax
+        if (isOverLimit || record.offset >= to || this.#records >= recordsMax) {
           this.isDone = true
           return
         }
@@ -152,20 +152,21 @@ class PartitionWalk {
 }
 
 function bytesOf({ key, value, headers }: BatchRecord): number {
-  let bytes = RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
-  for (const one of headers) bytes += RECORD_BYTES + one.key.length + (one.value?.length ?? 0)
+  let bytes = OVERHEAD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
+  for (const header of headers)
+    bytes += OVERHEAD_BYTES + header.key.length + (header.value?.length ?? 0)
   return bytes
 }
 
-/** The problem with a batch that is damaged, or larger than allowed when decompressed. */
+/** Creates the 422 problem for a batch that is corrupt or too large when decompressed. */
 export function unreadable(batch: Uint8Array, cause: FormatError): ProblemError {
   const next = nextOffset(batch, 0)
   return new ProblemError(
     {
       status: 422,
       type: 'unreadable-batch',
-      title: 'The batch cannot be taken apart',
-      detail: `${cause.message}: read it with format=batch, or go on at offset ${next}.`,
+      title: 'Cannot decode the batch',
+      detail: `${cause.message}: read it with format=batch, or continue at offset ${next}.`,
       more: { nextOffset: next },
     },
     cause,

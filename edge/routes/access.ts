@@ -1,6 +1,6 @@
-// What somebody with a key or a token of an issuer may hand on for a while: a token for a browser,
-// or a link to one thing. Both are drawn here only where there is a secret for them, and neither
-// draws another, so that nothing outlives what it was made for.
+// Routes that delegate access for a limited time: browser tokens and signed links. Both require
+// `streamSecret`, and the caller needs an API key or a trusted issuer's token. A delegated
+// credential cannot create another, so its holder cannot extend its lifetime.
 import type { Context } from 'hono'
 import { askerOf, checkDraws, checkMay } from '../auth/guard.ts'
 import type { Drawn } from '../auth/auth.ts'
@@ -21,9 +21,9 @@ import type { Route } from '../route.ts'
 import { LINK, NEW_LINK, NEW_TOKEN, TOKEN } from '../schemas.ts'
 
 const BODY_BYTES_MAX = 64 * 1024
-const KEPT_FROM_CACHES = { 'cache-control': 'no-store' }
+const NO_STORE = { 'cache-control': 'no-store' }
 
-/** The routes. */
+/** Returns the token and link routes. */
 export function accessRoutes(deps: GatewayDeps): Route[] {
   const { guard, compression } = deps
   const body = (context: Context): Promise<Uint8Array> =>
@@ -33,91 +33,97 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
       method: 'POST',
       path: '/v1/tokens',
       needs: 'nothing',
-      summary: 'Draw a short-lived token for a browser, with grants that you have yourself',
+      summary: 'Create a short-lived browser token with a subset of your grants',
       body: { [JSON_TYPE]: NEW_TOKEN },
       answers: {
-        200: { what: 'For a header, or to read as ?token=', content: { [JSON_TYPE]: TOKEN } },
-        403: { what: 'You do not have these grants, or come by a token yourself' },
-        501: { what: 'The gateway has no secret for tokens' },
+        200: {
+          what: 'The token. Send it as a bearer token, or as ?token= for read-only access',
+          content: { [JSON_TYPE]: TOKEN },
+        },
+        403: { what: 'You lack a requested grant, or used a gateway-issued token' },
+        501: { what: 'The gateway has no streamSecret' },
       },
       handle: async (context) => {
-        const { drawn, principal } = drawing(context, guard?.auth.drawn)
-        const { grants, seconds } = newTokenOf(await body(context))
-        const token = await drawn.tokens.make(principal, grants, seconds)
-        if (token === null) throw forbidden('pass on one of these grants')
-        return context.json({ token }, 200, KEPT_FROM_CACHES)
+        const { signers, principal } = requireSigners(context, guard?.auth.drawn)
+        const { grants, seconds } = parseTokenRequest(await body(context))
+        const token = await signers.tokens.make(principal, grants, seconds)
+        if (token === null) throw forbidden('delegate one of these grants')
+        return context.json({ token }, 200, NO_STORE)
       },
     },
     {
       method: 'POST',
       path: '/v1/links',
       needs: 'nothing',
-      summary: 'Make a URL that reads one thing without a key until it expires',
+      summary: 'Create a signed URL that reads one resource without a key until it expires',
       body: { [JSON_TYPE]: NEW_LINK },
       answers: {
         200: {
-          what: 'Whoever has it can read; nobody can alter it',
+          what: 'The signed URL. Any holder can use it, and any change invalidates it',
           content: { [JSON_TYPE]: LINK },
         },
-        403: { what: 'You may not read this topic, or come by a token yourself' },
-        501: { what: 'The gateway has no secret for links' },
+        403: { what: 'You cannot read this topic, or used a gateway-issued token' },
+        501: { what: 'The gateway has no streamSecret' },
       },
       handle: async (context) => {
-        const { drawn } = drawing(context, guard?.auth.drawn)
-        const { path, seconds } = newLinkOf(await body(context))
-        const link = await drawn.links.make(path, seconds)
+        const { signers } = requireSigners(context, guard?.auth.drawn)
+        const { path, seconds } = parseLinkRequest(await body(context))
+        const link = await signers.links.make(path, seconds)
         if (link === null) {
-          throw badRequest("A link leads to a path below /v1/topics/ or /v1/archive/, with no '%'.")
+          throw badRequest("'path' must be under /v1/topics/ or /v1/archive/ and contain no '%'.")
         }
         checkMay(context, 'read', link.topic)
         const url = new URL(link.path, context.req.url).href
-        return context.json({ url }, 200, KEPT_FROM_CACHES)
+        return context.json({ url }, 200, NO_STORE)
       },
     },
   ]
 }
 
-/** Who draws something, and what draws it. Throws a problem unless there are both. */
-function drawing(
+/**
+ * Returns the signers and the caller. Throws a 501 or 403 problem if delegation is not possible.
+ */
+function requireSigners(
   context: Context,
-  drawn: Drawn | null | undefined,
-): { readonly drawn: Drawn; readonly principal: Principal } {
+  signers: Drawn | null | undefined,
+): { readonly signers: Drawn; readonly principal: Principal } {
   const principal = askerOf(context)
-  if (!drawn || principal === undefined) {
+  if (!signers || principal === undefined) {
     throw new ProblemError({
       status: 501,
       type: 'no-secret',
-      title: 'Not served here',
+      title: 'Tokens and links not configured',
       detail:
-        "Set 'streamSecret' in the file of --auth to 32 random characters or more, the same for " +
-        'all gateways.',
+        "Set 'streamSecret' in the --auth file to at least 32 random characters. Use the same " +
+        'value on all gateways.',
     })
   }
   checkDraws(context, 'tokens and links')
-  return { drawn, principal }
+  return { signers, principal }
 }
 
-function newTokenOf(body: Uint8Array): { grants: Grant[]; seconds: number } {
+function parseTokenRequest(body: Uint8Array): { grants: Grant[]; seconds: number } {
   const grants: Grant[] = []
-  const seconds = membersOf(body, TOKEN_S_MAX, 'grants', (reader) => {
+  const seconds = parseWithTtl(body, TOKEN_S_MAX, 'grants', (reader) => {
     reader.array(() => {
       const at = reader.position()
       const grant = parseGrant(reader.string())
-      if (grant === null) throw reader.problem('A grant is like read:orders or read:logs.*', at)
+      if (grant === null)
+        throw reader.problem('Expected a grant like read:orders or read:logs.*', at)
       grants.push(grant)
     })
   })
   return { grants, seconds }
 }
 
-function newLinkOf(body: Uint8Array): { path: string; seconds: number } {
+function parseLinkRequest(body: Uint8Array): { path: string; seconds: number } {
   let path = ''
-  const seconds = membersOf(body, LINK_S_MAX, 'path', (reader) => (path = reader.string()))
+  const seconds = parseWithTtl(body, LINK_S_MAX, 'path', (reader) => (path = reader.string()))
   return { path, seconds }
 }
 
-/** Reads an object with the member `name` and a time to live, which it returns. */
-function membersOf(
+/** Parses an object with exactly the members `name` and `ttlSeconds`. Returns the latter. */
+function parseWithTtl(
   body: Uint8Array,
   secondsMax: number,
   name: string,
@@ -128,7 +134,7 @@ function membersOf(
   let seconds = 0
   reader.object((member, at) => {
     if (!missing.delete(member)) {
-      throw reader.problem(`'${name}' and 'ttlSeconds' are expected, once and nothing else`, at)
+      throw reader.problem(`Expected only '${name}' and 'ttlSeconds', once each`, at)
     }
     if (member === name) read(reader)
     else seconds = reader.number()
@@ -136,5 +142,5 @@ function membersOf(
   reader.finish()
   if (missing.size > 0) throw badRequest(`'${[...missing].join("' and '")}' is missing.`)
   if (Number.isInteger(seconds) && seconds >= 1 && seconds <= secondsMax) return seconds
-  throw badRequest(`'ttlSeconds' is a whole number from 1 to ${secondsMax}.`)
+  throw badRequest(`'ttlSeconds' must be an integer from 1 to ${secondsMax}.`)
 }

@@ -1,5 +1,5 @@
-// The routes for those who want years of records at once: an export through the gateway, and a plan
-// for reading the bucket without it.
+// Routes for bulk reads. An export streams records through the gateway. A read plan lets the client
+// download them directly from the bucket.
 import type { GatewayDeps } from '../deps.ts'
 import { Exports, FORMAT_NAMES } from '../archive/exports.ts'
 import { answerPlan } from '../archive/plans.ts'
@@ -12,62 +12,79 @@ import type { Relayed } from '../upstream/relay.ts'
 const OFFSET = { type: 'integer', minimum: 0 }
 
 const PARAMETERS: readonly Parameter[] = [
-  { name: 'from', in: 'query', what: 'From the first record at this time or later on' },
-  { name: 'to', in: 'query', what: 'Up to the first record at this time or later, exclusive' },
-  { name: 'fromOffset', in: 'query', what: 'Instead, of one partition', schema: OFFSET },
-  { name: 'toOffset', in: 'query', what: 'Instead: exclusive', schema: OFFSET },
-  { name: 'partitions', in: 'query', what: "'all', or numbers like 0,1" },
+  {
+    name: 'from',
+    in: 'query',
+    what: 'Start at the first record at or after this time (Unix ms or ISO 8601)',
+  },
+  { name: 'to', in: 'query', what: 'Stop before the first record at or after this time' },
+  {
+    name: 'fromOffset',
+    in: 'query',
+    what: "First offset, instead of 'from'. Requires a single partition",
+    schema: OFFSET,
+  },
+  {
+    name: 'toOffset',
+    in: 'query',
+    what: "Exclusive end offset, instead of 'to'. Requires a single partition",
+    schema: OFFSET,
+  },
+  { name: 'partitions', in: 'query', what: "'all' (default), or a list like 0,1" },
   {
     name: 'format',
     in: 'query',
-    what: 'kafka is of one partition',
+    what: "Output format. Defaults to 'ndjson'. 'kafka' requires a single partition",
     schema: { enum: FORMAT_NAMES },
   },
 ]
 
-const RELAYED: Relayed = {
+const RELAY_RULE: Relayed = {
   parameters: PARAMETERS.map(({ name }) => name),
   headers: [],
   sign: ['stratalog-ranges', ''],
 }
 
-/** The routes. */
+/** Returns the export and read plan routes. */
 export function archiveRoutes(deps: GatewayDeps, topics: Topics): Route[] {
   const exports = new Exports(deps, topics)
-  // Workers do not hear of a client that has gone: what is counted there would never go down.
-  const served = (): Exports => (deps.isolated === true ? new Exports(deps, topics) : exports)
+  // Workers are not notified of disconnects, so a shared export counter would leak slots.
+  const getExports = (): Exports => (deps.isolated === true ? new Exports(deps, topics) : exports)
   return [
     {
       method: 'GET',
       path: '/v1/archive/{topic}',
-      summary: 'All records between two times as one download',
+      summary: 'Export a range of records as one download',
       parameters: PARAMETERS,
       answers: {
         200: {
           what:
-            'The records, partition by partition. Stratalog-Ranges tells the offsets that belong ' +
-            'to it, like 0:17-4711; a transfer that breaks off is not complete. Stratalog-Cut ' +
-            'names partitions that end with the archive, because no broker answers for the rest.',
+            'The records, partition by partition. Stratalog-Ranges lists the exported offsets, ' +
+            'like 0:17-4711. An aborted transfer is incomplete. Stratalog-Cut lists the ' +
+            'partitions that stop at the end of the archive because no broker is available.',
           content: {
-            [LINES_TYPE]: { type: 'string', description: 'A record a line, with its partition.' },
+            [LINES_TYPE]: {
+              type: 'string',
+              description: 'One JSON record per line, with its partition.',
+            },
             'text/csv': { type: 'string', description: 'RFC 4180, with a header line.' },
             [BATCH_TYPE]: { type: 'string', description: 'Whole record batches, magic 2.' },
           },
         },
-        416: { what: 'There is no such offset; tells those there are' },
+        416: { what: 'The offset is out of range. The problem states the valid range' },
       },
       handle: async (context) =>
-        (await deps.relay?.answer(context, RELAYED)) ?? served().answer(context),
+        (await deps.relay?.answer(context, RELAY_RULE)) ?? getExports().answer(context),
     },
     {
       method: 'POST',
       path: '/v1/plans',
       needs: 'nothing',
-      summary: 'Where archived records lie in the bucket, with URLs that read them',
+      summary: 'Get signed URLs to read archived records directly from the bucket',
       body: { [JSON_TYPE]: PLAN_REQUEST },
       answers: {
-        200: { what: 'The parts of the archive', content: { [JSON_TYPE]: PLAN } },
-        501: { what: 'There is no store here, or it cannot sign URLs' },
+        200: { what: 'One page of the read plan', content: { [JSON_TYPE]: PLAN } },
+        501: { what: 'The gateway has no store, or its store cannot sign URLs' },
       },
       handle: (context) => answerPlan(deps, topics, context),
     },

@@ -1,6 +1,6 @@
-// Where consumer groups are in their topics, for consumers that have nothing but HTTP and for
-// whoever looks after them. It is what Kafka's clients and tools see: offsets committed here begin
-// a Kafka consumer, and those that it commits are told here.
+// Routes that fetch and commit consumer group offsets, for HTTP consumers and operators. These are
+// the same offsets that Kafka clients and tools use, so a commit through either protocol is visible
+// through the other.
 import type { Context } from 'hono'
 import type { GroupOffset, GroupPosition } from '../../src/ports/upstream.ts'
 import { may } from '../auth/guard.ts'
@@ -19,7 +19,7 @@ import { checkTopicName } from '../topics.ts'
 const BODY_BYTES_MAX = 1024 * 1024
 const PATH = '/v1/groups/{group}/offsets'
 
-/** The routes. */
+/** Returns the group offset routes. */
 export function groupRoutes(deps: GatewayDeps): Route[] {
   const { upstream, compression, clock } = deps
   return [
@@ -27,35 +27,36 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
       method: 'GET',
       path: PATH,
       needs: 'nothing',
-      summary: 'Where a consumer group is, next to where its partitions end',
-      parameters: [{ name: 'topic', in: 'query', what: 'Only in this one; all, if absent' }],
+      summary: "Get a consumer group's committed offsets and the end offsets of its partitions",
+      parameters: [{ name: 'topic', in: 'query', what: 'Return only the offsets of this topic' }],
       answers: {
         200: {
-          what: 'What it has committed; nothing for a group that nobody knows',
+          what: 'The committed offsets. Empty for an unknown group',
           content: { [JSON_TYPE]: { type: 'array', items: GROUP_POSITION } },
         },
       },
       handle: async (context) => {
         const topic = context.req.query('topic') ?? null
-        if (topic !== null) checkReads(context, topic)
+        if (topic !== null) checkReadAccess(context, topic)
         const all = await upstream.groupOffsets(groupOf(context), topic, callOf(context, clock))
-        return context.json(all.filter((one) => may(context, 'read', one.topic)).map(told))
+        return context.json(all.filter((entry) => may(context, 'read', entry.topic)).map(toJson))
       },
     },
     {
       method: 'PUT',
       path: PATH,
       needs: 'nothing',
-      summary: 'Commit where a consumer group goes on, while it has no members',
+      summary: 'Commit offsets for a consumer group that has no active members',
       body: { [JSON_TYPE]: { type: 'array', items: GROUP_OFFSET } },
       answers: {
-        204: { what: 'They are committed, as safe as records' },
-        409: { what: 'The group has members, who commit themselves' },
+        204: { what: 'The offsets are committed, with the same durability as records' },
+        409: { what: 'The group has active members' },
       },
       handle: async (context) => {
         const options = { compression, bodyBytesMax: BODY_BYTES_MAX }
-        const offsets = offsetsOf(await readBody(context, options))
-        for (const topic of new Set(offsets.map((one) => one.topic))) checkReads(context, topic)
+        const offsets = parseOffsets(await readBody(context, options))
+        for (const topic of new Set(offsets.map((entry) => entry.topic)))
+          checkReadAccess(context, topic)
         await upstream.commitOffsets(groupOf(context), offsets)
         return context.body(null, 204)
       },
@@ -65,25 +66,25 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
 
 const groupOf = (context: Context): string => context.req.param('group') ?? ''
 
-const told = ({ topic, partition, offset, metadata, end }: GroupPosition): GroupPosition => {
+const toJson = ({ topic, partition, offset, metadata, end }: GroupPosition): GroupPosition => {
   return { topic, partition, offset, metadata, end }
 }
 
-/** Kafka asks the same of who commits: to read the topic. */
-function checkReads(context: Context, topic: string): void {
+/** Requires read access to the topic, as Kafka does for an offset commit. */
+function checkReadAccess(context: Context, topic: string): void {
   checkTopicName(topic)
   if (!may(context, 'read', topic)) throw forbidden('read one of these topics')
 }
 
-function offsetsOf(body: Uint8Array): GroupOffset[] {
+function parseOffsets(body: Uint8Array): GroupOffset[] {
   const reader = new JsonReader(jsonText(body))
   const offsets: GroupOffset[] = []
-  reader.array(() => offsets.push(offsetIn(reader)))
+  reader.array(() => offsets.push(readOffset(reader)))
   reader.finish()
   return offsets
 }
 
-function offsetIn(reader: JsonReader): GroupOffset {
+function readOffset(reader: JsonReader): GroupOffset {
   const from = reader.position()
   let topic: string | null = null
   let metadata = ''
@@ -91,23 +92,23 @@ function offsetIn(reader: JsonReader): GroupOffset {
   reader.object((member, at) => {
     if (member === 'topic') topic = reader.string()
     else if (member === 'metadata') metadata = reader.string()
-    else if (member === 'partition') numbers.partition = wholeIn(reader, PARTITION_MAX)
-    else if (member === 'offset') numbers.offset = wholeIn(reader, Number.MAX_SAFE_INTEGER)
-    // Whoever was told where a group is may send it back as it is.
+    else if (member === 'partition') numbers.partition = readInteger(reader, PARTITION_MAX)
+    else if (member === 'offset') numbers.offset = readInteger(reader, Number.MAX_SAFE_INTEGER)
+    // Ignore `end`, so that a client can PUT a GET response unchanged.
     else if (member === 'end') reader.raw()
-    else throw reader.problem(MEMBERS, at)
+    else throw reader.problem(MEMBERS_MESSAGE, at)
   })
   if (topic === null || numbers.partition < 0 || numbers.offset < 0) {
-    throw reader.problem(MEMBERS, from)
+    throw reader.problem(MEMBERS_MESSAGE, from)
   }
   return { topic, ...numbers, metadata }
 }
 
-const MEMBERS = "An offset has 'topic', 'partition', 'offset' and, if need be, 'metadata'"
+const MEMBERS_MESSAGE = "An offset needs 'topic', 'partition' and 'offset', and may have 'metadata'"
 
-function wholeIn(reader: JsonReader, max: number): number {
+function readInteger(reader: JsonReader, max: number): number {
   const at = reader.position()
   const value = reader.number()
   if (Number.isSafeInteger(value) && value >= 0 && value <= max) return value
-  throw reader.problem(`A whole number from 0 to ${max} is expected`, at)
+  throw reader.problem(`Expected an integer from 0 to ${max}`, at)
 }

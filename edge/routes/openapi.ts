@@ -1,4 +1,4 @@
-// The route that tells all others. It is made when it is first asked for.
+// Serves the OpenAPI document, which is built on the first request.
 import { JSON_TYPE } from '../media-types.ts'
 import { openapiOf } from '../openapi.ts'
 import type { Operation, Route } from '../route.ts'

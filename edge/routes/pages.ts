@@ -1,6 +1,6 @@
-// The pages for people: `/` to watch records, `/docs` to learn the API. They hold nothing of a log
-// and are everybody's; what they then ask the gateway for is asked like any other client's request.
-// Each is made when it is first asked for.
+// Serves the HTML pages: a live record viewer at `/` and the API reference at `/docs`. The pages
+// contain no log data and are public. Their API calls are authorized like those of any client. Each
+// page is built on its first request.
 import type { Context, Hono } from 'hono'
 import { accepts } from 'hono/accepts'
 import { VERSION } from '../../src/base/version.ts'
@@ -15,12 +15,12 @@ const INDEX = {
   version: VERSION,
   paths: {
     '/v1/topics': 'All topics',
-    '/openapi.json': 'What can be asked for, as OpenAPI 3.1',
-    '/docs': 'The same to read',
+    '/openapi.json': 'API description in OpenAPI 3.1',
+    '/docs': 'API reference in HTML',
   },
 }
 
-/** Puts the pages into the app; `routes` are those to explain. */
+/** Registers the pages with the app. `/docs` documents `routes`. */
 export function mountPages(app: Hono, routes: readonly Operation[], crypto: Crypto): void {
   let tail: Page | null = null
   let docs: Page | null = null

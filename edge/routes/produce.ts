@@ -1,71 +1,83 @@
-// The route that takes records, and all that can be said of it.
+// The produce route and its OpenAPI description. The handler is in edge/produce.
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
 import type { Produce } from '../produce/produce.ts'
 import type { Parameter, Route } from '../route.ts'
 import { NEW_RECORD, PLACED, TAKEN } from '../schemas.ts'
 
-const WHOLE = { type: 'integer', minimum: 0 }
+const UNSIGNED = { type: 'integer', minimum: 0 }
 
 const PARAMETERS: readonly Parameter[] = [
   {
     name: 'partition',
     in: 'query',
-    what: "Where records go that do not say it; else by key as Kafka's clients choose",
-    schema: WHOLE,
+    what: 'Partition for records that specify none. By default the key decides, as in Kafka',
+    schema: UNSIGNED,
   },
-  { name: 'key', in: 'query', what: 'Key of records that have none' },
-  { name: 'Stratalog-Key', in: 'header', what: 'The same, in UTF-8' },
+  { name: 'key', in: 'query', what: 'Key for records that specify none' },
+  { name: 'Stratalog-Key', in: 'header', what: "Alternative to the 'key' parameter, in UTF-8" },
   {
     name: 'envelope',
     in: 'query',
-    what: 'Lines are records as in JSON, not values',
+    what: 'Parse each NDJSON line as a full record instead of a value',
     schema: { type: 'boolean' },
   },
   {
     name: 'Idempotency-Key',
     in: 'header',
-    what: 'Names this request: sent again, it appends nothing and gets the same offsets',
+    what: 'Unique request ID. A retry with it appends nothing and returns the original offsets',
   },
   {
     name: 'mode',
     in: 'query',
-    what: 'intake: keep them in the bucket and answer at once',
+    what:
+      "'intake' stores the records in the bucket and returns a receipt without waiting for a " +
+      'broker to append them',
     schema: { enum: ['append', 'intake'] },
   },
-  { name: 'Producer-Id', in: 'header', what: 'Names a producer that counts its requests' },
+  { name: 'Producer-Id', in: 'header', what: 'ID of a producer that numbers its requests' },
   {
     name: 'Producer-Epoch',
     in: 'header',
-    what: 'Raised by whoever takes over from a producer of that id',
-    schema: WHOLE,
+    what: 'Epoch of the producer. Increase it to fence older producers with the same ID',
+    schema: UNSIGNED,
   },
-  { name: 'Producer-Seq', in: 'header', what: 'Number of this request, from 0', schema: WHOLE },
+  {
+    name: 'Producer-Seq',
+    in: 'header',
+    what: 'Sequence number of this request, starting at 0',
+    schema: UNSIGNED,
+  },
 ]
 
-/** The route. */
+/** Returns the produce route. */
 export function produceRoutes(produce: Produce): Route[] {
   return [
     {
       method: 'POST',
       path: '/v1/topics/{topic}/records',
-      summary: 'Append records; answered once the write quorum has them',
+      summary: 'Append records and wait until the write quorum has them',
       parameters: PARAMETERS,
       body: {
         [JSON_TYPE]: { oneOf: [NEW_RECORD, { type: 'array', items: NEW_RECORD }] },
-        [LINES_TYPE]: { type: 'string', description: 'Each line a value, stored as it stands.' },
+        [LINES_TYPE]: { type: 'string', description: 'One value per line, stored unchanged.' },
         [BATCH_TYPE]: { type: 'string', description: 'One Kafka record batch, magic 2.' },
-        '*/*': { type: 'string', description: 'One value; its type becomes a header.' },
+        '*/*': {
+          type: 'string',
+          description: 'One value. Its content type is stored as a record header.',
+        },
       },
       answers: {
-        200: { what: 'Where the records are', content: { [JSON_TYPE]: PLACED } },
+        200: { what: 'The offsets of the records', content: { [JSON_TYPE]: PLACED } },
         202: {
-          what: 'No broker answers, or mode=intake: they are safe, and a receipt tells the rest',
+          what:
+            'The records are stored durably in the bucket, because no broker is available or ' +
+            'mode=intake was set. Poll the receipt for their offsets',
           content: { [JSON_TYPE]: TAKEN },
         },
-        403: { what: 'A producer of the same id and a newer epoch has taken over' },
-        409: { what: 'Requests of this producer are missing before this one' },
-        422: { what: 'The Idempotency-Key was used for other records' },
-        504: { what: 'The outcome is not known: send the request again with its key' },
+        403: { what: 'A producer with the same ID and a newer epoch has fenced this one' },
+        409: { what: 'Producer-Seq skips one or more sequence numbers' },
+        422: { what: 'The Idempotency-Key was already used for different records' },
+        504: { what: 'The outcome is unknown. Retry with the same idempotency headers' },
       },
       handle: (context) => produce.answer(context),
     },

@@ -5,43 +5,52 @@ import type { Read } from '../read/read.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
 import { BOUNDS, RECORDS } from '../schemas.ts'
 
-const WHOLE = { type: 'integer', minimum: 0 }
+const UNSIGNED = { type: 'integer', minimum: 0 }
 
-const query = (name: string, what: string, schema: Schema = WHOLE): Parameter => {
-  return { name, in: 'query', what, schema }
+const query = (name: string, description: string, schema: Schema = UNSIGNED): Parameter => {
+  return { name, in: 'query', what: description, schema }
 }
 
 const PARAMETERS: readonly Parameter[] = [
-  query('offset', 'The first offset'),
-  query('from', 'Instead: start, end, ms since 1970 or a date', { type: 'string' }),
-  query('to', 'Exclusive end: with offset, and in the past, the answer never changes'),
-  query('limit', 'Records at most'),
-  query('maxBytes', 'Bytes of keys, values and headers at most, but at least one record'),
-  query('waitMs', 'How long to wait for the first record when there is none'),
-  query('format', 'Instead of an Accept header', { enum: FORMATS }),
-  query('envelope', 'Lines tell what JSON does, not only values', { type: 'boolean' }),
+  query('offset', 'First offset to read'),
+  query('from', "Used without 'offset': 'start' (default), 'end', Unix ms or an ISO 8601 date", {
+    type: 'string',
+  }),
+  query(
+    'to',
+    "Exclusive end offset. With 'offset', a fully written range of an uncompacted topic is " +
+      'immutable and cacheable',
+  ),
+  query('limit', 'Maximum number of records. Defaults to 10,000'),
+  query(
+    'maxBytes',
+    'Maximum size of keys, values and headers. Defaults to 1 MiB. The first record may exceed it',
+  ),
+  query('waitMs', 'How long to wait if no record is available. Defaults to 0'),
+  query('format', 'Response format. Overrides the Accept header', { enum: FORMATS }),
+  query('envelope', 'Return full records instead of values in NDJSON', { type: 'boolean' }),
 ]
 
-/** The routes. */
+/** Returns the read routes. */
 export function readRoutes(read: Read): Route[] {
   const partition = '/v1/topics/{topic}/partitions/{partition}'
   return [
     {
       method: 'GET',
       path: partition,
-      summary: 'Where a partition begins and ends',
-      answers: { 200: { what: 'Its offsets', content: { [JSON_TYPE]: BOUNDS } } },
+      summary: "Get a partition's start and end offsets",
+      answers: { 200: { what: 'The offset range', content: { [JSON_TYPE]: BOUNDS } } },
       handle: (context) => read.bounds(context),
     },
     {
       method: 'GET',
       path: `${partition}/offset`,
-      summary: 'The offset of the first record at a time or later',
-      parameters: [query('time', 'Ms since 1970 or a date', { type: 'string' })],
+      summary: 'Find the offset of the first record at or after a time',
+      parameters: [query('time', 'Unix time in ms, or an ISO 8601 date', { type: 'string' })],
       answers: {
         200: {
-          what: 'The offset, or the end when no record is that late',
-          content: { [JSON_TYPE]: { type: 'object', properties: { offset: WHOLE } } },
+          what: 'The offset, or the end offset if all records are older',
+          content: { [JSON_TYPE]: { type: 'object', properties: { offset: UNSIGNED } } },
         },
       },
       handle: (context) => read.offset(context),
@@ -49,21 +58,26 @@ export function readRoutes(read: Read): Route[] {
     {
       method: 'GET',
       path: `${partition}/records`,
-      summary: 'Records from an offset or a time on',
+      summary: 'Read records starting at an offset or a time',
       parameters: PARAMETERS,
       answers: {
         200: {
-          what: 'Records; headers Stratalog-Next-Offset, -Start-Offset and -End-Offset',
+          what:
+            'The records. Stratalog-Next-Offset holds the offset to read next. ' +
+            'Stratalog-Start-Offset and Stratalog-End-Offset hold the bounds',
           content: {
             [JSON_TYPE]: RECORDS,
-            [LINES_TYPE]: { type: 'string', description: 'A value a line; null for none.' },
+            [LINES_TYPE]: { type: 'string', description: 'One value per line, or null.' },
             [BATCH_TYPE]: { type: 'string', description: 'Whole record batches, magic 2.' },
-            '*/*': { type: 'string', description: 'With format=raw: one value, with its type.' },
+            '*/*': {
+              type: 'string',
+              description: 'With format=raw: one value, with its stored content type.',
+            },
           },
         },
-        204: { what: 'With format=raw: no record yet, or one without a value' },
-        304: { what: 'The client has this range' },
-        416: { what: 'There is no such offset; tells those there are' },
+        204: { what: 'With format=raw: no record is available, or its value is null' },
+        304: { what: 'The range matches the ETag in If-None-Match' },
+        416: { what: 'The offset is out of range. The problem states the valid range' },
       },
       handle: (context) => read.records(context),
     },

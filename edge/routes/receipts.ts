@@ -1,4 +1,4 @@
-// What became of records that were taken while no broker answered.
+// The route that reports whether records in the intake are pending, committed or rejected.
 import { errorName } from '../../src/base/error-codes.ts'
 import type { Inbox } from '../../src/tier/intake/inbox.ts'
 import type { Receipt } from '../../src/tier/intake/receipt.ts'
@@ -7,7 +7,7 @@ import { ProblemError } from '../problems.ts'
 import type { Route } from '../route.ts'
 import { RECEIPT } from '../schemas.ts'
 
-/** The route, where there is an intake. */
+/** Returns the receipt route, or no route if the gateway has no intake. */
 export function receiptRoutes(inbox: Pick<Inbox, 'look'> | null): Route[] {
   if (inbox === null) return []
   return [
@@ -15,23 +15,23 @@ export function receiptRoutes(inbox: Pick<Inbox, 'look'> | null): Route[] {
       method: 'GET',
       path: '/v1/receipts/{receipt}',
       needs: 'nothing',
-      summary: 'What became of records that were taken while no broker answered',
-      answers: { 200: { what: 'Their state', content: { [JSON_TYPE]: RECEIPT } } },
+      summary: 'Get the state of records that were accepted with a receipt',
+      answers: { 200: { what: 'The state of the records', content: { [JSON_TYPE]: RECEIPT } } },
       handle: async (context) => {
         const receipt = await inbox.look(context.req.param('receipt') ?? '')
-        if (receipt !== null) return context.json(told(receipt))
+        if (receipt !== null) return context.json(toJson(receipt))
         throw new ProblemError({
           status: 404,
           type: 'unknown-receipt',
           title: 'No such receipt',
-          detail: 'It was never given, or is so old that it has been forgotten.',
+          detail: 'The receipt was never issued or has expired.',
         })
       },
     },
   ]
 }
 
-const told = (receipt: Receipt): object =>
+const toJson = (receipt: Receipt): object =>
   receipt.state === 'rejected'
     ? { state: receipt.state, why: receipt.why, kafkaError: errorName(receipt.code) }
     : receipt

@@ -1,4 +1,4 @@
-// The route that streams what comes.
+// The route that streams new records as server-sent events or over a WebSocket.
 import { EVENTS_TYPE } from '../media-types.ts'
 import type { Route } from '../route.ts'
 import { tellEvents } from '../tail/relayed.ts'
@@ -6,45 +6,51 @@ import { answerBySocket, asksForSocket } from '../tail/socket.ts'
 import type { Tail } from '../tail/tail.ts'
 import type { Relay, Relayed } from '../upstream/relay.ts'
 
-const RELAYED: Relayed = {
+const RELAY_RULE: Relayed = {
   parameters: ['partitions', 'from', 'lastEventId'],
   headers: ['last-event-id'],
   sign: ['content-type', EVENTS_TYPE],
 }
 
-/** The route; `tail` gives what serves a request that no broker answers as a whole. */
+/** Returns the tail route. `tail` supplies the handler for requests that are not relayed. */
 export function tailRoutes(relay: Relay | undefined, tail: () => Tail): Route[] {
   return [
     {
       method: 'GET',
       path: '/v1/topics/{topic}/tail',
-      summary: 'Records of many partitions as server-sent events, as they come',
+      summary: 'Stream records from one or more partitions as server-sent events',
       parameters: [
-        { name: 'partitions', in: 'query', what: "'all', or numbers like 0,1" },
-        { name: 'from', in: 'query', what: 'end, start, a time, or offsets like 0:17,1:4' },
-        { name: 'Last-Event-ID', in: 'header', what: 'Goes on behind the event of this id' },
-        { name: 'lastEventId', in: 'query', what: 'The same, for who cannot send headers' },
-        { name: 'Upgrade', in: 'header', what: "'websocket' for messages instead of events" },
+        { name: 'partitions', in: 'query', what: "'all' (default), or a list like 0,1" },
+        {
+          name: 'from',
+          in: 'query',
+          what: "Start position: 'end' (default), 'start', a time, or offsets like 0:17,1:4",
+        },
+        { name: 'Last-Event-ID', in: 'header', what: 'Resume after the event with this ID' },
+        { name: 'lastEventId', in: 'query', what: 'Alternative to the Last-Event-ID header' },
+        { name: 'Upgrade', in: 'header', what: "Set to 'websocket' to open a WebSocket" },
       ],
       answers: {
         101: {
           what:
-            'A WebSocket whose messages are these events as JSON, {id, event, data}. One without ' +
-            'data says where the client is, and that the connection lives. It takes none.',
+            'A WebSocket that sends each event as a JSON message {id, event, data}. A message ' +
+            'without data is a heartbeat with the current position. Clients must not send ' +
+            'messages.',
         },
         200: {
           what:
-            'Each event has {partition, records, nextOffset}, and an id to go on from. ' +
-            "An event 'gap' tells offsets that are gone, 'problem' why the stream ends.",
+            'Each event holds {partition, records, nextOffset} and an ID to resume from. A ' +
+            "'gap' event reports deleted offsets. A 'problem' event reports why the stream " +
+            'ends.',
           content: { [EVENTS_TYPE]: { type: 'string' } },
         },
       },
       handle: async (context) => {
-        const answer = (await relay?.answer(context, RELAYED)) ?? null
-        if (answer === null) return tail().answer(context)
-        const { body, ok } = answer
+        const response = (await relay?.answer(context, RELAY_RULE)) ?? null
+        if (response === null) return tail().answer(context)
+        const { body, ok } = response
         const isForSocket = ok && body !== null && asksForSocket(context)
-        return isForSocket ? answerBySocket(context, tellEvents(body)) : answer
+        return isForSocket ? answerBySocket(context, tellEvents(body)) : response
       },
     },
   ]

@@ -1,5 +1,5 @@
-// Topics: which there are, and making and deleting them. A PUT says what a topic shall be; said
-// again it changes nothing, and one that says otherwise is told so, because the records are there.
+// Routes that list, create and delete topics. PUT is idempotent and never alters an existing topic,
+// which may already hold records. A conflicting definition gets a 409.
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
@@ -17,10 +17,10 @@ import { NEW_TOPIC, TOPIC } from '../schemas.ts'
 import { checkTopicName, unknownTopic } from '../topics.ts'
 import type { Topics } from '../topics.ts'
 
-/** A body that says what a topic shall be has no more bytes. */
+/** Maximum size of a topic definition. */
 const BODY_BYTES_MAX = 256 * 1024
 
-/** The routes. */
+/** Returns the topic routes. */
 export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
   const { upstream } = deps
   const nameOf = (context: Context): string => {
@@ -33,63 +33,66 @@ export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
       method: 'GET',
       path: '/v1/topics',
       needs: 'nothing',
-      summary: 'All topics, by name',
+      summary: 'List topics, sorted by name',
       answers: {
-        200: { what: 'Topics', content: { [JSON_TYPE]: { type: 'array', items: TOPIC } } },
+        200: {
+          what: 'The topics on which you have a grant',
+          content: { [JSON_TYPE]: { type: 'array', items: TOPIC } },
+        },
       },
       handle: async (context) => {
         const all = await upstream.topics(callOf(context, deps.clock))
-        return context.json(all.filter(({ name }) => mayKnow(context, name)).map(told))
+        return context.json(all.filter(({ name }) => mayKnow(context, name)).map(toJson))
       },
     },
     {
       method: 'GET',
       path: '/v1/topics/{topic}',
-      summary: 'One topic',
+      summary: 'Get a topic',
       answers: { 200: { what: 'The topic', content: { [JSON_TYPE]: TOPIC } } },
       handle: async (context) => {
         const topic = await upstream.topic(nameOf(context), callOf(context, deps.clock))
         if (topic === null) throw unknownTopic()
-        return context.json(told(topic))
+        return context.json(toJson(topic))
       },
     },
     {
       method: 'PUT',
       path: '/v1/topics/{topic}',
-      summary: 'Make a topic, unless it is there',
+      summary: 'Create a topic if it does not exist',
       parameters: [
         {
           name: 'auto',
           in: 'query',
-          what: 'Only where brokers make topics by themselves (auto.create.topics.enable)',
+          what: 'Ignore the body and create the topic only if auto.create.topics.enable is set',
           schema: { type: 'boolean' },
         },
       ],
       body: { [JSON_TYPE]: NEW_TOPIC },
       answers: {
-        200: { what: 'It was there and is as asked for', content: { [JSON_TYPE]: TOPIC } },
-        201: { what: 'It was made', content: { [JSON_TYPE]: TOPIC } },
-        409: { what: 'It was there and is different' },
+        200: { what: 'A matching topic already exists', content: { [JSON_TYPE]: TOPIC } },
+        201: { what: 'The topic was created', content: { [JSON_TYPE]: TOPIC } },
+        409: { what: 'The topic exists with a different partition count or different settings' },
       },
       handle: async (context) => {
         const name = nameOf(context)
         if (context.req.query('auto') === 'true') {
           const topic = await upstream.autoCreateTopic(name)
           if (topic === null) throw unknownTopic()
-          return context.json(told(topic))
+          return context.json(toJson(topic))
         }
         const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
-        const wanted = newTopicOf(name, await readBody(context, options))
+        const requested = parseNewTopic(name, await readBody(context, options))
         topics.forget(name)
-        const { topic, isNew } = await make(upstream, wanted)
-        return context.json(told(topic), isNew ? 201 : 200)
+        const { topic, isNew } = await ensureTopic(upstream, requested)
+        return context.json(toJson(topic), isNew ? 201 : 200)
       },
     },
     {
       method: 'DELETE',
       path: '/v1/topics/{topic}',
       summary: 'Delete a topic and all its records',
-      answers: { 204: { what: 'It is gone' } },
+      answers: { 204: { what: 'The topic was deleted' } },
       handle: async (context) => {
         const name = nameOf(context)
         await upstream.deleteTopic(name)
@@ -100,41 +103,44 @@ export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
   ]
 }
 
-const told = ({ id, name, partitions, settings }: TopicInfo): TopicInfo => {
+const toJson = ({ id, name, partitions, settings }: TopicInfo): TopicInfo => {
   return { id, name, partitions, settings }
 }
 
-async function make(
+async function ensureTopic(
   upstream: Upstream,
-  wanted: NewTopicInfo,
+  requested: NewTopicInfo,
 ): Promise<{ topic: TopicInfo; isNew: boolean }> {
-  const there = await upstream.topic(wanted.name)
-  if (there !== null) return { topic: agreeing(there, wanted), isNew: false }
+  const existing = await upstream.topic(requested.name)
+  if (existing !== null) return { topic: requireMatch(existing, requested), isNew: false }
   try {
-    return { topic: await upstream.createTopic(wanted), isNew: true }
+    return { topic: await upstream.createTopic(requested), isNew: true }
   } catch (error) {
-    const isLate = error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS
-    const other = isLate ? await upstream.topic(wanted.name) : null
-    if (other === null) throw error
-    return { topic: agreeing(other, wanted), isNew: false }
+    const lostRace = error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS
+    const winner = lostRace ? await upstream.topic(requested.name) : null
+    if (winner === null) throw error
+    return { topic: requireMatch(winner, requested), isNew: false }
   }
 }
 
-/** The topic that is there, if it is what was asked for as far as that went. */
-function agreeing(there: TopicInfo, { partitions, settings }: NewTopicInfo): TopicInfo {
-  const differing = Object.keys(settings).filter((name) => there.settings[name] !== settings[name])
-  if (partitions !== undefined && partitions !== there.partitions) differing.unshift('partitions')
-  if (differing.length === 0) return there
+/** Returns `existing` if it matches every requested field. Otherwise throws a 409 problem. */
+function requireMatch(existing: TopicInfo, { partitions, settings }: NewTopicInfo): TopicInfo {
+  const differing = Object.keys(settings).filter(
+    (name) => existing.settings[name] !== settings[name],
+  )
+  if (partitions !== undefined && partitions !== existing.partitions)
+    differing.unshift('partitions')
+  if (differing.length === 0) return existing
   throw new ProblemError({
     status: 409,
     type: 'topic-differs',
-    title: 'The topic exists and is different',
-    detail: 'GET it to see what it is; take another name, or ask for what is there.',
-    more: { partitions: there.partitions, differing: differing.join(', ') },
+    title: 'Topic exists with a different definition',
+    detail: 'GET the topic to see its definition, then match it or choose another name.',
+    more: { partitions: existing.partitions, differing: differing.join(', ') },
   })
 }
 
-function newTopicOf(name: string, body: Uint8Array): NewTopicInfo {
+function parseNewTopic(name: string, body: Uint8Array): NewTopicInfo {
   const settings: [string, string][] = []
   if (body.length === 0) return { name, settings: {} }
   const reader = new JsonReader(jsonText(body))
@@ -143,25 +149,25 @@ function newTopicOf(name: string, body: Uint8Array): NewTopicInfo {
     if (member === 'partitions') partitions = readPartitions(reader)
     else if (member === 'settings') {
       reader.object((setting) => settings.push([setting, readSetting(reader)]))
-    } else throw reader.problem("A topic has 'partitions' and 'settings' and nothing else", at)
+    } else throw reader.problem("A topic allows only 'partitions' and 'settings'", at)
   })
   reader.finish()
-  const wanted = { name, settings: Object.fromEntries(settings) }
-  return partitions === null ? wanted : { ...wanted, partitions }
+  const requested = { name, settings: Object.fromEntries(settings) }
+  return partitions === null ? requested : { ...requested, partitions }
 }
 
 function readPartitions(reader: JsonReader): number {
   const at = reader.position()
   const count = reader.number()
   if (Number.isInteger(count) && count > 0 && count <= 0x7fffffff) return count
-  throw reader.problem('A topic has a whole number of partitions, at least 1', at)
+  throw reader.problem("'partitions' must be an integer of at least 1", at)
 }
 
 function readSetting(reader: JsonReader): string {
   const kind = reader.kind()
   if (kind === 'string') return reader.string()
   if (kind === 'object' || kind === 'array' || kind === 'null') {
-    throw reader.problem('The value of a setting is text, a number, true or false')
+    throw reader.problem('A setting must be a string, a number or a boolean')
   }
   return new TextDecoder().decode(reader.raw())
 }

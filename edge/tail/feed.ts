@@ -1,37 +1,38 @@
-// The end of one partition, read once for all who watch it. What comes is encoded once and kept for
-// a moment, so that who is a little late takes the same bytes; who is later reads by itself.
+// A feed follows the end of one partition for all streams that tail it. New records are read and
+// encoded once, and recent frames are buffered for streams that lag slightly. A stream that falls
+// behind the buffer reads from the upstream itself.
 //
-//   opening ──bounds known──▶ following ──close(), or the broker fails──▶ ended
-//                        └──▶ still
+//   opening ──bounds known──▶ following ──close(), or the upstream fails──▶ ended
+//                        └──▶ frozen
 import type { Place } from '../../src/ports/upstream.ts'
 import { readRecords } from '../read/records.ts'
 import type { ReaderDeps } from '../read/records.ts'
 import { FrameSink } from './frames.ts'
 import type { Frame } from './frames.ts'
 
-/** What is kept for those who are late. */
+/** Maximum number of buffered frames. */
 const FRAMES_MAX = 64
-/** Bytes and records of one event, at most; a single record may be larger. */
+/** Maximum bytes and records per event. A single record may exceed the size. */
 const EVENT_BYTES = 256 * 1024
 const EVENT_RECORDS = 1_000
-/** How long a broker is asked to wait for records. */
+/** Long-poll time of an upstream read. */
 const WAIT_MS = 25_000
 
-/** The end of one partition. */
+/** The shared reader of one partition's newest records. */
 export class Feed {
   readonly place: Place
-  /** Behind the last frame; -1 before the first answer. */
+  /** The offset after the last frame, or -1 before the feed starts. */
   end = -1
-  /** Whether it shows what there was when it began, and nothing that comes. */
+  /** Whether the feed stays at its initial end offset and reads no new records. */
   isStill = false
-  /** Why it ended; null while it goes on. */
+  /** The error that ended the feed, or null while it runs. */
   failure: unknown = null
-  /** Since when its owner has seen nobody watch, on the owner's clock; -1 while somebody does. */
+  /** When the owner first found the feed unwatched, on the owner's clock. -1 while watched. */
   idleSinceMs = -1
   readonly #deps: ReaderDeps
-  /** How many bytes may be kept now; the last frame is, whatever its size. */
+  /** Returns the current buffer limit. The newest frame is kept regardless of its size. */
   readonly #bytesMax: () => number
-  /** Called whenever there is something new. */
+  /** Called after each new frame and on failure. */
   readonly #watchers = new Set<() => void>()
   readonly #stop = new AbortController()
   readonly #frames: Frame[] = []
@@ -43,7 +44,7 @@ export class Feed {
     this.place = place
   }
 
-  /** Whether somebody watches. */
+  /** Whether any stream watches the feed. */
   get isWatched(): boolean {
     return this.#watchers.size > 0
   }
@@ -54,7 +55,7 @@ export class Feed {
     return () => this.#watchers.delete(changed)
   }
 
-  /** The frame that begins at `offset`; null when it is not kept any more, or not there yet. */
+  /** Returns the buffered frame that starts at `offset`, or null. */
   frameAt(offset: number): Frame | null {
     for (let i = this.#frames.length - 1; i >= 0; i--) {
       const frame = this.#frames[i] as Frame
@@ -64,20 +65,20 @@ export class Feed {
     return null
   }
 
-  /** Stays at `end`: nothing more is read. */
+  /** Fixes the feed at `end` instead of following the partition. */
   stay(end: number): void {
     this.end = end
     this.isStill = true
   }
 
-  /** Follows the partition from `end` on until it is closed; never throws, but notes a failure. */
+  /** Follows the partition from `end` until closed. Never rejects, but sets `failure`. */
   async follow(end: number): Promise<void> {
     this.end = end
     try {
-      while (!this.#stop.signal.aborted) this.#add(await this.#next())
+      while (!this.#stop.signal.aborted) this.#add(await this.#readNext())
     } catch (error) {
       this.failure = error
-      if (!this.#stop.signal.aborted) this.#tell()
+      if (!this.#stop.signal.aborted) this.#notify()
     }
   }
 
@@ -86,16 +87,16 @@ export class Feed {
     this.#stop.abort()
   }
 
-  async #next(): Promise<Frame> {
+  async #readNext(): Promise<Frame> {
     const sink = new FrameSink()
     const from = this.end
     const { signal } = this.#stop
     const limits = { to: Infinity, recordsMax: EVENT_RECORDS, bytesMax: EVENT_BYTES }
-    const wanted = { ...limits, from, waitMs: WAIT_MS, signal }
+    const options = { ...limits, from, waitMs: WAIT_MS, signal }
     return sink.finish(
       this.place.partition,
       from,
-      await readRecords(this.#deps, this.place, wanted, sink),
+      await readRecords(this.#deps, this.place, options, sink),
     )
   }
 
@@ -103,27 +104,27 @@ export class Feed {
     if (frame.next === this.end) return
     this.#frames.push(frame)
     this.#bytes += frame.data?.length ?? 0
-    const isTooMuch = (): boolean =>
+    const isOverLimit = (): boolean =>
       this.#frames.length > FRAMES_MAX || this.#bytes > this.#bytesMax()
-    while (this.#frames.length > 1 && isTooMuch()) {
+    while (this.#frames.length > 1 && isOverLimit()) {
       this.#bytes -= this.#frames.shift()?.data?.length ?? 0
     }
     this.end = frame.next
-    this.#tell()
+    this.#notify()
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const changed of this.#watchers) changed()
   }
 }
 
-/** An event of what lies between a late reader and the feed. */
+/** Reads one frame for a stream that has fallen behind the feed's buffer. */
 export async function readFrame(
   deps: ReaderDeps,
   place: Place,
   range: { readonly from: number; readonly to: number },
 ): Promise<Frame> {
   const sink = new FrameSink()
-  const wanted = { ...range, recordsMax: EVENT_RECORDS, bytesMax: EVENT_BYTES, waitMs: 0 }
-  return sink.finish(place.partition, range.from, await readRecords(deps, place, wanted, sink))
+  const options = { ...range, recordsMax: EVENT_RECORDS, bytesMax: EVENT_BYTES, waitMs: 0 }
+  return sink.finish(place.partition, range.from, await readRecords(deps, place, options, sink))
 }

@@ -1,27 +1,27 @@
-// Events, encoded. An event's id says where all partitions of its stream are, as `0:17,1:4`, so
-// that a client that comes back with it misses nothing and sees nothing twice. What it tells is
-// JSON, the same for server-sent events and for WebSockets: only what stands around it differs.
+// Encodes tail events. An event id holds the stream's next offset in every partition, such as
+// `0:17,1:4`, so a client can resume without gaps or duplicates. Server-sent events and WebSockets
+// carry the same JSON payload and differ only in framing.
 import { recordJson } from '../json/records-out.ts'
 import type { Reached, Sink } from '../read/records.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 
 const encoder = new TextEncoder()
 
-/** How events are written for one kind of clients. All texts are ASCII. */
+/** The framing of events for one transport. All strings are ASCII. */
 export interface Form {
-  /** What stands before and behind what an event tells; `name` is empty for records. */
+  /** Returns the text before and after a payload. `name` is empty for record events. */
   around(id: string, name: string): readonly [string, string]
-  /** Comes before everything else. */
+  /** Sent at the start of a stream. */
   readonly first: string
-  /** Says where the client is, and nothing else. */
+  /** Returns a message that carries only the client's position. */
   place(id: string): string
-  /** Shows a client for whom there is nothing that the connection lives. */
+  /** Returns a heartbeat for an idle connection. */
   beat(id: string): string
-  /** The last words when a stream ends as planned. */
+  /** Sent when a stream ends normally. */
   readonly last: string
 }
 
-/** As text/event-stream. The end is planned: there is no reason to wait before coming back. */
+/** Framing for text/event-stream. A normal end shortens the client's reconnect delay. */
 export const EVENTS: Form = {
   first: 'retry: 2000\n\n',
   around: (id, name) => [`id: ${id}\n${name && `event: ${name}\n`}data: `, '\n\n'],
@@ -30,20 +30,23 @@ export const EVENTS: Form = {
   last: 'retry: 100\n\n',
 }
 
-const place = (id: string): string => `{"id":"${id}"}`
+const positionMessage = (id: string): string => `{"id":"${id}"}`
 
-/** As messages of a WebSocket: one JSON object each. Browsers show no pings, so beats tell. */
+/**
+ * Framing for WebSockets, with one JSON object per message. Heartbeats are messages too, because
+ * browsers do not expose pings.
+ */
 export const MESSAGES: Form = {
   first: '',
   around: (id, name) => [`{"id":"${id}",${name && `"event":"${name}",`}"data":`, '}'],
-  place,
-  beat: place,
+  place: positionMessage,
+  beat: positionMessage,
   last: '',
 }
 
-/** An event that tells `data`, which is JSON; records have no `name`. */
-export function eventOf(form: Form, id: string, name: string, data: Uint8Array): Uint8Array {
-  const [head, tail] = form.around(id, name)
+/** Encodes an event with the JSON payload `data`. `name` is empty for record events. */
+export function eventOf(framing: Form, id: string, name: string, data: Uint8Array): Uint8Array {
+  const [head, tail] = framing.around(id, name)
   const bytes = new Uint8Array(head.length + data.length + tail.length)
   encoder.encodeInto(head, bytes)
   bytes.set(data, head.length)
@@ -51,11 +54,11 @@ export function eventOf(form: Form, id: string, name: string, data: Uint8Array):
   return bytes
 }
 
-/** Some records of one partition, for all who are at the same place. */
+/** Encoded records of one partition, shared by all streams at the same offset. */
 export class Frame {
-  /** Offset that a reader is at who needs it. */
+  /** The offset at which the frame starts. */
   readonly from: number
-  /** Where it brings the reader. */
+  /** The offset at which the next frame starts. */
   readonly next: number
   readonly #id: string
   #data: Uint8Array | null
@@ -68,19 +71,19 @@ export class Frame {
     this.#data = data
   }
 
-  /** What the event tells; null when there are no records. */
+  /** The JSON payload, or null if the frame has no records. */
   get data(): Uint8Array | null {
     return this.#data
   }
 
-  /** The event for streams of this partition alone, written once for all of them. */
-  event(form: Form, data: Uint8Array): Uint8Array {
-    const known = this.#events.get(form)
-    if (known !== undefined) return known
-    const event = eventOf(form, this.#id, '', data)
-    this.#events.set(form, event)
-    // The same bytes need not lie in memory twice.
-    const at = form.around(this.#id, '')[0].length
+  /** Returns the event for single-partition streams. It is encoded once per framing. */
+  event(framing: Form, data: Uint8Array): Uint8Array {
+    const cached = this.#events.get(framing)
+    if (cached !== undefined) return cached
+    const event = eventOf(framing, this.#id, '', data)
+    this.#events.set(framing, event)
+    // Point the payload into the event, so that it is stored only once.
+    const at = framing.around(this.#id, '')[0].length
     this.#data = event.subarray(at, at + data.length)
     return event
   }
@@ -94,7 +97,7 @@ export class FrameSink implements Sink {
     this.#records.push(recordJson(record))
   }
 
-  /** The frame of what was gathered. */
+  /** Builds a frame from the collected records. */
   finish(partition: number, from: number, { nextOffset: next }: Reached): Frame {
     if (this.#records.length === 0) return new Frame(partition, from, next, null)
     const records = this.#records.join(',')
@@ -103,15 +106,15 @@ export class FrameSink implements Sink {
   }
 }
 
-/** A place in one partition. */
+/** A stream's next offset in one partition. */
 export interface Position {
   readonly partition: number
   readonly at: number
 }
 
-/** The id that tells where a stream is; ASCII. */
+/** Formats positions as an ASCII event id. */
 export const idOf = (positions: readonly Position[]): string =>
   positions.map(({ partition, at }) => `${partition}:${at}`).join(',')
 
-/** Text of our own as bytes. */
+/** Encodes text as UTF-8. */
 export const encode = (text: string): Uint8Array => encoder.encode(text)

@@ -1,18 +1,18 @@
-// A WebSocket whose messages are the events that a broker streams: each is told once the network
-// has taken the one before, so the broker sees a slow client as it would see it itself.
+// Bridges a broker's server-sent events to a WebSocket. Each event is read only after the previous
+// message has been sent, so a slow client's backpressure reaches the broker.
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
 import type { Socket, SocketUser } from '../../src/ports/web-socket.ts'
 import { MESSAGES, encode, eventOf } from './frames.ts'
 import { FAILED, NOT_TAKEN } from './socket.ts'
 
-/** The user of a connection that hands on `events`, as text/event-stream has them. */
+/** Returns a socket handler that forwards `events`, a text/event-stream body, as messages. */
 export function tellEvents(events: ReadableStream<Uint8Array>): SocketUser {
   const reader = events.getReader()
   const messages = messagesOf(reader)
   let problem: string | null = null
   let socket: Socket | null = null
-  const end = (): void => void reader.cancel().catch(() => undefined)
-  const tell = async (): Promise<void> => {
+  const cancel = (): void => void reader.cancel().catch(() => undefined)
+  const sendNext = async (): Promise<void> => {
     const { done, value } = await messages.next()
     if (done === true) {
       if (problem === null) socket?.close(...GOING_AWAY)
@@ -22,8 +22,8 @@ export function tellEvents(events: ReadableStream<Uint8Array>): SocketUser {
     if (value.problem !== null) problem = value.problem
     socket?.send(value.text, pull)
   }
-  // A broker that is gone is no reason not to come back.
-  const pull = (): void => void tell().catch(() => socket?.close(...GOING_AWAY))
+  // If the broker connection fails, close with 1001 so that the client reconnects.
+  const pull = (): void => void sendNext().catch(() => socket?.close(...GOING_AWAY))
   return {
     opened: (opened) => {
       socket = opened
@@ -31,15 +31,15 @@ export function tellEvents(events: ReadableStream<Uint8Array>): SocketUser {
     },
     received: () => {
       socket?.close(...NOT_TAKEN)
-      end()
+      cancel()
     },
-    closed: end,
+    closed: cancel,
   }
 }
 
 interface Message {
   readonly text: Uint8Array
-  /** Title of the problem that it tells. */
+  /** The problem's title, if this is a `problem` event. */
   readonly problem: string | null
 }
 
@@ -52,7 +52,7 @@ async function* messagesOf(
   for (;;) {
     const { done, value } = await reader.read()
     if (done) return
-    // Only what is new can hold the end of an event, but for the line end before it.
+    // Search only the new text and one character before it, since the delimiter may be split.
     const from = Math.max(0, text.length - 1)
     text += decoder.decode(value, { stream: true })
     for (let end = text.indexOf('\n\n', from); end >= 0; end = text.indexOf('\n\n')) {

@@ -1,25 +1,26 @@
-// Events over a connection of its own: a WebSocket, for clients that have one anyway and pages that
-// cannot read a stream, or an answer without an end. It only tells. The next message goes out when
-// the network has taken the last one, so a slow client costs no more than any other.
+// Sends events over a dedicated connection, either a WebSocket or a streaming HTTP response.
+// WebSockets serve clients that already use them or cannot read a stream. The connection is
+// send-only. Each message waits for the previous one to be written, so a slow client needs no extra
+// memory.
 import type { Context } from 'hono'
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
 import type { Socket, SocketUser, Upgrading } from '../../src/ports/web-socket.ts'
 import { badRequest } from '../problems.ts'
 import type { EventStream, Outlet } from './stream.ts'
 
-/** The stream ended by a problem, which the last message told; RFC 6455, 7.4.1. */
+/** Close code after a `problem` message (RFC 6455, section 7.4.1). */
 export const FAILED = 1011
-/** The client has sent something, and nothing is taken here. */
+/** Close code and reason for a client that sends a message. */
 export const NOT_TAKEN: readonly [number, string] = [
   1003,
-  'This socket only tells: POST records to /v1/topics/{topic}/records',
+  'This socket accepts no messages: POST records to /v1/topics/{topic}/records',
 ]
 
 /** Whether a request asks for a WebSocket. */
 export const asksForSocket = (context: Context): boolean =>
   context.req.header('upgrade')?.toLowerCase() === 'websocket'
 
-/** The user of a connection whose events come from what `open` gives. */
+/** Returns a socket handler that sends the events of the stream that `open` creates. */
 export function tellFrom(open: (outlet: Outlet) => EventStream): SocketUser {
   let socket: Socket | null = null
   let stream: EventStream | null = null
@@ -42,9 +43,9 @@ export function tellFrom(open: (outlet: Outlet) => EventStream): SocketUser {
   }
 }
 
-/** Answers with a WebSocket for `user`. Throws a problem where there cannot be one. */
-export function answerBySocket(context: Context, user: SocketUser): Response {
-  const response = ((context.env ?? {}) as Upgrading).upgrade?.(user)
+/** Upgrades the request to a WebSocket. Throws a 400 problem if the upgrade is not possible. */
+export function answerBySocket(context: Context, handler: SocketUser): Response {
+  const response = ((context.env ?? {}) as Upgrading).upgrade?.(handler)
   if (response) return response
-  throw badRequest('This is no handshake of a WebSocket: send one (RFC 6455), or no Upgrade.')
+  throw badRequest('Invalid WebSocket handshake: follow RFC 6455, or omit the Upgrade header.')
 }

@@ -1,9 +1,8 @@
-// One client's stream of events. It takes the next one only when the client has taken the last, so
-// a slow client holds no memory: it falls behind the feed, reads by itself what the feed has let
-// go, and is among the others again once it has caught up. It knows nothing of HTTP; whatever takes
-// bytes one by one can be its outlet.
+// One client's event stream. The client pulls one event at a time, so nothing queues up for a slow
+// client. A stream that falls behind the feed's buffer reads from the upstream until it catches up.
+// This file knows nothing of HTTP and writes to an `Outlet`.
 //
-//   open ──client leaves, time is up, or a feed fails──▶ closed
+//   open ──client disconnects, lifetime expires, or a feed fails──▶ closed
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, isClosed } from '../../src/base/errors.ts'
 import type { Bounds } from '../../src/ports/upstream.ts'
@@ -12,96 +11,96 @@ import type { Feed } from './feed.ts'
 import { encode, eventOf, idOf } from './frames.ts'
 import type { Form, Frame } from './frames.ts'
 
-/** Where events go: a stream's controller, for one. */
+/** The destination of events, such as a ReadableStream controller. */
 export interface Outlet {
   enqueue(bytes: Uint8Array): void
-  /** Nothing follows; `problem` is the title of one that ended it. */
+  /** Ends the output. `problem` is the title of the problem that ended it, if any. */
   close(problem?: string): void
 }
 
-/** What a stream asks of those who opened it. */
+/** The services that a stream needs from its owner. */
 export interface StreamHost {
-  /** Reads what a feed does not have any more. */
+  /** Reads a frame that is not in the feed's buffer. */
   read(feed: Feed, from: number): Promise<Frame>
   bounds(feed: Feed): Promise<Bounds>
   now(): number
   closed(stream: EventStream): void
-  /** Told of failures that are nobody's fault but ours. */
+  /** Reports an unexpected exception. */
   failed(error: unknown): void
 }
 
-/** A partition on a stream's way. */
+/** A stream's position in one partition. */
 export interface Track {
   readonly feed: Feed
   /** The next offset that the client needs. */
   at: number
 }
 
-/** Events for one client. */
+/** Delivers the events of one or more partitions to one client. */
 export class EventStream {
   readonly #host: StreamHost
   readonly #tracks: readonly Track[]
   readonly #unwatch: readonly (() => void)[]
   readonly #outlet: Outlet
-  readonly #form: Form
-  /** The client knows from where to go on. */
-  #isPlaced = false
-  /** The client has taken everything and waits. */
-  #isWanted = false
+  readonly #framing: Form
+  /** Whether the initial position has been sent. */
+  #hasSentPosition = false
+  /** Whether the client is waiting for the next event. */
+  #hasDemand = false
   #isReading = false
   #isClosed = false
-  /** Which partition is looked at first: each gets its turn. */
+  /** Index of the track to check first. It rotates so that no partition starves. */
   #first = 0
-  /** When something was sent last, on the host's clock. */
+  /** Time of the last send, on the host's clock. */
   sentMs: number
 
-  constructor(host: StreamHost, tracks: readonly Track[], outlet: Outlet, form: Form) {
+  constructor(host: StreamHost, tracks: readonly Track[], outlet: Outlet, framing: Form) {
     this.#host = host
     this.#outlet = outlet
-    this.#form = form
+    this.#framing = framing
     this.#tracks = tracks
     this.sentMs = host.now()
     const changed = (): void => this.#deliver()
     this.#unwatch = tracks.map(({ feed }) => feed.watch(changed))
   }
 
-  /** The client wants the next event, which it gets as soon as there is one. */
+  /** Requests the next event, which is sent as soon as it is available. */
   pull(): void {
     if (this.#isClosed) return
-    this.#isWanted = true
-    if (this.#isPlaced) {
+    this.#hasDemand = true
+    if (this.#hasSentPosition) {
       this.#deliver()
       return
     }
-    // An id alone is no event: who breaks off before the first one comes back to the same place.
-    this.#isPlaced = true
-    this.#send(encode(this.#form.first + this.#form.place(this.#id())))
+    // Send the position first, so that a client can resume even before its first event.
+    this.#hasSentPosition = true
+    this.#send(encode(this.#framing.first + this.#framing.place(this.#id())))
   }
 
-  /** Sends something to a client that waits, so that nobody takes the connection for dead. */
+  /** Sends a heartbeat to a waiting client, which keeps the connection from timing out. */
   beat(): void {
-    if (this.#isWanted) this.#send(encode(this.#form.beat(this.#id())))
+    if (this.#hasDemand) this.#send(encode(this.#framing.beat(this.#id())))
   }
 
-  /** Ends the stream with a last word, if there is one; `problem` is the title of one. */
-  finish(last: Uint8Array = encode(this.#form.last), problem?: string): void {
+  /** Sends `last` unless it is empty, and ends the stream. `problem` goes to `Outlet.close`. */
+  finish(last: Uint8Array = encode(this.#framing.last), problem?: string): void {
     if (this.#isClosed) return
     if (last.length > 0) this.#outlet.enqueue(last)
     this.#outlet.close(problem)
     this.close()
   }
 
-  /** The client is gone. Idempotent. */
+  /** Releases the stream without writing to the outlet. Idempotent. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#isWanted = false
+    this.#hasDemand = false
     for (const unwatch of this.#unwatch) unwatch()
     this.#host.closed(this)
   }
 
   #send(bytes: Uint8Array): void {
-    this.#isWanted = false
+    this.#hasDemand = false
     this.sentMs = this.#host.now()
     this.#outlet.enqueue(bytes)
   }
@@ -110,21 +109,21 @@ export class EventStream {
   #deliver(): void {
     const tracks = this.#tracks
     for (let i = 0; i < tracks.length; i++) {
-      if (!this.#isWanted || this.#isReading) return
+      if (!this.#hasDemand || this.#isReading) return
       const index = (this.#first + i) % tracks.length
       const track = tracks[index] as Track
       if (track.feed.failure !== null) {
         this.#fail(track.feed.failure)
         return
       }
-      // One that was told more by another gateway waits until this one knows it, too.
+      // A client that resumes from another gateway may be ahead of this feed, and waits for it.
       while (track.at < track.feed.end) {
         const frame = track.feed.frameAt(track.at)
         if (frame === null) {
           void this.#catchUp(track)
           return
         }
-        this.#take(track, frame)
+        this.#sendFrame(track, frame)
         if (frame.data === null) continue
         this.#first = index + 1
         return
@@ -132,15 +131,15 @@ export class EventStream {
     }
   }
 
-  #take(track: Track, frame: Frame): void {
+  #sendFrame(track: Track, frame: Frame): void {
     const { next, data } = frame
     track.at = next
     if (data === null) return
-    this.#send(this.#tracks.length === 1 ? frame.event(this.#form, data) : this.#event('', data))
+    this.#send(this.#tracks.length === 1 ? frame.event(this.#framing, data) : this.#event('', data))
   }
 
   #event(name: string, data: Uint8Array): Uint8Array {
-    return eventOf(this.#form, this.#id(), name, data)
+    return eventOf(this.#framing, this.#id(), name, data)
   }
 
   #id(): string {
@@ -151,24 +150,25 @@ export class EventStream {
     this.#isReading = true
     try {
       const frame = await this.#host.read(track.feed, track.at)
-      if (frame.next === track.at) this.#retreat()
-      else if (!this.#isClosed) this.#take(track, frame)
+      if (frame.next === track.at) this.#endForRetry()
+      else if (!this.#isClosed) this.#sendFrame(track, frame)
     } catch (error) {
-      const isOut = error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
-      if (isOut) await this.#leap(track).catch((other: unknown) => this.#fail(other))
+      const isOutOfRange =
+        error instanceof KafkaError && error.code === ErrorCode.OFFSET_OUT_OF_RANGE
+      if (isOutOfRange) await this.#skipGap(track).catch((cause: unknown) => this.#fail(cause))
       else this.#fail(error)
     }
     this.#isReading = false
     this.#deliver()
   }
 
-  /** Goes on at the nearest offset there is, and says what is missing. */
-  async #leap(track: Track): Promise<void> {
+  /** Moves to the nearest existing offset and sends a `gap` event. */
+  async #skipGap(track: Track): Promise<void> {
     const { start, end } = await this.#host.bounds(track.feed)
     const from = track.at
     track.at = Math.max(start, Math.min(from, end))
     if (track.at === from) {
-      this.#retreat()
+      this.#endForRetry()
       return
     }
     const { partition } = track.feed.place
@@ -176,20 +176,20 @@ export class EventStream {
     if (!this.#isClosed) this.#send(this.#event('gap', encode(gap)))
   }
 
-  /** Who answers now knows less than the feed does: the client comes back in a while. */
-  #retreat(): void {
+  /** Ends the stream because the upstream lags the feed. The client reconnects after its delay. */
+  #endForRetry(): void {
     this.finish(encode(''))
   }
 
-  /** Says why and ends; the client comes back and hears the rest as an answer. */
+  /** Ends the stream with a `problem` event. A reconnecting client gets the full error response. */
   #fail(error: unknown): void {
     if (this.#isClosed) return
     const problem = problemOf(error)
     if (problem === null) this.#host.failed(error)
-    const internal = { type: 'internal', title: 'It failed', status: 500, detail: '' }
+    const internal = { type: 'internal', title: 'The request failed', status: 500, detail: '' }
     const { type, title, status, detail } = problem ?? internal
-    const told = JSON.stringify({ type: `urn:stratalog:problem:${type}`, title, status, detail })
+    const json = JSON.stringify({ type: `urn:stratalog:problem:${type}`, title, status, detail })
     if (isClosed(error)) this.finish(encode(''))
-    else this.finish(this.#event('problem', encode(told)), title)
+    else this.finish(this.#event('problem', encode(json)), title)
   }
 }

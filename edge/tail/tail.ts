@@ -1,6 +1,6 @@
-// Streams of events: where each begins, which feeds they share, when they end. One of server-sent
-// events ends after less than a minute, which is as long as most proxies let one live, a WebSocket
-// after less than an hour; clients come back with the id of the last event. One timer serves all.
+// Manages tail streams: their start offsets, their shared feeds and their lifetimes. A stream of
+// server-sent events ends within a minute, the limit of most proxies. A WebSocket ends within an
+// hour. Clients then reconnect with their last event id. One timer serves all streams.
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -21,43 +21,43 @@ import { answerBySocket, asksForSocket, tellFrom } from './socket.ts'
 import { EventStream } from './stream.ts'
 import type { Outlet, StreamHost, Track } from './stream.ts'
 
-/** Partitions of one stream. */
+/** Maximum partitions per stream. */
 const PARTITIONS_MAX = 256
-/** Reads at once for streams that are behind. */
+/** Maximum concurrent catch-up reads. */
 const READS_MAX = 32
-/** What all feeds together keep for those who are late, each an equal share. */
-const KEPT_BYTES_MAX = 64 * 1024 * 1024
+/** Total size of the frame buffers, divided equally among the feeds. */
+const BUFFER_BYTES_MAX = 64 * 1024 * 1024
 const TICK_MS = 1_000
-const BEAT_MS = 15_000
-/** How long a feed goes on that nobody watches: its clients may be about to come back. */
+const HEARTBEAT_MS = 15_000
+/** How long an unwatched feed stays open, in case its clients reconnect. */
 const IDLE_MS = 3_000
-/** Streams end between these ages, so that not all clients come back at once. */
-const LIFE_MS_MIN = 45_000
-const LIFE_MS_MAX = 54_000
+/** Stream lifetimes are jittered over this range to spread out reconnects. */
+const LIFETIME_MS_MIN = 45_000
+const LIFETIME_MS_MAX = 54_000
 /**
- * Where a request may ask others only so often, a stream that has only the archive looks at it
- * once, and ends after so long: its client looks again.
+ * Lifetime of a stream that a Worker serves from the archive alone. Polling would exhaust the
+ * subrequest limit, so the client picks up new records by reconnecting.
  */
-const STILL_LIFE_MS = 20_000
-/** So many times longer a WebSocket lives: once in an hour its client shows that it may read. */
-const SOCKET_LIVES = 60
+const FROZEN_LIFETIME_MS = 20_000
+/** WebSockets live this many times longer, so their clients reauthenticate about once an hour. */
+const SOCKET_LIFETIME_FACTOR = 60
 
 const HEADERS = {
   'content-type': EVENTS_TYPE,
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',
-  // nginx would keep events until it has many.
+  // Stop nginx from buffering events.
   'x-accel-buffering': 'no',
 }
 
-/** All streams of a gateway. */
+/** Owns the tail streams and feeds of one gateway. */
 export class Tail {
   readonly #deps: GatewayDeps
   readonly #topics: Topics
   readonly #reader: ReaderDeps
   readonly #opening = new Map<string, Promise<Feed>>()
   readonly #feeds = new Map<string, Feed>()
-  /** When each has to end, on the monotonic clock. */
+  /** The open streams and their monotonic expiry times. */
   readonly #streams = new Map<EventStream, number>()
   readonly #reads: Semaphore
   readonly #host: StreamHost
@@ -79,16 +79,19 @@ export class Tail {
     }
   }
 
-  /** Answers with a stream of events. */
+  /** Responds with server-sent events, or upgrades to a WebSocket. */
   async answer(context: Context): Promise<Response> {
     const found = await this.#topics.find(context.req.param('topic') ?? '')
     const partitions = found.select(context.req.query('partitions') ?? 'all', PARTITIONS_MAX)
     const topic = await this.#topics.having(Math.max(...partitions), found)
     const tracks = await this.#tracks(topic, partitions, context)
     if (this.#streams.size >= this.#deps.limits.tailsMax) {
-      throw new OperatingError('retry', 'Too many streams are open here: try again, or elsewhere')
+      throw new OperatingError(
+        'retry',
+        'Too many streams are open: retry later or use another gateway',
+      )
     }
-    // Nobody would take what a stream for it tells.
+    // A HEAD response has no body, so a stream would never be consumed.
     if (context.req.method === 'HEAD') return context.body(null, 200, HEADERS)
     if (asksForSocket(context)) {
       return answerBySocket(
@@ -114,16 +117,16 @@ export class Tail {
     return new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
   }
 
-  #open(tracks: readonly Track[], outlet: Outlet, form: Form): EventStream {
+  #open(tracks: readonly Track[], outlet: Outlet, framing: Form): EventStream {
     const { isolated = false, crypto } = this.#deps
-    const stream = new EventStream(this.#host, tracks, outlet, form)
-    // A Worker may ask others only so often for one request, also when that became a WebSocket.
-    const times = form === MESSAGES && !isolated ? SOCKET_LIVES : 1
-    const isStill = tracks.some(({ feed }) => feed.isStill)
-    const life = isStill
-      ? STILL_LIFE_MS
-      : LIFE_MS_MIN + (LIFE_MS_MAX - LIFE_MS_MIN) * crypto.random()
-    this.#streams.set(stream, this.#host.now() + times * life)
+    const stream = new EventStream(this.#host, tracks, outlet, framing)
+    // A Worker's subrequest limit also applies after a WebSocket upgrade.
+    const factor = framing === MESSAGES && !isolated ? SOCKET_LIFETIME_FACTOR : 1
+    const isFrozen = tracks.some(({ feed }) => feed.isStill)
+    const lifetimeMs = isFrozen
+      ? FROZEN_LIFETIME_MS
+      : LIFETIME_MS_MIN + (LIFETIME_MS_MAX - LIFETIME_MS_MIN) * crypto.random()
+    this.#streams.set(stream, this.#host.now() + factor * lifetimeMs)
     return stream
   }
 
@@ -134,44 +137,45 @@ export class Tail {
   ): Promise<Track[]> {
     const last = context.req.header('last-event-id') ?? context.req.query('lastEventId') ?? ''
     const from = context.req.query('from') ?? 'end'
-    const known = positionsOf(last) ?? positionsOf(from)
-    if (last !== '' && known === null) throw badRequest('Last-Event-ID is not one of ours.')
+    const positions = parsePositions(last) ?? parsePositions(from)
+    if (last !== '' && positions === null)
+      throw badRequest('Last-Event-ID must look like 0:17,1:4.')
     const timeMs = parseTime(from)
-    if (known === null && from !== 'end' && from !== 'start' && timeMs === null) {
-      throw badRequest("'from' is start, end, a time, or offsets like 0:17,1:4.")
+    if (positions === null && from !== 'end' && from !== 'start' && timeMs === null) {
+      throw badRequest("'from' must be start, end, a time, or offsets like 0:17,1:4.")
     }
     return Promise.all(
       partitions.map(async (partition) => {
         const feed = await this.#feed(topic, partition)
-        const at = known?.get(partition)
-        if (at !== undefined) return { feed, at: await this.#checked(feed, at) }
+        const at = positions?.get(partition)
+        if (at !== undefined) return { feed, at: await this.#checkOffset(feed, at) }
         if (from === 'start') return { feed, at: (await this.#host.bounds(feed)).start }
-        if (timeMs === null || known !== null) return { feed, at: feed.end }
+        if (timeMs === null || positions !== null) return { feed, at: feed.end }
         const found = await this.#deps.upstream.offsetAt(feed.place, timeMs)
         return { feed, at: Math.min(found, feed.end) }
       }),
     )
   }
 
-  /** An offset that there is, or will be next. */
-  async #checked(feed: Feed, at: number): Promise<number> {
+  /** Returns `at`, or throws OFFSET_OUT_OF_RANGE if it is past the end of the partition. */
+  async #checkOffset(feed: Feed, at: number): Promise<number> {
     if (at <= feed.end) return at
     const { end, isArchiveEnd = false } = await this.#host.bounds(feed)
-    // Without brokers nobody knows the true end: the stream says so, and its client comes back.
+    // Without brokers the true end is unknown. Accept the offset, so the client keeps reconnecting.
     if (at <= end || isArchiveEnd) return at
     throw new KafkaError(
       ErrorCode.OFFSET_OUT_OF_RANGE,
-      `Partition ${feed.place.partition} ends before offset ${at}: begin with from=start or end.`,
+      `Partition ${feed.place.partition} ends before offset ${at}: use from=start or from=end.`,
     )
   }
 
-  /** The one feed of a partition. */
+  /** Returns the partition's feed, opening it on first use. */
   async #feed(topic: KnownTopic, partition: number): Promise<Feed> {
     const name = `${topic.info.id}/${partition}`
-    const known = this.#feeds.get(name)
-    if (known !== undefined) {
-      known.idleSinceMs = -1
-      return known
+    const existing = this.#feeds.get(name)
+    if (existing !== undefined) {
+      existing.idleSinceMs = -1
+      return existing
     }
     const opening = this.#opening.get(name)
     if (opening !== undefined) return opening
@@ -186,10 +190,10 @@ export class Tail {
 
   async #follow(place: Place, name: string): Promise<Feed> {
     const { end, isArchiveEnd = false } = await this.#deps.upstream.bounds(place)
-    const feed = new Feed(this.#reader, place, () => KEPT_BYTES_MAX / this.#feeds.size)
+    const feed = new Feed(this.#reader, place, () => BUFFER_BYTES_MAX / this.#feeds.size)
     const { isolated = false } = this.#deps
     this.#feeds.set(name, feed)
-    this.#tick ??= this.#deps.clock.after(TICK_MS, this.#beat)
+    this.#tick ??= this.#deps.clock.after(TICK_MS, this.#onTick)
     if (isolated && isArchiveEnd) {
       feed.stay(end)
       return feed
@@ -200,12 +204,12 @@ export class Tail {
     return feed
   }
 
-  /** Ends what is old, keeps alive what is silent, and closes feeds that nobody watches. */
-  readonly #beat = (): void => {
+  /** Ends expired streams, sends heartbeats and closes idle feeds. */
+  readonly #onTick = (): void => {
     const now = this.#host.now()
     for (const [stream, untilMs] of this.#streams) {
       if (now >= untilMs) stream.finish()
-      else if (now - stream.sentMs >= BEAT_MS) stream.beat()
+      else if (now - stream.sentMs >= HEARTBEAT_MS) stream.beat()
     }
     for (const [name, feed] of this.#feeds) {
       if (feed.isWatched) feed.idleSinceMs = -1
@@ -216,12 +220,12 @@ export class Tail {
       }
     }
     const isIdle = this.#streams.size === 0 && this.#feeds.size === 0
-    this.#tick = isIdle ? null : this.#deps.clock.after(TICK_MS, this.#beat)
+    this.#tick = isIdle ? null : this.#deps.clock.after(TICK_MS, this.#onTick)
   }
 }
 
-/** Offsets by partition from `0:17,1:4`; null when it is something else. */
-function positionsOf(text: string): Map<number, number> | null {
+/** Parses `0:17,1:4` into offsets by partition. Returns null if the text is malformed. */
+function parsePositions(text: string): Map<number, number> | null {
   const positions = new Map<number, number>()
   for (const part of text.split(',')) {
     const [partition = '', at = '', ...rest] = part.split(':')

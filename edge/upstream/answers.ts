@@ -1,21 +1,21 @@
-// Turns what a gateway answers back into what its upstream said: a problem document into the error
-// that was behind it, JSON into numbers that are numbers. Whatever else may stand behind an
-// address, a proxy or a page, says nothing of what happened to a request.
+// Decodes the HTTP responses of brokers. It converts problem documents back into errors and
+// validates numbers. A response from anything else, such as a proxy's error page, does not reveal
+// whether the broker applied the request.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 
-/** An answer that was read to its end. */
+/** A broker's HTTP response. */
 export interface Answer {
   readonly status: number
   readonly headers: Headers
   readonly body: Uint8Array
-  /** What is still to come, in place of the body, of an answer that has only begun. */
+  /** The body of a streaming response. If it is set, `body` is empty. */
   readonly coming?: ReadableStream<Uint8Array> | null
 }
 
-const TYPE = 'urn:stratalog:problem:'
+const TYPE_PREFIX = 'urn:stratalog:problem:'
 
-/** Problems that a gateway finds itself, by type: brokers have a code for them. */
+/** Kafka error codes for the problem types that a gateway raises itself. */
 const CODES: Readonly<Record<string, number>> = {
   'unknown-topic': ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   'unknown-partition': ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -24,12 +24,12 @@ const CODES: Readonly<Record<string, number>> = {
   forbidden: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
 }
 
-/** Problems of who has not even begun. */
-const NOT_DONE: readonly string[] = ['unavailable', 'too-busy']
+/** Problem types that guarantee that the request was not applied. */
+const NOT_APPLIED: readonly string[] = ['unavailable', 'too-busy']
 
 /**
- * How Cloudflare says, to Workers too, that it has reached nobody at an address: the connection was
- * refused, there is no way there, or no such name or tunnel.
+ * Statuses with which Cloudflare reports, also to Workers, that it never reached the origin:
+ * connection refused, no route, and unknown name or tunnel.
  */
 const NEVER_REACHED: readonly number[] = [521, 523, 530]
 
@@ -38,7 +38,7 @@ const codeNamed = (name: unknown): number | null =>
     ? ErrorCode[name as keyof typeof ErrorCode]
     : null
 
-/** The JSON object of an answer; empty when there is none. */
+/** Parses the body as a JSON object or array. Returns an empty object if it is neither. */
 export function jsonOf({ body }: Answer): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(new TextDecoder().decode(body))
@@ -48,48 +48,48 @@ export function jsonOf({ body }: Answer): Readonly<Record<string, unknown>> {
   }
 }
 
-/** Answers by the errors that were made of them. */
-const ANSWERS = new WeakMap<object, Answer>()
+/** Maps each error to the response that caused it. */
+const RESPONSES = new WeakMap<object, Answer>()
 
-/** The answer that was no success and became `error`; null where there was none. */
+/** Returns the response from which `errorOf` created `error`, or null. */
 export const answerBehind = (error: unknown): Answer | null =>
-  typeof error === 'object' && error !== null ? (ANSWERS.get(error) ?? null) : null
+  typeof error === 'object' && error !== null ? (RESPONSES.get(error) ?? null) : null
 
-/** The same as `reasonOf`, which remembers the answer. */
-export function errorOf(answer: Answer, changes: boolean): KafkaError | OperatingError {
-  const error = reasonOf(answer, changes)
-  ANSWERS.set(error, answer)
+/** Converts an error response to an error, and records the response for `responseOfError`. */
+export function errorOf(response: Answer, isWrite: boolean): KafkaError | OperatingError {
+  const error = classify(response, isWrite)
+  RESPONSES.set(error, response)
   return error
 }
 
-/** Why a request failed. One that `changes` something may have done so where nobody says. */
-function reasonOf(answer: Answer, changes: boolean): KafkaError | OperatingError {
-  const { type, kafkaError, detail, appended } = jsonOf(answer)
-  const text = typeof detail === 'string' ? detail : `The answer has status ${answer.status}`
-  if (typeof type !== 'string' || !type.startsWith(TYPE)) {
-    return notGateway(changes && !NEVER_REACHED.includes(answer.status))
+/** Classifies an error response. A write with an unknown outcome becomes `fenced`. */
+function classify(response: Answer, isWrite: boolean): KafkaError | OperatingError {
+  const { type, kafkaError, detail, appended } = jsonOf(response)
+  const text = typeof detail === 'string' ? detail : `The response has status ${response.status}`
+  if (typeof type !== 'string' || !type.startsWith(TYPE_PREFIX)) {
+    return notGateway(isWrite && !NEVER_REACHED.includes(response.status))
   }
-  // Nobody may be asked for the whole of which a part was done, whatever stopped the rest.
+  // A partly applied request must not be retried, whatever made the rest fail.
   if (appended !== undefined) return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
-  const kind = type.slice(TYPE.length)
-  if (NOT_DONE.includes(kind)) return new OperatingError('retry', text)
-  if (kind === 'outcome-unknown') return new OperatingError(changes ? 'fenced' : 'retry', text)
+  const kind = type.slice(TYPE_PREFIX.length)
+  if (NOT_APPLIED.includes(kind)) return new OperatingError('retry', text)
+  if (kind === 'outcome-unknown') return new OperatingError(isWrite ? 'fenced' : 'retry', text)
   const code = codeNamed(kafkaError) ?? (Object.hasOwn(CODES, kind) ? CODES[kind] : undefined)
   if (code !== undefined) return new KafkaError(code, text)
-  if (answer.status < 500) return new KafkaError(ErrorCode.INVALID_REQUEST, text)
-  return new OperatingError(changes ? 'fenced' : 'retry', text)
+  if (response.status < 500) return new KafkaError(ErrorCode.INVALID_REQUEST, text)
+  return new OperatingError(isWrite ? 'fenced' : 'retry', text)
 }
 
-/** Something answered, but not as a gateway does. */
-export const notGateway = (changes: boolean): OperatingError =>
+/** Creates the error for a response that does not follow the gateway's protocol. */
+export const notGateway = (isWrite: boolean): OperatingError =>
   new OperatingError(
-    changes ? 'fenced' : 'retry',
-    'What answers at the address of the broker is no gateway, or one that is broken',
+    isWrite ? 'fenced' : 'retry',
+    "Invalid response from the broker's address: check that it points to a broker's HTTP port",
   )
 
-/** A whole number of an answer. Throws OperatingError when it is none. */
-export function wholeOf(value: unknown, changes = false): number {
+/** Validates a non-negative integer from a response. Throws OperatingError if it is invalid. */
+export function wholeOf(value: unknown, isWrite = false): number {
   const number = typeof value === 'string' && value !== '' ? Number(value) : value
   if (typeof number === 'number' && Number.isSafeInteger(number) && number >= 0) return number
-  throw notGateway(changes)
+  throw notGateway(isWrite)
 }

@@ -1,7 +1,7 @@
-// The HTTP ports of brokers, any of which may answer. The one that answered last is asked first;
-// when it does not answer, or can do nothing with the request now, the next one is. A request that
-// changes something goes on only while it is certain that nobody has taken it. A broker that hangs
-// is found out by its pulse, long before a deadline, and left alone for a while.
+// An HTTP client that fails over between brokers. It starts with the broker that last succeeded,
+// and tries the next if that one is unreachable or cannot serve the request. A write fails over
+// only if it was certainly not applied. Health checks detect a hung broker long before the
+// deadline, and the client then backs off from it.
 import { assert, must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
@@ -13,46 +13,48 @@ import type { Answer } from './answers.ts'
 import { Pulse } from './pulse.ts'
 import { watchedBody } from './watched-body.ts'
 
-/** An HTTP client, as every runtime has it. */
+/** The standard `fetch` function. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>
 
-/** Brokers take half a minute at most for an append; who takes longer does not answer. */
-const CHANGE_MS = 35_000
+/** Timeout of a write. Brokers take at most 30 s for an append. */
+const WRITE_TIMEOUT_MS = 35_000
 /**
- * Health checks in a row without an answer after which a broker is taken for one that hangs: where
- * somebody else can answer, and where nobody can. A busy one may miss some.
+ * Consecutive missed health checks after which a broker counts as hung. A busy broker may miss
+ * some, so the limit is higher if there is no other broker or store to fall back to.
  */
 const MISSES_MAX = 2
 const MISSES_MAX_ALONE = 4
-/** So many more are missed before a question that changes something is given up. */
-const PATIENCE_OF_CHANGE = 2
-/** What is left for a broker of the time that its gateway has, so that it can say what is wrong. */
+/** Additional missed health checks before a write is aborted. */
+const WRITE_EXTRA_MISSES = 2
+/**
+ * Share of the remaining time passed to the broker, so that its error arrives before the deadline.
+ */
 const TIME_SHARE = 0.9
 
-/** One request, for any broker. */
+/** A request that any broker can serve. */
 export interface Question {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** Path and query. */
   readonly path: string
   readonly type?: string
-  /** Further headers, by lower-case name. */
-  readonly more?: Readonly<Record<string, string>>
-  /** Whether the answer may never end: it is given once it begins. */
-  readonly isOpen?: boolean
+  /** Extra headers, by lower-case name. */
+  readonly headers?: Readonly<Record<string, string>>
+  /** Whether to return as soon as the headers arrive and stream the body. */
+  readonly isStreaming?: boolean
   readonly body?: Uint8Array | string
-  /** What the answer may take longer than others, because it waits for something. */
+  /** The long-poll time, which extends the deadline. */
   readonly waitMs?: number
-  /** Who asks, and by when. */
+  /** The caller's abort signal and deadline. */
   readonly call: Call
 }
 
 /** One broker. */
 interface Peer {
   readonly url: string
-  readonly pulse: Pulse
+  readonly health: Pulse
 }
 
-/** How it is said that nobody was there: by Node, by Bun, and by Deno. */
+/** Error texts with which Node, Bun and Deno report that no connection was made. */
 const NEVER_SENT: readonly string[] = [
   'ECONNREFUSED',
   'ENOTFOUND',
@@ -63,135 +65,138 @@ const NEVER_SENT: readonly string[] = [
   'ConnectionRefused',
   'tcp connect error',
   'dns error',
-  // Of a Worker whose request may send no more.
+  // A Worker has reached its subrequest limit.
   'Too many subrequests',
 ]
 
-/** The brokers by their addresses. */
+/** Sends each request to the first broker that can serve it. */
 export class Brokers {
   readonly #peers: readonly Peer[]
   readonly #fetch: Fetch
   readonly #clock: Clock
-  /** Index of the one that answered last. */
-  #first = 0
+  /** Index of the broker that last succeeded. */
+  #preferred = 0
 
-  /** `hasStandIn` tells that somebody else answers what brokers do not. */
-  constructor(urls: readonly string[], fetch: Fetch, clock: Clock, hasStandIn: boolean) {
+  /** `hasFallback` means that a store can take over when no broker responds. */
+  constructor(urls: readonly string[], fetch: Fetch, clock: Clock, hasFallback: boolean) {
     assert(urls.length > 0, 'An upstream has an address')
-    const missesMax = hasStandIn || urls.length > 1 ? MISSES_MAX : MISSES_MAX_ALONE
-    this.#peers = urls.map((given) => {
-      const url = given.replace(/\/+$/, '')
+    const missesMax = hasFallback || urls.length > 1 ? MISSES_MAX : MISSES_MAX_ALONE
+    this.#peers = urls.map((address) => {
+      const url = address.replace(/\/+$/, '')
       const check = async (signal: AbortSignal): Promise<void> => {
         const { body } = await fetch(`${url}/healthz`, { signal })
         await body?.cancel()
       }
-      return { url, pulse: new Pulse(clock, check, missesMax) }
+      return { url, health: new Pulse(clock, check, missesMax) }
     })
     this.#fetch = fetch
     this.#clock = clock
   }
 
-  /** The first answer that is none of "ask another". Throws what it says if that is an error. */
-  async ask(question: Question): Promise<Answer> {
-    const changes = question.method !== 'GET'
-    const first = this.#first
+  /**
+   * Returns the first successful response. Throws at once for an error that forbids failover. If
+   * all brokers fail, throws the first error.
+   */
+  async send(request: Question): Promise<Answer> {
+    const isWrite = request.method !== 'GET'
+    const first = this.#preferred
     let failure: unknown = null
-    const { call, waitMs } = question
+    const { call, waitMs } = request
     const due = dueCall(call, this.#clock.monotonicMs(), waitMs)
     for (let i = 0; i < this.#peers.length; i++) {
       const index = (first + i) % this.#peers.length
       try {
         const peer = must(this.#peers[index], 'address')
-        const answer = await this.#askOne(peer, question, due.deadlineMs)
-        if (answer.status >= 400) throw errorOf(answer, changes)
-        this.#first = index
-        return answer
+        const response = await this.#sendTo(peer, request, due.deadlineMs)
+        if (response.status >= 400) throw errorOf(response, isWrite)
+        this.#preferred = index
+        return response
       } catch (error) {
         if (call.signal?.aborted === true) {
-          throw new OperatingError('closed', 'The request was given up', error)
+          throw new OperatingError('closed', 'The request was aborted', error)
         }
-        if (!mayAskAnother(error)) throw error
+        if (!canFailOver(error)) throw error
         failure ??= error
       }
     }
     throw failure
   }
 
-  async #askOne({ url, pulse }: Peer, question: Question, deadlineMs: number): Promise<Answer> {
-    const { method, path, type, body, waitMs = 0, call } = question
-    const isChange = method !== 'GET'
-    if (pulse.isSilent && !(await pulse.isBack())) throw unanswered(url, HANGS)
-    const ending = new AbortController()
-    const end = (): void => ending.abort()
-    let why: string | null = null
-    const giveUp = (reason: string): void => {
-      why = reason
-      end()
+  async #sendTo({ url, health }: Peer, request: Question, deadlineMs: number): Promise<Answer> {
+    const { method, path, type, body, waitMs = 0, call } = request
+    const isWrite = method !== 'GET'
+    if (health.isSilent && !(await health.isBack())) throw unavailable(url, UNRESPONSIVE)
+    const controller = new AbortController()
+    const abort = (): void => controller.abort()
+    let abortReason: string | null = null
+    const abortWith = (reason: string): void => {
+      abortReason = reason
+      abort()
     }
-    if (call.signal?.aborted === true) end()
-    call.signal?.addEventListener('abort', end)
-    const leftMs = isChange ? CHANGE_MS : Math.max(deadlineMs - this.#clock.monotonicMs(), 0)
-    const late = (): void => giveUp(`has not answered within ${Math.round(leftMs)} ms`)
-    const cancel = this.#clock.after(leftMs, late)
-    const patience = isChange ? PATIENCE_OF_CHANGE : 0
-    const unwatch = pulse.watch(patience, waitMs, () => giveUp(HANGS))
+    if (call.signal?.aborted === true) abort()
+    call.signal?.addEventListener('abort', abort)
+    const leftMs = isWrite ? WRITE_TIMEOUT_MS : Math.max(deadlineMs - this.#clock.monotonicMs(), 0)
+    const onTimeout = (): void => abortWith(`has not answered within ${Math.round(leftMs)} ms`)
+    const cancel = this.#clock.after(leftMs, onTimeout)
+    const extraMisses = isWrite ? WRITE_EXTRA_MISSES : 0
+    const unwatch = health.watch(extraMisses, waitMs, () => abortWith(UNRESPONSIVE))
     try {
       const response = await this.#fetch(url + path, {
         method,
-        signal: ending.signal,
+        signal: controller.signal,
         headers: {
-          ...question.more,
+          ...request.headers,
           ...(type !== undefined && { 'content-type': type }),
-          ...(!isChange && { [TIME_LEFT]: timeLeft(leftMs - waitMs) }),
+          ...(!isWrite && { [TIME_LEFT]: timeLeft(leftMs - waitMs) }),
         },
-        // Batches lie in memory of one thread.
+        // The cast is safe because batches are never backed by a SharedArrayBuffer.
         ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
       })
-      pulse.heard()
+      health.heard()
       const { status, headers } = response
-      if (question.isOpen === true && response.ok) {
-        const coming = response.body && watchedBody(response.body, this.#clock)
-        return { status, headers, body: new Uint8Array(0), coming }
+      if (request.isStreaming === true && response.ok) {
+        const stream = response.body && watchedBody(response.body, this.#clock)
+        return { status, headers, body: new Uint8Array(0), coming: stream }
       }
       return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
     } catch (error) {
-      if (isChange && !wasNeverSent(error)) {
-        const text = `The broker at ${hostOf(url)} may have done it, but did not answer`
+      if (isWrite && !wasNeverSent(error)) {
+        const text = `The broker at ${hostOf(url)} did not answer, but may have applied the request`
         throw new OperatingError('fenced', text, error)
       }
-      throw unanswered(url, why ?? 'is not reached', error)
+      throw unavailable(url, abortReason ?? 'is unreachable', error)
     } finally {
       cancel()
       unwatch()
-      call.signal?.removeEventListener('abort', end)
+      call.signal?.removeEventListener('abort', abort)
     }
   }
 }
 
-const HANGS = 'does not answer'
+const UNRESPONSIVE = 'does not answer'
 
-const unanswered = (url: string, why: string, cause?: unknown): OperatingError =>
-  new OperatingError('retry', `The broker at ${hostOf(url)} ${why}: try again later`, cause)
+const unavailable = (url: string, reason: string, cause?: unknown): OperatingError =>
+  new OperatingError('retry', `The broker at ${hostOf(url)} ${reason}: try again later`, cause)
 
-/** An address without what else may stand in its URL. */
+/** Returns the host and port of a URL, without credentials or path. */
 const hostOf = (url: string): string => url.replace(/^https?:\/\/(?:[^/]*@)?([^/]*).*$/, '$1')
 
 const timeLeft = (leftMs: number): string => String(Math.max(Math.round(leftMs * TIME_SHARE), 0))
 
-/** What a broker says of what another one keeps. */
-const ELSEWHERE: readonly number[] = [
+/** Error codes that point to another broker. */
+const WRONG_BROKER: readonly number[] = [
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_COORDINATOR,
 ]
 
-/** Whether nothing was done, and another broker could. */
-const mayAskAnother = (error: unknown): boolean =>
+/** Whether the request was not applied and another broker might serve it. */
+const canFailOver = (error: unknown): boolean =>
   error instanceof KafkaError
-    ? ELSEWHERE.includes(error.code)
+    ? WRONG_BROKER.includes(error.code)
     : error instanceof OperatingError && error.kind === 'retry'
 
-/** Whether a failure of `fetch` says that no connection was made. */
+/** Whether a `fetch` error proves that no connection was made. */
 function wasNeverSent(error: unknown): boolean {
   let cause: unknown = error
   for (let depth = 0; cause instanceof Error && depth < 4; depth++) {

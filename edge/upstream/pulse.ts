@@ -1,43 +1,42 @@
-// Whether a broker shows signs of life. A question may take long for a good reason: it waits for
-// records, or the broker waits for its object store. So a broker that has said nothing for a moment
-// is asked for its health, which it knows by heart. One that does not answer that either hangs: its
-// process is stopped, or the network swallows what is sent.
+// Detects hung brokers. A request can be slow for good reasons, such as a long poll or a slow
+// object store. After a quiet period the monitor therefore sends a health check, which a broker
+// answers without I/O. A broker that misses several in a row is stopped or cut off.
 //
-//   lively ──no answer to several health checks in a row──▶ silent ──any answer──▶ lively
+//   healthy ──consecutive missed health checks──▶ unresponsive ──any response──▶ healthy
 //
-// Only values are shared between questions, never a request under way: in a Worker that would end
-// with whoever began it.
+// Requests share values but never promises, because a Worker cancels I/O when the request that
+// started it ends.
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 
-/** How long a question goes unanswered before the first health check, in ms; doubles from there. */
+/** Quiet period before the first health check. It doubles after each successful check. */
 const QUIET_MS = 300
-/** How long a health check may take, in ms. */
+/** Timeout of a health check. */
 const CHECK_MS = 1_000
-/** How long a silent broker is not asked for anything, in ms. */
-const REST_MS = 2_000
-/** A question that waits for records is checked upon after so many ms more. */
+/** How long an unresponsive broker receives no requests. */
+const BACKOFF_MS = 2_000
+/** A long poll extends the quiet period by at most this much. */
 const WAIT_MS_MAX = 2_000
 
-/** What came of a health check. */
-type Sign = 'answer' | 'silence' | 'failure'
+/** The result of a health check. */
+type CheckResult = 'response' | 'timeout' | 'failure'
 
-/** The signs of life of one broker. */
+/** Tracks whether one broker is responsive. */
 export class Pulse {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after' | 'turn'>
   readonly #check: (signal: AbortSignal) => Promise<unknown>
   readonly #missesMax: number
-  /** Health checks in a row without an answer. */
+  /** Consecutive health checks that timed out. */
   #misses = 0
-  #heardMs = -Infinity
-  /** When the last health check was given up. */
-  #missedMs = -Infinity
-  #restsUntilMs = -Infinity
-  /** Until when somebody's health check is under way: others wait for what comes of it. */
-  #checkedUntilMs = -Infinity
+  #lastResponseMs = -Infinity
+  /** When a health check last timed out. */
+  #lastMissMs = -Infinity
+  #backoffUntilMs = -Infinity
+  /** Deadline of the health check in flight. Other watchers wait until then. */
+  #checkDeadlineMs = -Infinity
 
   /**
-   * `check` resolves with any answer to a health check, and rejects without one; after `missesMax`
-   * of them without either the broker is silent.
+   * `check` sends a health check. It resolves on any response and rejects on a network error. The
+   * broker is unresponsive after `missesMax` consecutive timeouts.
    */
   constructor(
     clock: Pick<Clock, 'monotonicMs' | 'after' | 'turn'>,
@@ -49,100 +48,100 @@ export class Pulse {
     this.#missesMax = missesMax
   }
 
-  /** Whether the last health checks had no answer, and nothing has had one since. */
+  /** Whether the broker has missed `missesMax` health checks since its last response. */
   get isSilent(): boolean {
     return this.#misses >= this.#missesMax
   }
 
-  /** Whether a silent broker is back: one question after each rest finds out for the others. */
+  /** Returns whether an unresponsive broker has recovered. Probes once per backoff period. */
   async isBack(): Promise<boolean> {
     const nowMs = this.#clock.monotonicMs()
-    if (nowMs < this.#restsUntilMs) return false
-    this.#restsUntilMs = nowMs + REST_MS
-    const sign = await this.#ask(new AbortController().signal)
-    // One that refuses connections says so to each question at once.
-    if (sign === 'failure') this.#misses = 0
+    if (nowMs < this.#backoffUntilMs) return false
+    this.#backoffUntilMs = nowMs + BACKOFF_MS
+    const result = await this.#runCheck(new AbortController().signal)
+    // A refused connection fails fast, so it needs no backoff.
+    if (result === 'failure') this.#misses = 0
     return !this.isSilent
   }
 
-  /** The broker has answered something. */
+  /** Records a response from the broker. */
   heard(): void {
-    this.#heardMs = this.#clock.monotonicMs()
+    this.#lastResponseMs = this.#clock.monotonicMs()
     this.#misses = 0
   }
 
   /**
-   * Watches over a question that was just asked, and calls `silent` once the broker is; with
-   * `patience`, after so many health checks more. `waitMs` is how long the question waits for
-   * records. Returns what ends the watch.
+   * Monitors a request that was just sent. Calls `onHang` after `missesMax + extraMisses` missed
+   * health checks. `waitMs` is the request's long-poll time. Returns a function that stops
+   * monitoring.
    */
-  watch(patience: number, waitMs: number, silent: () => void): Cancel {
+  watch(extraMisses: number, waitMs: number, onHang: () => void): Cancel {
     const ended = new AbortController()
     let cancel: Cancel = () => undefined
     let quietMs = QUIET_MS + Math.min(waitMs, WAIT_MS_MAX)
     let sinceMs = this.#clock.monotonicMs()
     let countedMs = sinceMs
     let misses = 0
-    const lookAt = (atMs: number): void => {
-      cancel = this.#clock.after(Math.max(atMs - this.#clock.monotonicMs(), 1), look)
+    const schedule = (atMs: number): void => {
+      cancel = this.#clock.after(Math.max(atMs - this.#clock.monotonicMs(), 1), poll)
     }
-    const look = (): void => {
-      if (this.#heardMs > sinceMs) {
-        sinceMs = this.#heardMs
+    const poll = (): void => {
+      if (this.#lastResponseMs > sinceMs) {
+        sinceMs = this.#lastResponseMs
         misses = 0
       }
-      if (this.#missedMs > countedMs) {
-        countedMs = this.#missedMs
+      if (this.#lastMissMs > countedMs) {
+        countedMs = this.#lastMissMs
         misses++
       }
       const nowMs = this.#clock.monotonicMs()
       const dueMs = misses === 0 ? sinceMs + quietMs : nowMs
-      if (misses >= this.#missesMax + patience) silent()
-      else if (nowMs < dueMs) lookAt(dueMs)
-      else if (nowMs < this.#checkedUntilMs) lookAt(this.#checkedUntilMs)
-      else void this.#ask(ended.signal).then(told)
+      if (misses >= this.#missesMax + extraMisses) onHang()
+      else if (nowMs < dueMs) schedule(dueMs)
+      else if (nowMs < this.#checkDeadlineMs) schedule(this.#checkDeadlineMs)
+      else void this.#runCheck(ended.signal).then(onResult)
     }
-    const told = (sign: Sign): void => {
+    const onResult = (result: CheckResult): void => {
       if (ended.signal.aborted) return
-      if (sign === 'answer') quietMs *= 2
-      // One that refuses connections may still answer what it has taken before.
-      if (sign === 'failure') lookAt(this.#clock.monotonicMs() + CHECK_MS)
-      else look()
+      if (result === 'response') quietMs *= 2
+      // A broker that refuses new connections may still finish the requests that it accepted.
+      if (result === 'failure') schedule(this.#clock.monotonicMs() + CHECK_MS)
+      else poll()
     }
-    lookAt(sinceMs + quietMs)
+    schedule(sinceMs + quietMs)
     return () => {
       ended.abort()
       cancel()
     }
   }
 
-  /** Checks the broker's health for all who watch. */
-  async #ask(ended: AbortSignal): Promise<Sign> {
-    this.#checkedUntilMs = this.#clock.monotonicMs() + CHECK_MS
-    const sign = await this.#signOf(ended)
-    this.#checkedUntilMs = -Infinity
-    if (sign === 'answer') this.heard()
-    if (sign !== 'silence') return sign
+  /** Runs one health check and records its result for all watchers. */
+  async #runCheck(ended: AbortSignal): Promise<CheckResult> {
+    this.#checkDeadlineMs = this.#clock.monotonicMs() + CHECK_MS
+    const result = await this.#checkWithTimeout(ended)
+    this.#checkDeadlineMs = -Infinity
+    if (result === 'response') this.heard()
+    if (result !== 'timeout') return result
     this.#misses++
-    this.#missedMs = this.#clock.monotonicMs()
-    this.#restsUntilMs = this.#missedMs + REST_MS
-    return sign
+    this.#lastMissMs = this.#clock.monotonicMs()
+    this.#backoffUntilMs = this.#lastMissMs + BACKOFF_MS
+    return result
   }
 
-  #signOf(ended: AbortSignal): Promise<Sign> {
-    const { promise, resolve } = Promise.withResolvers<Sign>()
-    const asking = new AbortController()
-    const end = (sign: Sign): void => {
+  #checkWithTimeout(ended: AbortSignal): Promise<CheckResult> {
+    const { promise, resolve } = Promise.withResolvers<CheckResult>()
+    const controller = new AbortController()
+    const end = (result: CheckResult): void => {
       cancel()
       ended.removeEventListener('abort', fail)
-      resolve(sign)
-      asking.abort()
+      resolve(result)
+      controller.abort()
     }
     const fail = (): void => end('failure')
-    // Where this program was late itself the answer is there already: it is read first.
-    const cancel = this.#clock.after(CHECK_MS, () => this.#clock.turn(() => end('silence')))
+    // Wait one more turn. If this process stalled, the response may already be waiting.
+    const cancel = this.#clock.after(CHECK_MS, () => this.#clock.turn(() => end('timeout')))
     ended.addEventListener('abort', fail, { once: true })
-    this.#check(asking.signal).then(() => end('answer'), fail)
+    this.#check(controller.signal).then(() => end('response'), fail)
     return promise
   }
 }

@@ -1,7 +1,7 @@
-// Hands a whole request on to a broker's own gateway and its answer back, as it comes. A Worker may
-// ask others only so often for one request, and only six may owe it an answer at a time. An answer
-// that stays open, or that takes many reads, would soon be out of requests there, and one long poll
-// for each partition would leave none for the others. A broker has no such limits.
+// Proxies a whole request to a broker's gateway and streams the response back. A Worker has a
+// limited number of subrequests per request, and only six can be pending at once. A long stream or
+// export would exhaust the first limit, and one long poll per partition the second. Brokers have
+// neither limit.
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
@@ -9,86 +9,87 @@ import { isUnanswered } from '../bucket/seam-upstream.ts'
 import { answerBehind, notGateway, type Answer } from './answers.ts'
 import type { Brokers, Question } from './brokers.ts'
 
-/** What of a request its answer follows from. Proofs of who asks are never among it. */
+/** The parts of a request to forward. Never include credentials. */
 export interface Relayed {
-  /** Parameters of the URL. */
+  /** Names of query parameters. */
   readonly parameters: readonly string[]
   readonly headers: readonly string[]
-  /** A header that every such answer of a gateway has, and how it begins. */
+  /** A header name and value prefix that identify a genuine gateway response. */
   readonly sign: readonly [string, string]
 }
 
-/** Headers that belong to one connection, or to who may see the answer. */
-const OWN = /^(connection|keep-alive|transfer-encoding|content-length|date|vary|access-control-.*)$/
+/** Connection-specific and CORS headers, which are not forwarded to the client. */
+const DROPPED_HEADERS =
+  /^(connection|keep-alive|transfer-encoding|content-length|date|vary|access-control-.*)$/
 
-/** Brokers that answer whole requests. */
+/** Forwards whole requests to brokers. */
 export class Relay {
-  readonly #brokers: Pick<Brokers, 'ask'>
-  /** What there is while no broker answers; null where that is nothing. */
+  readonly #brokers: Pick<Brokers, 'send'>
+  /** The fallback while no broker is available, or null without a store. */
   readonly archived: Upstream | null
 
-  constructor(brokers: Pick<Brokers, 'ask'>, archived: Upstream | null) {
+  constructor(brokers: Pick<Brokers, 'send'>, archived: Upstream | null) {
     this.#brokers = brokers
     this.archived = archived
   }
 
-  /** A broker's answer to a GET; null when none can answer now. */
-  async answer({ req }: Context, what: Relayed): Promise<Response | null> {
+  /** Forwards a GET. Returns null if no broker is available. */
+  async answer({ req }: Context, rule: Relayed): Promise<Response | null> {
     try {
-      const answer = await this.#ask({ method: 'GET', ...copyOf(req, what) }, what)
-      if (req.method === 'HEAD') await answer.body?.cancel()
-      return answer
+      const response = await this.#forward({ method: 'GET', ...copyRequest(req, rule) }, rule)
+      if (req.method === 'HEAD') await response.body?.cancel()
+      return response
     } catch (error) {
       if (isUnanswered(error)) return null
       throw error
     }
   }
 
-  /** A broker's answer to a POST of `body`. Throws as an append does. */
-  post({ req }: Context, what: Relayed, body: Uint8Array): Promise<Response> {
-    return this.#ask({ method: 'POST', ...copyOf(req, what), body }, what)
+  /** Forwards a POST with `body`. Throws like `Upstream.append`. */
+  post({ req }: Context, rule: Relayed, body: Uint8Array): Promise<Response> {
+    return this.#forward({ method: 'POST', ...copyRequest(req, rule), body }, rule)
   }
 
-  /** What a broker answers or refuses, as it said that. */
-  async #ask(
-    question: Omit<Question, 'isOpen' | 'call'>,
-    { sign: [name, text] }: Relayed,
+  /** Returns the broker's response, including a rejection. Throws if the broker is unavailable. */
+  async #forward(
+    request: Omit<Question, 'isStreaming' | 'call'>,
+    { sign: [name, prefix] }: Relayed,
   ): Promise<Response> {
     try {
-      const answer = await this.#brokers.ask({ ...question, isOpen: true, call: {} })
-      if (answer.headers.get(name)?.startsWith(text) === true) return handedOn(answer)
-      // Its connection is one of the six that a Worker has.
-      void answer.coming?.cancel().catch(() => undefined)
+      const response = await this.#brokers.send({ ...request, isStreaming: true, call: {} })
+      if (response.headers.get(name)?.startsWith(prefix) === true) return toResponse(response)
+      // Release the connection. A Worker has only six.
+      void response.coming?.cancel().catch(() => undefined)
     } catch (error) {
-      const refusal = answerBehind(error)
-      if (refusal !== null && error instanceof KafkaError && !isUnanswered(error)) {
-        return handedOn(refusal)
+      const rejection = answerBehind(error)
+      if (rejection !== null && error instanceof KafkaError && !isUnanswered(error)) {
+        return toResponse(rejection)
       }
       throw error
     }
-    throw notGateway(question.method !== 'GET')
+    throw notGateway(request.method !== 'GET')
   }
 }
 
-/** What of a request goes to a broker. */
-function copyOf(
+/** Copies the path and the listed parameters and headers of a request. */
+function copyRequest(
   req: Context['req'],
   { parameters, headers: names }: Relayed,
-): Pick<Question, 'path' | 'more'> {
+): Pick<Question, 'path' | 'headers'> {
   const query = new URLSearchParams()
   for (const name of parameters) {
     for (const value of req.queries(name) ?? []) query.append(name, value)
   }
-  const more: Record<string, string> = {}
+  const headers: Record<string, string> = {}
   for (const name of names) {
     const value = req.header(name)
-    if (value !== undefined) more[name] = value
+    if (value !== undefined) headers[name] = value
   }
-  return { path: `${new URL(req.url).pathname}?${query}`, more }
+  return { path: `${new URL(req.url).pathname}?${query}`, headers }
 }
 
-function handedOn({ status, headers, body, coming }: Answer): Response {
-  const kept = [...headers].filter(([name]) => !OWN.test(name))
-  const whole = body as Uint8Array<ArrayBuffer>
-  return new Response(coming === undefined ? whole : coming, { status, headers: kept })
+function toResponse({ status, headers, body, coming: stream }: Answer): Response {
+  const kept = [...headers].filter(([name]) => !DROPPED_HEADERS.test(name))
+  const buffered = body as Uint8Array<ArrayBuffer>
+  return new Response(stream === undefined ? buffered : stream, { status, headers: kept })
 }

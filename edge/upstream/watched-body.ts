@@ -1,31 +1,31 @@
-// The body of a broker's answer that goes on for long. A broker that hangs after its headers would
-// leave the client with an open stream and nothing in it, so silence breaks the stream off: the
-// client then comes back, and is told what is wrong. Time counts only while a read is pending: a
-// client that reads slowly says nothing about the broker.
+// An idle timeout for a broker's streaming response. A broker that hangs after its headers would
+// leave the client waiting forever. The timeout aborts the stream, so the client reconnects and
+// gets an error response. The timer runs only while a read is pending, so a slow client cannot
+// trigger it.
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 
 /**
- * Longest silence of a healthy broker, in ms: a tail has a sign of life every 15 s, a stream's
- * events end after 55 s without news, and an export waits 60 s for what does not answer.
+ * Longer than any silence of a healthy broker. A tail sends a heartbeat every 15 s, an idle Durable
+ * Streams read ends after 55 s, and an export retries for 60 s.
  */
-const SILENCE_MS = 75_000
+const IDLE_TIMEOUT_MS = 75_000
 
-/** `body`, which fails once nothing has come for a while. */
+/** Wraps `body` in a stream that fails with `retry` if a read exceeds the idle timeout. */
 export function watchedBody(
   body: ReadableStream<Uint8Array>,
   clock: Pick<Clock, 'after'>,
 ): ReadableStream<Uint8Array> {
   const reader = body.getReader()
   const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-    const silence = Promise.withResolvers<never>()
-    const cancel = clock.after(SILENCE_MS, () => {
-      const silent = new OperatingError('retry', 'The broker has stopped sending: try again later')
-      silence.reject(silent)
-      void reader.cancel(silent).catch(() => undefined)
+    const timeout = Promise.withResolvers<never>()
+    const cancel = clock.after(IDLE_TIMEOUT_MS, () => {
+      const error = new OperatingError('retry', 'The broker has stopped sending: try again later')
+      timeout.reject(error)
+      void reader.cancel(error).catch(() => undefined)
     })
     try {
-      const { done, value } = await Promise.race([reader.read(), silence.promise])
+      const { done, value } = await Promise.race([reader.read(), timeout.promise])
       if (done) controller.close()
       else controller.enqueue(value)
     } finally {

@@ -1,4 +1,4 @@
-// Who gets in, and the many who do not: forged, altered, borrowed and outdated proofs.
+// Tests authentication with valid, forged, altered, misplaced and expired credentials.
 import {
   SignJWT,
   base64url,
@@ -113,7 +113,7 @@ beforeAll(async () => {
   })
 })
 
-describe('Auth lets in', () => {
+describe('Auth accepts', () => {
   it('an API key, in either header, for what it is granted', async () => {
     for (const how of [bearer(KEY), asking({ 'x-api-key': KEY })]) {
       expect(await auth.allow(how, 'write', 'logs.web')).toMatchObject({ name: 'robot' })
@@ -122,7 +122,7 @@ describe('Auth lets in', () => {
     }
   })
 
-  it('a token of an issuer, with its keys here or elsewhere', async () => {
+  it('an issuer token, with local or remote keys', async () => {
     const token = await signed()
     expect(await auth.allow(bearer(token), 'read', 'orders')).toMatchObject({
       name: `ada of ${ISSUER}`,
@@ -132,7 +132,7 @@ describe('Auth lets in', () => {
     expect(asked).toEqual(['https://remote.example/jwks'])
   })
 
-  it('a token that was drawn, for grants of its maker; in the URL it only reads', async () => {
+  it('a delegated token, which is read-only in a URL', async () => {
     const ada = await auth.principal(bearer(await signed()))
     const grants = ['read:orders', 'write:orders'].map(grant)
     const token = (await streams.make(ada, grants, 60)) ?? ''
@@ -143,7 +143,7 @@ describe('Auth lets in', () => {
       expect(await refusal(auth.allow(how, 'read', 'orders'))).toBe(200)
       expect(await refusal(auth.allow(how, 'write', 'orders'))).toBe(writes)
       expect(await refusal(auth.allow(how, 'read', 'payments'))).toBe(403)
-      expect(await auth.principal(how)).toMatchObject({ name: ada.name, isGuest: true })
+      expect(await auth.principal(how)).toMatchObject({ name: ada.name, isDelegated: true })
     }
     for (const texts of [
       ['read:payments'],
@@ -158,11 +158,11 @@ describe('Auth lets in', () => {
   })
 })
 
-describe('Auth keeps out', () => {
+describe('Auth rejects', () => {
   const part = (value: unknown): string => base64url.encode(JSON.stringify(value))
   const now = (): number => Math.floor(Date.now() / 1000)
 
-  /** By name, what somebody may try with a token in the header. */
+  /** Invalid bearer tokens, by name. */
   const FORGED: Readonly<Record<string, () => string | Promise<string>>> = {
     'no token': () => '',
     'words that are no token': () => 'hello',
@@ -268,7 +268,7 @@ describe('Auth keeps out', () => {
     expect(await refusal(auth.allow(bearer(token), 'read', 'orders'))).toBe(401)
   })
 
-  it('proofs in the wrong place, two at once, or none', async () => {
+  it('misplaced, multiple or missing credentials', async () => {
     const token = await signed()
     const ada = await auth.principal(bearer(token))
     const stream = (await streams.make(ada, [grant('read:orders')], 60)) ?? ''
@@ -339,14 +339,14 @@ describe('mayDo()', () => {
     }
   })
 
-  it('takes for a grant only what is one', () => {
+  it('parses only well-formed grants', () => {
     for (const text of ['read', 'read:', 'read:a b', 'READ:a', 'read:a*b', 'own:a', ' read:a']) {
       expect(parseGrant(text), text).toBeNull()
     }
   })
 })
 
-it('says that an issuer does not answer, not that its token is nobody’s', async () => {
+it('reports an unreachable issuer instead of an invalid token', async () => {
   const token = await signed()
   const issuer = { issuer: ISSUER, audience: AUDIENCE, algorithm: 'ES256' } as const
   const keys = `${ISSUER}/jwks`

@@ -1,4 +1,4 @@
-// A gateway that asks who its clients are: each route does only what they are allowed to.
+// Tests that every route of an authenticated gateway enforces the caller's grants.
 import { expect, it } from 'vitest'
 import { guardOf, parseAuthSettings, parseAuthVariable } from '../../../edge/auth/settings.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
@@ -49,7 +49,7 @@ it('a gateway lets each client do what it is allowed to, and nothing else', asyn
   expect(await ask('writer', 'PUT', '/v1/topics/logs.new')).toBe(403)
   expect(await ask('admin', 'PUT', '/v1/topics/new')).toBe(201)
   upstream.autoCreates = true
-  // Who may write but not create makes no topic by naming it.
+  // A write grant alone does not auto-create a topic.
   expect(await ask('writer', 'POST', '/v1/topics/logs.new/records')).toBe(404)
   expect(await ask('admin', 'POST', '/v1/topics/logs.new/records')).toBe(403)
   expect(await ask('both', 'POST', '/v1/topics/logs.new/records')).toBe(200)
@@ -93,7 +93,7 @@ it('a gateway lets each client do what it is allowed to, and nothing else', asyn
   expect(other.headers.get('access-control-allow-origin')).toBeNull()
 })
 
-it('a fork of a stream is for who may read its source', async () => {
+it('forking a stream requires read access to its source', async () => {
   const upstream = new SimUpstream(ports)
   const settings = parseAuthSettings('auth.yaml', {
     keys: [
@@ -116,16 +116,16 @@ it('a fork of a stream is for who may read its source', async () => {
   expect(await put('reader', 'mine', fork)).toBe(201)
 })
 
-it('parseAuthSettings() tells the place of a mistake', () => {
+it('parseAuthSettings() names the invalid field', () => {
   const good = { name: 'a', sha256: '0'.repeat(64), grants: ['read:a'] }
   for (const [content, place] of [
     [{ keys: [{ ...good, grants: ['read'] }] }, 'keys.0.grants.0'],
     [{ keys: [{ ...good, sha256: 'secret' }] }, 'keys.0.sha256'],
-    [{ keys: [{ ...good, sha256: 5e88 }] }, 'keys.0.sha256: a text is needed'],
+    [{ keys: [{ ...good, sha256: 5e88 }] }, 'keys.0.sha256: expected a string'],
     [{ keys: [good], key: [] }, 'key'],
     [{ origins: ['*'] }, 'origins.0'],
-    [{ streamSecret: 'short' }, 'streamSecret: 32 characters or more'],
-    [{ quotas: { requestsPerSecond: 0 } }, 'requestsPerSecond: it is above 0'],
+    [{ streamSecret: 'short' }, 'streamSecret: must have at least 32 characters'],
+    [{ quotas: { requestsPerSecond: 0 } }, 'requestsPerSecond: must be greater than 0'],
     [{ issuers: [{ issuer: 'a', audience: 'b', algorithm: 'HS256', keys: 'c' }] }, 'algorithm'],
   ] as const) {
     expect(() => parseAuthSettings('auth.yaml', content)).toThrow(place)
@@ -133,7 +133,7 @@ it('parseAuthSettings() tells the place of a mistake', () => {
   expect(parseAuthSettings('auth.yaml', null).keys).toEqual([])
 })
 
-it('parseAuthVariable() lets nobody in by mistake, and repeats no secret', () => {
+it('parseAuthVariable() fails closed and echoes no secret', () => {
   const settings = { streamSecret: 'a secret of thirty-two bytes and more' }
   const parsed = parseAuthSettings('AUTH', settings)
   for (const value of [settings, JSON.stringify(settings)]) {

@@ -1,4 +1,4 @@
-// Pages of other sites cannot use a gateway that asks nobody who he is.
+// Tests that pages from other sites cannot use an unauthenticated gateway.
 import { get } from 'node:http'
 import { expect, it } from 'vitest'
 import { checkOrigin, isOwnHost } from '../../../edge/auth/origin.ts'
@@ -13,7 +13,7 @@ it.each([
   ['http://127.0.0.1:8080', '127.0.0.1:8080'],
   ['http://[::1]:8080', '[::1]:8080'],
   ['https://app.example', HOST],
-])('checkOrigin() lets %s ask %s', (origin, host) => {
+])('checkOrigin() allows %s for %s', (origin, host) => {
   expect(() => checkOrigin(origin, host, ['https://app.example'])).not.toThrow()
 })
 
@@ -28,7 +28,7 @@ it.each([
   ['file://', HOST],
   ['', HOST],
 ])('checkOrigin() refuses %s for %s', (origin, host) => {
-  expect(() => checkOrigin(origin, host, ['https://app.example'])).toThrow('Name its origin')
+  expect(() => checkOrigin(origin, host, ['https://app.example'])).toThrow('Add the origin')
 })
 
 it.each([
@@ -49,7 +49,7 @@ it.each(['evil.example:8080', '127.0.0.1.evil.example', 'localhost.evil.example'
   (host) => expect(isOwnHost(host, ['https://app.example'])).toBe(false),
 )
 
-it('a name that was made to point to this machine reads nothing, unless everybody may', async () => {
+it('DNS rebinding reads nothing unless the gateway is open', async () => {
   const statusOf = (
     { port }: { readonly port: number },
     path = '/v1/topics',
