@@ -1,4 +1,4 @@
-// The gateway on the HTTP port of a real broker: what simulated brokers promise holds there, too.
+// Tests the gateway on a real broker's HTTP port, to confirm the results from simulated brokers.
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { RunningBroker } from '../../src/main.ts'
@@ -30,7 +30,7 @@ test('records go in once and come out as they were, by HTTP', async () => {
   expect(out).toMatchObject({ start: 0, end: 2 })
 })
 
-test('a stream tells what many send at once', async () => {
+test('a tail delivers records from concurrent producers', async () => {
   const tail = await fetch(`${url}/tail?partitions=0&from=start`)
   const reader = (tail.body as ReadableStream<Uint8Array>).getReader()
   const sent = Array.from({ length: 100 }, (_, i) => `value-${i}.`)
@@ -46,7 +46,7 @@ test('a stream tells what many send at once', async () => {
   expect(text).toContain('id: 0:100\n')
 })
 
-test('batches are as large as the broker takes them, whoever has set that', async () => {
+test('batches follow the effective size limit of the broker', async () => {
   const settings = { 'message.max.bytes': '20000' }
   const strict = await startBroker({ memory: true, settings })
   try {

@@ -1,20 +1,20 @@
-// A Worker as it is deployed: one module, made of the sources by the bundler that the tests come
-// with. What no Worker can have, Node's modules above all, ends the build.
+// Bundles a Worker into one deployable module with the test runner's bundler. An import that
+// Workers lack, such as a Node module, fails the build.
 import { join, resolve } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { rolldown } from 'rolldown'
 
 const root = join(import.meta.dirname, '../..')
 
-/** A bundle and what it weighs. */
+/** A bundle and its size. */
 export interface Bundle {
   readonly code: string
   readonly gzipBytes: number
 }
 
 /**
- * Bundles `entry`, a path from the root of the repository or a whole one. The client is found by
- * the name that it is published under.
+ * Bundles `entry`, an absolute or repository-relative path. The client resolves under its published
+ * name.
  */
 export async function bundle(entry: string): Promise<Bundle> {
   const build = await rolldown({

@@ -1,4 +1,4 @@
-// Requests that are sent again: the log finds them, whichever gateway they come to.
+// Tests that the log deduplicates retried requests, whichever gateway receives them.
 import { expect, test } from 'vitest'
 import { createGateway } from '../../edge/gateway.ts'
 import { JSON_BODY, LINES_BODY, PARTITION, RECORDS, jsonOf, openGateway } from './support.ts'
@@ -41,7 +41,7 @@ test.each([
   await jsonOf(await gateway.post(RECORDS, body, keyed('l', LINES_BODY)))
 })
 
-test('a repeat is known after its records are gone, and comes to the same partition', async () => {
+test('a retry reaches the same partition and is detected after its records expire', async () => {
   const gateway = await openGateway(8)
   const first = await jsonOf(await gateway.post(RECORDS, 'a', keyed('k')))
   const { partition } = first as unknown as { partition: number }
@@ -54,7 +54,7 @@ test('a repeat is known after its records are gone, and comes to the same partit
   })
 })
 
-test('a producer that counts is told of gaps, repeats and successors', async () => {
+test('Producer-Seq detects gaps, duplicates and newer epochs', async () => {
   const gateway = await openGateway()
   const { post } = gateway
   expect(await jsonOf(await post(RECORDS, 'a', counted(0)))).toMatchObject({ duplicate: false })
@@ -68,7 +68,7 @@ test('a producer that counts is told of gaps, repeats and successors', async () 
   expect(await valuesOf(gateway)).toEqual(['a', 'b', 'other', 'c'])
 })
 
-test('a counted request of many records counts as one, and a repeat brings what is missing', async () => {
+test('a multi-record request uses one sequence, and a retry completes it', async () => {
   const gateway = await openGateway()
   const { post, upstream } = gateway
   const body = { ...LINES_BODY, ...counted(0) }
@@ -99,7 +99,7 @@ test.each([
   expect(upstream.appends).toEqual([])
 })
 
-test('a counted request goes to one partition, and an idempotent one fits a batch', async () => {
+test('a sequenced request needs one partition, and a keyed one must fit a batch', async () => {
   const { post, upstream } = await openGateway(4)
   const records = JSON.stringify([{ key: 'a' }, { key: 'b' }])
   await jsonOf(await post(RECORDS, records, { ...JSON_BODY, ...counted(0) }), 400)
@@ -111,7 +111,7 @@ test('a counted request goes to one partition, and an idempotent one fits a batc
   expect(upstream.appends).toEqual([1, 1, 1, 1])
 })
 
-test('nothing is appended once where one partition gets more than a batch', async () => {
+test('an idempotent request appends nothing if one partition exceeds a batch', async () => {
   const { post, upstream } = await openGateway(2)
   const value = 'x'.repeat(600_000)
   const records = [{ partition: 0 }, { partition: 1, value }, { partition: 1, value }]

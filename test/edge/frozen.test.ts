@@ -1,6 +1,6 @@
-// What a gateway does while something behind it is frozen: it takes connections and never answers.
-// Whatever can be answered without it is answered soon, and all else is refused in time, by a
-// sentence that names who does not answer.
+// Tests a gateway whose broker or store accepts connections but never responds. Requests that do
+// not need the frozen component succeed quickly. The others fail in time, with an error that names
+// it.
 import type { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { standingApart } from '../../edge/standalone-gateway.ts'
@@ -22,7 +22,7 @@ beforeAll(async () => {
 }, 60_000)
 afterAll(() => cold.close())
 
-/** A gateway that knows nothing yet, before things of which some freeze once `isFrozen`. */
+/** A cold gateway. The listed components hang once `isFrozen` is set. */
 function gateway(frozen: readonly ('broker' | 'store')[]): {
   readonly app: Hono
   freeze(isFrozen?: boolean): void
@@ -52,7 +52,7 @@ interface Case {
   readonly init?: RequestInit
   readonly status: number
   readonly text?: RegExp
-  /** Longest that the whole answer may take, in ms. */
+  /** Time limit for the whole response. */
   readonly withinMs: number
 }
 
@@ -152,7 +152,7 @@ describe.concurrent('a gateway', () => {
     30_000,
   )
 
-  test('pays for a frozen broker once, and finds it again when it is back', async () => {
+  test('waits for a frozen broker only once, and detects its recovery', async () => {
     const { app, freeze } = gateway(['broker'])
     expect((await app.request('/v1/groups/g/offsets')).status).toBe(200)
     freeze()
@@ -166,8 +166,8 @@ describe.concurrent('a gateway', () => {
   }, 30_000)
 })
 
-describe('a gateway before a broker whose own store is frozen', () => {
-  test('hears that from the broker', async () => {
+describe('a gateway whose broker has a frozen store', () => {
+  test('reports the error from the broker', async () => {
     const { app } = gateway([])
     await app.request('/v1/topics')
     cold.frost.isFrozen = true

@@ -1,5 +1,5 @@
-// Positions of consumer groups over HTTP are those of Kafka's clients and tools, both ways; and a
-// group that has members is left to them.
+// Tests that HTTP and Kafka clients share consumer group offsets, and that HTTP commits to a group
+// with active members are rejected.
 import { Kafka, logLevel } from 'kafkajs'
 import type { EachMessagePayload } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -15,7 +15,7 @@ const commit = (offsets: unknown): RequestInit => {
   return { method: 'PUT', headers: JSON_BODY, body }
 }
 
-describe('with Kafka beside it', () => {
+describe('with Kafka clients', () => {
   let broker: RunningBroker
   let kafka: Kafka
   let url = ''
@@ -35,7 +35,7 @@ describe('with Kafka beside it', () => {
 
   test("Kafka's tools see what was committed here, and reset it", async () => {
     const place = { topic: 'orders', partition: 1 }
-    // The first commit of a cluster: the topic that keeps offsets is made for it.
+    // The cluster's first commit creates the offsets topic.
     const put = await fetch(url + AT, commit([{ ...place, offset: 2, metadata: 'here' }]))
     expect(put.status).toBe(204)
     const admin = kafka.admin()
@@ -52,7 +52,7 @@ describe('with Kafka beside it', () => {
     const told = [{ ...place, offset: 1, metadata: '', end: 3 }]
     expect(await jsonOf(await fetch(url + AT))).toEqual(told)
     expect(await jsonOf(await fetch(`${url}${AT}?topic=orders`))).toEqual(told)
-    // As it was told, it can be committed.
+    // A GET response is a valid PUT body.
     expect((await fetch(url + AT, commit(told))).status).toBe(204)
   })
 
@@ -78,7 +78,7 @@ describe('with Kafka beside it', () => {
     expect((await fetch(url + live, commit(offsets))).status).toBe(204)
   })
 
-  test('what the coordinator refuses is told', async () => {
+  test('coordinator errors reach the client', async () => {
     const one = { topic: 'orders', partition: 0, offset: 0 }
     const long = await fetch(url + AT, commit([{ ...one, metadata: 'x'.repeat(5000) }]))
     expect((await jsonOf(long, 413)).detail).toContain('offset.metadata.max.bytes')
@@ -108,7 +108,7 @@ test.each([
   expect(await upstream.groupOffsets('g', null)).toEqual([])
 })
 
-test('topics that are not there, cannot be or are internal are refused', async () => {
+test('missing, invalid and internal topics are rejected', async () => {
   const { app, get } = await openGateway()
   for (const [topic, status] of [
     ['none', 404],

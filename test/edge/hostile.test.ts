@@ -1,4 +1,4 @@
-// Input that means harm, or is broken: a problem that says where, and nothing in the log.
+// Tests malformed and malicious input. The problem locates the error, and the log stays unchanged.
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -67,7 +67,7 @@ test('bodies that are too large, too many or too deep are refused', async () => 
   await jsonOf(await post(RECORDS, small, { 'content-encoding': 'gzip' }))
 })
 
-test('batches that lie are refused as a broker refuses them', async () => {
+test('inconsistent batches are rejected as a broker rejects them', async () => {
   const { post, upstream } = await openGateway()
   const batch = build(plainRecords(3))
   const send = async (bytes: Uint8Array, status: number): Promise<void> => {

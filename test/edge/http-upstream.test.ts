@@ -1,5 +1,5 @@
-// A gateway apart from its brokers: the contract over a true gateway in front of a true broker, and
-// what becomes of a request when addresses do not answer, or something else does.
+// Runs the upstream contract over HTTP against a real broker. Also tests failover when an address
+// is unreachable or is not a gateway.
 import { describe, expect, test } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import type { Fetch } from '../../edge/upstream/brokers.ts'
@@ -39,7 +39,7 @@ upstreamContract('HttpUpstream', async () => {
   }
 })
 
-/** How Node says that nobody listens, and that a connection broke. */
+/** Fails like Node's `fetch` on a refused or broken connection. */
 const failing = (code: string): Promise<Response> =>
   Promise.reject(new TypeError('fetch failed', { cause: Object.assign(new Error(code), { code }) }))
 const appended = (): Response =>
@@ -48,7 +48,7 @@ const problem = (status: number, type: string, more: object = {}): Response =>
   Response.json({ type: `urn:stratalog:problem:${type}`, detail: 'Why.', ...more }, { status })
 
 describe('HttpUpstream', () => {
-  /** An upstream over brokers that answer as told, and whom it asked. */
+  /** An upstream over scripted brokers, with a log of the brokers contacted. */
   const over = (answers: Readonly<Record<string, () => Response | Promise<Response>>>) => {
     const asked: string[] = []
     const fetch: Fetch = async (url) => {
@@ -62,7 +62,7 @@ describe('HttpUpstream', () => {
   const append = (upstream: HttpUpstream): Promise<unknown> =>
     upstream.append(orders, batchOf(['a']))
 
-  test('asks the next broker where none listens, and stays with who answers', async () => {
+  test('fails over on a refused connection and stays with the working broker', async () => {
     const { asked, upstream } = over({ a: () => failing('ECONNREFUSED'), b: appended })
     const told = { baseOffset: 4, endOffset: 5, isDuplicate: false }
     expect(await append(upstream)).toEqual(told)
@@ -81,7 +81,7 @@ describe('HttpUpstream', () => {
     expect(asked).toEqual(['a', 'b', 'c', 'd'])
   })
 
-  test('sends an append that may have arrived to nobody else, but a read', async () => {
+  test('fails over a read, but not an append that may have arrived', async () => {
     const { asked, upstream } = over({ a: () => failing('ECONNRESET'), b: appended })
     await expect(append(upstream)).rejects.toMatchObject({ kind: 'fenced' })
     expect(asked).toEqual(['a'])
@@ -89,12 +89,12 @@ describe('HttpUpstream', () => {
     expect(asked).toEqual(['a', 'a', 'b'])
   })
 
-  test('says `retry` when a Worker may send no more: nothing has left it', async () => {
+  test('throws `retry` when a Worker reaches its subrequest limit', async () => {
     const { upstream } = over({ a: () => Promise.reject(new Error('Too many subrequests.')) })
     await expect(append(upstream)).rejects.toMatchObject({ kind: 'retry' })
   })
 
-  test('says `retry` when no broker is there', async () => {
+  test('throws `retry` when no broker is reachable', async () => {
     const nobody = (): Promise<Response> => failing('ECONNREFUSED')
     const { upstream } = over({ a: nobody, b: nobody })
     await expect(append(upstream)).rejects.toMatchObject({ kind: 'retry' })
@@ -106,13 +106,13 @@ describe('HttpUpstream', () => {
     ['a proxy that gave up', () => new Response('Bad gateway', { status: 502 })],
     ['an outcome that is not known', () => problem(504, 'outcome-unknown')],
     ['a bug', () => problem(500, 'internal')],
-  ])('takes %s for no answer: an append may have happened', async (_, answer) => {
+  ])('treats %s as an unknown append outcome', async (_, answer) => {
     const { upstream } = over({ a: answer })
     await expect(append(upstream)).rejects.toMatchObject({ kind: 'fenced' })
     await expect(upstream.bounds(orders)).rejects.toMatchObject({ kind: 'retry' })
   })
 
-  test('asks the next broker where a proxy has reached nobody', async () => {
+  test('fails over when a proxy cannot reach its origin', async () => {
     const { asked, upstream } = over({
       a: () => new Response('error code: 521', { status: 521 }),
       b: appended,
@@ -121,7 +121,7 @@ describe('HttpUpstream', () => {
     expect(asked).toEqual(['a', 'b'])
   })
 
-  test('lets no name of a topic lead to another path', async () => {
+  test('prevents path traversal through topic names', async () => {
     const { asked, upstream } = over({ a: appended })
     for (const topic of ['..', 'a/b', 'a?b', '%2e%2e', '']) {
       await expect(upstream.deleteTopic(topic)).rejects.toMatchObject({

@@ -1,5 +1,5 @@
-// Producing while no broker answers: records are safe in the bucket at once, brokers append them
-// once whatever else was sent where, and receipts tell the rest.
+// Tests producing without a broker. Records become durable in the bucket, brokers append them
+// exactly once, and receipts report the result.
 import { describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
@@ -23,8 +23,8 @@ interface Taken {
 
 interface Stage {
   /**
-   * Whether brokers answer appends; 'lost': they append and the answer is lost; 'split': so it is
-   * with all but the first partition, whose broker is down.
+   * How brokers handle appends. 'lost' appends but loses the response. 'split' is 'down' for the
+   * first partition and 'lost' for the others.
    */
   brokers: 'up' | 'down' | 'lost' | 'split'
   post(body: string, headers?: Record<string, string>, query?: string): Promise<Response>
@@ -92,7 +92,7 @@ const taken = async (answer: Promise<Response>): Promise<Taken> => {
 }
 
 describe('POST records while no broker answers', () => {
-  it('answers 202 and a receipt, which tells the offsets later', async () => {
+  it('returns 202 and a receipt that later reports the offsets', async () => {
     const { post, look, drain, values } = await open()
     const first = await taken(post('a\nb\n', LINES))
     const second = await taken(post('[{"value":"c"},{"value":"d","key":"k"}]', JSON_TYPE))
@@ -113,7 +113,7 @@ describe('POST records while no broker answers', () => {
     expect((await stage.post('a', LINES, '?mode=other')).status).toBe(400)
   })
 
-  it('appends a named request once, wherever it was sent', async () => {
+  it('appends an idempotent request once, wherever it was sent', async () => {
     const stage = await open()
     for (const names of [
       { 'idempotency-key': 'one' },
@@ -133,13 +133,13 @@ describe('POST records while no broker answers', () => {
     }
   })
 
-  it('says that the outcome is not known where a request has no name', async () => {
+  it('reports an unknown outcome for a non-idempotent request', async () => {
     const stage = await open()
     stage.brokers = 'lost'
     expect((await stage.post('a', LINES)).status).toBe(504)
   })
 
-  it('lets a producer go on while what it sent before is on its way, in order', async () => {
+  it('keeps a producer in order while its earlier requests are in the intake', async () => {
     const stage = await open()
     const send = (seq: number): Promise<Response> => {
       const headers = { 'producer-id': 'p', 'producer-epoch': '0', 'producer-seq': String(seq) }
@@ -154,18 +154,18 @@ describe('POST records while no broker answers', () => {
     await stage.drain()
     expect((await next).status).toBe(200)
     expect(await stage.values()).toEqual(['0', '1', '2'])
-    // Nobody has the fourth.
+    // The previous sequence is in neither the log nor the intake.
     expect((await send(4)).status).toBe(409)
     stage.brokers = 'down'
     await taken(send(3))
     stage.brokers = 'up'
-    // Nobody drains: it goes the same way.
+    // The intake is not drained, so this request joins it.
     await taken(send(4))
     await stage.drain()
     expect(await stage.values()).toEqual(['0', '1', '2', '3', '4'])
   })
 
-  it('takes nothing of a request of which one partition may have its records', async () => {
+  it('skips the intake if any partition may have appended its records', async () => {
     const stage = await open(2)
     stage.brokers = 'split'
     const records = '[{"value":"a","partition":0},{"value":"b","partition":1}]'
@@ -173,7 +173,7 @@ describe('POST records while no broker answers', () => {
     await taken(stage.post(records, { ...JSON_TYPE, 'idempotency-key': 'k' }))
   })
 
-  it('takes a Kafka batch, and refuses what is none', async () => {
+  it('accepts a valid Kafka batch and rejects an invalid one', async () => {
     const { post, drain, values } = await open()
     const writer = new BatchWriter(createCrypto())
     const bytes = new TextEncoder().encode('raw')

@@ -1,4 +1,4 @@
-// The OpenAPI document tells every route under /v1 that the gateway has, and nothing else.
+// Tests that the OpenAPI document lists exactly the gateway's /v1 routes.
 import { expect, test } from 'vitest'
 import { jsonOf, openGateway } from './support.ts'
 
@@ -38,7 +38,7 @@ test('/openapi.json has the methods and all headers of streams', async () => {
     await get('/openapi.json'),
   )
   const operations = paths['/v1/stream/{path}'] ?? {}
-  // What a page of another site may send and see is all that there is.
+  // The CORS preflight lists every header of the protocol.
   const asked = await app.request('/v1/stream/a', { method: 'OPTIONS' })
   const listed = (name: string): string[] =>
     (asked.headers.get(name) ?? '').toLowerCase().split(', ').sort()

@@ -1,5 +1,5 @@
-// What producers send comes to lie in the log byte for byte, whatever its form, and requests share
-// batches without sharing their fate.
+// Tests that every body format is stored byte for byte, and that requests in a shared batch fail
+// independently.
 import { expect, test } from 'vitest'
 import { build, plainRecords } from '../record/support.ts'
 import { JSON_BODY, LINES_BODY, PARTITION, RECORDS, jsonOf, openGateway } from './support.ts'
@@ -95,7 +95,7 @@ test('any other body is one value with its type, and a key in UTF-8', async () =
   expect(new Uint8Array(await raw.arrayBuffer())).toEqual(body)
 })
 
-test('requests of one turn for one partition make one batch, and each hears its offset', async () => {
+test('requests in one turn share a batch, and each gets its own offset', async () => {
   const { post, upstream } = await openGateway()
   const answers = await Promise.all(Array.from({ length: 50 }, (_, i) => post(RECORDS, `v${i}`)))
   const placed = await Promise.all(answers.map((answer) => jsonOf(answer)))
@@ -105,7 +105,7 @@ test('requests of one turn for one partition make one batch, and each hears its 
   expect(upstream.appends).toEqual([50])
 })
 
-test('what comes while an append is under way goes into the next one', async () => {
+test('records that arrive during an append go into the next one', async () => {
   const { post, upstream } = await openGateway()
   const held: (() => void)[] = []
   upstream.gate = () => new Promise((resolve) => held.push(resolve))
@@ -121,7 +121,7 @@ test('what comes while an append is under way goes into the next one', async () 
   expect(upstream.appends).toEqual([1, 9])
 })
 
-test('a record that is refused takes none of its neighbours with it', async () => {
+test('a rejected record does not fail other requests in its batch', async () => {
   const { post, upstream } = await openGateway()
   const late = JSON.stringify({ value: 'late', timestamp: 9_000_000_000_000 })
   const answers = await Promise.all([
@@ -154,7 +154,7 @@ test('a body larger than a batch becomes several, in order', async () => {
   expect(await all.text()).toBe(`${lines}\n`)
 })
 
-test('a content type counts whole, and however it is written', async () => {
+test('content types match in full and ignore case', async () => {
   const { post, upstream } = await openGateway()
   const batch = build(plainRecords(3)) as Uint8Array<ArrayBuffer>
   const send = (type: string): Promise<Response> =>

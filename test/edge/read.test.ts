@@ -1,4 +1,4 @@
-// Reads by offset and time, in every format, and what caches may keep of them.
+// Tests reads by offset and time in every format, and their cache headers.
 import { expect, test } from 'vitest'
 import { NOW, build, plainRecords, readAll, utf8 } from '../record/support.ts'
 import { LINES_BODY, PARTITION, RECORDS, jsonOf, openGateway } from './support.ts'
@@ -33,7 +33,7 @@ test('bounds, and offsets by time', async () => {
   await jsonOf(await get(`${PARTITION}/offset?time=yesterday`), 400)
 })
 
-test('a read begins and ends where it is told, also within batches', async () => {
+test('a read honours its range, even within batches', async () => {
   const gateway = await filled()
   expect(await offsetsOf(gateway, 'offset=3&limit=4')).toEqual([3, 4, 5, 6])
   expect(await offsetsOf(gateway, 'offset=3&to=6')).toEqual([3, 4, 5])
@@ -48,7 +48,7 @@ test('a read begins and ends where it is told, also within batches', async () =>
   expect(gateway.upstream.lent).toBe(0)
 })
 
-test('headers count as bytes of an answer, as keys and values do', async () => {
+test('record headers count against maxBytes', async () => {
   const gateway = await openGateway()
   const header = { key: utf8('h'), value: new Uint8Array(100_000) }
   const record = { timestampMs: NOW, key: null, value: null, headers: [header] }
@@ -66,7 +66,7 @@ test('batches come out as they went in', async () => {
   expect(readAll(bytes.subarray(0, bytes.length / 2)).map(({ offset }) => offset)).toEqual([2, 3])
 })
 
-test('compressed batches are decompressed for those who want records', async () => {
+test('compressed batches are decoded for record formats', async () => {
   const { get, post } = await openGateway()
   for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
     const body = build(plainRecords(2), { codec }) as Uint8Array<ArrayBuffer>
@@ -77,7 +77,7 @@ test('compressed batches are decompressed for those who want records', async () 
   expect(new Set(lines.split('\n'))).toHaveProperty('size', 3)
 })
 
-test('lines come out as they went in, without CR; a value that is no line is told', async () => {
+test('lines round-trip without CR, and a multi-line value is an error', async () => {
   const { get, post } = await openGateway()
   await post(RECORDS, '{"a": 1}\n\u00fc\r\nx\n', LINES_BODY)
   const lines = await (await get(READ, { accept: 'application/x-ndjson' })).text()
@@ -88,7 +88,7 @@ test('lines come out as they went in, without CR; a value that is no line is tol
   expect(JSON.parse(enveloped)).toMatchObject({ offset: 3, value: 'two\nlines' })
 })
 
-test('a closed range in the past has a tag and never changes; anything else is not kept', async () => {
+test('only a fully written range has an ETag and is cacheable', async () => {
   const { get, post } = await filled()
   const closed = `${READ}?offset=2&to=6`
   const first = await get(closed)
@@ -108,7 +108,7 @@ test('a closed range in the past has a tag and never changes; anything else is n
   }
 })
 
-test('an offset that is not there is 416 with those that are', async () => {
+test('an out-of-range offset gets a 416 with the valid range', async () => {
   const { get, upstream } = await filled()
   upstream.trim({ topic: 't', partition: 0 }, 4)
   for (const offset of [3, 11]) {
@@ -117,7 +117,7 @@ test('an offset that is not there is 416 with those that are', async () => {
   }
 })
 
-test('a long poll is answered by what comes, or when its time is over', async () => {
+test('a long poll returns on new records or on timeout', async () => {
   const gateway = await openGateway()
   const { get, post, upstream } = gateway
   const waiting = get(`${READ}?offset=0&waitMs=30000`)

@@ -1,4 +1,4 @@
-// Answers that a Worker hands on as they come, and what becomes of their bodies.
+// Tests the idle timeout and cleanup of response bodies that a Worker relays.
 import { Hono } from 'hono'
 import { expect, test } from 'vitest'
 import { Brokers } from '../../edge/upstream/brokers.ts'
@@ -7,7 +7,7 @@ import { ManualClock } from '../group/fakes.ts'
 
 const EVENTS: Relayed = { parameters: [], headers: [], sign: ['content-type', 'text/event-stream'] }
 
-/** A relay before a broker that answers with a body of this type, and never ends it. */
+/** A relay whose broker responds with an endless body of the given type. */
 function open(type = 'text/event-stream') {
   const clock = new ManualClock()
   const state = { isOpen: true }
@@ -45,7 +45,7 @@ test('Relay ends a stream whose broker has stopped sending', async () => {
   expect(state.isOpen).toBe(false)
 })
 
-test('Relay takes no client that reads slowly for a silent broker', async () => {
+test('Relay does not mistake a slow client for a hung broker', async () => {
   const { clock, send, ask } = open()
   const reader = (await ask()).body?.getReader()
   for (const text of ['one', 'two']) {
@@ -56,7 +56,7 @@ test('Relay takes no client that reads slowly for a silent broker', async () => 
   expect(clock.timers.size).toBe(0)
 })
 
-test('Relay closes an answer that is not what was asked for', async () => {
+test('Relay cancels a response of the wrong type', async () => {
   const { state, ask } = open('text/html')
   expect((await ask()).status).toBe(503)
   expect(state.isOpen).toBe(false)

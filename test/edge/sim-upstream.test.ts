@@ -1,4 +1,4 @@
-// The brokers that tests of the gateway run on do what every upstream must.
+// Runs the upstream contract against the simulated brokers that the gateway tests use.
 import { createClock } from '../../src/platform/clock.ts'
 import { upstreamContract } from '../contract/upstream.ts'
 import { tools } from '../record/support.ts'

@@ -1,4 +1,4 @@
-// A gateway over brokers in memory, and the few ways in which tests talk to it.
+// A test gateway over in-memory brokers, with request functions.
 import type { Hono } from 'hono'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import type { GatewayDeps, GatewayLimits } from '../../edge/gateway.ts'
@@ -7,10 +7,10 @@ import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { SimUpstream } from '../sim/upstream.ts'
 
-/** A value as JSON tells it. */
+/** A key or value in a JSON response. */
 export type Bytes = string | null | { readonly base64: string }
 
-/** A record as JSON tells it. */
+/** A record in a JSON response. */
 export interface RecordJson {
   readonly offset: number
   readonly timestamp: number
@@ -19,7 +19,7 @@ export interface RecordJson {
   readonly headers: readonly (readonly [Bytes, Bytes])[]
 }
 
-/** Members of all answers; tests ask for those that there must be. */
+/** The members of all response types. Each test reads only those that apply. */
 export interface Told {
   readonly id: string
   readonly name: string
@@ -46,7 +46,7 @@ export interface TestGateway {
   /** For another gateway on the same brokers. */
   readonly deps: GatewayDeps
   readonly upstream: SimUpstream
-  /** What no route expected. */
+  /** Unexpected exceptions from routes. */
   readonly failures: unknown[]
   post(path: string, body: BodyInit, headers?: Record<string, string>): Promise<Response>
   get(path: string, headers?: Record<string, string>): Promise<Response>
@@ -83,7 +83,7 @@ export const PARTITION = '/v1/topics/t/partitions/0'
 export const JSON_BODY = { 'content-type': 'application/json' }
 export const LINES_BODY = { 'content-type': 'application/x-ndjson' }
 
-/** The body of an answer that must have this status. */
+/** Asserts the response's status and returns its JSON body. */
 export async function jsonOf<T = Told>(response: Response, status = 200): Promise<T> {
   const text = await response.text()
   if (response.status !== status) throw new Error(`${response.status} instead: ${text}`)

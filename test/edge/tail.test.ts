@@ -1,5 +1,5 @@
-// Streams of events: all who watch a partition share its reads, and whoever comes back with the id
-// of the last event misses nothing and sees nothing twice.
+// Tests event streams. Clients of a partition share its reads, and resuming from the last event id
+// causes no gaps or duplicates.
 import { expect, onTestFinished, test } from 'vitest'
 import { createGateway } from '../../edge/gateway.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -92,10 +92,10 @@ test('a thousand clients at the end share one read of each change', async () => 
   expect(upstream.reads).toBeLessThanOrEqual(4)
 })
 
-test('a record that is larger than all that is kept is read once, too', async () => {
+test('a record larger than the buffer is also read only once', async () => {
   const gateway = await openGateway()
   const clients = await Promise.all(Array.from({ length: 20 }, () => open(gateway)))
-  // Six bytes each, as JSON tells them.
+  // JSON escapes each of these characters as six bytes.
   const value = '\x01'.repeat(1_000_000)
   await gateway.post(RECORDS, value)
   const seen = await Promise.all(clients.map((client) => client.values(1)))
@@ -103,7 +103,7 @@ test('a record that is larger than all that is kept is read once, too', async ()
   expect(gateway.upstream.reads).toBeLessThanOrEqual(2)
 })
 
-test('who watches many partitions makes the gateway keep less of each', async () => {
+test('feeds divide the buffer limit among themselves', async () => {
   const gateway = await openGateway(256)
   const all = await open(gateway)
   const late = await open(gateway, '?partitions=0')
@@ -117,7 +117,7 @@ test('who watches many partitions makes the gateway keep less of each', async ()
   expect(gateway.upstream.reads).toBeGreaterThan(before)
 })
 
-test('a stream goes on where its client left it, over many partitions', async () => {
+test('a stream resumes from the last event id across partitions', async () => {
   const gateway = await openGateway(3)
   const send = (partition: number, ...values: string[]): Promise<Response> =>
     gateway.post(`${RECORDS}?partition=${partition}`, values.join('\n'), LINES_BODY)
@@ -137,7 +137,7 @@ test('a stream goes on where its client left it, over many partitions', async ()
   expect(await third.values(3)).toEqual({ 0: ['a1', 'a2'], 2: ['c1'] })
 })
 
-test('a client that is late reads by itself and catches up, in order', async () => {
+test('a lagging client catches up in order', async () => {
   const gateway = await openGateway()
   const client = await open(gateway)
   const late = await open(gateway)
@@ -153,7 +153,7 @@ test('a client that is late reads by itself and catches up, in order', async () 
   expect(gateway.upstream.lent).toBe(0)
 })
 
-test('a stream says what is gone, and why it ends', async () => {
+test('a stream reports gaps and the error that ends it', async () => {
   const gateway = await openGateway()
   for (const value of ['a', 'b', 'c']) await gateway.post(RECORDS, value)
   gateway.upstream.trim({ topic: 't', partition: 0 }, 2)
@@ -185,7 +185,7 @@ test.each([
   await jsonOf(await get(`${TAIL}${query}`), status)
 })
 
-/** A gateway whose time passes when a test says so. */
+/** A gateway with a manual clock. */
 async function openTimed(): Promise<{
   readonly app: TestGateway['app']
   readonly upstream: TestGateway['upstream']
@@ -217,7 +217,7 @@ async function openTimed(): Promise<{
   return { app, upstream: gateway.upstream, pass, timers }
 }
 
-test('who has read on from brokers that are gone is not sent away', async () => {
+test('an offset past the archive is accepted while brokers are down', async () => {
   const gateway = await openGateway()
   const { post, upstream } = gateway
   await post(RECORDS, 'archived')
@@ -243,7 +243,7 @@ test('a silent stream is kept alive, and ends before proxies end it', async () =
   pass(25)
   expect(await next()).toBe('retry: 100\n\n')
   expect((await reader.read()).done).toBe(true)
-  // Nobody watches any more: the feed ends, and with it the last timer.
+  // The unwatched feed closes, which stops the last timer.
   pass(5)
   expect(timers.size).toBe(0)
 })
@@ -274,21 +274,21 @@ test('a silent WebSocket is kept alive, and ends within the hour', async () => {
   expect(timers.size).toBe(0)
 })
 
-test('there are only so many streams', async () => {
+test('the number of streams is limited', async () => {
   const gateway = await openGateway(1, { tailsMax: 1 })
   await open(gateway)
   await jsonOf(await gateway.get(TAIL), 503)
   await jsonOf(await gateway.get(TAIL, { upgrade: 'websocket' }), 503)
 })
 
-test('there are only so many streams, also when all come at once', async () => {
+test('the stream limit holds for concurrent requests', async () => {
   const gateway = await openGateway(1, { tailsMax: 2 })
   const answers = await Promise.all(Array.from({ length: 9 }, () => gateway.get(TAIL)))
   expect(answers.filter(({ ok }) => ok)).toHaveLength(2)
   for (const { body } of answers) await body?.cancel()
 })
 
-test('who asks for the headers alone opens no stream', async () => {
+test('a HEAD request opens no stream', async () => {
   const gateway = await openGateway(1, { tailsMax: 1 })
   for (let i = 0; i < 3; i++) {
     const head = await gateway.app.request(TAIL, { method: 'HEAD' })
@@ -297,7 +297,7 @@ test('who asks for the headers alone opens no stream', async () => {
   await open(gateway)
 })
 
-test('a stream whose beginning took long to find does not wait at an end that nobody reads', async () => {
+test('a stream with a slow offset lookup does not wait on a closed feed', async () => {
   const { app, upstream, pass } = await openTimed()
   const offsetAt = upstream.offsetAt.bind(upstream)
   let found = (): void => undefined
@@ -315,11 +315,11 @@ test('a stream whose beginning took long to find does not wait at an end that no
   const client = new Client(await answer)
   const next = client.next()
   await app.request(RECORDS, { method: 'POST', body: 'a' })
-  // The client comes back with the id that it has.
+  // The stream ends, so that the client reconnects with its last id.
   expect(await next).toBeNull()
 })
 
-test('a client that is late loses nothing to a broker that is not sure of its end yet', async () => {
+test('a lagging client loses nothing to a broker with a stale end offset', async () => {
   const gateway = await openGateway()
   for (const value of ['a', 'b', 'c']) await gateway.post(RECORDS, value)
   const { upstream } = gateway
@@ -332,7 +332,7 @@ test('a client that is late loses nothing to a broker that is not sure of its en
   }
   expect(await (await open(gateway, '?from=start')).next()).toBeNull()
   expect(await (await open(gateway, '?from=start')).values(3)).toEqual({ 0: ['a', 'b', 'c'] })
-  // Another one has nothing there, and says so again and again.
+  // This broker keeps returning empty reads at that offset.
   upstream.read = (from, request, call) =>
     read(from, request.waitMs > 0 ? request : { ...request, from: 3 }, call).then((batches) =>
       request.waitMs > 0 ? batches : { ...batches, nextOffset: request.from },

@@ -1,5 +1,5 @@
-// JSON and its lines come as editors, shells and Windows save them. What says how it is written is
-// read; anything else is refused before a record of it is stored.
+// Tests JSON and NDJSON in the encodings that editors, shells and Windows produce. Unambiguous
+// encodings are accepted. Others are rejected before any record is stored.
 import { describe, expect, test } from 'vitest'
 import { JSON_BODY, LINES_BODY, RECORDS, jsonOf, openGateway } from './support.ts'
 import type { TestGateway } from './support.ts'
@@ -12,7 +12,7 @@ const utf16be = (text: string) => Uint8Array.from(Buffer.from(utf16(text)).swap1
 const valuesOf = async ({ get }: TestGateway): Promise<readonly unknown[]> =>
   (await jsonOf(await get('/v1/topics/t/partitions/0/records'))).records.map(({ value }) => value)
 
-describe('text that says what it is', () => {
+describe('text in an unambiguous encoding', () => {
   const record = '{"value":"grün"}'
   test.each([
     ['JSON with a mark', RECORDS, JSON_BODY, `\ufeff${record}`, ['grün']],
@@ -45,7 +45,7 @@ describe('text that says what it is', () => {
   })
 })
 
-describe('text that could be read in several ways', () => {
+describe('text in an ambiguous encoding', () => {
   const wrong = '{"value":"gr\xfcn\\n"}'
   test.each([
     ['JSON in Latin-1', RECORDS, JSON_BODY, latin1(wrong), 12, 'byte 12 is FC'],
@@ -56,7 +56,7 @@ describe('text that could be read in several ways', () => {
     ['UTF-16 without a mark', RECORDS, JSON_BODY, utf16('{}').subarray(2), 1, 'UTF-16'],
     ['lines of it', RECORDS, LINES_BODY, utf16('{}').subarray(2), 1, 'UTF-16'],
     ['a letter that ends early', RECORDS, JSON_BODY, latin1('"\xe2\x82'), 1, 'byte 1 is E2'],
-  ])('%s is refused with its place', async (_, path, type, body, position, detail) => {
+  ])('%s is rejected with its position', async (_, path, type, body, position, detail) => {
     const gateway = await openGateway()
     const problem = await jsonOf(await gateway.post(path, body, type), 400)
     expect(problem).toMatchObject({ position })
@@ -78,7 +78,7 @@ describe('text that could be read in several ways', () => {
 test.each([
   ['PUT', '/v1/topics/x', '{"settings":{"\xfc":"1"}}'],
   ['PUT', '/v1/groups/g/offsets', '[{"topic":"\xfc"}]'],
-])('%s %s takes no other JSON either', async (method, path, body) => {
+])('%s %s applies the same encoding check', async (method, path, body) => {
   const { app } = await openGateway()
   const answer = await app.request(path, { method, body: latin1(body), headers: JSON_BODY })
   expect((await jsonOf(answer, 400)).detail).toMatch('FC')

@@ -1,4 +1,4 @@
-// Topics over HTTP: a PUT is said twice without harm, and names are names whatever the path does.
+// Tests the topic routes: idempotent creation, name validation and auto-creation.
 import { expect, test, vi } from 'vitest'
 import { jsonOf, openGateway } from './support.ts'
 
@@ -30,7 +30,7 @@ test('a topic is made, listed, shown and deleted', async () => {
   })
 })
 
-test('a PUT that agrees with what is there is 200, any other 409 with what differs', async () => {
+test('a matching PUT is 200, and a conflicting one is 409 with the differences', async () => {
   const { app } = await openGateway()
   const wanted = { partitions: 2, settings: { 'retention.ms': '1' } }
   await jsonOf(await app.request(...put('o', wanted)), 201)
@@ -72,7 +72,7 @@ test('internal topics are neither made, nor written, nor read', async () => {
   await jsonOf(await post('/v1/topics/__transaction_state/records', 'x'), 403)
 })
 
-test('names of the prototype are settings like any other', async () => {
+test('Object.prototype names are treated as ordinary settings', async () => {
   const { app } = await openGateway()
   const body = '{"settings": {"__proto__": "1", "constructor": "2"}}'
   const made = await jsonOf(await app.request(...put('p', body)), 201)
@@ -82,7 +82,7 @@ test('names of the prototype are settings like any other', async () => {
   ])
 })
 
-test('records make the topic that they name where the brokers let them; nothing else does', async () => {
+test('only produced records auto-create a topic, and only if brokers allow it', async () => {
   const { get, post, upstream } = await openGateway()
   await jsonOf(await post('/v1/topics/new/records', 'a'), 404)
   upstream.autoCreates = true
@@ -96,7 +96,7 @@ test('records make the topic that they name where the brokers let them; nothing 
   expect(await jsonOf(await post('/v1/topics/new/records', 'a'))).toMatchObject({ baseOffset: 0 })
 })
 
-test('a partition that was just added is found, with a look every half second at most', async () => {
+test('a new partition is found with at most one lookup per half second', async () => {
   const { get, post, upstream, deps } = await openGateway()
   const look = vi.spyOn(upstream, 'topic')
   const ms = vi.spyOn(deps.clock, 'monotonicMs').mockReturnValue(10_000)

@@ -1,5 +1,5 @@
-// A gateway in a Worker before a topic of many partitions, held to what the free plan of Cloudflare
-// lets one request do: whatever clients ask for comes at once and whole.
+// Tests a Worker gateway on a topic with many partitions, under the limits of Cloudflare's free
+// plan. Responses must be prompt and complete.
 import { describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { standingApart } from '../../edge/standalone-gateway.ts'
@@ -13,7 +13,7 @@ import { JSON_BODY, jsonOf, openGateway, RECORDS, type TestGateway } from './sup
 import { WorkerPlan } from './worker-plan.ts'
 
 const TAIL = '/v1/topics/t/tail'
-/** More than one request may ask for one by one. */
+/** More partitions than a request has subrequests. */
 const MANY = 60
 
 interface TestWorker {
@@ -21,7 +21,7 @@ interface TestWorker {
   ask(path: string, init?: RequestInit): Promise<Response>
 }
 
-/** A Worker before `broker`, or before none that answers, and before a bucket. */
+/** Creates a Worker in front of `broker` and `store`. A null broker is unreachable. */
 function openWorker(broker: TestGateway | null, store: ObjectStore | null = null): TestWorker {
   const plan = new WorkerPlan()
   const gone = new TypeError('fetch failed', {
@@ -48,7 +48,7 @@ function openWorker(broker: TestGateway | null, store: ObjectStore | null = null
 
 const { deps: ports } = await openGateway()
 
-/** The text of an answer that stays open, up to `end`. */
+/** Reads a streaming response until `end` appears. */
 async function textUpTo({ body }: Response, end: string): Promise<string> {
   const reader = (body as ReadableStream<Uint8Array>).getReader()
   let text = ''
@@ -61,7 +61,7 @@ async function textUpTo({ body }: Response, end: string): Promise<string> {
   return text
 }
 
-/** A record for each of so many partitions. */
+/** Returns a body with one record per partition. */
 const oneEach = (partitions: number): string =>
   JSON.stringify(Array.from({ length: partitions }, (_, partition) => ({ partition, value: 'v' })))
 
@@ -69,7 +69,7 @@ const produce = (records: string, headers = {}): RequestInit => ({
   ...{ method: 'POST', body: records, headers: { ...JSON_BODY, ...headers } },
 })
 
-describe('a Worker before brokers', () => {
+describe('a Worker with brokers', () => {
   test.each([1, 8, 24, MANY, 256])('streams %i partitions as records come', async (partitions) => {
     const broker = await openGateway(partitions)
     const { plan, ask } = openWorker(broker)
@@ -81,7 +81,7 @@ describe('a Worker before brokers', () => {
     expect(plan.subrequests).toBeLessThan(10)
   })
 
-  test('goes on streaming where a client left it, and from the start', async () => {
+  test('streams from the last event id and from the start', async () => {
     const broker = await openGateway(MANY)
     await jsonOf(await broker.post(RECORDS, oneEach(MANY), JSON_BODY))
     const { ask } = openWorker(broker)
@@ -92,7 +92,7 @@ describe('a Worker before brokers', () => {
     expect(rest).toContain('"partition":7')
   })
 
-  test('refuses what the broker refuses, in its words', async () => {
+  test('forwards broker rejections unchanged', async () => {
     const broker = await openGateway(2)
     const { ask } = openWorker(broker)
     for (const path of [`${TAIL}?partitions=7`, `${TAIL}?from=x`, '/v1/archive/t?fromOffset=9']) {
@@ -101,7 +101,7 @@ describe('a Worker before brokers', () => {
     }
   })
 
-  test('shows a broker nothing that proves who asks', async () => {
+  test('forwards no credentials to a broker', async () => {
     const broker = await openGateway()
     const seen: string[] = []
     const { fetch } = broker.app
@@ -134,7 +134,7 @@ describe('a Worker before brokers', () => {
   test('leaves room for health checks while it appends to partitions one by one', async () => {
     const broker = await openGateway(12)
     const { plan, ask } = openWorker(broker)
-    // Runtimes write other headers than ASCII as they like, so this one is not relayed.
+    // A non-ASCII header prevents relaying, because runtimes encode it inconsistently.
     const key = Buffer.from('é').toString('latin1')
     const told = await jsonOf(await ask(RECORDS, produce(oneEach(12), { 'stratalog-key': key })))
     expect(told).toMatchObject({
@@ -143,7 +143,7 @@ describe('a Worker before brokers', () => {
     expect(plan.waitingMost).toBe(5)
   })
 
-  test('hands nothing to the bucket of which a broker has appended a part', async () => {
+  test('keeps a partly appended request out of the intake', async () => {
     const broker = await openGateway(2)
     const append = broker.upstream.append.bind(broker.upstream)
     broker.upstream.append = (to, batch) =>
@@ -154,7 +154,7 @@ describe('a Worker before brokers', () => {
     const { ask } = openWorker(broker, store)
     const told = await jsonOf(await ask(RECORDS, produce(oneEach(2))), 503)
     expect(told.appended).toBe(1)
-    // Of what no broker has appended anything the bucket takes all.
+    // If no record was appended, the whole request goes to the intake.
     broker.upstream.append = () => Promise.reject(new OperatingError('retry', 'Not now'))
     await jsonOf(await ask(RECORDS, produce(oneEach(2))), 202)
   })
@@ -168,7 +168,7 @@ describe('a Worker before brokers', () => {
     expect((await answer.text()).trim().split('\n')).toHaveLength(MANY)
   })
 
-  test('tells every message of a stream as it comes', async () => {
+  test('delivers each stream message as it arrives', async () => {
     const broker = await openGateway()
     const stream = '/v1/stream/talk'
     const text = { 'content-type': 'text/plain' }

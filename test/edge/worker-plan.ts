@@ -1,33 +1,32 @@
-// What Cloudflare lets one request to a Worker do, and the runtime on this machine does not hold
-// to: six requests to others may wait for their answer to begin, a seventh is sent when one of them
-// has, and on the free plan there are fifty of them.
+// Simulates the Cloudflare limits that local workerd does not enforce. At most six subrequests may
+// await their headers, and further ones queue. The free plan allows 50 subrequests per request.
 import type { Fetch } from '../../edge/upstream/brokers.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 
 const WAITING_MAX = 6
 const SUBREQUESTS_MAX = 50
 
-/** Counts what goes out for one request after the other, and holds it back. */
+/** Counts and throttles the subrequests of one request at a time. */
 export class WorkerPlan {
   /** Since the last `begin`. */
   subrequests = 0
-  /** The most that waited for their answer at the same time since then. */
+  /** Peak number of pending subrequests since the last `begin`. */
   waitingMost = 0
   #waiting = 0
   readonly #queue: (() => void)[] = []
 
-  /** The next request to the Worker begins. */
+  /** Resets the counters for the next request. */
   begin(): void {
     this.subrequests = 0
     this.waitingMost = 0
   }
 
-  /** `fetch` as a Worker has it. */
+  /** Wraps `fetch` in the limits. */
   over(fetch: Fetch): Fetch {
     return (url, init) => this.#send(() => fetch(url, init))
   }
 
-  /** A bucket, each of whose operations takes a request. */
+  /** Wraps a store so that each operation counts as a subrequest. */
   counted(store: ObjectStore): ObjectStore {
     return {
       ...{ traits: store.traits, close: () => store.close() },

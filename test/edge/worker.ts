@@ -1,5 +1,5 @@
-// The gateway as a Worker, deployed into the runtime of Cloudflare's on this machine as its own
-// wrangler.toml says: what stands there is right as long as tests pass. Its URL is a real one.
+// Runs the Worker in local workerd at a real URL. It reads its configuration from wrangler.toml, so
+// the tests also validate that file.
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { tmpdir } from 'node:os'
@@ -9,24 +9,24 @@ import { bundle } from './bundle.ts'
 
 const CONFIG = 'edge/entry/wrangler.toml'
 const toml = fs.readFileSync(join(import.meta.dirname, '../..', CONFIG), 'utf8')
-const told = (name: string): string =>
+const setting = (name: string): string =>
   must(new RegExp(`^${name} = "(.+)"$`, 'm').exec(toml)?.[1], `${name} in ${CONFIG}`)
 
-/** What wrangler.toml says of the Worker. */
+/** The Worker's settings from wrangler.toml. */
 export const WORKER = {
-  main: join(dirname(CONFIG), told('main')),
+  main: join(dirname(CONFIG), setting('main')),
   /** The binding of the bucket. */
-  bucket: told('binding'),
+  bucket: setting('binding'),
 }
-/** How the runtime is to behave. */
+/** Options for the runtime. */
 const RUNTIME = {
-  compatibilityDate: told('compatibility_date'),
+  compatibilityDate: setting('compatibility_date'),
   compatibilityFlags: toml.match(/(?<=^compatibility_flags = .*")\w+(?=")/gm) ?? [],
 }
 
 /**
- * The runtime with some Worker. Miniflare goes while its files are still being removed; so it has
- * them in a folder that `stop` removes.
+ * Starts Miniflare. Its disposal returns before its files are deleted, so they live in a directory
+ * that `stop` removes.
  */
 export function openMiniflare(options: MiniflareOptions): {
   readonly miniflare: Miniflare
@@ -45,15 +45,15 @@ export function openMiniflare(options: MiniflareOptions): {
   return { miniflare, stop }
 }
 
-/** A Worker that runs. */
+/** A running Worker. */
 export interface RunningWorker {
-  /** Without a slash at its end. */
+  /** Base URL without a trailing slash. */
   readonly url: string
   readonly miniflare: Miniflare
   stop(): Promise<void>
 }
 
-/** Bundles and starts a Worker with these variables, and an empty bucket if it is to have one. */
+/** Bundles and starts a Worker with the given variables and, optionally, an empty bucket. */
 export async function startWorker(
   variables: Readonly<Record<string, string>>,
   { hasBucket = false, main = WORKER.main }: { hasBucket?: boolean; main?: string } = {},

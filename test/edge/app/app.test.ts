@@ -1,5 +1,5 @@
-// One app everywhere: the same cases against the gateway on Node, Deno and Bun and in workerd, all
-// before one broker and one bucket, first while the broker answers and then when it is gone.
+// Runs the same cases against the gateway on Node, Deno, Bun and workerd. All gateways share one
+// broker and one bucket. The outage cases run after the broker has stopped.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
@@ -42,7 +42,7 @@ afterAll(async () => {
   await store.stop()
 })
 
-/** Every case on every runtime, side by side: none shares a topic with another. */
+/** Runs every case on every runtime concurrently. Cases do not share topics. */
 const run = (cases: Cases): void => {
   describe.concurrent.each(Object.keys(RUNTIMES))('on %s', (runtime) => {
     test.each(Object.entries(cases))('%s', (_sentence, holds) =>

@@ -1,5 +1,5 @@
-// Cases of a gateway that asks who its clients are, and what it is told of them beforehand: keys,
-// an issuer of tokens, a secret for tokens in URLs, an origin and quotas.
+// Authentication cases and their settings: API keys, a token issuer, a stream secret, an allowed
+// origin and quotas.
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -14,7 +14,7 @@ const ORIGIN = 'https://app.example'
 const SECRET = 'a secret for tests, 32 bytes and more'
 const pair = await generateKeyPair('ES256')
 const keys = JSON.stringify({ keys: [{ ...(await exportJWK(pair.publicKey)), alg: 'ES256' }] })
-/** Where the issuer has its keys. */
+/** Serves the issuer's key set. */
 const issuer = createServer((_, response) => response.end(keys)).listen(0, '127.0.0.1')
 await once(issuer.unref(), 'listening')
 
@@ -23,12 +23,12 @@ const entry = (name: string, ...grants: string[]): object => {
   return { name, grants, sha256: createHash('sha256').update(keyOf(name)).digest('hex') }
 }
 
-/** Shows the key of somebody. */
+/** Returns the headers that authenticate with the named API key. */
 export const showing = (name: string): Record<string, string> => {
   return { authorization: `Bearer ${keyOf(name)}` }
 }
 
-/** What stands in the file of `--auth`, or in the variable AUTH. */
+/** The content of the `--auth` file or the AUTH variable. */
 export const AUTH = {
   keys: [
     entry('all', 'read:*', 'write:*', 'admin:*'),
@@ -46,7 +46,7 @@ export const AUTH = {
   quotas: { requestsPerSecond: 20, burstSeconds: 5 },
 }
 
-/** What has to hold of a gateway with these settings. */
+/** Cases for a gateway with these settings. */
 export const GUARDED: Cases = {
   'a key allows what it is granted, and nothing else': async ({ locked }) => {
     const topic = await locked.topic()
@@ -90,7 +90,7 @@ export const GUARDED: Cases = {
     await jsonOf(await page.post(`${topic}/records?token=${drawn}`, 'x'), 401)
   },
 
-  'a link shows one thing to whoever has it': async ({ locked }) => {
+  'a link lets any holder read one resource': async ({ locked }) => {
     const topic = await locked.topic()
     const path = `${topic}/partitions/0/records?offset=0`
     const { url } = await jsonOf<{ url: string }>(
@@ -102,7 +102,7 @@ export const GUARDED: Cases = {
     await jsonOf(await anybody.get(link.replace('offset=0', 'offset=1')), 401)
   },
 
-  'pages of origins that are named may ask, and others learn nothing': async ({ locked }) => {
+  'CORS allows only the configured origins': async ({ locked }) => {
     const asked = { 'access-control-request-method': 'POST' }
     const allowed = await locked
       .with({})
@@ -115,7 +115,7 @@ export const GUARDED: Cases = {
     expect(other.headers.get('access-control-allow-origin')).toBeNull()
   },
 
-  'who asks too often is told when to come back': async ({ locked }) => {
+  'a client over its quota gets Retry-After': async ({ locked }) => {
     const busy = locked.with(showing('busy'))
     const answers = await Promise.all(Array.from({ length: 150 }, () => busy.get('/v1/topics')))
     const refused = answers.filter(({ status }) => status === 429)

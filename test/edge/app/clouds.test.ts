@@ -1,5 +1,5 @@
-// Archives in other clouds than S3, read at the edge when the brokers are gone. Google's has a
-// server that npm does not bring: test/lanes/stores.
+// Reads archives from non-S3 stores while the brokers are down. Google Cloud Storage is tested in
+// test/lanes/stores, because its emulator is not on npm.
 import { coldOn } from './cold.ts'
 import { RUNTIMES, workerOnR2 } from './gateways.ts'
 

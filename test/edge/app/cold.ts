@@ -1,5 +1,5 @@
-// The cases of an outage on any store: a broker archives to it and goes, then gateways start that
-// have nothing but the store and the address of who is gone.
+// Runs the outage cases on any store. A broker archives to the store and stops. Gateways then start
+// cold, with the store and the stopped broker's address.
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { startBroker } from '../../../src/main.ts'
@@ -8,7 +8,7 @@ import { Fleet, type Start } from './gateways.ts'
 import { EAGER, OUTAGE, fillArchive } from './outage.ts'
 import { Site, type Setup } from './site.ts'
 
-/** Tests that the cases hold for `starts`, ways to start a gateway by name, on a store. */
+/** Registers the outage cases on one store, for each gateway launcher in `starts`. */
 export function coldOn(storeName: StoreServerName, starts: Readonly<Record<string, Start>>): void {
   describe(`an archive on ${storeName}`, () => {
     const fleet = new Fleet()

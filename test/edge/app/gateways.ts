@@ -1,5 +1,5 @@
-// The gateway on each runtime: `stratalog gateway` as a process on Node, Deno and Bun, and the
-// Worker in workerd. All take the same options and are found at a URL.
+// Launches the gateway on each runtime: as a `stratalog gateway` process on Node, Deno and Bun, and
+// as a Worker in workerd. All launchers take the same options and return a URL.
 import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
@@ -9,21 +9,21 @@ import { must } from '../../../src/base/assert.ts'
 import { scratch } from '../../stores/child.ts'
 import { WORKER, startWorker } from '../worker.ts'
 
-/** What a gateway stands before, and whom it lets in. */
+/** The upstreams and auth settings of a test gateway. */
 export interface GatewayOptions {
   /** URL of the bucket. */
   readonly store: string
-  /** Its credentials. */
+  /** The bucket's credentials. */
   readonly environment: Readonly<Record<string, string>>
   /** HTTP addresses of brokers. */
   readonly brokers: readonly string[]
-  /** What is in the file of `--auth`; null lets everybody in. */
+  /** The content of the `--auth` file, or null to allow all clients. */
   readonly auth: object | null
 }
 
-/** A gateway that serves. */
+/** A running gateway. */
 export interface Gateway {
-  /** Without a slash at its end. */
+  /** Base URL without a trailing slash. */
   readonly url: string
   stop(): Promise<void>
 }
@@ -31,11 +31,11 @@ export interface Gateway {
 /** Starts a gateway. */
 export type Start = (options: GatewayOptions) => Promise<Gateway>
 
-/** Gateways that are started side by side. All of them end, also when one could not start. */
+/** Starts gateways concurrently and stops them all, even if one fails to start. */
 export class Fleet {
   readonly #all: Promise<Gateway>[] = []
 
-  /** Starts one more; its URL. */
+  /** Starts a gateway and returns its URL. */
   async add(start: Start, options: GatewayOptions): Promise<string> {
     const starting = start(options)
     this.#all.push(starting)
@@ -51,7 +51,7 @@ export class Fleet {
 }
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
-/** A runtime that has nothing cached yet, on a machine that is busy. */
+/** Long enough for a cold runtime on a busy machine. */
 const START_MS = 30_000
 
 async function onRuntime(
@@ -103,7 +103,7 @@ const inWorkerd: Start = (options) => {
   })
 }
 
-/** The Worker with a bucket that is bound to it and has a copy of all that `store` has now. */
+/** Starts the Worker with an R2 binding that holds a copy of the store. */
 export async function workerOnR2(options: GatewayOptions): Promise<Gateway> {
   const variables = { BROKERS: options.brokers.join(','), AUTH: authOf(options) }
   const worker = await startWorker(variables, { hasBucket: true })

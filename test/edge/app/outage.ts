@@ -1,5 +1,5 @@
-// Cases of a gateway whose brokers are gone: what they have archived reads as before, byte for
-// byte, and new records are taken. `fillArchive` makes what the cases look for.
+// Cases for a gateway whose brokers are down. Archived records read back byte for byte, and new
+// records go to the intake. `fillArchive` creates the fixture.
 import { expect, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
@@ -19,13 +19,13 @@ const end = batches.length * PER_BATCH
 const HISTORY = '/v1/topics/history'
 const READ = `${HISTORY}/partitions/0/records`
 
-/** Settings of a broker that archives as soon as it may. */
+/** Broker settings that archive as early as possible. */
 export const EAGER = {
   ...{ 'tier.check.interval.ms': '20', 'tier.snapshot.interval.ms': '20' },
   'intake.check.interval.ms': '50',
 }
 
-/** Has a broker archive a topic to `store`; resolves when all of it is there. */
+/** Produces a topic and waits until the broker has archived all of it to `store`. */
 export async function fillArchive(
   broker: Site,
   store: { readonly url: string; readonly environment: Readonly<Record<string, string>> },
@@ -53,9 +53,9 @@ export async function fillArchive(
   await bucket.close()
 }
 
-/** What has to hold when no broker answers any more. */
+/** Cases that run with no broker available. */
 export const OUTAGE: Cases = {
-  'what is archived reads as before, by offset, by time and from caches': async ({ open }) => {
+  'archived records are readable by offset, by time and from caches': async ({ open }) => {
     expect(await open.hasBatches(HISTORY, batches)).toBe(true)
     const values = records.map(({ value }) => String(value && Buffer.from(value)))
     expect(await open.values(HISTORY)).toEqual(batches.flatMap(() => values))
@@ -68,7 +68,7 @@ export const OUTAGE: Cases = {
     expect((await open.get(range, { 'if-none-match': etag })).status).toBe(304)
   },
 
-  'a stream of events begins with what is archived': async ({ open }) => {
+  'a tail starts with archived records': async ({ open }) => {
     const events = await open.get(`${HISTORY}/tail?from=0:${end - 1}`)
     const reader = (events.body as ReadableStream<Uint8Array>).getReader()
     let text = ''
@@ -80,7 +80,7 @@ export const OUTAGE: Cases = {
     await reader.cancel()
   },
 
-  'what only a broker knows is 503, and says what to do': async ({ open }) => {
+  'a request that needs a broker gets a 503 with a remedy': async ({ open }) => {
     const behind = await open.get(`${READ}?offset=${end}`)
     expect(behind.headers.get('retry-after')).toBe('1')
     expect((await jsonOf(behind, 503)).detail).toContain('no broker answers')
@@ -97,7 +97,7 @@ export const OUTAGE: Cases = {
     expect(batches.every((batch) => bytes.includes(Buffer.from(batch.subarray(16))))).toBe(true)
   },
 
-  'new records are taken, once by their name, and a receipt is given': async ({ open }) => {
+  'the intake accepts idempotent requests and returns a receipt': async ({ open }) => {
     const take = async (): Promise<string> => {
       const headers = { ...LINES, 'idempotency-key': 'late' }
       const taken = await open.post(`${HISTORY}/records`, 'late', headers)
@@ -109,7 +109,7 @@ export const OUTAGE: Cases = {
   },
 }
 
-/** What holds as well where the store signs URLs. */
+/** Additional cases for stores that sign URLs. */
 export const PLANS: Cases = {
   'a plan leads to the bucket itself': async ({ open }) => {
     const asked = JSON.stringify({ topic: 'history', partition: 0 })

@@ -1,4 +1,4 @@
-// Cases of producing: every kind of body, once and in order.
+// Produce cases for every runtime: body formats, idempotency and ordering.
 import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { expect } from 'vitest'
 import { CODECS } from '../../../src/ports/compression.ts'
@@ -8,9 +8,9 @@ import { BATCH, JSONS, LINES, type Cases } from './site.ts'
 
 const bodyOf = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => Uint8Array.from(bytes)
 
-/** What has to hold of producing. */
+/** The produce cases. */
 export const PRODUCE: Cases = {
-  'topics are made, listed, told, kept as they are, and deleted': async ({ open }) => {
+  'topics are created, listed, fetched, never altered, and deleted': async ({ open }) => {
     const settings = { 'retention.ms': '3600000' }
     const path = await open.topic(3, settings)
     const name = path.split('/').at(-1)
@@ -58,9 +58,7 @@ export const PRODUCE: Cases = {
     expect([last.headers.get('content-type'), await last.text()]).toEqual(['image/png', 'efg'])
   },
 
-  'text is taken as people save it, and refused where it could be read in several ways': async ({
-    open,
-  }) => {
+  'common text encodings are accepted, and ambiguous ones are rejected': async ({ open }) => {
     const topic = await open.topic()
     const utf16 = Buffer.from('\ufeff{"value": "grün"}\r\n', 'utf16le')
     await jsonOf(await open.post(`${topic}/records`, bodyOf(utf16), JSONS))
@@ -90,7 +88,7 @@ export const PRODUCE: Cases = {
     expect(await open.values(topic)).toEqual(['a', 'b', 'c', 'd', 'e'])
   },
 
-  'batches of every codec are kept as they came, and taken apart when read': async ({ open }) => {
+  'batches of every codec are stored unchanged and decoded on read': async ({ open }) => {
     const topic = await open.topic()
     const records = plainRecords(200)
     const batches = CODECS.map((codec) => build(records, { codec }))
@@ -118,7 +116,7 @@ export const PRODUCE: Cases = {
     await jsonOf(await open.post(`${topic}/records`, 'x', odd), 400)
   },
 
-  'a request with a name is appended once': async ({ open }) => {
+  'an idempotent request is appended once': async ({ open }) => {
     const topic = await open.topic(2)
     const send = (body: string, headers: Record<string, string>): Promise<Response> =>
       open.post(`${topic}/records?partition=1`, body, { ...LINES, ...headers })
@@ -140,7 +138,7 @@ export const PRODUCE: Cases = {
     expect(await open.values(topic, 1)).toEqual(['a', 'b', 'c', 'd'])
   },
 
-  'what the bucket takes is appended by a broker, and a receipt tells where': async ({ open }) => {
+  'a broker drains the intake, and the receipt reports the offsets': async ({ open }) => {
     const topic = await open.topic()
     const taken = await open.post(`${topic}/records?mode=intake`, 'a\nb', LINES)
     const at = taken.headers.get('location') ?? ''

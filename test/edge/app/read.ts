@@ -1,4 +1,4 @@
-// Cases of reading: ranges and what caches may keep of them, waiting, and streams of events.
+// Read cases for every runtime: ranges, caching, long polls and event streams.
 import { expect } from 'vitest'
 import { connect } from '../../../edge/client/client.ts'
 import { jsonOf, type RecordJson } from '../support.ts'
@@ -10,7 +10,7 @@ interface Event {
   readonly data: { readonly partition: number; readonly records: readonly RecordJson[] }
 }
 
-/** The events of an answer that have data, until the caller has enough. */
+/** Yields the events of a response that carry data. */
 async function* eventsOf(response: Response): AsyncGenerator<Event> {
   expect(response.headers.get('content-type')).toBe('text/event-stream')
   let text = ''
@@ -26,7 +26,7 @@ async function* eventsOf(response: Response): AsyncGenerator<Event> {
   }
 }
 
-/** Values of the next `count` records, and the id of the event that brought the last. */
+/** Returns the next `count` values and the id of the last event. */
 async function take(response: Response, count: number): Promise<{ id: string; values: unknown[] }> {
   const values: unknown[] = []
   for await (const { id, data } of eventsOf(response)) {
@@ -36,11 +36,9 @@ async function take(response: Response, count: number): Promise<{ id: string; va
   throw new Error(`The stream ended after ${String(values)}`)
 }
 
-/** What has to hold of reading. */
+/** The read cases. */
 export const READ: Cases = {
-  'a range of the past has a tag, may be cached for ever, and is 304 to who has it': async ({
-    open,
-  }) => {
+  'a fully written range has an ETag, is immutable, and supports 304': async ({ open }) => {
     const topic = await open.topic()
     await open.post(`${topic}/records`, '0\n1\n2\n3\n4\n5', LINES)
     const read = `${topic}/partitions/0/records?format=ndjson`
@@ -82,7 +80,7 @@ export const READ: Cases = {
     expect((await open.get(`${partition}/records?offset=10&format=raw`)).status).toBe(204)
   },
 
-  'a long poll is answered by what comes, or when its time is over': async ({ open }) => {
+  'a long poll returns on new records or on timeout': async ({ open }) => {
     const topic = await open.topic()
     const poll = `${topic}/partitions/0/records?waitMs=`
     const waiting = open.told(`${poll}30000`)
@@ -93,7 +91,7 @@ export const READ: Cases = {
     expect(performance.now() - began).toBeGreaterThan(290)
   },
 
-  'a stream of events goes on where its client left it': async ({ open }) => {
+  'a tail resumes from the last event id': async ({ open }) => {
     const topic = await open.topic(2)
     const send = (partition: number, lines: string): Promise<Response> =>
       open.post(`${topic}/records?partition=${String(partition)}`, lines, LINES)
@@ -123,7 +121,7 @@ export const READ: Cases = {
     expect(seen.sort((a, b) => a - b)).toEqual(sent.map(({ value }) => value.i))
   },
 
-  'an export has all there is of a topic, and says which offsets': async ({ open }) => {
+  'an export holds the whole topic and states its offsets': async ({ open }) => {
     const topic = await open.topic(2)
     for (const partition of [0, 1]) {
       await open.post(`${topic}/records?partition=${String(partition)}`, 'a,"b"\nc', LINES)
@@ -133,7 +131,7 @@ export const READ: Cases = {
     expect((await csv.text()).match(/"a,""b"""/g)).toHaveLength(2)
   },
 
-  'a group goes on where it was': async ({ open }) => {
+  'a group resumes at its committed offsets': async ({ open }) => {
     const topic = await open.topic()
     const name = topic.split('/').at(-1)
     await open.post(`${topic}/records`, 'a\nb', LINES)

@@ -1,5 +1,5 @@
-// Cases of input that is wrong or means harm: each is told as a problem, whatever the runtime makes
-// of lengths, paths and headers, and nothing of it is in the log afterwards.
+// Cases with invalid or malicious input. Each request must be rejected and leave the log unchanged,
+// however the runtime parses lengths, paths and headers.
 import { gzipSync } from 'node:zlib'
 import { expect } from 'vitest'
 import { build, plainRecords } from '../../record/support.ts'
@@ -8,7 +8,7 @@ import { BATCH, JSONS, LINES, type Cases } from './site.ts'
 
 const MiB = 1 << 20
 
-/** A body of so many bytes, in pieces and without a length. */
+/** A chunked body of the given size, without a Content-Length. */
 const flood = (bytes: number): ReadableStream<Uint8Array> => {
   let left = bytes
   return new ReadableStream({
@@ -20,7 +20,7 @@ const flood = (bytes: number): ReadableStream<Uint8Array> => {
   })
 }
 
-/** What has to hold of refusals. */
+/** The rejection cases. */
 export const REFUSALS: Cases = {
   'wrong JSON is refused with its position': async ({ open }) => {
     const topic = await open.topic()
@@ -53,12 +53,12 @@ export const REFUSALS: Cases = {
     expect(await open.values(topic)).toEqual([])
   },
 
-  'lengths that lie gain nothing': async ({ open }) => {
+  'false content lengths append nothing': async ({ open }) => {
     const topic = await open.topic()
     const post = (headers: string, body: string): string =>
       `POST ${topic}/records HTTP/1.1\r\nhost: x\r\n${headers}\r\n\r\n${body}`
     expect(await open.rawStatus(post('content-length: 99999999999', 'x'))).toBe(413)
-    // These no runtime hands to the app; each refuses them in its own words.
+    // The runtime rejects these before the app sees them, so the responses differ.
     for (const headers of [
       'content-length: -1',
       'content-length: 1e1',
@@ -66,12 +66,12 @@ export const REFUSALS: Cases = {
     ]) {
       expect(await open.rawStatus(post(headers, 'x')), headers).toBeGreaterThanOrEqual(400)
     }
-    // Who leaves in the middle of a body has sent nothing.
+    // A disconnect in the middle of a body must append nothing.
     await open.leaveAfter(post('content-length: 10', 'short'))
     expect(await open.values(topic)).toEqual([])
   },
 
-  'paths lead nowhere else': async ({ open }) => {
+  'path traversal is rejected': async ({ open }) => {
     const topic = await open.topic()
     for (const [path, status] of [
       ['/v1/topics/constructor', 404],
@@ -101,7 +101,7 @@ export const REFUSALS: Cases = {
     }
   },
 
-  'batches that lie are refused, and so are those who mix': async ({ open }) => {
+  'invalid batches and empty bodies are rejected': async ({ open }) => {
     const topic = await open.topic()
     const batch = Uint8Array.from(build(plainRecords(3)))
     const send = (bytes: Uint8Array<ArrayBuffer>, query = '?partition=0'): Promise<Response> =>
@@ -114,7 +114,7 @@ export const REFUSALS: Cases = {
     expect(await open.values(topic)).toEqual([])
   },
 
-  'pages of other sites are refused where nobody is asked who he is': async ({ open }) => {
+  'an unauthenticated gateway rejects pages from other sites': async ({ open }) => {
     const { origin, host } = new URL(open.url)
     const statusOf = async (from: string): Promise<number> =>
       (await open.get('/v1/topics', { origin: from })).status

@@ -1,5 +1,5 @@
-// A gateway as its clients have it: an address, and the few ways in which the cases of this folder
-// ask it for something. What `fetch` would never send goes over a bare socket.
+// The HTTP client for the cases in this directory. It uses a raw socket for requests that `fetch`
+// refuses to send.
 import { connect, type Socket } from 'node:net'
 import { jsonOf, type Told } from '../support.ts'
 
@@ -8,7 +8,7 @@ export type Headers = Readonly<Record<string, string>>
 
 /** One client of a gateway. */
 export class Site {
-  /** Without a slash at its end. */
+  /** Base URL without a trailing slash. */
   readonly url: string
   readonly #headers: Headers
 
@@ -24,7 +24,7 @@ export class Site {
   }
 
   send(method: string, path: string, headers: Headers = {}, body?: BodyInit): Promise<Response> {
-    // A busy process would use connections again that the other side has just given up.
+    // Disable keep-alive, or a busy process may reuse a connection that the server just closed.
     const all = { connection: 'close', ...this.#headers, ...headers }
     const init = { method, headers: all, duplex: 'half' } // which streams have to say
     return fetch(this.url + path, body === undefined ? init : { ...init, body })
@@ -38,12 +38,12 @@ export class Site {
     return this.send('POST', path, headers, body)
   }
 
-  /** The JSON at a path. */
+  /** Fetches a path and parses its JSON. */
   async told(path: string): Promise<Told> {
     return jsonOf(await this.get(path))
   }
 
-  /** Makes a topic that no other case has; returns its path. */
+  /** Creates a uniquely named topic and returns its path. */
   async topic(partitions = 1, settings: Headers = {}): Promise<string> {
     const path = `/v1/topics/case.${crypto.randomUUID()}`
     const made = await this.send('PUT', path, {}, JSON.stringify({ partitions, settings }))
@@ -57,14 +57,14 @@ export class Site {
     return (await (await this.get(path)).text()).split('\n').slice(0, -1)
   }
 
-  /** Whether `topic` has these batches, but for the offsets and epochs that brokers give. */
+  /** Whether `topic` holds these batches, ignoring broker-assigned offsets and epochs. */
   async hasBatches(topic: string, batches: readonly Uint8Array[]): Promise<boolean> {
     const read = await this.get(`${topic}/partitions/0/records?format=batch`)
     const bytes = Buffer.from(await read.arrayBuffer())
     return batches.every((batch) => bytes.includes(Buffer.from(batch.subarray(16))))
   }
 
-  /** The status of a request that is sent byte for byte; NaN when nobody answers it. */
+  /** Sends raw bytes and returns the status, or NaN if there is no response. */
   async rawStatus(request: string): Promise<number> {
     const socket = this.#connect()
     socket.write(request)
@@ -76,7 +76,7 @@ export class Site {
     return Number(/^HTTP\/1\.1 (\d+)/.exec(text)?.[1])
   }
 
-  /** Sends this and goes away. */
+  /** Sends raw bytes and disconnects. */
   async leaveAfter(request: string): Promise<void> {
     const socket = this.#connect()
     await new Promise((resolve) => socket.end(request, () => resolve(null)))
@@ -89,15 +89,15 @@ export class Site {
   }
 }
 
-/** The gateways of one runtime, before the same broker and bucket. */
+/** Clients for the two gateways of one runtime, which share a broker and a bucket. */
 export interface Setup {
-  /** Lets everybody in. */
+  /** The gateway without authentication. */
   readonly open: Site
-  /** Asks who its clients are; see auth.ts. This client may do everything. */
+  /** The gateway with the settings in auth.ts. This client has all grants. */
   readonly locked: Site
 }
 
-/** What has to hold, by a sentence; the same for every runtime. */
+/** Test cases by title. Each runs on every runtime. */
 export type Cases = Readonly<Record<string, (setup: Setup) => Promise<void>>>
 
 export const LINES: Headers = { 'content-type': 'application/x-ndjson' }

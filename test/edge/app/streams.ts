@@ -1,5 +1,5 @@
-// Cases of the Durable Streams protocol, whose whole conformance suite is another test: what of it
-// leans on the runtime, as headers, empty answers, waiting and events do.
+// Durable Streams cases that depend on the runtime: headers, empty responses, long polls and
+// events. The full conformance suite runs separately.
 import { expect } from 'vitest'
 import type { Cases, Site } from './site.ts'
 
@@ -13,7 +13,7 @@ async function create(open: Site): Promise<string> {
   return path
 }
 
-/** What has to hold of streams. */
+/** The Durable Streams cases. */
 export const STREAMS: Cases = {
   'a stream is made, appended to, read on, closed and deleted': async ({ open }) => {
     const path = await create(open)

@@ -1,5 +1,5 @@
-// Exports of topics in memory: every record in every format, a range that does not move, memory
-// that does not grow, and no end that lies.
+// Tests exports of in-memory topics: all formats, fixed ranges, bounded memory, and aborted
+// transfers after a failure.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
@@ -14,7 +14,7 @@ import { jsonOf, openGateway, type RecordJson, type TestGateway } from '../suppo
 
 const EXPORT = '/v1/archive/t'
 
-/** What a cell of text or base64 stands for, as the page on the gateway says. */
+/** Unescapes a CSV cell as described in docs/gateway.md. */
 const stored = (cell: string): string => cell.replace(/(^|[;\t\r\n])'/g, '$1')
 
 async function append(
@@ -42,7 +42,7 @@ const linesOf = async (answer: Response): Promise<(RecordJson & { partition: num
   return lines.map((line) => JSON.parse(line) as RecordJson & { partition: number })
 }
 
-/** A strict reader of RFC 4180, which knows nothing of ours. */
+/** A strict RFC 4180 parser, independent of the encoder. */
 function parseCsv(text: string): string[][] {
   const rows: string[][] = [[]]
   const cells = /(?:"((?:[^"]|"")*)"|([^",\r\n]*))(,|\r\n)/gy
@@ -56,13 +56,13 @@ function parseCsv(text: string): string[][] {
 }
 
 describe('GET /v1/archive/{topic}', () => {
-  test('does not count exports where none may hear that its client has gone', async () => {
+  test('does not count exports on runtimes that do not report disconnects', async () => {
     const { deps } = await filled()
     const worker = createGateway({ ...deps, isolated: true })
     for (let i = 0; i < 20; i++) expect((await worker.request(EXPORT)).status).toBe(200)
   })
 
-  test('gives all partitions, one after the other, as lines of JSON', async () => {
+  test('exports all partitions in order as NDJSON', async () => {
     const { get, upstream } = await filled(2)
     const answer = await get(EXPORT)
     expect(answer.headers.get('stratalog-ranges')).toBe('0:0-10,1:0-10')
@@ -88,7 +88,7 @@ describe('GET /v1/archive/{topic}', () => {
     expect(await offsets(`from=${NOW + 1}`)).toEqual([])
   })
 
-  test('writes CSV that says what is text, base64 and null', async () => {
+  test('labels CSV cells as text, base64 or null', async () => {
     await fc.assert(
       fc.asyncProperty(anyRecords, async (records) => {
         const gateway = await openGateway()
@@ -126,13 +126,13 @@ describe('GET /v1/archive/{topic}', () => {
     ['-5', '-5'],
     ['-5.25', '-5.25'],
     ["it's; 'so' - or = \u00fc", "it's; 'so' - or = \u00fc"],
-  ])('keeps %j text for a spreadsheet', async (value, shown) => {
+  ])('escapes %j for spreadsheets', async (value, shown) => {
     const gateway = await openGateway()
     const bytes = utf8(value)
     await append(gateway, [{ timestampMs: -1, key: bytes, value: bytes }])
     const answer = await gateway.get(`${EXPORT}?format=csv`)
     const file = Buffer.from(await answer.arrayBuffer())
-    // Without the mark Excel takes umlauts for something else.
+    // Excel needs the byte order mark to detect UTF-8.
     expect(file.subarray(0, 3)).toEqual(Buffer.from([0xef, 0xbb, 0xbf]))
     const [, row] = parseCsv(file.subarray(3).toString('utf8'))
     expect(row).toEqual(['0', '0', '-1', 'text', shown, 'text', shown, '[]'])
@@ -181,7 +181,7 @@ describe('GET /v1/archive/{topic}', () => {
         first = used()
         const { reads } = gateway.upstream
         await new Promise((resolve) => setTimeout(resolve, 20))
-        // Who takes nothing has nothing read for him.
+        // A stalled client causes no further reads.
         expect(gateway.upstream.reads).toBe(reads)
         expect(gateway.upstream.lent).toBe(0)
       }
@@ -212,7 +212,7 @@ describe('GET /v1/archive/{topic}', () => {
     expect(failures).toEqual([])
   })
 
-  test('refuses names of no topic, and too many partitions or exports at once', async () => {
+  test('rejects invalid topics, too many partitions and too many concurrent exports', async () => {
     const { get } = await openGateway(65)
     await jsonOf(await get('/v1/archive/none'), 404)
     await jsonOf(await get('/v1/archive/a%0d%0ab'), 400)
@@ -235,7 +235,7 @@ describe('an export over HTTP', () => {
     return `http://127.0.0.1:${server.port}${EXPORT}`
   }
 
-  /** A gateway with some MiB, of which `fail` may spoil any read after the third. */
+  /** A gateway with a few MiB of records. `fail` can fail any read after the third. */
   async function large(fail: () => Error | null): Promise<TestGateway> {
     const gateway = await openGateway()
     const value = utf8('x'.repeat(900_000))
@@ -250,7 +250,7 @@ describe('an export over HTTP', () => {
     return gateway
   }
 
-  test('is broken off when a read fails, and tells why to whoever asks for the rest', async () => {
+  test('aborts when a read fails, and reports the cause on resume', async () => {
     const lost = new OperatingError('corrupt', 'A block is damaged')
     const gateway = await large(() => lost)
     const url = await open(gateway)

@@ -1,6 +1,6 @@
-// Read plans of a real broker's archive in a bucket: whoever has one reads the bucket with nothing
-// but a URL and a header, and finds every record there, with the sums that were promised. Then the
-// broker goes, and the archive is exported without it.
+// Tests read plans against a real broker's archive. A client with only the URLs and Range headers
+// must find every record, with matching checksums. The broker then stops, and the archive is
+// exported without it.
 import { hash } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
@@ -60,7 +60,7 @@ const post = (url: string, body: unknown): Promise<Response> => {
   return fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })
 }
 
-/** A text of its own length and content, which hardly compresses. */
+/** Nearly incompressible text whose length and content depend on `i`. */
 const valueOf = (i: number): string => {
   let text = `${i}`
   while (text.length < 30_000 + ((i * 7919) % 60_000)) text += hash('sha512', text.slice(-200))
@@ -102,7 +102,7 @@ describe('POST /v1/plans', () => {
     const silent = { auth: null, cache: null, log: () => undefined }
     const options = { http, store, brokers: [at], environment: SECRETS, ...silent }
     gateway = await startGateway({ ...options, failed: (error) => expect(error).toBeUndefined() })
-    // What is archived is known some seconds later.
+    // The gateway's cached head lags the archive by a few seconds.
     while ((await ask({})).toOffset < END) await new Promise((resolve) => setTimeout(resolve, 100))
   }, 60_000)
   afterAll(async () => {
@@ -111,7 +111,7 @@ describe('POST /v1/plans', () => {
     await s3.stop()
   })
 
-  /** Reads the parts from the bucket as a stranger would, by what the documentation says. */
+  /** Reads the parts from the bucket by following docs/gateway.md. */
   async function readParts({ parts }: Plan): Promise<[number, string][]> {
     const records: [number, string][] = []
     for (const part of parts) {
@@ -147,7 +147,7 @@ describe('POST /v1/plans', () => {
     expect(plan.expiresAt - Date.now()).toBeGreaterThan(3_500_000)
   })
 
-  test('tells only the blocks that a range needs, wherever it begins and ends', async () => {
+  test('lists only the blocks that a range needs', async () => {
     for (const [from, to] of [
       [0, 1],
       [17, 18],
@@ -182,7 +182,7 @@ describe('POST /v1/plans', () => {
     await jsonOf(await post(`${at}/v1/plans`, asked), status)
   })
 
-  test('goes on without brokers, and an export says that it ends with the archive', async () => {
+  test('works without brokers, and an export reports that it was cut', async () => {
     at = `http://${gateway.host}:${gateway.port}`
     const whole = await fetch(`${at}/v1/archive/orders`)
     expect(whole.headers.get('stratalog-cut')).toBeNull()
@@ -232,7 +232,7 @@ describe('a plan', () => {
     return async (path, body) => app.request(path, { method: 'POST', body })
   }
 
-  test('that is long goes on where it says', async () => {
+  test('is paginated through `next`', async () => {
     const sign = (key: string): Promise<string> => Promise.resolve(`https://bucket/${key}`)
     const send = await manySegments({ sign })
     const offsets: number[] = []
@@ -250,7 +250,7 @@ describe('a plan', () => {
     expect(new Set(offsets).size).toBe(150)
   })
 
-  test('is refused with what to do where nobody signs', async () => {
+  test('fails with a remedy if the store cannot sign URLs', async () => {
     const body = JSON.stringify({ topic: 't', partition: 0 })
     const unsigned = await manySegments({})
     expect((await jsonOf(await unsigned('/v1/plans', body), 501)).detail).toContain('s3://')

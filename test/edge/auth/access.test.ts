@@ -1,5 +1,5 @@
-// What is handed on: tokens that do no more than their maker, and links that read one thing, with
-// the many ways in which somebody may try to make more of one.
+// Tests delegated access. A token never exceeds its creator's grants, and a link reads only one
+// resource, however it is altered.
 import type { Hono } from 'hono'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { guardOf, parseAuthSettings } from '../../../edge/auth/settings.ts'
@@ -34,7 +34,7 @@ const gatewayWith = (settings: object): Hono => {
 
 const app = gatewayWith({ streamSecret: 'a secret of 32 characters, or more' })
 const other = gatewayWith({ streamSecret: 'another one of 32 characters or more' })
-const draw = (
+const issue = (
   path: '/v1/tokens' | '/v1/links' | '/v1/plans',
   body: unknown,
   key = KEY,
@@ -50,7 +50,7 @@ interface Drawn {
 }
 
 const linkTo = async (path: string, ttlSeconds = 60, at = app): Promise<string> =>
-  (await jsonOf<Drawn>(await draw('/v1/links', { path, ttlSeconds }, KEY, at))).url
+  (await jsonOf<Drawn>(await issue('/v1/links', { path, ttlSeconds }, KEY, at))).url
 const get = async (url: string, init?: RequestInit): Promise<number> =>
   (await app.request(url, init)).status
 
@@ -68,10 +68,10 @@ beforeAll(async () => {
 })
 
 describe('POST /v1/tokens', () => {
-  it('draws a token that reads in a URL, writes in a header and draws no other', async () => {
+  it('issues a token that reads in a URL, writes in a header and cannot delegate', async () => {
     const grants = ['read:orders', 'write:orders']
     const body = { grants, ttlSeconds: 60 }
-    const { token } = await jsonOf<Drawn>(await draw('/v1/tokens', body))
+    const { token } = await jsonOf<Drawn>(await issue('/v1/tokens', body))
     const headers = { authorization: `Bearer ${token}` }
     expect(await get(`${RECORDS}?token=${token}`)).toBe(200)
     expect(await get(RECORDS, { headers })).toBe(200)
@@ -80,11 +80,11 @@ describe('POST /v1/tokens', () => {
     expect(await get(`/v1/topics/orders/records?token=${token}`, sent)).toBe(401)
     expect(await get(`/v1/topics/payments?token=${token}`)).toBe(403)
     const again = { grants: ['read:orders'], ttlSeconds: 60, path: RECORDS }
-    expect((await draw('/v1/tokens', { ...again, path: undefined }, token)).status).toBe(403)
-    expect((await draw('/v1/links', { ...again, grants: undefined }, token)).status).toBe(403)
-    expect((await draw('/v1/tokens', again, 'nobody')).status).toBe(401)
-    // Its URLs would outlive the token.
-    expect((await draw('/v1/plans', { topic: 'orders', partition: 0 }, token)).status).toBe(403)
+    expect((await issue('/v1/tokens', { ...again, path: undefined }, token)).status).toBe(403)
+    expect((await issue('/v1/links', { ...again, grants: undefined }, token)).status).toBe(403)
+    expect((await issue('/v1/tokens', again, 'nobody')).status).toBe(401)
+    // A plan's URLs would outlive the token.
+    expect((await issue('/v1/plans', { topic: 'orders', partition: 0 }, token)).status).toBe(403)
   })
 
   it.each([
@@ -99,7 +99,7 @@ describe('POST /v1/tokens', () => {
     [{ grants: ['read:orders'] }, 400],
     [{ grants: ['read:orders'], ttlSeconds: 60, sub: 'eve' }, 400],
   ])('refuses %j', async (body, status) => {
-    await jsonOf(await draw('/v1/tokens', body), status)
+    await jsonOf(await issue('/v1/tokens', body), status)
   })
 
   it('says what to set where there is no secret', async () => {
@@ -107,16 +107,16 @@ describe('POST /v1/tokens', () => {
     const open = createGateway({ ...ports, upstream, limits: GATEWAY_LIMITS, failed: () => 0 })
     for (const at of [bare, open]) {
       const grants = ['read:orders']
-      const told = await jsonOf(await draw('/v1/tokens', { grants, ttlSeconds: 60 }, KEY, at), 501)
+      const told = await jsonOf(await issue('/v1/tokens', { grants, ttlSeconds: 60 }, KEY, at), 501)
       expect(told.detail).toContain('streamSecret')
       const path = RECORDS
-      await jsonOf(await draw('/v1/links', { path, ttlSeconds: 60 }, KEY, at), 501)
+      await jsonOf(await issue('/v1/links', { path, ttlSeconds: 60 }, KEY, at), 501)
     }
   })
 })
 
 describe('POST /v1/links', () => {
-  it('makes a URL that reads what it names, kept from caches that serve others', async () => {
+  it('signs a URL that reads its path and stays out of shared caches', async () => {
     const closed = await app.request(await linkTo(`${RECORDS}?offset=0&to=2&format=ndjson`))
     expect(await closed.text()).toBe('a\nb\n')
     expect(closed.headers.get('cache-control')).toMatch(/^private, .*immutable/)
@@ -133,7 +133,7 @@ describe('POST /v1/links', () => {
     await reader.cancel()
   })
 
-  it('makes none that shows more than its maker may see, or something else', async () => {
+  it('rejects paths that the caller cannot read or that cannot be linked', async () => {
     for (const [path, status] of [
       ['/v1/topics/payments/partitions/0/records', 403],
       ['/v1/archive/payments', 403],
@@ -155,18 +155,18 @@ describe('POST /v1/links', () => {
       [`${RECORDS}?offset=0&signature=x`, 400],
       ['', 400],
     ] as const) {
-      const told = await draw('/v1/links', { path, ttlSeconds: 60 })
+      const told = await issue('/v1/links', { path, ttlSeconds: 60 })
       expect(told.status, path).toBe(status)
     }
     const late = { path: RECORDS, ttlSeconds: 8 * 86_400 }
-    expect((await draw('/v1/links', late)).status).toBe(400)
-    // What is being built may have its path already; there is nothing at it yet.
-    expect((await draw('/v1/links', { path: '/v1/archive/orders', ttlSeconds: 1 })).status).toBe(
+    expect((await issue('/v1/links', late)).status).toBe(400)
+    // Export paths can be linked too.
+    expect((await issue('/v1/links', { path: '/v1/archive/orders', ttlSeconds: 1 })).status).toBe(
       200,
     )
   })
 
-  /** By name, what somebody may make of the link that he has. */
+  /** Ways to tamper with a link, by name. */
   const FORGED: Readonly<Record<string, (url: string) => string>> = {
     'another offset': (url) => url.replace('offset=1', 'offset=0'),
     'an offset more': (url) => url.replace('?', '?offset=0&'),
@@ -197,7 +197,7 @@ describe('POST /v1/links', () => {
     'a path at the end of another': (url) => url.replace('/v1/', '/v1/topics/payments/v1/'),
   }
 
-  it.each(Object.keys(FORGED))('is worth nothing with %s', async (name) => {
+  it.each(Object.keys(FORGED))('rejects a link with %s', async (name) => {
     const url = await linkTo(`${RECORDS}?offset=1&limit=1`)
     const forged = FORGED[name]?.(url) ?? url
     expect(forged).not.toBe(url)
@@ -205,7 +205,7 @@ describe('POST /v1/links', () => {
     expect([401, 404]).toContain(await get(forged))
   })
 
-  it('only reads, alone, until it expires, and by this secret', async () => {
+  it('rejects a link on a write, with a key, after expiry or under another secret', async () => {
     const url = await linkTo('/v1/topics/orders')
     for (const method of ['DELETE', 'PUT', 'POST']) {
       expect([401, 404], method).toContain(await get(url, { method }))
@@ -220,19 +220,19 @@ describe('POST /v1/links', () => {
   })
 })
 
-it('keeps what somebody may read from caches that would give it to others', async () => {
+it('keeps authenticated responses out of shared caches', async () => {
   for (const [path, caching] of [
     [`${RECORDS}?offset=0&to=2`, 'private, max-age=31536000, immutable'],
     ['/v1/topics', 'private'],
   ] as const) {
     const { headers, status } = await app.request(path, { headers: { 'x-api-key': KEY } })
     expect([status, headers.get('cache-control')]).toEqual([200, caching])
-    // A browser has one cache for all who sit before it.
+    // All users of a browser share its cache.
     expect(headers.get('vary')).toContain('authorization, x-api-key')
   }
 })
 
-it('counts the bytes of a body that does not tell its length', async () => {
+it('charges the quota for a chunked body', async () => {
   const limited = gatewayWith({ quotas: { bytesPerSecond: 1_000, burstSeconds: 1 } })
   const send = async (body: string): Promise<number> => {
     const headers = { authorization: `Bearer ${KEY}` }

@@ -1,3 +1,4 @@
+// Tests the per-principal token buckets: bursts, debt, eviction and shared counters.
 import { describe, expect, it } from 'vitest'
 import { Quotas } from '../../../edge/auth/quota.ts'
 import { problemOf } from '../../../edge/problems.ts'
@@ -27,7 +28,7 @@ describe('Quotas.spend()', () => {
     expect(await spend(one, 'ada', 1)).toBe('429 1')
   })
 
-  it('lets something large pass, which is made up for', async () => {
+  it('accepts an oversized request and delays later ones', async () => {
     const one = quotas()
     expect(await spend(one, 'ada', 12_000)).toBe('ok')
     expect(await spend(one, 'ada', 0)).toBe('429 10')
@@ -35,7 +36,7 @@ describe('Quotas.spend()', () => {
     expect(await spend(one, 'ada', 0)).toBe('ok')
   })
 
-  it('remembers so many and no more, and forgets who is quiet', async () => {
+  it('bounds the tracked principals and evicts idle ones', async () => {
     const one = quotas()
     for (const name of ['a', 'b', 'c', 'd']) expect(await spend(one, name, 1)).toBe('ok')
     expect(one.size).toBe(3)
@@ -44,7 +45,7 @@ describe('Quotas.spend()', () => {
     expect(one.size).toBe(1)
   })
 
-  it('forgets who was in debt once that is made up for', async () => {
+  it('evicts a principal once its debt is repaid', async () => {
     const one = quotas()
     for (const name of ['a', 'b', 'c']) expect(await spend(one, name, 12_000)).toBe('ok')
     nowMs += 11_000
@@ -56,7 +57,7 @@ describe('Quotas.spend()', () => {
     expect(one.size).toBe(2)
   })
 
-  it('holds one limit where there is no other', async () => {
+  it('enforces one limit if the other is unset', async () => {
     const one = new Quotas({ monotonicMs: () => nowMs }, { ...LIMITS, requestsPerSecond: Infinity })
     expect(await spend(one, 'ada', 3_000)).toBe('ok')
     expect(await spend(one, 'ada', 0)).toBe('429 1')
@@ -64,7 +65,7 @@ describe('Quotas.spend()', () => {
     expect(await spend(one, 'ada', 0)).toBe('ok')
   })
 
-  it('asks those who count for all gateways, and counts itself while they do not answer', async () => {
+  it('uses the shared counters and falls back to local ones', async () => {
     let wait: number | null = 0
     const clock = { monotonicMs: () => nowMs }
     const one = new Quotas(clock, LIMITS, { spend: () => Promise.resolve(wait) })

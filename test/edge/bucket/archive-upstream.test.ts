@@ -1,5 +1,5 @@
-// The archive in the place of brokers: what a broker archived before it went is read back byte for
-// byte, with few requests, and never a byte that is not what was archived.
+// Tests reads from the archive after the broker has stopped. They must return identical bytes, use
+// few requests and detect corruption.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { standingApart } from '../../../edge/standalone-gateway.ts'
@@ -76,7 +76,7 @@ describe('ArchiveUpstream', () => {
     }
   })
 
-  test('reads what the head has spilled with one request more, once', async () => {
+  test('loads a manifest page with one extra request and caches it', async () => {
     const seen = watched(await withPage(store, archived))
     const upstream = open(seen)
     await upstream.topics()
@@ -92,7 +92,7 @@ describe('ArchiveUpstream', () => {
     expect(Buffer.compare(await replay(upstream, 'orders'), archived.bytes)).toBe(0)
   })
 
-  test('has few bytes on their way, however much is asked for', async () => {
+  test('bounds the bytes in flight regardless of the requested size', async () => {
     const seen = watched(store)
     await replay(open(seen), 'orders', { bytesMax: 1 << 30 })
     expect(seen.largestRange).toBeLessThanOrEqual(6 << 20)
@@ -100,7 +100,7 @@ describe('ArchiveUpstream', () => {
     await expect(narrow.read(ORDERS, ask(0))).rejects.toMatchObject({ kind: 'refused' })
   })
 
-  test('asks for the topics once, and again for a name that it does not know', async () => {
+  test('caches the topic list and reloads it on a miss', async () => {
     const seen = watched(store)
     const upstream = open(seen, { topicsAgeMsMin: 0 })
     await Promise.all([upstream.topics(), upstream.topics()])
@@ -111,7 +111,7 @@ describe('ArchiveUpstream', () => {
     expect(seen.asked).toHaveLength(2)
   })
 
-  test('tells bounds and finds times', async () => {
+  test('returns bounds and finds offsets by time', async () => {
     const upstream = open(store)
     const isArchiveEnd = true
     expect(await upstream.bounds(ORDERS)).toEqual({ start: 0, end: archived.end, isArchiveEnd })
@@ -124,7 +124,7 @@ describe('ArchiveUpstream', () => {
     expect(await upstream.offsetAt(ORDERS, Date.now())).toBe(archived.end)
   })
 
-  test('says what it cannot do', async () => {
+  test('explains why it cannot serve a request', async () => {
     const upstream = open(store)
     const unanswered = { kind: 'retry', message: expect.stringContaining('no broker answers') }
     await expect(upstream.append()).rejects.toMatchObject(unanswered)
@@ -162,8 +162,8 @@ describe('ArchiveUpstream', () => {
   })
 })
 
-describe('a gateway that knows nothing yet', () => {
-  /** A store that answers all that it was asked in a while at once, and counts how often. */
+describe('a cold gateway', () => {
+  /** A store that completes pending requests in rounds and counts the rounds. */
   const inRounds = (): { store: ObjectStore; rounds(): number } => {
     let rounds = 0
     let waiting: (() => void)[] = []

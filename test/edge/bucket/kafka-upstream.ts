@@ -1,5 +1,5 @@
-// A broker as an upstream of a gateway, asked as any Kafka client asks it: as much of it as reading
-// takes. It counts its reads, and a connection that is gone is a broker that does not answer.
+// A read-only test upstream that uses the Kafka protocol. It records its reads, and reports a
+// closed connection as an unavailable broker.
 import { must } from '../../../src/base/assert.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import type { Upstream } from '../../../src/ports/upstream.ts'
@@ -7,12 +7,12 @@ import * as header from '../../../src/record/header.ts'
 import type { Client } from '../../broker/harness.ts'
 import { fetch, listOffset, type TopicRef } from '../../broker/requests.ts'
 
-/** The upstream of one topic, and where it was read from. */
+/** An upstream for one topic that records the offsets read. */
 export interface KafkaUpstream extends Upstream {
   readonly readFrom: number[]
 }
 
-/** Reads `topic` by `client`. */
+/** Creates an upstream that reads `topic` through `client`. */
 export function kafkaUpstream(client: Client, topic: TopicRef): KafkaUpstream {
   const readFrom: number[] = []
   const asked = async <T>(work: () => Promise<T>): Promise<T> => {

@@ -1,5 +1,5 @@
-// Brokers and bucket as one: byte for byte the same on both sides of the seam, from the bucket
-// without a broker where it can be, and from whichever is left when the other is gone.
+// Tests reads across the end of the archive. Both tiers return identical bytes, the bucket is
+// preferred, and each tier takes over when the other fails.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
@@ -36,8 +36,8 @@ beforeEach(async () => {
 })
 afterEach(() => stage.stop())
 
-describe('SeamUpstream', () => {
-  test('reads across the seam as if there were none, and asks no broker before it', async () => {
+describe('TieredUpstream', () => {
+  test('reads across the archive end and uses brokers only after it', async () => {
     const all = await stage.append()
     expect(all.length).toBeGreaterThan(stage.bytes.length)
     expect(Buffer.compare(await replay(upstream, 'orders'), all)).toBe(0)
@@ -45,7 +45,7 @@ describe('SeamUpstream', () => {
     expect(brokers.readFrom[0]).toBe(stage.end)
   })
 
-  test('tells a reader who stops at the seam where the log ends', async () => {
+  test('reports the log end to a reader that reaches the archive end', async () => {
     await stage.append()
     const asked = { from: stage.end - 1, bytesMax: 1, waitMs: 0 }
     const read = await upstream.read(ORDERS, asked)
@@ -53,7 +53,7 @@ describe('SeamUpstream', () => {
     expect(read).toMatchObject({ nextOffset: stage.end, end: stage.end + PER_BATCH })
   })
 
-  test('reads all that is archived when no broker answers, and says so behind it', async () => {
+  test('reads the whole archive without brokers and fails past its end', async () => {
     await stage.append()
     const asked = { bytesMax: 1, waitMs: 0 }
     const first = await upstream.read(ORDERS, { ...asked, from: 0 })
@@ -81,7 +81,7 @@ describe('SeamUpstream', () => {
     }
   })
 
-  test('does not say that there is no topic where only brokers could know of it', async () => {
+  test('does not report a topic as missing while the brokers are down', async () => {
     expect(await upstream.topic('newer')).toBeNull()
     const orders = await upstream.topic('orders')
     await stage.stop()
@@ -89,7 +89,7 @@ describe('SeamUpstream', () => {
     await expect(upstream.topic('newer')).rejects.toMatchObject({ kind: 'retry' })
   })
 
-  test('asks brokers for everything when the store fails, and leaves it alone a while', async () => {
+  test('reads from the brokers and backs off when the store fails', async () => {
     isStoreGone = true
     expect(Buffer.compare(await replay(upstream, 'orders'), stage.bytes)).toBe(0)
     expect(brokers.readFrom[0]).toBe(0)

@@ -1,5 +1,5 @@
-// Gateways that share a cache: what one has read costs the others only the head, and whatever the
-// cache loses, damages or mixes up costs a request, never a wrong byte.
+// Tests the shared block cache. A hit costs only the request for the head. A lost, corrupt or
+// swapped block costs an extra request and never yields wrong data.
 import { beforeAll, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { standingApart } from '../../../edge/standalone-gateway.ts'
@@ -19,7 +19,7 @@ beforeAll(async () => {
   archived = await archiveTopic(store)
 })
 
-/** A shared cache that gives what `change` makes of a block. */
+/** A shared cache that passes each block through `change` when it is read. */
 function shared(change: (block: Uint8Array) => Uint8Array | null): SharedBlocks & {
   readonly kept: Map<string, Uint8Array>
 } {
@@ -37,7 +37,7 @@ function shared(change: (block: Uint8Array) => Uint8Array | null): SharedBlocks 
   }
 }
 
-/** A gateway that has just begun and knows the topics. */
+/** A new gateway that has loaded only the topic list. */
 async function gateway(over: Watched, sharedBlocks: SharedBlocks | null): Promise<Upstream> {
   const { upstream } = standingApart({
     ...{ ...ports, store: over, brokers: [], fetch, limits: GATEWAY_LIMITS, sharedBlocks },
@@ -48,7 +48,7 @@ async function gateway(over: Watched, sharedBlocks: SharedBlocks | null): Promis
   return upstream
 }
 
-it('what one gateway has read costs the next only the head', async () => {
+it('a second gateway fetches only the head for cached blocks', async () => {
   const cache = shared((block) => block)
   const seen = watched(store)
   const bytesMax = 4 << 20
@@ -59,7 +59,7 @@ it('what one gateway has read costs the next only the head', async () => {
   expect(Buffer.compare(bytes, archived.bytes)).toBe(0)
 })
 
-it('clusters with the same cache have nothing in common', async () => {
+it('clusters that share a cache do not share entries', async () => {
   const cache = shared((block) => block)
   const seen = watched(store)
   await replay(await gateway(seen, cache), 'orders')
@@ -73,7 +73,7 @@ it.each([
   ['damages', (block: Uint8Array) => block.fill(7, 100, 101)],
   ['cuts', (block: Uint8Array) => block.subarray(0, 1)],
   ['loses', () => null],
-] as const)('a cache that %s blocks costs requests and no byte', async (_name, change) => {
+] as const)('a cache that %s blocks still yields correct data', async (_name, change) => {
   const cache = shared(change)
   const alone = watched(store)
   await replay(await gateway(alone, null), 'orders')
@@ -82,7 +82,7 @@ it.each([
   expect(cache.kept.size).toBeGreaterThan(0)
   const bytes = await replay(await gateway(seen, cache), 'orders')
   expect(Buffer.compare(bytes, archived.bytes)).toBe(0)
-  // A head that has grown old meanwhile is read once more.
+  // Ignore heads, which may expire and be reloaded during the test.
   const blocks = ({ asked }: Watched): number => asked.filter((one) => !/head$/.test(one)).length
   expect(blocks(seen)).toBeLessThanOrEqual(blocks(alone))
 })

@@ -1,6 +1,6 @@
-// Archives for tests, made by a real broker that is gone when they are read: batches of every codec
-// and of many sizes, in several segments of several blocks, and what the broker itself gave to a
-// consumer, byte for byte, before it went.
+// Builds test archives with a real broker. They hold batches of every codec and many sizes, in
+// several multi-block segments. The bytes that a consumer fetched from the broker serve as the
+// expected result.
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { must } from '../../../src/base/assert.ts'
 import { Settings } from '../../../src/config/settings.ts'
@@ -30,7 +30,7 @@ const TIERED = {
 }
 const LATEST_TIERED = -5
 
-/** What was archived. */
+/** An archived topic and its expected content. */
 export interface Archived {
   readonly name: string
   readonly topicId: string
@@ -55,7 +55,7 @@ export interface Stage extends Archived {
   stop(): Promise<void>
 }
 
-/** Has a broker archive a topic of `batches` batches to `store`, and go on. */
+/** Archives `batches` batches to `store` and leaves the broker running. */
 export async function startStage(store: ObjectStore, batches = 90): Promise<Stage> {
   const broker = await openBroker({ store: watched(store) }, new Settings(SETTINGS))
   const client = await Client.connect(broker.address)
@@ -94,14 +94,14 @@ export async function startStage(store: ObjectStore, batches = 90): Promise<Stag
   }
 }
 
-/** Has a broker archive a topic to `store`, and stops it. */
+/** Archives a topic to `store` and stops the broker. */
 export async function archiveTopic(store: ObjectStore): Promise<Archived> {
   const stage = await startStage(store)
   await stage.stop()
   return stage
 }
 
-/** A text that hardly compresses, of a length that follows from `i`. */
+/** Nearly incompressible text whose length depends on `i`. */
 function valueOf(i: number): string {
   let state = i + 1
   const next = (): number => (state = (Math.imul(state, 1103515245) + 12345) >>> 0)
@@ -129,7 +129,7 @@ async function consumed(
   return Buffer.concat(parts)
 }
 
-/** All batches of a partition, as a gateway reads them, one read after the other. */
+/** Reads all batches of a partition sequentially through an upstream. */
 export async function replay(
   upstream: Upstream,
   topic: string,

@@ -1,8 +1,7 @@
-// A store that is watched: it remembers what was asked of it, can fail or give other bytes than it
-// has, and stays open when who uses it is closed.
+// A store wrapper for tests. It records requests, can fail or alter reads, and ignores `close`.
 import type { ObjectBytes, ObjectStore } from '../../../src/ports/object-store.ts'
 
-/** A store and what was asked of it. */
+/** A store with a log of its requests. */
 export interface Watched extends ObjectStore {
   /** Reads and listings since it was last emptied: `get KEY [FROM, TO)`, `list PREFIX`. */
   readonly asked: string[]
@@ -10,15 +9,15 @@ export interface Watched extends ObjectStore {
   readonly largestRange: number
 }
 
-/** `inner`, watched; `answer` may change what a read gives, or throw. */
+/** Wraps `inner`. `intercept` may alter the result of a read or throw. */
 export function watched(
   inner: ObjectStore,
-  answer: (key: string, found: ObjectBytes | null) => ObjectBytes | null = (_, found) => found,
+  intercept: (key: string, found: ObjectBytes | null) => ObjectBytes | null = (_, found) => found,
 ): Watched {
-  const asked: string[] = []
+  const requests: string[] = []
   let largestRange = 0
   return {
-    asked,
+    asked: requests,
     get largestRange() {
       return largestRange
     },
@@ -27,15 +26,15 @@ export function watched(
     get: async (key, options) => {
       const { from, to } = options?.range ?? { from: 0, to: 0 }
       largestRange = Math.max(largestRange, to - from)
-      asked.push(`get ${key}${to > 0 ? ` [${String(from)}, ${String(to)})` : ''}`)
-      return answer(key, await inner.get(key, options))
+      requests.push(`get ${key}${to > 0 ? ` [${String(from)}, ${String(to)})` : ''}`)
+      return intercept(key, await inner.get(key, options))
     },
     head: (key, call) => {
-      asked.push(`head ${key}`)
+      requests.push(`head ${key}`)
       return inner.head(key, call)
     },
     list: (options) => {
-      asked.push(`list ${options.prefix}`)
+      requests.push(`list ${options.prefix}`)
       return inner.list(options)
     },
     delete: (keys, call) => inner.delete(keys, call),

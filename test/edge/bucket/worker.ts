@@ -1,5 +1,5 @@
-// A Worker that reads an archive through one upstream for all its requests, as a gateway does, and
-// tells how many requests of its store each took. Beside the bytes nothing of it is for people.
+// A test Worker that reads an archive through one shared upstream, as a gateway does. Each response
+// reports how many store requests it took.
 import { waitUntil } from 'cloudflare:workers'
 import { openWebBlocks, type WebCache } from '../../../adapters/cache/web-blocks.ts'
 import { createScriptCompression } from '../../../adapters/compression/script.ts'
@@ -11,7 +11,7 @@ import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
 import { blockMemory } from '../../../edge/bucket/block-memory.ts'
 import { overShared } from '../../../edge/bucket/shared-blocks.ts'
 
-/** What it is given: a bucket by binding, or where one is. */
+/** The bucket, as a binding or a URL. */
 export interface Environment {
   readonly BUCKET?: R2Binding
   readonly S3?: FetchS3Options
@@ -21,7 +21,7 @@ const { fetch } = globalThis
 let upstream: ArchiveUpstream | null = null
 let requests = 0
 
-/** The binding, counted. */
+/** Wraps the binding to count its requests. */
 const counted = (bucket: R2Binding): R2Binding =>
   new Proxy(bucket, {
     get: (target, name) => {
@@ -78,5 +78,5 @@ const worker = {
   },
 }
 
-// Workers are found by their default export.
+// The Workers runtime requires a default export.
 export { worker as default }

@@ -1,5 +1,5 @@
-// The archive read inside of workerd, where there is nothing of Node: from a bucket that is bound
-// and from one behind S3's protocol, byte for byte what the broker gave before it went.
+// Reads the archive inside workerd, which has no Node APIs. Reads through an R2 binding and through
+// S3 must both match the broker's bytes.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { openFetchS3Store } from '../../../adapters/object-store/fetch-s3.ts'
@@ -26,7 +26,7 @@ afterAll(() => s3.stop())
 
 type Opened = ReturnType<typeof openMiniflare>
 
-/** Puts a copy of every object to where `put` does. */
+/** Passes every archived object to `put`. */
 async function copyAll(put: (key: string, bytes: Uint8Array) => Promise<unknown>): Promise<void> {
   const { objects } = await store.list({ prefix: '', limit: 1000 })
   for (const { key } of objects) await put(key, must(await store.get(key), 'An object').bytes)
@@ -73,7 +73,7 @@ describe.each([
     expect((await ask('/read?from=101&bytesMax=1')).requests).toBe(0)
   })
 
-  test('a Worker that has just begun needs only the head for what others have read', async () => {
+  test('a new Worker fetches only the head for blocks in the shared cache', async () => {
     const { bytes } = await ask('/read?from=100&bytesMax=1')
     await ask('/forget')
     await ask('/topics')
@@ -99,7 +99,7 @@ describe.each([
     }
   })
 
-  test('requests at the same time, some of them given up, do not wait for each other', async () => {
+  test('concurrent requests do not wait for each other, even if some abort', async () => {
     const reads = Array.from({ length: 12 }, async (_, i) => {
       const abort = new AbortController()
       const url = `http://worker/read?from=${String(i * 35)}&bytesMax=1000000`

@@ -1,10 +1,10 @@
-// Clients of a tailed topic: the runtime's own WebSocket as a queue of messages, and the stream of
-// server-sent events as the same messages, to compare the two.
+// Test clients for the tail route. WebSocket messages and server-sent events are parsed into one
+// shape, so that tests can compare them.
 import { onTestFinished } from 'vitest'
 import type { WebSocket as NodeWebSocket } from 'ws'
 import type { RecordJson } from '../support.ts'
 
-/** What an event is, whichever way it came. */
+/** An event from either transport. */
 export interface Message {
   readonly id: string
   readonly event?: string
@@ -79,7 +79,7 @@ export class Client {
   }
 }
 
-/** The first `count` server-sent events of a stream that are more than a comment. */
+/** Returns the first `count` server-sent events, skipping comments. */
 export async function eventsOf(url: string, count: number): Promise<Message[]> {
   const response = await fetch(url)
   const events: Message[] = []

@@ -1,5 +1,5 @@
-// Where a topic can be tailed: the port of a broker, gateways before it on each runtime, and a
-// Worker. Each place is a URL and a way to end what serves there.
+// Starts the servers that can serve a tail: a broker, a standalone gateway on each runtime, and a
+// Worker.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
@@ -8,15 +8,15 @@ import { startWorker } from '../worker.ts'
 
 const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 
-/** Something that serves a topic. */
+/** A running server. */
 export interface Place {
-  /** Without a slash at its end. */
+  /** Base URL without a trailing slash. */
   readonly url: string
-  /** Ends it in an orderly way; idempotent. Throws if that is not how it ends. */
+  /** Stops the server gracefully. Idempotent. Throws if the shutdown is not clean. */
   end(): Promise<void>
 }
 
-/** All kinds of places. */
+/** The kinds of servers. */
 export const PLACES = ['broker', 'node', 'deno', 'bun', 'worker'] as const
 
 /** A broker in this process. */
@@ -25,7 +25,7 @@ export async function openBroker(): Promise<Place> {
   return { url: `http://${broker.http.host}:${broker.http.port}`, end: () => broker.close() }
 }
 
-/** A place of the given kind before `broker`. */
+/** Starts a server of the given kind in front of `broker`. */
 export function openPlace(kind: (typeof PLACES)[number], broker: Place): Promise<Place> {
   if (kind === 'broker') return openBroker()
   return kind === 'worker' ? openWorker(broker) : openGateway(kind, broker)

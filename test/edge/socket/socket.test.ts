@@ -1,5 +1,5 @@
-// A topic tailed over a WebSocket, by the same tests wherever it is served: the port of a broker,
-// gateways on Node, Deno and Bun, and a Worker.
+// Runs the same WebSocket tail tests against a broker, a Worker, and gateways on Node, Deno and
+// Bun.
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -10,7 +10,7 @@ import { startGateway } from '../../../edge/entry/server.ts'
 import { Client, eventsOf } from './client.ts'
 import { PLACES, openBroker, openPlace, type Place } from './places.ts'
 
-/** More than the system keeps for a client that does not read: 4 MiB here, a little there. */
+/** Enough records to overflow the 4 MiB send buffer and the client's receive buffer. */
 const LATE_COUNT = 224
 const LATE_BYTES = 48 * 1024
 
@@ -22,7 +22,7 @@ afterAll(() => broker.end())
 
 const open = (url: string): Client => new Client(new WebSocket(url.replace('http', 'ws')))
 
-/** Status and type of the problem that a handshake is answered with. */
+/** Returns the status and problem type of a rejected handshake. */
 async function refusalOf(url: string, options = {}): Promise<unknown[]> {
   const socket = new NodeWebSocket(url, options)
   const [, response] = (await once(socket, 'unexpected-response')) as [
@@ -35,7 +35,7 @@ async function refusalOf(url: string, options = {}): Promise<unknown[]> {
   return [response.statusCode, type.replace('urn:stratalog:problem:', '')]
 }
 
-test('a WebSocket is for who may read, and for pages that may ask', async () => {
+test('a WebSocket requires a read grant and an allowed origin', async () => {
   const streamSecret = 'a secret of more than 32 letters, for tests'
   const origins = ['https://app.example']
   const server = await startGateway({
@@ -67,7 +67,7 @@ test('a WebSocket is for who may read, and for pages that may ask', async () => 
   }
 })
 
-describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
+describe.each(PLACES)('a WebSocket served by %s', (kind) => {
   let place: Place
   let topics = 0
   beforeAll(async () => {
@@ -75,7 +75,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
   })
   afterAll(() => place.end())
 
-  /** A topic of its own, and what a test does with it. */
+  /** Creates a new topic and returns functions that operate on it. */
   const newTopic = async (
     partitions = 1,
   ): Promise<{
@@ -98,7 +98,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     }
   }
 
-  test('tells what server-sent events tell', async () => {
+  test('delivers the same events as server-sent events', async () => {
     const { tail, send } = await newTopic(2)
     await send(0, 'a', 'b')
     await send(1, 'ä €')
@@ -114,7 +114,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     expect(await client.values(1)).toEqual({ 0: ['c'] })
   })
 
-  test('goes on where its client left it', async () => {
+  test('resumes from the last event id', async () => {
     const { tail, send } = await newTopic(2)
     const first = open(tail)
     await first.next()
@@ -130,13 +130,13 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     expect(await second.values(1)).toEqual({ 1: ['e'] })
   })
 
-  test('keeps nothing for a client that is slow, who misses nothing', async () => {
+  test('buffers nothing for a slow client and loses no records', async () => {
     const { tail, send, remove } = await newTopic()
     const lines = Array.from({ length: LATE_COUNT }, (_, i) => `${i} ${'x'.repeat(LATE_BYTES)}`)
     const sendAll = async (): Promise<void> => {
       for (let i = 0; i < lines.length; i += 16) await send(0, ...lines.slice(i, i + 16))
     }
-    /** All values until `count` or a problem; whoever is sent away comes back with the last id. */
+    /** Reads until `count` values or a problem. Reconnects with the last id after a close. */
     const read = async (client: Client, count: number): Promise<[unknown[], Client]> => {
       const values: unknown[] = []
       while (values.length < count) {
@@ -167,7 +167,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     again.pause()
     await sendAll()
     await read(fast, lines.length)
-    // Nobody can read the records any more: what comes now was kept, by the system or by us.
+    // After the deletion, any record that arrives must have been buffered.
     await remove()
     again.resume()
     let kept = 0
@@ -177,7 +177,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     expect(kept).toBeLessThan(lines.length / 2)
   })
 
-  test('refuses in words what is no request for events', async () => {
+  test('rejects an invalid request with a problem', async () => {
     const { tail } = await newTopic()
     expect(await refusalOf(`${tail}?from=yesterday`)).toEqual([400, 'bad-request'])
     expect(await refusalOf(tail.replace(/-\d+/, '-none'))).toEqual([404, 'unknown-topic'])
@@ -187,7 +187,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     expect(await own.next()).toEqual({ id: '0:0' })
   })
 
-  test('takes nothing from clients, whatever they send', async () => {
+  test('closes when the client sends anything', async () => {
     const { tail } = await newTopic()
     const talk = async (data: string | Uint8Array): Promise<{ code: number; reason: string }> => {
       const socket = new NodeWebSocket(tail)
@@ -199,7 +199,7 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     const told = { code: 1003, reason: expect.stringContaining('POST records') as string }
     expect(await talk('hello')).toEqual(told)
     expect(await talk(new Uint8Array(9))).toEqual(told)
-    // Some runtimes close before they have read it, some only then.
+    // The code depends on whether the runtime reads the message before it closes.
     expect([1003, 1006, 1009]).toContain((await talk('x'.repeat(1 << 20))).code)
     const { hostname, port, host, pathname } = new URL(tail)
     const socket = connect(Number(port), hostname)
@@ -208,13 +208,13 @@ describe.each(PLACES)('a WebSocket at a place of the kind: %s', (kind) => {
     const handshake = `Host: ${host}\r\n${headers}\r\nSec-WebSocket-Version: 13\r\n\r\n`
     socket.write(`GET ${pathname} HTTP/1.1\r\n${handshake}`)
     await once(socket, 'data')
-    // An end of nothing, with bits set that mean nothing.
+    // An empty final frame with reserved bits and a reserved opcode.
     socket.resume().write('\xf3\x80\0\0\0\0', 'latin1')
     await once(socket, 'close')
     expect(await open(tail).next()).toEqual({ id: '0:0' })
   })
 
-  test.skipIf(kind === 'worker')('says 1001 when the server ends', async () => {
+  test.skipIf(kind === 'worker')('closes with 1001 on shutdown', async () => {
     const { tail } = await newTopic()
     const client = open(tail)
     await client.next()
