@@ -58,8 +58,10 @@ function* tierConflicts({ text, usesStore }: TopicChoice): Generator<string> {
   const isCopyDisabled = booleanOf(text('remote.log.copy.disable'))
   for (const name of ['retention.ms', 'retention.bytes']) {
     const [local, total] = [numberOf(text(`local.${name}`)), numberOf(text(name))]
-    if (local === -2) continue
-    if (total >= 0 && (local === -1 || local > total)) {
+    // An unlimited total conflicts with no local limit. Unlike Kafka, this holds while uploads are
+    // paused too: local retention deletes only archived segments.
+    if (local === -2 || total < 0) continue
+    if (local === -1 || local > total) {
       yield `local.${name}=${local} keeps more than ${name}=${total}, which limits all copies`
     } else if (isCopyDisabled && local !== total) {
       yield (

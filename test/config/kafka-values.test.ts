@@ -95,6 +95,9 @@ const clashes: readonly (readonly [own: string, broker: string, taken: boolean])
     '',
     false,
   ],
+  // Kafka rejects these two. Programs written for 0.1.0 pause uploads this way.
+  [`${TIERED} remote.log.copy.disable=true local.retention.bytes=1`, '', true],
+  [`${TIERED} remote.log.copy.disable=true retention.ms=-1 local.retention.ms=50`, '', true],
   ['remote.log.copy.disable=true retention.ms=100 local.retention.ms=50', '', true],
 ]
 
