@@ -53,6 +53,16 @@ test('lets a running leader resume archiving after lost offsets', async () => {
       () => ask(EARLIEST_LOCAL),
       (at) => at >= 60,
     )
+    await until(
+      () => ask(EARLIEST_PENDING),
+      (at) => at >= 80,
+    )
+    // Stop local retention. It would otherwise race with the broker's discovery of the loss, and
+    // delete one more segment that was confirmed as archived.
+    const { host, port } = lab.broker.kafka
+    const bootstrap = ['--bootstrap', `${host}:${port}`]
+    const alter = ['topic', 'alter', 'history', '--unset', 'local.retention.bytes', ...bootstrap]
+    expect(await runCli(alter)).toMatchObject({ code: 0 })
 
     lose(/\.seg$/, 1)
     lose(/head$/, 0)
@@ -62,11 +72,9 @@ test('lets a running leader resume archiving after lost offsets', async () => {
       ({ out }) => out.includes('recovered'),
     )
     await fill(30)
-    const { host, port } = lab.broker.kafka
-    const words = ['skip', 'history', '--partition', '0', '--bootstrap', `${host}:${port}`]
+    const words = ['skip', 'history', '--partition', '0', ...bootstrap]
     const refusal = await until(
-      async () =>
-        (await runCli(['topic', 'describe', 'history', '--bootstrap', `${host}:${port}`])).out,
+      async () => (await runCli(['topic', 'describe', 'history', ...bootstrap])).out,
       (out) => out.includes('neither archived nor on this disk'),
     )
     expect(refusal).toContain('tier skip --bootstrap')
