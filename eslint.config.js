@@ -1,5 +1,5 @@
-// Lint with types. The rules kept are the ones that catch bugs here: lost promises, unsafe types,
-// forgotten cases. Layout is prettier's charge; floors, sizes and words are test/tidy.test.ts's.
+// Type-aware lint rules that catch floating promises, unsafe types and missing cases. Prettier
+// handles layout. test/tidy.test.ts checks layers, sizes and banned words.
 import { defineConfig } from 'eslint/config'
 import tseslint from 'typescript-eslint'
 
@@ -76,12 +76,12 @@ export default defineConfig(
     },
   },
   {
-    // What the program itself promises; tests may infer.
+    // Production code declares its types. Tests may infer them.
     files: ['src/**/*.ts', 'adapters/**/*.ts', 'edge/**/*.ts'],
     rules: { '@typescript-eslint/explicit-module-boundary-types': 'error' },
   },
   {
-    // Answers of libraries and JSON under test are looked at as they come.
+    // Tests inspect untyped library results and JSON.
     files: ['test/**/*.ts'],
     rules: {
       '@typescript-eslint/no-unsafe-argument': 'off',

@@ -1,5 +1,4 @@
-// One runner for every test; lanes that need more than npm live in test/lanes with scripts of their
-// own.
+// Configuration of the main test suite. Tests that need tools from outside npm are in test/lanes.
 import { defineConfig } from 'vitest/config'
 
 export default defineConfig({

@@ -1,4 +1,4 @@
-// The demo is what we show first, so it has to work: all of it, with real processes.
+// Runs the whole demo with real processes.
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'

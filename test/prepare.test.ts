@@ -1,5 +1,5 @@
-// The script that npm runs after an install: it builds the package for those who install it from
-// git, and must not fail where only the package files are there, as in the layers of an image.
+// Tests npm's prepare script. It must build the package for git installs, and succeed when only the
+// package files exist, as in a container image layer.
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'

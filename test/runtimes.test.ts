@@ -1,6 +1,5 @@
-// The same broker, as a process, on each runtime: Kafka clients and our own command line against
-// it, then `kill -9` and everything acknowledged is there again, then SIGTERM and exit code 0.
-// How fast each of them is, is the bench's business.
+// Runs a broker process on each runtime with Kafka clients and the command line. Acknowledged
+// records must survive `kill -9`, and SIGTERM must give exit code 0.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'

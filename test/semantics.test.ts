@@ -1,6 +1,5 @@
-// The list of what clients rely on: each statement is named by a test, or stands among the gaps
-// with a reason. A statement that is in neither place, or in both, fails here, so that nothing is
-// forgotten when a feature comes or goes.
+// Checks that each listed client guarantee is either referenced by a test or recorded as a gap with
+// a reason, but not both.
 import * as fs from 'node:fs'
 import { expect, test } from 'vitest'
 import { readTree } from './tidy/tree.ts'

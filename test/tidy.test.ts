@@ -1,8 +1,8 @@
-// The gate against slow decay: floors, cycles, bans, sizes and words are checked on every run, and
-// every rule is first shown a violation, because a gate that cannot close is no gate.
+// Checks the repository's layers, import cycles, sizes and banned words. Each rule also runs on a
+// synthetic violation to prove that it can fail.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { cycleProblems, floorProblems, globalProblems, isProduction } from './tidy/floors.ts'
+import { cycleProblems, layerProblems, globalProblems, isProduction } from './tidy/floors.ts'
 import {
   headerProblems,
   longFiles,
@@ -22,7 +22,7 @@ describe('the tree', () => {
   })
 
   test('imports only downwards, and packages only where they belong', () => {
-    expect(floorProblems(parsed)).toEqual([])
+    expect(layerProblems(parsed)).toEqual([])
   })
 
   test('imports each package that it depends on', () => {
@@ -62,21 +62,21 @@ describe('the tree', () => {
   })
 })
 
-describe('floorProblems()', () => {
+describe('layerProblems()', () => {
   const problem = (path: string, text: string): string =>
-    floorProblems(planted(path, text)).join('\n')
+    layerProblems(planted(path, text)).join('\n')
 
-  test('refuses an import from a higher floor, a type import too', () => {
-    expect(problem('src/log/a.ts', "import type { B } from '../broker/b.ts'")).toContain('floor 3')
+  test('refuses an import from a higher layer, a type import too', () => {
+    expect(problem('src/log/a.ts', "import type { B } from '../broker/b.ts'")).toContain('layer 3')
   })
 
-  test('refuses an import from another folder of the same floor', () => {
-    expect(problem('src/raft/a.ts', "import { b } from '../wire/b.ts'")).toContain('floor 2')
+  test('refuses an import from another folder of the same layer', () => {
+    expect(problem('src/raft/a.ts', "import { b } from '../wire/b.ts'")).toContain('layer 2')
   })
 
   test('refuses a dynamic import and an export-from that climb', () => {
-    expect(problem('src/base/a.ts', "const b = await import('../log/b.ts')")).toContain('floor 0')
-    expect(problem('src/base/a.ts', "export { b } from '../log/b.ts'")).toContain('floor 0')
+    expect(problem('src/base/a.ts', "const b = await import('../log/b.ts')")).toContain('layer 0')
+    expect(problem('src/base/a.ts', "export { b } from '../log/b.ts'")).toContain('layer 0')
   })
 
   test('refuses node:* and platform in pure code, and lets platform have the former', () => {
@@ -90,8 +90,8 @@ describe('floorProblems()', () => {
     expect(problem('src/config/a.ts', "import x from 'left-pad'")).toContain('not in the table')
   })
 
-  test('refuses a folder without a floor and an import without its ending', () => {
-    expect(problem('src/utils/a.ts', '')).toContain('not in the floor plan')
+  test('refuses a folder without a layer and an import without its ending', () => {
+    expect(problem('src/utils/a.ts', '')).toContain('not in the layer table')
     expect(problem('src/log/a.ts', "import { b } from './b'")).toContain('.ts ending')
   })
 

@@ -1,5 +1,4 @@
-// The parts of the bench that a wrong figure could come from: what the generator sends, how it
-// counts, what the bare server demands, how targets are judged. No speed is asserted here.
+// Tests the bench's load generator, counting, bare server and checks. No test asserts a speed.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

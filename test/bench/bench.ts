@@ -1,5 +1,4 @@
-// What every row is given: the options of the run, the load generator, Kafka where it is there, and
-// the one way to put a load on a target and read what it cost.
+// Shared context of all benchmark rows, with helpers to start a target and measure it under load.
 import type { KafkaHome } from './kafka/kafka.ts'
 import type { LoadClient } from './load/client.ts'
 import type { LoadMode, LoadOptions, LoadResult } from './load/options.ts'
@@ -24,7 +23,7 @@ export interface Plan {
   readonly isQuick: boolean
 }
 
-/** The means of one run of the bench. */
+/** The context of one benchmark run. */
 export interface Bench {
   readonly plan: Plan
   /** The systems that were asked for. */
@@ -48,7 +47,7 @@ export const OUR_SETTINGS: Readonly<Record<string, string>> = {
   'cache.bytes': String(128 * 1024 * 1024),
 }
 
-/** Starts one of the systems; null where it was not asked for or, for Kafka, is not there. */
+/** Starts a system. Returns null if it is not selected or not installed. */
 export function startSystem(
   bench: Bench,
   system: System,

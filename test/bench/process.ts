@@ -1,6 +1,5 @@
-// Processes and places that the bench makes, and their end: every child is known by its pid and is
-// ended with the run, however it ends; every directory is removed. CPU and memory of a process
-// and its children come from /proc and are absent (null) where there is none.
+// Manages the bench's child processes and temporary directories, and cleans them up on exit. CPU
+// and memory figures come from /proc and are null without it.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
@@ -187,7 +186,7 @@ export function freePort(): Promise<number> {
   })
 }
 
-/** A process and all below it. */
+/** Returns the ids of a process and its descendants. */
 function family(pid: number): number[] {
   const below = read(`/proc/${String(pid)}/task/${String(pid)}/children`) ?? ''
   const ids = below.split(' ').filter((id) => id !== '')

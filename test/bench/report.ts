@@ -1,5 +1,4 @@
-// What a row comes to, and how it is printed: medians, targets with their verdicts, and one
-// Markdown table. A target is judged on the medians of one run; it is data, not prose.
+// Computes medians, checks them against targets and formats the results as a Markdown table.
 import type { System } from './targets/target.ts'
 
 /** The medians of one system in one row; null where it does not apply or cannot be known. */
@@ -14,7 +13,7 @@ export interface Figures {
   readonly loadedMib: number | null
 }
 
-/** One figure held against a limit. */
+/** A measured value and its limit. */
 export interface Check {
   readonly what: string
   readonly value: number

@@ -1,6 +1,6 @@
-// `npm run bench`: runs the rows of the table one after the other and prints it as Markdown. What a
-// machine lacks (a C compiler, Java, Maven) is replaced or left out and said so. Exit code 1 when a
-// row failed to run; a missed target is printed, not an error, because machines differ.
+// Entry point of `npm run bench`. Runs each row and prints a Markdown table. It reports missing
+// tools (C compiler, Java, Maven) and continues without them. It exits with 1 if a row fails to
+// run. A missed target is only printed, because machines differ.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism, cpus, release, tmpdir, totalmem } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -15,17 +15,17 @@ import { ROWS } from './rows.ts'
 import { SYSTEMS } from './targets/target.ts'
 
 const HELP = `npm run bench -- [options]
-  --row NAME     only the rows whose name begins so; repeatable; --list prints the names
-  --quick        one run of 3 seconds for each row: a smoke test, not a measurement
-  --sustained    runs of 20 seconds instead of 5: more bytes than caches and journal hold
-  --rounds N     measurements of each system in each row (5); figures are medians
-  --seconds N    seconds of one measurement, after one second of warm-up (5)
-  --no-kafka     leave Kafka out (it needs Java 17 and Maven)
-  --systems LIST only these of ${SYSTEMS.join()}; what compares with the others is left out
-  --load KIND    native or node: which load generator; native where there is a C compiler
-  --dir DIR      where data directories are made: on the device in question (${tmpdir()})
+  --row NAME     run only rows with this name prefix (repeatable); --list prints the names
+  --quick        smoke test: run each row once for 3 seconds
+  --sustained    measure for 20 seconds, to write more than the caches and journal hold
+  --rounds N     report the median of N measurements (default: 5)
+  --seconds N    duration of a measurement, after a 1-second warm-up (default: 5)
+  --no-kafka     skip Kafka, which needs Java 17 and Maven
+  --systems LIST systems to measure and compare (default: ${SYSTEMS.join()})
+  --load KIND    load generator, native or node (default: native if there is a C compiler)
+  --dir DIR      parent of the data directories, on the device to test (default: ${tmpdir()})
   --against DIR  compare with the checkout in DIR instead of the bare server and Kafka
-  --json FILE    write the reports as JSON too`
+  --json FILE    also write the reports to FILE as JSON`
 
 const { values: flags } = parseArgs({
   options: {
@@ -69,7 +69,7 @@ async function main(): Promise<number> {
     try {
       reports.push({ name, title, ...(await row.run(bench)) })
     } catch (error) {
-      // The runner's wall: one row that fails does not take the others with it.
+      // A failed row must not stop the remaining rows.
       failures++
       say(String(error))
       sweep()

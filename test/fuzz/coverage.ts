@@ -1,5 +1,5 @@
-// Which blocks of the program an input reaches, as V8 counts them. Counting is exact and costs
-// little; asking costs milliseconds, so the engine asks once for many inputs.
+// Collects V8 block coverage. Counting is cheap, but a query takes milliseconds, so the engine
+// queries once per batch of inputs.
 import { Session } from 'node:inspector'
 import type { Profiler } from 'node:inspector'
 

@@ -1,13 +1,12 @@
-// A coverage-guided fuzzer of functions that take bytes. Inputs run in batches; only when a batch
-// reached a block that none before it had are its inputs run again, half by half, to find the one
-// that did; that one is cut down as far as it still reaches the block, and joins the corpus. The
-// stream of mutations comes from a seed. A finding is an exception, a hang, or too much memory.
+// A seeded, coverage-guided fuzzer. Inputs run in batches. When a batch reaches a new block, the
+// engine bisects it, minimises the responsible input and adds that to the corpus. A finding is an
+// exception, a hang or excessive memory use.
 import { createHash } from 'node:crypto'
 import { Prng } from '../../src/base/prng.ts'
 import { Coverage } from './coverage.ts'
 import { mutate } from './mutate.ts'
 
-/** What is fuzzed. */
+/** A function under test. */
 export interface FuzzTarget {
   readonly name: string
   /** Runs one input; throws only when the program is wrong. */
@@ -30,7 +29,7 @@ export interface FuzzLimits {
   readonly seconds: number
 }
 
-/** What a run did. */
+/** Statistics and findings of a run. */
 export interface FuzzReport {
   readonly target: string
   readonly executions: number
@@ -41,7 +40,7 @@ export interface FuzzReport {
   readonly trace: string
 }
 
-/** Inputs between two questions for coverage: more and more while nothing new comes. */
+/** Inputs per coverage query. The batch grows while coverage stays the same. */
 const BATCH = 64
 const BATCH_MAX = 2_048
 const FRUITLESS_MAX = 16
@@ -114,7 +113,7 @@ class Run {
     const prng = this.#prng
     const corpus = this.#corpus
     return Array.from({ length: count }, () => {
-      // Half of the time one of the newest: what was found last leads further.
+      // Pick a recent input half of the time, because recent inputs tend to reach deeper.
       const newest = prng.chance(0.5) ? Math.min(corpus.length, 16) : corpus.length
       const parent = corpus[corpus.length - 1 - prng.below(newest)] as Uint8Array
       return mutate(prng, parent, corpus, INPUT_BYTES_MAX)
@@ -182,7 +181,7 @@ class Run {
     const before = performance.now()
     await this.#guarded(input)
     if (performance.now() - before < HANG_MS) return
-    // A busy machine is no hang: only processor time counts, and it must come again each time.
+    // A hang must reproduce in CPU time, so that a busy machine causes no false finding.
     for (let i = 0; i < 3; i++) {
       const cpu = process.cpuUsage()
       await this.#guarded(input)

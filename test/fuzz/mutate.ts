@@ -1,5 +1,5 @@
-// How one input becomes the next: changes that respect what binary protocols are made of, such as
-// big-endian integers, lengths that count what follows, varints, and pieces of valid messages.
+// Mutations for binary protocols: big-endian integers, length prefixes, varints and splices of
+// valid messages.
 import type { Prng } from '../../src/base/prng.ts'
 
 const EDGES = [0, 1, -1, 127, 128, 255, 256, 32767, -32768, 65535, 65536, 0x7fffffff, -0x80000000]

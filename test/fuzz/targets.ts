@@ -1,4 +1,4 @@
-// All fuzz targets by name, and the inputs kept from earlier runs.
+// Loads the fuzz targets and their saved corpus.
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import type { FuzzTarget } from './engine.ts'
 
@@ -12,7 +12,7 @@ export async function loadTargets(): Promise<FuzzTarget[]> {
   return (await Promise.all(loaded)) as FuzzTarget[]
 }
 
-/** Inputs in corpus/<target>/: faults that were found and mended, and what leads deep. */
+/** Reads corpus/<target>/, which holds regression inputs and inputs with deep coverage. */
 export function keptInputs(target: string): Uint8Array[] {
   const folder = new URL(`corpus/${target}/`, here)
   if (!existsSync(folder)) return []

@@ -1,4 +1,4 @@
-// A broker in this process for the tests of clients, with names that no other test uses.
+// An in-process broker, unique names and sample records for the client tests.
 import { randomUUID } from 'node:crypto'
 import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
@@ -12,7 +12,7 @@ export const addressOf = ({ kafka }: RunningBroker): string => `${kafka.host}:${
 /** A name that is used once. */
 export const nameOf = (what: string): string => `${what}-${randomUUID().slice(0, 8)}`
 
-/** One record, as every client has it in its own words. */
+/** A record in client-independent form. */
 export interface Sample {
   readonly key: Buffer | null
   readonly value: Buffer | null
@@ -31,7 +31,7 @@ export const samples: readonly Sample[] = [
   { key: Buffer.from('long'), value: Buffer.alloc(100_000, 'x'), headers: {} },
 ]
 
-/** What `samples` are after a round trip, in text that a failed assertion can show. */
+/** Formats a sample as text for assertions. */
 export const shown = ({ key, value, headers }: Sample): string =>
   JSON.stringify([
     key?.toString('hex') ?? null,

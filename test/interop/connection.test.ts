@@ -1,5 +1,5 @@
-// What clients do to a connection that no table of messages tells: bytes behind a request, and
-// closing it right after the last one.
+// Tests client behaviour outside the message schemas: trailing bytes in a request, and closing
+// right after the last request.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,5 +1,4 @@
-// kafkajs 2.2.4, unmodified, against a broker of this process: the client that most of JavaScript
-// has, old protocol versions throughout.
+// Runs unmodified kafkajs 2.2.4 against an in-process broker. It uses old protocol versions.
 import type { Consumer, KafkaMessage } from 'kafkajs'
 import kafkajs from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

@@ -1,4 +1,4 @@
-// A connection without a client: bytes as they are, for what clients send and our tables would not.
+// Sends raw frames, for requests that real clients send but our encoder cannot produce.
 import { once } from 'node:events'
 import * as net from 'node:net'
 import { decodeBytes, encodeBytes } from '../../src/wire/codec.ts'

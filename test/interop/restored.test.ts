@@ -1,6 +1,5 @@
-// Consumers of a log that was restored: behind what was archived lies a gap of a billion offsets,
-// which is one batch without records. Every client has to come past it, from the start and from
-// where it waits, and none may miss the first record behind it or turn in circles before it.
+// Tests consumers of a restored log. An empty batch spans a gap of a billion offsets after the
+// archived records. Every client must cross the gap without spinning or missing the next record.
 import { Consumer, MessagesStreamModes } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

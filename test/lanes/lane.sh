@@ -1,5 +1,5 @@
-# Shared by the lanes: a broker of one's own on free ports in a temporary directory, a count of what
-# passed, and an end that leaves nothing behind. Sourced by each run.sh, which then calls
+# Shared lane helpers. They start a temporary broker on free ports, count results and clean up. Each
+# run.sh sources this file and calls:
 #
 #   lane_start [start's flags]     sets BOOTSTRAP, WORK (scratch), CACHE (kept between runs)
 #   check NAME COMMAND...          runs it for at most CHECK_SECONDS, counts it, shows its end if it failed

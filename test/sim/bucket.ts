@@ -1,6 +1,5 @@
-// The state of a simulated bucket: objects with their tokens, what listings show of them, uploads
-// that were begun and never ended. It changes at one instant at a time and knows nothing of
-// requests; checkers look at it from outside.
+// The state of a simulated bucket: objects, version tokens, lagging listings and incomplete
+// uploads. Changes are atomic. object-store.ts simulates the requests.
 import { crc32c } from '../../src/base/crc32c.ts'
 import { assert, must } from '../../src/base/assert.ts'
 import type { Prng } from '../../src/base/prng.ts'
@@ -21,7 +20,7 @@ interface Shown {
   readonly object: StoredObject | null
 }
 
-/** What a bucket is made of. */
+/** Options of a BucketState. */
 export interface BucketOptions {
   readonly traits: StoreTraits
   /** Listings show a put or a delete up to so many ms late. */
@@ -33,18 +32,18 @@ export interface BucketOptions {
 /** Why a put was not done, or the object it made. */
 export type PutEffect = StoredObject | 'exists' | 'conflict' | 'rewrite'
 
-/** An object that came, was replaced or went. */
+/** The creation, replacement or deletion of an object. */
 export interface BucketChange {
   readonly atMs: number
   readonly key: string
   readonly before: StoredObject | null
-  /** Null when it went. */
+  /** Null after a deletion. */
   readonly after: StoredObject | null
 }
 
 /** Everything that a bucket holds. */
 export class BucketState {
-  /** Hears of every change at the instant at which it happens; a bit that rots is none. */
+  /** Called synchronously on every change except bit flips. */
   watcher: ((change: BucketChange) => void) | null = null
   readonly #options: BucketOptions
   readonly #prng: Prng
@@ -88,7 +87,7 @@ export class BucketState {
     const object: StoredObject = {
       bytes,
       token: this.#token(bytes),
-      // S3 tells whole seconds.
+      // S3 reports whole seconds.
       modifiedMs: Math.floor(this.wallMs(atMs) / 1000) * 1000,
     }
     this.#objects.set(key, object)
@@ -158,7 +157,7 @@ export class BucketState {
     return history.findLast((state) => state.visibleMs <= atMs)?.object ?? null
   }
 
-  /** An ETag is a hash of the content, so it comes back with it; a generation never does. */
+  /** An ETag repeats when the content repeats. A generation never repeats. */
   #token(bytes: Uint8Array): string {
     const { kind } = this.#options.traits
     if (kind === 'gcs' || kind === 'azure') return String(++this.#generation)

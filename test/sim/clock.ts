@@ -1,7 +1,6 @@
-// Virtual time. One Scheduler drives everything simulated: it pops events in order of time, lets
-// all promises settle after each, runs the turns of an instant when its events are through, and
-// only then moves on. One SimClock per simulated process, which may drift, jump, stall and die.
-// The order of events at one instant is that of their planning, or drawn from a seed.
+// Virtual time. One Scheduler runs all events in time order and lets promises settle after each. It
+// runs an instant's turns after its events. Simultaneous events run in scheduling order or in a
+// seeded random order. Each process has a SimClock that can drift, jump, stall and be killed.
 import { assert } from '../../src/base/assert.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
@@ -15,15 +14,15 @@ interface Event {
   run: (() => void) | null
 }
 
-/** What a scheduler is made of. */
+/** Options of a Scheduler. */
 export interface SchedulerOptions {
   /** Given, it shuffles events of the same instant. */
   readonly shuffle?: Prng
-  /** Events after which `run…` gives up: a simulation that never comes to rest is a bug. */
+  /** Event limit that stops a simulation that never becomes idle. */
   readonly eventsMax?: number
 }
 
-/** The queue of everything that will happen. */
+/** The event queue of a simulation. */
 export class Scheduler {
   readonly #heap: Event[] = []
   readonly #shuffle: Prng | undefined
@@ -80,10 +79,7 @@ export class Scheduler {
     await this.#run(() => true, Infinity)
   }
 
-  /**
-   * Runs until `promise` has settled and gives its outcome. Stops with an error when nothing is
-   * planned any more and it has not: whoever should settle it has forgotten it.
-   */
+  /** Runs until `promise` settles and returns its result. Throws if the queue empties first. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     let settled = false
     const mark = (): void => {
@@ -193,7 +189,7 @@ export class SimClock implements Clock {
   readonly #rate: number
   #wallOffsetMs: number
   #dead = false
-  /** What would have run during a stall, in order. */
+  /** Callbacks deferred by a stall, in order. */
   #held: (() => void)[] | null = null
 
   constructor(scheduler: Scheduler, options: SimClockOptions = {}) {

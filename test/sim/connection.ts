@@ -1,14 +1,13 @@
-// One end of a simulated connection. Bytes wait in this end's queue until the window lets them go,
-// travel in pieces, and wait at the other end while it is paused. The bytes are copied when they
-// leave the queue, which is when `written` may be called, so that a caller who changes them too
-// early is found out by whoever checks the bytes.
+// One end of a simulated connection. Bytes queue until the window opens, travel in chunks, and are
+// buffered while the receiver is paused. They are copied only when they leave the queue, which
+// exposes callers that reuse a buffer before `written`.
 //
 //   open ──end()──▶ ending ──queue empty──▶ finished ──peer finished──▶ closed
-//   any state ──destroy(), fail()──▶ closed            (vanish(): gone without a word)
+//   any state ──destroy(), fail()──▶ closed            (vanish() notifies neither end)
 import { assert } from '../../src/base/assert.ts'
 import type { Connection, ConnectionHandler } from '../../src/ports/network.ts'
 
-/** What a connection needs of the network. */
+/** The network operations that a connection needs. */
 export interface Link {
   readonly options: { readonly windowBytes: number }
   carry(from: string, to: string, arrive: () => void): void
@@ -40,9 +39,9 @@ export class SimConnection implements Connection {
   #queuedBytes = 0
   #windowLeft: number
   /** `written` calls that are due, in order. */
-  readonly #tells: (() => void)[] = []
-  /** What is under way to the other end, in order. */
-  readonly #way: (() => void)[] = []
+  readonly #writtenCallbacks: (() => void)[] = []
+  /** Deliveries in flight to the peer, in order. */
+  readonly #deliveries: (() => void)[] = []
   readonly #arrived: Uint8Array[] = []
   readonly #memory = new Uint8Array(RECEIVE_BYTES)
   #paused = false
@@ -118,7 +117,7 @@ export class SimConnection implements Connection {
     this.#close(error)
   }
 
-  /** The process of this end is gone: its handler hears nothing, the peer does not know. */
+  /** Drops this end without notifying its handler or the peer. */
   vanish(): void {
     this.#vanished = true
     this.#handler = null
@@ -130,11 +129,11 @@ export class SimConnection implements Connection {
     const other = this.other
     if (other === null) return
     // Whatever the delays are, what left first arrives first.
-    this.#way.push(() => arrive(other))
-    this.#link.carry(this.host, this.peerHost, () => this.#way.shift()?.())
+    this.#deliveries.push(() => arrive(other))
+    this.#link.carry(this.host, this.peerHost, () => this.#deliveries.shift()?.())
   }
 
-  /** Moves bytes from the queue onto the way while the window lets them. */
+  /** Sends queued bytes while the window has room. */
   #send(): void {
     while (this.#queue.length > 0 && !this.#closed) {
       const head = this.#queue[0] as Queued
@@ -158,9 +157,9 @@ export class SimConnection implements Connection {
 
   #tell(written: (() => void) | undefined): void {
     if (written === undefined) return
-    this.#tells.push(written)
+    this.#writtenCallbacks.push(written)
     this.#link.soon(() => {
-      const next = this.#tells.shift()
+      const next = this.#writtenCallbacks.shift()
       if (!this.#vanished) next?.()
     })
   }
@@ -193,7 +192,7 @@ export class SimConnection implements Connection {
       if (other !== null) other.#granted(count)
     })
     if (!this.#ended) this.#handler?.onBytes(memory.subarray(0, count))
-    // What was handed out is borrowed: a handler that keeps it finds this instead.
+    // Poison the borrowed buffer to expose handlers that keep it.
     if (memory === this.#memory) memory.fill(0xee, 0, count)
   }
 
@@ -217,7 +216,7 @@ export class SimConnection implements Connection {
     if (this.#peerFinished) this.#close(undefined)
   }
 
-  /** The peer's end has come; it is heard once all its bytes were taken. */
+  /** Handles the peer's end of stream, which is reported after all its bytes are consumed. */
   #peerIsDone(): void {
     this.#peerFinished = true
     if (this.#closed || (this.#arrived.length > 0 && !this.#ended)) return

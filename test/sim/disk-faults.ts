@@ -1,5 +1,5 @@
-// What goes wrong with a simulated disk, and when. Rates are drawn from a seed; a plan names one
-// call exactly. Counters tell whether a fault really happened, without which a run proves nothing.
+// Injects disk faults at seeded rates or into specific calls. Counters let tests verify that a
+// fault occurred.
 import type { Prng } from '../../src/base/prng.ts'
 
 /** A call of the Disk port, as faults see it. */
@@ -11,7 +11,7 @@ export interface DiskCall {
   readonly length: number
 }
 
-/** What may befall a call. `misdirect` sends a write elsewhere in its file and reports success. */
+/** A disk fault. `misdirect` writes to the wrong position and reports success. */
 export type DiskFault = 'EIO' | 'ENOSPC' | 'misdirect'
 
 /** Chances per call, in [0, 1]; absent is 0. */
@@ -23,7 +23,7 @@ export interface FaultRates {
   readonly misdirect?: number
 }
 
-/** Decides the fate of each call, and counts. */
+/** Chooses and counts the faults of disk calls. */
 export class DiskFaults {
   rates: FaultRates = {}
   /** Faults that happened, by name. */
@@ -48,10 +48,7 @@ export class DiskFaults {
     )
   }
 
-  /**
-   * Lets no write find room on paths that begin with `prefix`, until the function that it returns
-   * is called.
-   */
+  /** Fails writes under `prefix` with ENOSPC until the returned function is called. */
   fill(prefix: string): () => void {
     let full = true
     const decide = (call: DiskCall): DiskFault | null => {
@@ -65,7 +62,7 @@ export class DiskFaults {
     }
   }
 
-  /** What happens to `call`; null: nothing. */
+  /** Returns the fault to inject into `call`, or null. */
   strike(call: DiskCall): DiskFault | null {
     const fault = this.#planned(call) ?? this.#drawn(call)
     if (fault !== null) this.counts[fault]++

@@ -1,5 +1,4 @@
-// One open file of a simulated disk: the port's contract, step by step, with time passing and
-// faults striking in between. It changes a FileNode and asks its host for everything else.
+// An open file on a simulated disk. Implements DiskFile on a FileNode, with delays and faults.
 import { assert } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { DIRECT_ALIGNMENT } from '../../src/ports/disk.ts'
@@ -8,15 +7,15 @@ import type { DiskCall } from './disk-faults.ts'
 import { PAGE } from './disk-nodes.ts'
 import type { FileNode } from './disk-nodes.ts'
 
-/** What a file needs of its disk. */
+/** The disk operations that a file needs. */
 export interface FileHost {
-  /** Which life of the process this is. */
+  /** The number of the current process incarnation. */
   readonly life: number
   /** Bytes that a write may still allocate. */
   readonly room: number
   /** Resolves after a drawn time; never, if the process dies meanwhile. */
   delay(kind: 'transferMs' | 'syncMs' | 'entriesMs'): Promise<void>
-  /** Throws when a fault befalls the call; returns whether it is misdirected. */
+  /** Throws if a fault is injected. Returns whether the call is misdirected. */
   strike(call: DiskCall, action: string): boolean
   /** An integer in [0, end). */
   draw(end: number): number
@@ -24,7 +23,7 @@ export interface FileHost {
   forget(file: SimFile): void
 }
 
-/** What a simulated file is opened as. */
+/** Options for opening a simulated file. */
 export interface SimFileOptions {
   readonly path: string
   readonly direct: boolean

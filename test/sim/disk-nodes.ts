@@ -1,11 +1,10 @@
-// What a simulated disk remembers of files and directories: what is durable, what every later
-// operation changed, and which mixtures of the two a power cut may leave behind.
+// The crash model of the simulated disk. Tracks durable state and unsynced changes, and generates
+// the states that a power cut can leave.
 //
-// Files: pages of 4 KiB, never changed in place, so that states share them. After a crash every
-// 512-byte sector of a page holds what it held at some moment since the last sync, each sector its
-// own moment: kept, lost and torn writes, in any order. The size is that of some moment too.
-// Directories: every entry holds what it held at some moment since the directory's last sync; a
-// file's sync says nothing of its entry. That is the weakest reading of POSIX; ext4 is kinder.
+// Files consist of immutable 4 KiB pages, shared between states. After a crash, the size and each
+// 512-byte sector independently hold any value they had since the last sync. This models lost, torn
+// and reordered writes. Directory entries behave alike, and syncing a file does not sync its entry.
+// This is the weakest reading of POSIX; ext4 guarantees more.
 import { assert } from '../../src/base/assert.ts'
 import type { Prng } from '../../src/base/prng.ts'
 
@@ -107,7 +106,7 @@ export class FileNode {
     }
   }
 
-  /** Ends the writes of a process that has died: the system goes on with what it was given. */
+  /** Completes the pending writes of a dead process, as the kernel would. */
   endWrites(): void {
     for (const change of this.#underWay) change.complete = true
     this.#underWay.clear()
@@ -200,7 +199,7 @@ export class FileNode {
     for (const index of touched) {
       if (index * PAGE >= size) continue
       const versions = this.#versions(index)
-      // Room that was allocated but not yet written may hold what others had left there.
+      // Allocated but unwritten space may contain stale data.
       const fresh = versions[0] === null && index * PAGE >= this.#durableSize
       if (fresh && garbage?.chance(0.3) === true) versions[0] = garbage.bytes(PAGE)
       const page = versions.length === 1 ? versions[0] : mix(versions, choose)

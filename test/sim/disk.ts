@@ -1,6 +1,6 @@
-// A disk in memory that behaves as badly as a real one may: nothing is durable before its sync,
-// a crash leaves any legal mixture of old and new, calls take virtual time and fail on demand. The
-// crash model is in disk-nodes.ts; this file is the port, the process that uses it, and its death.
+// An in-memory Disk with worst-case behaviour. Data is durable only after a sync, and a crash
+// leaves any legal mix of old and new data. Calls take virtual time and fail on demand.
+// disk-nodes.ts has the crash model.
 import { assert, must } from '../../src/base/assert.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import type { Disk, DiskFile, OpenOptions } from '../../src/ports/disk.ts'
@@ -19,7 +19,7 @@ export interface DiskLatencies {
   readonly entriesMs: readonly [number, number]
 }
 
-/** How a simulated disk is. */
+/** Options of a SimDisk. */
 export interface SimDiskOptions {
   readonly latencies?: DiskLatencies
   readonly capacityBytes?: number
@@ -42,7 +42,7 @@ export class SimDisk implements Disk, FileHost {
   readonly #prng: Prng
   readonly #options: SimDiskOptions
   #root: DirectoryNode
-  /** Counts lives of the process: what an earlier one began never ends. */
+  /** Counts process incarnations. Calls from an earlier one never complete. */
   #life = 0
   readonly #locks = new Set<string>()
   readonly #open = new Set<SimFile>()
@@ -210,7 +210,7 @@ export class SimDisk implements Disk, FileHost {
     return bytes
   }
 
-  /** Which life of the process this is. */
+  /** The number of the current process incarnation. */
   get life(): number {
     return this.#life
   }
@@ -226,7 +226,7 @@ export class SimDisk implements Disk, FileHost {
     })
   }
 
-  /** Throws when a fault befalls the call; returns whether it is misdirected. */
+  /** Throws if a fault is injected. Returns whether the call is misdirected. */
   strike(call: DiskCall, action: string): boolean {
     const fault = this.faults.strike(call)
     const kind = call.kind === 'read' ? 'corrupt' : 'broken'
@@ -258,7 +258,7 @@ export class SimDisk implements Disk, FileHost {
   }
 
   #drawImage(prng: Prng): DirectoryNode {
-    // Images of different temper: nearly all lost, evenly mixed, nearly all kept.
+    // Vary the images from nearly all changes lost to nearly all kept.
     const bias = prng.float()
     const choose: Choose = (count) => {
       if (count === 1) return 0

@@ -1,7 +1,6 @@
-// A network in memory under virtual time: ordered byte streams whose chunks, delays and ends are
-// drawn from a seed. Hosts can be cut from each other (bytes wait, as TCP retransmits), slowed,
-// reset or powered off (silence until they are back). Every stream is honest TCP otherwise: in
-// order, once, with a bounded window.
+// An in-memory network in virtual time, with seeded chunking and delays. Hosts can be partitioned,
+// slowed, reset or powered off. As in TCP, bytes arrive once and in order, within a bounded window,
+// and a partition only delays them.
 import { assert } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
@@ -10,7 +9,7 @@ import type { Scheduler } from './clock.ts'
 import { SimConnection } from './connection.ts'
 import type { Link } from './connection.ts'
 
-/** How the simulated network is. */
+/** Options of a SimNetwork. */
 export interface SimNetworkOptions {
   /** One-way delay of a chunk in virtual milliseconds: uniform in [least, most). */
   readonly latencyMs?: readonly [number, number]
@@ -33,7 +32,7 @@ const defaults: Required<SimNetworkOptions> = {
 
 const aliases = ['localhost', '127.0.0.1', '::1', '0.0.0.0', '::']
 
-/** All hosts and what lies between them. */
+/** All simulated hosts and their links. */
 export class SimNetwork implements Link {
   /** Faults that happened, by name. */
   readonly counts = { cut: 0, reset: 0, silenced: 0, refused: 0 }
@@ -44,9 +43,9 @@ export class SimNetwork implements Link {
   readonly #cuts = new Set<string>()
   readonly #silent = new Set<string>()
   readonly #connections = new Set<SimConnection>()
-  /** What waits for a cut to heal, by direction. */
+  /** Deliveries blocked by a partition, by direction. */
   readonly #waiting = new Map<string, (() => void)[]>()
-  /** How often a host's process has died: what an earlier one began does not reach its heirs. */
+  /** Counts each host's process deaths, so that old operations cannot reach a new process. */
   readonly #lives = new Map<string, number>()
   #nextPort = 40_000
 
@@ -93,8 +92,8 @@ export class SimNetwork implements Link {
   }
 
   /**
-   * The process on `host` dies. Killed, its kernel tells the peers; powered off, nobody does, and
-   * their connections hang half open until the host is back and knows nothing of them.
+   * Ends the process on `host`. A kill notifies the peers. A power-off leaves their connections
+   * half open until the host is restored.
    */
   kill(host: string, how: 'killed' | 'powered off'): void {
     this.#lives.set(host, this.#life(host) + 1)

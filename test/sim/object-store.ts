@@ -1,7 +1,6 @@
-// An object store in memory that behaves as badly as a real one may: requests take virtual time,
-// answers are lost, what was given up still happens, listings lag, credentials go. Reads of keys
-// are strong, as S3, GCS and Azure promise. A SimBucket is the far end, which checkers look into;
-// each simulated process has a SimObjectStore of its own, and may die.
+// An in-memory object store with worst-case behaviour: lost responses, aborted requests that still
+// apply, lagging listings and revoked credentials. Reads are strongly consistent, as in S3, GCS and
+// Azure. SimBucket is the server, and each simulated process has a SimObjectStore client.
 import { assert } from '../../src/base/assert.ts'
 import { asError, OperatingError } from '../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../src/base/errors.ts'
@@ -24,15 +23,15 @@ import type { Scheduler } from './clock.ts'
 import { StoreFaults } from './store-faults.ts'
 import type { StoreFate, StoreOperation, StoreRequest } from './store-faults.ts'
 
-/** How a simulated store is. */
+/** Options of a SimBucket. */
 export interface SimBucketOptions {
-  /** What it can and cannot do; by default all, like S3. */
+  /** Capabilities of the store. The default is all of them, like S3. */
   readonly traits?: Partial<StoreTraits>
   /** Milliseconds of a request without its bytes: uniform in [least, most). */
   readonly requestMs?: readonly [number, number]
   /** Bytes that a connection carries in a millisecond. */
   readonly bytesPerMs?: number
-  /** What a slow request takes besides: uniform in [least, most). */
+  /** Extra latency of a slow request, uniform in [least, most). */
   readonly slowMs?: readonly [number, number]
   /** When the store closes a connection on which it never answers. */
   readonly hangMs?: number
@@ -190,7 +189,7 @@ export class SimObjectStore implements ObjectStore {
       const whole = body instanceof Uint8Array
       bytes = whole ? new Uint8Array(body) : await this.#read(key, body, options)
     } catch (error) {
-      // Its sender is alive and takes back what it began.
+      // The client is still alive, so it aborts its upload.
       state.uploads.delete(id)
       throw error
     }
@@ -289,7 +288,7 @@ export class SimObjectStore implements ObjectStore {
     for (const end of [...this.#ends]) end(closed('use', this.traits.url))
   }
 
-  /** The process dies: nothing it awaits settles, what is on its way may arrive. */
+  /** Kills the process. Requests in flight never settle but may still apply. */
   kill(): void {
     this.#dead = true
     this.#ends.clear()
@@ -320,10 +319,7 @@ export class SimObjectStore implements ObjectStore {
     })
   }
 
-  /**
-   * One request: it arrives after a half of its time, which is when `effect` happens, and is
-   * answered after the other, unless a fault befalls it.
-   */
+  /** Simulates one request. Without a fault, `effect` runs halfway through its latency. */
   #request<T>(
     operation: StoreOperation,
     key: string,
@@ -359,7 +355,7 @@ export class SimObjectStore implements ObjectStore {
         const isLate = fate.late && !arrived && happens(operation, fate)
         end(closed(operation, key))
         if (!isLate) return
-        // On its way when its sender gave up: the store takes it all the same.
+        // The request was in flight when the client aborted, so the store still applies it.
         scheduler.schedule(slowMs, () => {
           faults.counts.late++
           bucket.note(`${line}: late`)

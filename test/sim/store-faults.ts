@@ -1,7 +1,6 @@
-// What goes wrong between a client and its bucket, and when: rates drawn from a seed, plans that
-// name one request exactly, and windows of virtual time in which nothing gets through. Every fate
-// takes the same draws whatever the rates are, and counters tell what really happened, without
-// which a run proves nothing.
+// Injects object store faults at seeded rates, into specific requests, or during outage windows.
+// Each decision consumes the same random numbers regardless of the rates. Counters let tests verify
+// that a fault occurred.
 import type { Prng } from '../../src/base/prng.ts'
 
 /** Operations of the ObjectStore port that go to the store. */
@@ -18,7 +17,7 @@ export interface StoreRequest {
 }
 
 /**
- * What may befall a request.
+ * A fault of one request.
  *
  * - `before`: a 5xx, and nothing happened; `throttle` is the same by another name.
  * - `lost`: it happened, and the answer is a 5xx. Of several keys to delete, some are.
@@ -33,16 +32,16 @@ export type StoreFault =
 
 /** Chances per request, in [0, 1]; absent is 0. */
 export type StoreRates = Readonly<Partial<Record<StoreFault, number>>> & {
-  /** The request takes seconds, whatever else befalls it. */
+  /** The request takes seconds, in addition to any other fault. */
   readonly slow?: number
-  /** A request whose caller has given up happens all the same, later. */
+  /** An aborted request still applies later. */
   readonly late?: number
 }
 
-/** What nothing gets through: answers of 503, no answers at all, answers of 403. */
+/** The kind of an outage: 503 responses, no responses or 403 responses. */
 export type StoreWindow = 'outage' | 'silence' | 'refusal'
 
-/** What was decided about a request. */
+/** The faults chosen for a request. */
 export interface StoreFate {
   readonly fault: StoreFault | null
   readonly window: StoreWindow | null
@@ -62,7 +61,7 @@ const FAULTS: readonly StoreFault[] = [
   'flip',
 ]
 
-/** Decides the fate of each request, and counts. */
+/** Chooses and counts the faults of requests. */
 export class StoreFaults {
   rates: StoreRates = {}
   /**
@@ -101,7 +100,7 @@ export class StoreFaults {
     this.#plans.push(decide)
   }
 
-  /** Lets a fault befall the `nth` request (from 1) of a kind, on keys that contain `key`. */
+  /** Fails the `nth` request (from 1) of a kind, on keys that contain `key`. */
   failNth(operation: StoreOperation, nth: number, fault: StoreFault, key = ''): void {
     let seen = 0
     this.plan((request) =>
@@ -119,7 +118,7 @@ export class StoreFaults {
     this.#windows.length = 0
   }
 
-  /** What happens to `request`. The counters of what shows later are raised later. */
+  /** Chooses the faults of `request`. Delayed faults are counted when they occur. */
   decide(request: StoreRequest): StoreFate {
     const planned = this.#planned(request)
     const drawn = this.#drawn(request)

@@ -1,6 +1,6 @@
-// Brokers in memory for tests of the gateway: real batches at real offsets, judged as a broker
-// does, with the producer state of the log itself. Appends are acknowledged at the end of the turn,
-// or when a test lets them; reads wait for what comes.
+// An in-memory Upstream for gateway tests. It validates real batches with the log's producer state.
+// Appends are acknowledged at the end of the turn, or when a test releases them. Reads wait for new
+// data.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
@@ -27,7 +27,7 @@ import { Producers } from '../../src/log/state/producers.ts'
 
 const DECOMPRESSED_MAX = 1 << 26
 
-/** What simulated brokers run on. */
+/** Dependencies of a SimUpstream. */
 export interface SimUpstreamOptions extends RecordTools {
   readonly clock: Clock
 }
@@ -201,7 +201,7 @@ export class SimUpstream implements Upstream {
     for (const one of offsets) known.set(`${one.topic}/${one.partition}`, one)
   }
 
-  /** Stops as a broker does: who waits is told, and nothing is answered any more. */
+  /** Shuts down like a broker. Notifies waiters and serves no further requests. */
   close(): void {
     this.#isClosed = true
     for (const { partitions } of this.#topics.values()) {

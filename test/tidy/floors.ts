@@ -1,10 +1,10 @@
-// The floor plan: which folder may import which, which npm package may be used where, and where
-// the outside world (node:*, clocks, timers, randomness, the process) may be touched. One table
-// each; the rules below them only look things up. A folder that is not in the plan is an error.
+// Layering rules. Tables define which folders may import each other, where each npm package is
+// allowed, and where runtime APIs (node:*, clocks, timers, randomness) may be used. An unlisted
+// folder is an error.
 import { globalUses, problemAt, type Parsed } from './tree.ts'
 
-/** Floors of src/: a folder imports strictly lower floors, or itself. */
-const FLOORS: Readonly<Record<string, number>> = {
+/** Layers of src/: a folder imports strictly lower layers, or itself. */
+const LAYERS: Readonly<Record<string, number>> = {
   'src/base': 0,
   'src/ports': 1,
   'src/flow': 2,
@@ -25,18 +25,18 @@ const FLOORS: Readonly<Record<string, number>> = {
   'src/cli': 10,
 }
 
-/** Folders beside the floors, with all that they may import. */
-const BESIDE: Readonly<Record<string, readonly string[]>> = {
+/** Folders outside the layer order, with their allowed imports. */
+const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
   'src/platform': ['src/base', 'src/ports'],
   adapters: ['src/base', 'src/ports'],
   edge: ['src/base', 'src/ports', 'src/flow', 'src/record', 'src/tier', 'src/cluster'],
   'edge/entry': ['edge', 'adapters', 'src/base', 'src/ports', 'src/platform'],
-  // Programs of others bundle it: it stands alone.
+  // Applications bundle the client, so it has no dependencies.
   'edge/client': [],
 }
 
-/** Who may import a folder that stands beside the floors. */
-const USERS_OF_BESIDE: Readonly<Record<string, readonly string[]>> = {
+/** Allowed importers of the folders outside the layer order. */
+const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
   'src/platform': ['src/main.ts', 'src/cli', 'edge/entry'],
   adapters: ['src/main.ts', 'src/cli', 'edge/entry'],
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
@@ -71,7 +71,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
 /** The only places that may touch the outside world. */
 const OUTSIDE = ['src/platform', 'src/cli', 'src/main.ts', 'adapters', 'edge/entry']
 
-/** Globals that every browser, Worker and server has, for a folder that nobody hands ports to. */
+/** Portable globals allowed in folders that have no injected ports. */
 const OWN_GLOBALS: Readonly<Record<string, readonly string[]>> = {
   'edge/client': ['clearTimeout', 'crypto', 'fetch', 'performance', 'setTimeout'],
 }
@@ -98,7 +98,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
   'setTimeout',
 ])
 
-/** The part of the floor plan a path belongs to; null when it is outside the plan. */
+/** The part of the layer table a path belongs to; null when it is outside the plan. */
 export function partOf(path: string): string | null {
   if (path === 'src/main.ts') return path
   const [first, second] = path.split('/')
@@ -108,49 +108,51 @@ export function partOf(path: string): string | null {
   return null
 }
 
-/** Whether a path is production code, which the floor plan governs. */
+/** Whether a path is production code, which the layer table governs. */
 export function isProduction(path: string): boolean {
   return /^(src|adapters|edge)\/.*\.ts$/.test(path)
 }
 
-/** Imports that climb, leave the plan, or use a package where it does not belong. */
-export function floorProblems(files: readonly Parsed[]): string[] {
+/** Finds upward imports, unlisted folders and misplaced packages. */
+export function layerProblems(files: readonly Parsed[]): string[] {
   const problems: string[] = []
   for (const { file, imports } of files) {
     if (!isProduction(file.path)) continue
     const from = partOf(file.path)
-    if (from === null || (FLOORS[from] === undefined && BESIDE[from] === undefined)) {
-      problems.push(`${file.path}: not in the floor plan; move it or give its folder a floor`)
+    if (from === null || (LAYERS[from] === undefined && UNLAYERED[from] === undefined)) {
+      problems.push(`${file.path}: not in the layer table; move it or give its folder a layer`)
       continue
     }
     for (const edge of imports) {
       const why =
-        edge.target === null ? packageProblem(from, edge.specifier) : climbs(from, edge.target)
+        edge.target === null
+          ? packageProblem(from, edge.specifier)
+          : importProblem(from, edge.target)
       if (why !== null) problems.push(problemAt(file.path, edge.line, why))
     }
   }
   return problems
 }
 
-function climbs(from: string, target: string): string | null {
+function importProblem(from: string, target: string): string | null {
   if (!target.endsWith('.ts')) return `import '${target}' with its .ts ending`
   const to = partOf(target)
   if (to === from) return null
-  if (to === null) return `${from} may not import ${target}: it is outside the floor plan`
-  const beside = BESIDE[from]
+  if (to === null) return `${from} may not import ${target}: it is outside the layer table`
+  const beside = UNLAYERED[from]
   if (beside !== undefined) {
     return beside.includes(to)
       ? null
       : `${from} may import only ${beside.join(', ') || 'itself'}, not ${to}`
   }
-  const users = USERS_OF_BESIDE[to]
+  const users = UNLAYERED_IMPORTERS[to]
   if (users !== undefined) {
     return users.includes(from) ? null : `${from} may not import ${to}; act through a port`
   }
-  const here = FLOORS[from] ?? -1
-  const there = FLOORS[to] ?? Infinity
+  const here = LAYERS[from] ?? -1
+  const there = LAYERS[to] ?? Infinity
   if (there < here) return null
-  const climb = `${from} (floor ${String(here)}) may not import ${to} (floor ${String(there)})`
+  const climb = `${from} (layer ${String(here)}) may not import ${to} (layer ${String(there)})`
   return `${climb}; move the shared piece down or pass it in`
 }
 
@@ -161,7 +163,7 @@ function packageProblem(from: string, specifier: string): string | null {
   const name = specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/')
   const places = PACKAGES[name]
   if (places === undefined) {
-    return `package ${name} is not in the table of test/tidy/floors.ts; place it there`
+    return `package ${name} is not in the table of test/tidy/layers.ts; place it there`
   }
   return places.includes(from)
     ? null
@@ -189,7 +191,7 @@ export function globalProblems(files: readonly Parsed[]): string[] {
   return problems
 }
 
-/** Cycles among files, type imports included; each is told once, as a path. */
+/** Finds import cycles, including type imports. Reports each cycle once. */
 export function cycleProblems(files: readonly Parsed[]): string[] {
   const edges = new Map<string, string[]>()
   for (const { file, imports } of files) {

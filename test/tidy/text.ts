@@ -1,5 +1,4 @@
-// Rules about a file's text and shape: sizes, line lengths, the opening comment, doc comments,
-// words that may not appear. They look at one file at a time and know nothing of floors.
+// Rules for file sizes, line lengths, opening comments, doc comments and banned words.
 import ts from 'typescript'
 import { isProduction } from './floors.ts'
 import { lineOf, problemAt, type Parsed, type SourceFile } from './tree.ts'

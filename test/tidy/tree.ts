@@ -1,6 +1,5 @@
-// The repository as the tidy rules see it: every source file's text, syntax tree, imports and the
-// globals it uses, read once. Rules are functions of this picture alone, so that a test can hand
-// them a planted violation as easily as the real tree. Knows no rule itself.
+// Loads the text, syntax tree and imports of each source file for the tidy rules. Rules depend only
+// on this data, so tests can pass them synthetic violations.
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -23,7 +22,7 @@ export interface ImportEdge {
   readonly target: string | null
 }
 
-/** What a TypeScript file says, by its syntax tree. */
+/** A parsed TypeScript file. */
 export interface Parsed {
   readonly file: SourceFile
   readonly imports: readonly ImportEdge[]
@@ -156,7 +155,7 @@ function isPropertyName(node: ts.Identifier): boolean {
   )
 }
 
-/** How every problem is told: where, what, and what to do. */
+/** Formats a problem with its file and line. */
 export function problemAt(path: string, line: number, what: string): string {
   return `${path}:${String(line)}: ${what}`
 }

@@ -1,6 +1,6 @@
-// Apache Kafka as a target: one process that is broker and controller, from Maven's packages, with
-// the JVM options of Kafka's own start script and a heap of 1 GiB. The packages are fetched once
-// into a directory of the system's temporary files and stay there for the next run.
+// Runs Apache Kafka as a benchmark target, with broker and controller in one process. The JVM uses
+// the options of Kafka's start script and a 1 GiB heap. Maven packages are cached in the system's
+// temporary directory.
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +16,7 @@ const GARBAGE = [
   ...['-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20'],
   '-XX:InitiatingHeapOccupancyPercent=35',
 ]
-/** Until the controller has taken the broker in; topics cannot be made before. */
+/** Time for the broker to register with the controller. Topic creation fails until then. */
 const SETTLE_MS = 2000
 
 /** Kafka's packages on this machine. */

@@ -1,5 +1,5 @@
-// Runs a load generator: the native one, compiled on first use into a directory of the run, or the
-// one in TypeScript where there is no compiler.
+// Runs the native load generator, compiled on first use. Falls back to the TypeScript generator if
+// there is no C compiler.
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { exists, makeProgramDirectory, run, sleep } from '../process.ts'
@@ -12,7 +12,7 @@ export interface LoadClient {
   run(mode: LoadMode, options: Partial<LoadOptions>): Promise<LoadResult>
 }
 
-/** Refusals of a broker that has made a topic and does not lead all of it yet. */
+/** Errors from a broker that does not yet lead all partitions of a new topic. */
 const NOT_YET = /error code (3|5|6)\b/
 const TRIES = 40
 const RETRY_MS = 250
@@ -37,7 +37,7 @@ async function compile(): Promise<string | null> {
     await run(['cc', '-O2', '-o', program, here('load.c')])
     return program
   } catch (error) {
-    // Another system's C library: epoll is Linux's.
+    // The native generator needs epoll, so it compiles only on Linux.
     console.error(`The native generator does not compile here: ${String(error).split('\n')[0]}`)
     return null
   }

@@ -1,6 +1,5 @@
-// The reading loads in TypeScript: to the end of a partition, single reads at random offsets, and
-// the latency from send to delivery. An answer is received into the memory that it stays in and
-// only the headers of its batches are looked at.
+// Read workloads of the TypeScript generator: sequential, random and end-to-end latency. Responses
+// are not copied, and only batch headers are parsed.
 import { createNetwork } from '../../../src/platform/network.ts'
 import type { Connection, ConnectionHandler } from '../../../src/ports/network.ts'
 import { encodeBatch, encodeFetch, encodeProduce, walkFetch } from './frames.ts'
@@ -12,7 +11,7 @@ import { ProduceConnection } from './produce.ts'
 const POLL_MS = 500
 const GIVE_UP_MS = 10_000
 
-/** What one process read. */
+/** Read totals of one process. */
 export interface Read {
   readonly requests: number
   readonly records: number

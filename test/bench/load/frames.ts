@@ -1,10 +1,9 @@
-// Requests and answers of the TypeScript generator, as bytes: encoded before the clock starts and
-// patched in place afterwards. Produce v7 and Fetch v11, one topic and one partition a request, the
-// same as in load.c.
+// Wire encoding for the TypeScript generator. Requests are encoded before the measurement and
+// patched in place. Like load.c, it uses Produce v7 and Fetch v11 with one partition per request.
 import { crc32c } from '../../../src/base/crc32c.ts'
 import type { LoadOptions } from './options.ts'
 
-/** Bytes gathered one behind the other, numbers big-endian. */
+/** A big-endian byte writer. */
 class Bytes {
   readonly #parts: number[] = []
 
@@ -77,10 +76,10 @@ const header = (apiKey: number, apiVersion: number): Bytes =>
 const withLength = (frame: Bytes): Uint8Array =>
   new Bytes().int(frame.length, 4).bytes(frame.done()).done()
 
-/** Where the correlation id of a request lies, its length prefix included. */
+/** Position of the correlation id in a request, counting the length prefix. */
 export const CORRELATION_AT = 8
 
-/** A Produce v7 request, and where its partition lies. */
+/** Encodes a Produce v7 request and returns the position of its partition field. */
 export function encodeProduce(
   options: LoadOptions,
   batch: Uint8Array,
@@ -120,7 +119,7 @@ export function encodeFetch(
   return withLength(frame.int(options.maxBytes, 4).int(0, 4).text(''))
 }
 
-/** What one fetch brought. `next` is the offset asked for where nothing came. */
+/** The result of a fetch. `next` is the requested offset if the response is empty. */
 export interface Fetched {
   readonly next: number
   readonly records: number

@@ -1,5 +1,5 @@
-// The load generator for machines without a C compiler: the options and the JSON of load.c, in as
-// many processes as there are cores to spare. The parent only forks and adds up.
+// Load generator for machines without a C compiler, with the same options and output as load.c. The
+// parent forks workers on spare cores and sums their results.
 //
 //   node test/bench/load/generator.ts produce --port P --topic T [options of load.c]
 import { fork } from 'node:child_process'
@@ -18,13 +18,13 @@ interface Share {
   readonly count: number
 }
 
-/** What a child tells its parent. */
-interface Told {
+/** The result that a worker sends to its parent. */
+interface WorkerResult {
   readonly figures: Produced | Read
   readonly histogram: { readonly counts: readonly number[]; readonly maxNs: number }
 }
 
-/** Marks a child: its share, as JSON, behind the other words. */
+/** The last argument of a worker. It carries the worker's share of the load as JSON. */
 const SHARE = '--share='
 
 const [mode = '', ...words] = process.argv.slice(2)
@@ -41,7 +41,7 @@ if (last.startsWith(SHARE)) {
   process.stdout.write(`${rounded}\n`)
 }
 
-async function runShare(mode: LoadMode, options: LoadOptions, share: Share): Promise<Told> {
+async function runShare(mode: LoadMode, options: LoadOptions, share: Share): Promise<WorkerResult> {
   const histogram = new Histogram()
   const rate = (options.rate * share.count) / options.connections
   const figures =
@@ -71,16 +71,16 @@ async function runAll(mode: LoadMode, options: LoadOptions): Promise<LoadResult>
   return addUp(mode, options, told)
 }
 
-function inChild(share: Share): Promise<Told> {
+function inChild(share: Share): Promise<WorkerResult> {
   const child = fork(fileURLToPath(import.meta.url), [
     mode,
     ...words,
     `${SHARE}${JSON.stringify(share)}`,
   ])
   return new Promise((resolve, reject) => {
-    let told: Told | null = null
+    let told: WorkerResult | null = null
     child.on('message', (message) => {
-      told = message as Told
+      told = message as WorkerResult
     })
     child.on('error', reject)
     child.on('exit', (code) => {
@@ -90,7 +90,7 @@ function inChild(share: Share): Promise<Told> {
   })
 }
 
-function addUp(mode: LoadMode, options: LoadOptions, told: readonly Told[]): LoadResult {
+function addUp(mode: LoadMode, options: LoadOptions, told: readonly WorkerResult[]): LoadResult {
   const histogram = new Histogram()
   for (const one of told) histogram.merge(one.histogram)
   const figures = told.map((one) => one.figures)

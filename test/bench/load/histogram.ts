@@ -1,5 +1,5 @@
-// Latencies in fixed memory: 64 steps for each power of two of nanoseconds, so that a quantile is
-// at most 1.6 % off, and histograms of several processes add up. The same steps as in load.c.
+// A fixed-size, mergeable latency histogram with the same buckets as load.c. Each power of two of
+// nanoseconds has 64 buckets, so quantiles are accurate to 1.6 %.
 
 const STEPS = 64
 const POWERS = 48
@@ -27,7 +27,7 @@ export class Histogram {
     if (ns > this.#maxNs) this.#maxNs = ns
   }
 
-  /** Forgets all. */
+  /** Resets all counts. */
   clear(): void {
     this.#counts.fill(0)
     this.#count = this.#maxNs = 0

@@ -1,4 +1,4 @@
-// Starts the load of the gateway's rows and reads what it prints; see http.ts.
+// Runs the HTTP load generator (http.ts) and parses its output.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Bench } from '../bench.ts'
@@ -18,7 +18,7 @@ export function bodyFile(body: Uint8Array | string): string {
   return path
 }
 
-/** Runs one load; what is not given is a POST at full speed for the time of the plan. */
+/** Runs one load. The default is unthrottled POST requests for the plan's duration. */
 export async function loadHttp(
   bench: Bench,
   load: Pick<HttpLoad, 'port' | 'path'> & Partial<HttpLoad>,

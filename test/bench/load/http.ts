@@ -1,17 +1,16 @@
-// The load of the gateway's rows, as a process of its own: many connections that each repeat one
-// request, or many clients of one stream of events. It writes whole requests to bare sockets and
-// looks at no more of an answer than its status and its end, so that one core of load keeps one
-// core of server busy. Its one argument is HttpLoad as JSON; it prints HttpResult as JSON.
+// HTTP load generator process. Each connection repeats one request or follows an event stream. It
+// uses raw sockets and parses only the status and the end of a response, so one client core can
+// saturate one server core. It takes HttpLoad as a JSON argument and prints HttpResult as JSON.
 //
-// At a rate latency counts from when a request was due. It sleeps between them, because the server
-// needs both cores of a small machine: timers make a latency up to a millisecond longer.
+// At a fixed rate, latency counts from the scheduled send time. The generator sleeps between
+// requests to leave the CPU to the server, which adds up to 1 ms of latency.
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Histogram } from './histogram.ts'
 
-/** What to send, and how. Times in seconds. */
+/** An HTTP workload. Times are in seconds. */
 export interface HttpLoad {
   readonly port: number
   readonly method: 'GET' | 'POST'
@@ -31,7 +30,7 @@ export interface HttpLoad {
   readonly events?: boolean
 }
 
-/** What came back in the measured time. */
+/** Results of the measured interval. */
 export interface HttpResult {
   readonly perSecond: number
   /** Bytes of answers, with their headers. */
@@ -43,7 +42,7 @@ export interface HttpResult {
 
 const END = '\r\n\r\n'
 const LAST_CHUNK = '0\r\n\r\n'
-/** Opened at the same time: a listener's backlog is no part of what is measured. */
+/** Limits concurrent connects so that the listen backlog does not affect the result. */
 const OPENED_AT_ONCE = 200
 
 const load = JSON.parse(process.argv[2] ?? '{}') as HttpLoad

@@ -1,11 +1,10 @@
-// The native load generator: so cheap that the broker is measured and not its client. It speaks
-// Produce v7 and Fetch v11 to any broker of the Kafka protocol and prints one line of JSON.
+// Native load generator, cheap enough that the broker is the bottleneck. It sends Produce v7 and
+// Fetch v11 to any Kafka-compatible broker and prints one line of JSON.
 //
-// One thread, one epoll set. A batch is encoded once before the clock starts and is shared by all
-// connections; a request is a head of some fifty bytes, patched in place, and that batch, and all
-// requests that a connection may send go out in one writev. A response of Produce v7 for one
-// partition has a fixed length, so that reading it is three comparisons. Whatever is not the
-// expected answer ends the run with exit code 1: refused batches are never counted.
+// It uses one thread and one epoll set. All connections share one pre-encoded batch. Each request
+// adds a header of about 50 bytes, patched in place. Pending requests go out in one writev. Produce
+// responses have a fixed length, so three comparisons validate one. Any unexpected response ends
+// the run with exit code 1, so rejected batches are never counted.
 //
 // generator.ts takes the same options and prints the same JSON where there is no C compiler.
 //
@@ -133,7 +132,7 @@ static void put_varint(Bytes *b, int64_t value) {
   } while (left > 0);
 }
 
-// Bit by bit: only batches made before the clock starts pass through it.
+// Bitwise is fast enough, because batches are encoded before the measurement.
 static uint32_t crc32c(const uint8_t *at, size_t count) {
   uint32_t crc = ~0u;
   for (size_t i = 0; i < count; i++) {
@@ -276,7 +275,7 @@ typedef struct {
   uint64_t *due; // by request number modulo depth
   uint8_t *heads;
   bool awaits_room;
-  // fetch: where to read, the answer as far as it came, and when it was asked for.
+  // fetch: the next offset, the partial response and the request time.
   int64_t offset;
   uint64_t asked;
   uint8_t *in;
@@ -315,7 +314,7 @@ static int wait_for_events(struct epoll_event *events, int most, uint64_t ns) {
   return count < 0 ? 0 : count;
 }
 
-// The bytes that are there, at most `room`; 0 when none are.
+// Reads at most `room` bytes. Returns 0 if none are available.
 static size_t receive(Connection *c, uint8_t *into, size_t room) {
   ssize_t count = read(c->fd, into, room);
   if (count > 0) return (size_t)count;
@@ -367,7 +366,7 @@ static void issue(Connection *c, uint64_t due) {
 
 #define PARTS_MAX 128
 
-// Writes what was issued, as far as the socket takes it.
+// Writes issued requests until the socket is full.
 static void flush(Connection *c) {
   size_t frame = head.length + batch.length;
   while (c->sent != c->issued) {
@@ -472,7 +471,7 @@ static void run_produce(void) {
       measured = answered;
     }
     if (t >= end) {
-      // What is in flight is waited for and not counted, so that the next run finds a quiet broker.
+      // Drain requests in flight without counting them, so the next run finds an idle broker.
       bool waiting = false;
       for (int i = 0; i < opt.connections; i++) waiting |= all[i].done != all[i].issued;
       if (!waiting || t > drained) break;
@@ -504,7 +503,7 @@ static void run_produce(void) {
     }
     struct epoll_event events[64];
     if (opt.acks == 0 && opt.rate == 0 && t < end) {
-      // Nobody answers: go on at once while any socket has room.
+      // No responses are expected, so continue while any socket has room.
       for (int i = 0; i < opt.connections; i++) wait = all[i].awaits_room ? wait : 0;
     }
     int count = wait_for_events(events, 64, wait);
@@ -594,7 +593,7 @@ static void report_fetch(double seconds, double cpu, int64_t next) {
          quantile_us(0.999), (double)ns_max / 1000, cpu);
 }
 
-// Also single reads: then the answer must hold the offset, and the next one is drawn.
+// Also runs random reads, where each response must contain the requested offset.
 static void run_fetch(bool single) {
   if (single && opt.to <= opt.from) die("random wants --to above --from");
   for (int i = 0; i < opt.connections; i++) {

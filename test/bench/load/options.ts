@@ -1,8 +1,7 @@
-// The options and the result that both load generators share: load.c takes the same words and
-// prints the same JSON. Nothing here touches a socket.
+// Command-line options and JSON result shared by load.c and the TypeScript generator.
 import { parseArgs } from 'node:util'
 
-/** What a generator does: see the head of load.c. */
+/** The workload type. See the opening comment of load.c. */
 export type LoadMode = 'produce' | 'fetch' | 'random' | 'tail'
 
 /** One run of a generator. Rates and counts are per second, times in seconds, sizes in bytes. */
@@ -28,7 +27,7 @@ export interface LoadOptions {
   readonly loop: boolean
 }
 
-/** What both generators take when nothing else is said. */
+/** Defaults of both generators. */
 export const LOAD_DEFAULTS: LoadOptions = {
   host: '127.0.0.1',
   port: 0,
@@ -75,7 +74,7 @@ const NAMES = Object.keys(LOAD_DEFAULTS) as (keyof LoadOptions)[]
 
 const flagOf = (name: string): string => name.replace(/[A-Z]/g, (c) => `-${c.toLowerCase()}`)
 
-/** The words after the mode that make a generator run with `options`. */
+/** Formats `options` as command-line arguments. */
 export function loadWords(options: Partial<LoadOptions>): string[] {
   const words: string[] = []
   for (const name of NAMES) {
@@ -87,7 +86,7 @@ export function loadWords(options: Partial<LoadOptions>): string[] {
   return words
 }
 
-/** Reads what `loadWords` writes. Throws where a word is none of ours or not a number. */
+/** Parses generator arguments. Throws on an unknown flag or an invalid number. */
 export function parseLoadWords(words: readonly string[]): LoadOptions {
   const { values } = parseArgs({
     args: [...words],

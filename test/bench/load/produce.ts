@@ -1,7 +1,6 @@
-// The produce load in TypeScript: each connection has as many whole requests in memory as it may
-// have in flight; what may be sent is one write of neighbouring requests, patched in place. One
-// pass over the answers of a read checks three numbers of each. At a rate it spins, because timers
-// of the runtime are a millisecond coarse: latencies at a rate want the native generator.
+// Produce workload of the TypeScript generator. Each connection holds one encoded request per
+// in-flight slot, patches it in place and sends adjacent slots in one write. At a fixed rate it
+// spins, because timers have 1 ms resolution. Prefer the native generator for latency figures.
 import { createNetwork } from '../../../src/platform/network.ts'
 import type { Connection, ConnectionHandler } from '../../../src/ports/network.ts'
 import { CORRELATION_AT, checkAnswer, encodeBatch } from './frames.ts'
@@ -11,7 +10,7 @@ import type { LoadOptions } from './options.ts'
 
 const DRAIN_MS = 2000
 
-/** What one process counted in the measured time. */
+/** Totals of one process over the measured interval. */
 export interface Produced {
   readonly requests: number
   readonly seconds: number
@@ -20,7 +19,7 @@ export interface Produced {
   readonly cpu: number
 }
 
-/** Told of each answer: when its request was due, when the answer came, and its base offset. */
+/** Receives each response's scheduled send time, arrival time and base offset. */
 type OnAnswer = (times: { readonly dueMs: number; readonly nowMs: number }, base: number) => void
 
 /** One connection with its requests; numbers count up for ever, slots are numbers modulo depth. */
@@ -140,7 +139,7 @@ export class ProduceConnection implements ConnectionHandler {
   onAnswers: (connection: ProduceConnection) => void = () => undefined
 
   onDrain(): void {
-    // What waits in the socket is bounded by the depth.
+    // The pipeline depth bounds the bytes queued in the socket.
   }
 
   onClose(error: Error | undefined): void {

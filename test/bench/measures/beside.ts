@@ -1,6 +1,5 @@
-// A produce row beside things that do nothing: ten thousand open connections, ten thousand idle
-// partitions. The row is measured on the same broker before, with and again before, in turns, so
-// that the machine's mood falls on both.
+// Measures produce with 10,000 idle connections or partitions. Runs with and without them alternate
+// on one broker, so machine noise affects both alike.
 import { connect, type Socket } from 'node:net'
 import { startSystem } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
@@ -12,7 +11,7 @@ import type { ProduceRow } from './produce.ts'
 
 const CONNECTIONS = 10_000
 const PARTITIONS = 10_000
-/** Connections opened at the same time; the listener's backlog is no part of what is measured. */
+/** Limits concurrent connects so that the listen backlog does not affect the result. */
 const OPENED_AT_ONCE = 200
 const LOSS_MAX = 0.2
 

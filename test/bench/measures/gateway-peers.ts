@@ -1,5 +1,5 @@
-// Rows that hold the gateway against others: reading an archive against AWS's SDK alone with the
-// same server, and the Durable Streams protocol against its reference server with its file store.
+// Compares the gateway's archive reads with the plain AWS SDK, and its Durable Streams API with the
+// file-backed reference server.
 import type { Bench, Row } from '../bench.ts'
 import { bodyFile, loadHttp } from '../load/http-client.ts'
 import {
@@ -44,7 +44,7 @@ export const coldGateway: Row = {
         [STRATALOG, 'gateway', '--store', store.url, '--http', '127.0.0.1:0'],
         { ready: /http=[^\s:]+:(\d+)/, cwd: ROOT },
       )
-      // So much at once passes by the gateway's memory: each answer comes from the bucket.
+      // Reads of this size bypass the gateway's cache.
       const query = `format=batch&offset=0&maxBytes=${String(READ_BYTES)}`
       const path = `/v1/topics/bench-cold/partitions/0/records?${query}`
       const port = Number(match[1])

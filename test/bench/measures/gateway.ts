@@ -1,6 +1,5 @@
-// Rows of the gateway in a broker: how much of a bare Hono app is left when each request is one
-// record that has to be acknowledged, what many records in one request cost, and how soon thousands
-// of clients hear of a record.
+// Benchmarks a broker's gateway: single-record requests against a bare Hono app, bulk requests, and
+// delivery latency to thousands of clients.
 import { setTimeout as pause } from 'node:timers/promises'
 import { measure } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
@@ -34,7 +33,7 @@ const single = (runtime: Runtime): Row => ({
     const ours = await startBroker(bench.plan.parent, runtime)
     const headers = { 'content-type': 'text/plain' }
     const load = { path: RECORDS, headers, connections: 256, bodyFile: bodyFile('x'.repeat(1024)) }
-    // Both compile while they work.
+    // Warm up the JIT compiler of both servers.
     for (const { http: port } of [bare, ours]) await loadHttp(bench, { ...load, port })
     const figures: { readonly bare: Figures[]; readonly ours: Figures[] } = { bare: [], ours: [] }
     for (let round = 0; round < bench.plan.rounds; round++) {

@@ -1,15 +1,14 @@
-// Resident memory: idle as a broker stands after its start, and the most of any row so far under
-// load, with a cache of 128 MiB.
+// Reports resident memory when idle and at the peak of all earlier rows, with a 128 MiB cache.
 import { startSystem } from '../bench.ts'
 import type { Row } from '../bench.ts'
 import { residentMib, sleep } from '../process.ts'
 
-/** After its start, until what the start needed is given back. */
+/** Time for the broker to release its startup memory. */
 const IDLE_MS = 3000
 const IDLE_MIB_MAX = 100
 const LOADED_MIB_MAX = 400
 
-/** The row; it looks at the rows before it. */
+/** The memory row. It uses the reports of earlier rows. */
 export const heaviestMemory: Row = {
   name: 'memory',
   title: 'resident memory, idle and in the heaviest row',

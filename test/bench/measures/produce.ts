@@ -1,5 +1,5 @@
-// Produce rows: the same load on the bare server, on ours and on Kafka, in turns and several times;
-// what comes out is the medians and their ratios. A row is data: load, level, targets.
+// Runs the same produce load on the bare server, Stratalog and Kafka in alternating rounds. Reports
+// the medians and their ratios.
 import { measure, startSystem, withTopic } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
 import type { LoadOptions } from '../load/options.ts'
@@ -9,17 +9,14 @@ import type { Check, Figures, RowReport } from '../report.ts'
 import { SYSTEMS } from '../targets/target.ts'
 import type { AckAfter, System, Target } from '../targets/target.ts'
 
-/**
- * Kafka's virtual machine compiles while it works: runs are not counted until one gains less than a
- * tenth over the one before, at least two and at most six.
- */
+/** Kafka warms up for two to six runs, until a run gains less than 10 % over the previous one. */
 const KAFKA_WARMUPS_MIN = 2
 const KAFKA_WARMUPS_MAX = 6
 const KAFKA_GAIN = 1.1
-/** Between two runs, so that one system's writing behind does not fall into the next one's time. */
+/** Pause between runs, so that one system's writeback does not slow the next. */
 const SETTLE_MS = 500
 
-/** What is asked of a row; all that is given must hold. */
+/** Performance targets of a row. Every target that is set must hold. */
 export interface ProduceTargets {
   /** Throughput at least this share of the bare server's. */
   readonly ofBare?: number
@@ -111,7 +108,7 @@ export function produceOnce(
   })
 }
 
-/** The targets of a row as checks, as far as the systems they speak of were there. */
+/** Converts targets to checks, omitting those for systems that did not run. */
 export function checksOf(targets: ProduceTargets, figures: RowReport['figures']): Check[] {
   const { bare, ours, kafka } = figures
   if (ours === undefined) return []

@@ -1,5 +1,5 @@
-// Rows that read: from the write cache, from the device, at random offsets, and as soon as it
-// comes. What the device gives is measured in the same run, by direct reads of the same size.
+// Benchmarks reads from the write cache, from disk, at random offsets and at the log's end. Direct
+// reads of the same size provide the disk baseline.
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { OUR_SETTINGS, measure, startSystem, withTopic } from '../bench.ts'
@@ -87,7 +87,7 @@ export const fetchFromDisk: Row = {
   },
 }
 
-/** Makes the kernel forget the pages of all files below; a file system without it keeps them. */
+/** Evicts a directory's files from the page cache, if the file system supports it. */
 async function dropPageCache(directory: string): Promise<void> {
   for (const file of filesBelow(directory)) {
     await run(['dd', `if=${file}`, 'iflag=nocache', 'count=0', 'status=none'])
@@ -135,7 +135,7 @@ export const randomReads: Row = {
   },
 }
 
-/** What the segment files hold besides batches, as a share of the batches. */
+/** Segment file overhead as a fraction of the batch bytes. */
 function indexShare(directory: string, mibPerS: number, seconds: number): number {
   const batches = mibPerS * seconds * MiB
   const segments = filesBelow(directory).filter((file) => file.endsWith('.seg'))

@@ -1,5 +1,4 @@
-// From the start of the process until it says that it serves: with nothing, with ten thousand
-// segments, and after SIGKILL in the middle of writing.
+// Measures startup time with no data, with 10,000 segments, and after SIGKILL during writes.
 import { OUR_SETTINGS, measure, startSystem } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
 import { sleep } from '../process.ts'

@@ -1,6 +1,5 @@
-// Rows of the tier: how fast a topic is archived and comes back, held against what AWS's SDK alone
-// does with the same server; what a store costs that takes 60 ms for each request; and what
-// producers notice of uploads and of cold readers beside them.
+// Benchmarks tiered storage: throughput against the plain AWS SDK, reads from a store with 60 ms
+// latency, and the effect of uploads and cold reads on producers.
 import { readdirSync } from 'node:fs'
 import { measure } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
@@ -65,13 +64,13 @@ const segmentsHere = (target: Target): number =>
     .map(String)
     .filter((name) => name.endsWith('.seg')).length
 
-/** Lets what a topic has be archived, or not. */
+/** Enables or disables archiving for a topic. */
 async function setCopying(target: Target, topic: string, isOn: boolean): Promise<void> {
   const words = ['topic', 'alter', topic, '--bootstrap', `127.0.0.1:${String(target.port)}`]
   await run([STRATALOG, ...words, '--config', `remote.log.copy.disable=${String(!isOn)}`], ROOT)
 }
 
-/** Lets the topic be archived and waits until only its end is here; seconds and bytes it took. */
+/** Archives a topic until only its tail is local. Returns the seconds and bytes. */
 export async function archive(
   target: Target,
   topic: string,
@@ -181,9 +180,8 @@ async function besideBurners<T>(seconds: number, work: () => Promise<T>): Promis
 }
 
 /**
- * Producers beside uploads and sixteen readers of what is archived. The more the processors have
- * to do, the longer a thread waits for one, whoever keeps them busy; so the same is measured beside
- * programs that do nothing else.
+ * Measures producers during uploads and 16 cold reads. Any CPU load delays threads, so the baseline
+ * runs next to processes that only burn CPU.
  */
 export const tierBeside: Row = {
   name: 'tier-beside',

@@ -1,5 +1,5 @@
-// The smallest app on our HTTP server: it reads the body and answers. Prints one line when it
-// serves, ends by SIGTERM.
+// A minimal HTTP app that reads the body and responds. Prints a line when ready and exits on
+// SIGTERM.
 import { Hono } from 'hono'
 import { serve } from '../../../src/platform/http-server.ts'
 

@@ -1,5 +1,5 @@
-// The bare server as a target: the limit of this machine and runtime. It has one journal and no
-// topics; requests for any topic and partition are taken.
+// Runs the bare server, which shows the upper limit of this machine and runtime. It has one journal
+// and accepts any topic and partition.
 import { makeDirectory, removeDirectory, start } from '../process.ts'
 import { ROOT, STRATALOG } from './target.ts'
 import type { AckAfter, Target } from './target.ts'

@@ -1,5 +1,4 @@
-// The gateway's rows talk to a broker's own HTTP port, on any runtime, and hold it against the same
-// server with the smallest Hono app there is: one that reads the body and answers.
+// Targets for the gateway rows: a broker's HTTP port, and a minimal Hono app as the baseline.
 import { makeDirectory, removeDirectory, start } from '../process.ts'
 import { ROOT, STRATALOG } from './target.ts'
 
@@ -38,7 +37,7 @@ export async function startBroker(parent: string, runtime: Runtime): Promise<Htt
   return { http, kafka: Number(match[1]), pid: running.pid, stop }
 }
 
-/** With these bin/stratalog starts the broker: both have the same engine. */
+/** The Node flags of bin/stratalog, so that both servers run with the same engine settings. */
 const NODE_FLAGS = [
   '--disable-warning=ExperimentalWarning',
   '--max-semi-space-size=16',

@@ -1,5 +1,4 @@
-// Our broker as a target, started as a user starts it: the launcher, a data directory, two
-// listeners and settings by name. Topics are made through the command line as well.
+// Runs Stratalog as a benchmark target, using the launcher and the command line as a user would.
 import { makeDirectory, removeDirectory, run, start } from '../process.ts'
 import { ROOT, STRATALOG } from './target.ts'
 import type { Target, TopicSpec } from './target.ts'

@@ -1,5 +1,5 @@
-// `PROGRAM FOLDER`: the reference server of the Durable Streams protocol with its file store, from
-// where npm has put it. Prints one line when it serves, ends by SIGTERM.
+// Runs the Durable Streams reference server with its file store. Arguments: `PROGRAM FOLDER`.
+// Prints a line when ready and exits on SIGTERM.
 interface Reference {
   readonly DurableStreamTestServer: new (options: {
     readonly port: number

@@ -1,5 +1,4 @@
-// What a row talks to: something that listens for Kafka clients and has topics. Three kinds are
-// made beside this file: the bare server, our broker, and Kafka.
+// The interface of a benchmark target. The bare server, Stratalog and Kafka implement it.
 import { fileURLToPath } from 'node:url'
 
 /** When a batch is acknowledged; Kafka's `write` is its page cache and `fsync` flush.messages=1. */
@@ -16,7 +15,7 @@ export interface Target {
   readonly system: System
   readonly port: number
   readonly pid: number
-  /** Where its files lie. */
+  /** The data directory. */
   readonly directory: string
   /** Milliseconds from its start until it served. */
   readonly readyMs: number

@@ -1,5 +1,4 @@
-// `SECONDS SHARE`: uses that share of a processor and nothing else. What producers notice of it is
-// what they notice of any program on the same machine.
+// Burns a share of one CPU as a baseline for contention. Arguments: `SECONDS SHARE`.
 const [seconds = '1', share = '0.5'] = process.argv.slice(2)
 const PERIOD_MS = 10
 const end = performance.now() + Number(seconds) * 1000

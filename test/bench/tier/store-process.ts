@@ -1,6 +1,5 @@
-// An S3 server of its own process for the rows that measure the tier: `--delay MS` holds every
-// answer back, as a store does that is far away. Prints one line when it serves, ends by SIGTERM.
-// It stands for another machine, so it gives way to those that are measured.
+// S3 server process for the tier rows. `--delay MS` adds latency to every response. It runs at low
+// priority because it stands in for another machine. Prints a line when ready and exits on SIGTERM.
 import { setPriority } from 'node:os'
 import { parseArgs } from 'node:util'
 import { startFakeS3 } from '../../fakes/s3-server.ts'

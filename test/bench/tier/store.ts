@@ -1,9 +1,8 @@
-// The S3 server that rows of the tier run against, and the same work done by the SDK alone: what
-// the tier is held against. Both see the same server on the same machine.
+// Starts the S3 server for the tier rows and measures the plain SDK against it as a baseline.
 import { start, run } from '../process.ts'
 import { ROOT } from '../targets/target.ts'
 
-/** What the server takes for good credentials. */
+/** Credentials that the test server accepts. */
 export const KEYS = { accessKeyId: 'access-for-tests', secretAccessKey: 'secret-for-tests' }
 
 const NODE = [process.execPath, '--disable-warning=ExperimentalWarning']
@@ -30,7 +29,7 @@ export async function startStore(delayMs: number): Promise<BenchStore> {
   return { url, endpoint, stop: () => running.stop() }
 }
 
-/** What the SDK alone does with the same bytes: MB/s, and CPU seconds for 100 MB. */
+/** The SDK baseline, in MB/s and CPU seconds per 100 MB. */
 export interface SdkFigures {
   readonly mbPerS: number
   readonly cpuPer100Mb: number

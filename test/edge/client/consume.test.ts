@@ -1,4 +1,4 @@
-// Following a topic over streams that break: each record comes once, and in order.
+// Checks that consumers receive each record once and in order across broken connections.
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { ConsumeOptions, Gap } from '../../../edge/client/client.ts'
@@ -122,7 +122,7 @@ describe('Log.consume()', () => {
     await direct.produce('work', [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
     const group = 'shop/ü'
     const options = { group, from: 'start' }
-    // The loop ends amid b: nobody knows whether that was done.
+    // The loop exits while handling b, so b does not count as processed.
     expect(await take('work', 2, options)).toEqual(['0:0:a', '0:1:b'])
     expect(await take('work', 1, options)).toEqual(['0:1:b'])
     const end = new AbortController()

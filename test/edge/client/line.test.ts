@@ -1,4 +1,4 @@
-// How the client comes back: on time that only the test lets pass, before a gateway that says no.
+// Tests the client's retries against a rejecting gateway, using fake timers.
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { connect } from '../../../edge/client/client.ts'
 

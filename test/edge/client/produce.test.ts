@@ -1,4 +1,4 @@
-// Sending over ways that break: whatever is lost, each record is in the log once.
+// Checks that each record is stored exactly once when requests or responses are lost.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { StratalogError, connect } from '../../../edge/client/client.ts'

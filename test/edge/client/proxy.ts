@@ -1,13 +1,12 @@
-// A way to a gateway that can be made to fail: each request meets the next fault of a list, and
-// passes untouched once the list is empty. Bytes of streams pass as they come.
+// A fault-injecting, streaming HTTP proxy. Each request takes the next fault from a list, or passes
+// unchanged if the list is empty.
 import { createServer, request as send } from 'node:http'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
 /**
- * What becomes of a request: `refuse` breaks it off before the gateway sees it, `lose` after the
- * gateway has answered, `busy` answers 503, `half` breaks off amid the answer; a number lets so
- * many bytes of the answer pass and breaks off then.
+ * `refuse` disconnects before forwarding, `lose` after the gateway responds, and `half` in the
+ * middle of the response. `busy` returns 503. A number disconnects after that many response bytes.
  */
 export type Fault = 'pass' | 'refuse' | 'lose' | 'busy' | 'half' | number
 
@@ -15,7 +14,7 @@ export interface Proxy extends AsyncDisposable {
   readonly url: string
   /** For requests of this path's ending, before its query; taken from the front. */
   readonly faults: Map<string, Fault[]>
-  /** What came, as `METHOD path`. */
+  /** Received requests, as `METHOD path`. */
   readonly seen: string[]
   /** Breaks everything off that is open. */
   cut(): void

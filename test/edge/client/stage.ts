@@ -1,4 +1,4 @@
-// A broker in memory, its gateway behind a way that can break, and a client at either end of it.
+// Test fixture: an in-memory broker with one direct client and one behind a fault-injecting proxy.
 import { connect } from '../../../edge/client/client.ts'
 import type { Log } from '../../../edge/client/client.ts'
 import { startBroker } from '../../../src/main.ts'

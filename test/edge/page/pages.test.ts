@@ -1,4 +1,4 @@
-// The pages as they are sent: to whom, and with which fences around them.
+// Tests access to the web pages and their security headers.
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { schemaText } from '../../../edge/page/schema-text.ts'
@@ -10,7 +10,7 @@ const BROWSER = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9
 const hashOf = (text: string): string =>
   `'sha256-${createHash('sha256').update(text).digest('base64')}'`
 
-/** What a page's policy says, by directive. */
+/** Parses the Content-Security-Policy by directive. */
 function policyOf(response: Response): Map<string, string> {
   const policy = response.headers.get('content-security-policy') ?? ''
   return new Map(

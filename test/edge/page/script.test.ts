@@ -1,5 +1,4 @@
-// The page's script travels as text, so nothing checks it on the way: here it is held to what the
-// sources are held to, by the same compiler and the same formatter.
+// Type-checks and format-checks the page's script. The build skips it because it is a string.
 import { join } from 'node:path'
 import * as prettier from 'prettier'
 import ts from 'typescript'

@@ -1,6 +1,5 @@
-// The public conformance suite of the Durable Streams protocol, over HTTP, against a broker with
-// the gateway before it. All its cases pass but those of subscriptions, which are not served and
-// which the suite leaves out unless it is asked for them.
+// Runs the public Durable Streams conformance suite over HTTP. The optional subscription cases are
+// off, because the gateway does not implement subscriptions.
 import { runConformanceTests } from '@durable-streams/server-conformance-tests'
 import { afterAll, beforeAll } from 'vitest'
 import { GATEWAY_LIMITS } from '../../../edge/gateway.ts'

@@ -1,6 +1,5 @@
-// Several gateways over the same broker, which know nothing of each other: what the protocol has
-// somebody decide, the log decides, so it comes out the same whoever is asked, also when answers
-// of the broker are lost.
+// Tests independent gateways on one broker. The log orders every decision, so all gateways must
+// agree, even when broker responses are lost.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
@@ -29,13 +28,13 @@ beforeEach(() => {
   there = new Client(gatewayOver(upstream), path)
 })
 
-/** Where the stream lies for Kafka clients. */
+/** The Kafka partition of the stream. */
 const place = () => ({ topic: `stream.chat.2f${String(made)}`, partition: 0 })
 
 const statuses = async (...responses: readonly Promise<Response>[]): Promise<number[]> =>
   (await Promise.all(responses)).map(({ status }) => status).sort()
 
-/** The same brokers, seen through some other functions. */
+/** Wraps the upstream with some methods overridden. */
 const seenThrough = (changes: Partial<Upstream>): Upstream => ({
   topics: (call) => upstream.topics(call),
   topic: (name, call) => upstream.topic(name, call),

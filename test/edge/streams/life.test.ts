@@ -1,5 +1,4 @@
-// How streams end: by themselves, by hand, and with the forks that live on their data. The hours in
-// between are a clock that is put forward.
+// Tests expiry and deletion of streams and their forks by advancing the clock.
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { streamRoutes, sweepStreams } from '../../../edge/streams/routes.ts'
 import type { Broker } from '../../../src/broker/broker.ts'

@@ -1,5 +1,4 @@
-// What outlives the processes: a broker is stopped and another goes on from its directory, with a
-// gateway that never saw the streams. The public client of the protocol writes and reads them.
+// Checks with the protocol's public client that streams survive a broker and gateway restart.
 import { DurableStream, IdempotentProducer, stream } from '@durable-streams/client'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

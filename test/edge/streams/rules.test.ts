@@ -1,4 +1,4 @@
-// The heart of streams: what the log says folded into a state, and what a state lets a client do.
+// Tests how log entries fold into stream state, and which operations each state allows.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import type { Entry, Note, ProducerMark } from '../../../edge/streams/log/entries.ts'

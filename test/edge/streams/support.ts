@@ -1,4 +1,4 @@
-// Gateways over the same brokers, asked without a network in between.
+// Helpers that call in-process gateways on a shared upstream.
 import type { Hono } from 'hono'
 import { createGateway, GATEWAY_LIMITS, type GatewayDeps } from '../../../edge/gateway.ts'
 import { createClock } from '../../../src/platform/clock.ts'
@@ -27,7 +27,7 @@ export function gatewayOver(upstream: Upstream, more: Partial<GatewayDeps> = {})
   return createGateway(depsOver(upstream, more))
 }
 
-/** What such a gateway is given. */
+/** Builds the dependencies of a test gateway. */
 export const depsOver = (upstream: Upstream, more: Partial<GatewayDeps> = {}): GatewayDeps => ({
   ...ports,
   upstream,
@@ -71,7 +71,7 @@ export class Client {
     return Promise.resolve(this.#app.request(this.#path + query))
   }
 
-  /** All that a reader gets who goes on until the end, and the offset there. */
+  /** Reads the whole stream and returns its text and end offset. */
   async all(): Promise<{ readonly text: string; readonly offset: string }> {
     let text = ''
     let offset = '-1'

@@ -1,4 +1,4 @@
-// The small languages of streams: names, offsets, times, and messages in JSON bodies.
+// Tests parsing of stream names, offsets, times and JSON messages.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { joined, messagesIn } from '../../../edge/streams/content.ts'

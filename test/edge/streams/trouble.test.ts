@@ -1,5 +1,4 @@
-// What befalls streams from outside: logs that are shortened, partitions that are damaged, readers
-// that stay for long. The brokers are in memory, so that a test can bring it about.
+// Tests streams with trimmed logs, damaged partitions and long-lived readers on simulated brokers.
 import { expect, test } from 'vitest'
 import { GATEWAY_LIMITS } from '../../../edge/gateway.ts'
 import { sweepStreams } from '../../../edge/streams/routes.ts'

@@ -1,5 +1,5 @@
-// Fuzz target: decompressors. The first byte picks the codec; whatever the rest, the answer is
-// bytes within the limit or a FormatError, and what was decompressed survives a round trip.
+// Fuzzes the decompressors. The first byte selects the codec. Decompression must throw FormatError
+// or return bytes that fit the limit and survive a round trip.
 import { FormatError } from '../../../src/base/errors.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { CODECS } from '../../../src/ports/compression.ts'

@@ -1,7 +1,5 @@
-// Fuzz target: a connection's bytes in pieces of any size. The first four bytes choose the pieces
-// and where the consumer stops; the rest is the stream. Oracle: the frames handed out are exactly
-// those that a reader of the whole stream finds, a bad length is refused where it stands, and all
-// memory goes back.
+// Fuzzes framing of a chunked byte stream. The first four bytes select chunk sizes and consumer
+// pauses. Frames and length errors must match a reference parser, and all memory must be released.
 import { FormatError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { Writer } from '../../../src/base/writer.ts'
@@ -30,7 +28,7 @@ interface Cut {
   readonly refused: boolean
 }
 
-/** What a reader of the whole stream finds. */
+/** The reference parser, which reads the whole stream at once. */
 function plainly(stream: Uint8Array): Cut {
   const view = new DataView(stream.buffer, stream.byteOffset, stream.length)
   const frames: Uint8Array[] = []

@@ -1,7 +1,6 @@
-// Fuzz target: whatever the files of a journal hold, replay ends with frames or with a sentence
-// that refuses to start, and the frames it hands out are a prefix of those that were written. The
-// first byte chooses: bytes as they are, the same with checksums made right, or a valid journal of
-// two files that the rest of the input damages.
+// Fuzzes journal replay. Replay must return a prefix of the written frames or refuse to start. The
+// first byte selects raw input, input with repaired checksums, or damage to a valid two-file
+// journal.
 import { crc32cRange } from '../../../src/base/crc32c.ts'
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
 import {
@@ -115,7 +114,7 @@ async function damaged(rest: Uint8Array): Promise<void> {
   const offsets = await replay(files)
   if (offsets === null) return
   offsets.forEach((offset, i) => {
-    // A file whose header is damaged is not one; that its frames are missing, their partition sees.
+    // Replay skips a file with a damaged header. The partition detects the missing frames.
     if (offset !== (offsets[0] ?? 0) + i) throw new Error('Frames come out of order')
   })
   // A header's padding is no data; the first 64 bytes of each file are.

@@ -1,7 +1,6 @@
-// Fuzz target: heads and pages of archives' manifests. Whatever the bytes, reading gives a manifest
-// that every look-up can work with and that is written and read back as it is, or is refused with
-// one of two errors. Odd inputs have length and checksum made right first, so that what lies behind
-// them is reached.
+// Fuzzes manifest heads and pages. Decoding must throw one of two expected errors, or return a
+// manifest that supports every lookup and survives a round trip. Odd inputs get a valid length and
+// checksum first, to reach the code after those checks.
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import { decodeHead, encodeHead } from '../../../src/tier/manifest/head.ts'
@@ -15,7 +14,7 @@ export const name = 'manifest'
 const MODES = 4
 const entries = [entryAt(0, 10), entryAt(10, 2000, { dataLength: 3_000_000 }), entryAt(2010, 1)]
 
-/** Small heads and pages, each as it is and to be mended. */
+/** Small heads and pages, each with and without repair. */
 export function seeds(): Uint8Array[] {
   const page = encodePage(crypto, entries)
   const heads = [
@@ -69,7 +68,7 @@ function usable({ blocks, base, end, objectBase, dataLength }: SegmentEntry): vo
   }
 }
 
-/** Magic, version, length and CRC as they have to be. */
+/** Repairs the magic, version, length and CRC. */
 function mended(bytes: Uint8Array, magic: number, lengthAt: number): Uint8Array {
   if (bytes.length < lengthAt + 8) return bytes
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

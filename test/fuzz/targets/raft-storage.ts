@@ -1,12 +1,12 @@
-// Feeds arbitrary bytes to everything that reads the metadata quorum's files and its membership
-// entries. A reader may refuse with `corrupt` or `refused`, a membership with FormatError, nothing
-// else. Where a checksum would stop every random input at the door, it is made right first.
+// Fuzzes the readers of Raft files and membership entries. File readers may throw only `corrupt` or
+// `refused`, and the membership reader only FormatError. Checksums are repaired first so that
+// random input gets past them.
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
 import * as format from '../../../src/cluster/raft/raft-format.ts'
 import { decodeMembership, encodeMembership } from '../../../src/raft/membership.ts'
 import { crc32c } from '../../cluster/crash-disk.ts'
 
-/** What this target is called on the command line and in the ledger. */
+/** The target's name on the command line and in reports. */
 export const name = 'raft-storage'
 
 /** One input: its first byte chooses the reader. */

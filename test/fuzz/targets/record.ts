@@ -1,5 +1,5 @@
-// Fuzz target: record batches. Whatever the bytes, validation answers with a code, readers answer
-// with records or a FormatError, and the two agree about what is well formed.
+// Fuzzes record batches. Validation must return a code, and readers must return records or throw
+// FormatError. Both must agree on which batches are well formed.
 import { FormatError } from '../../../src/base/errors.ts'
 import { crc32cRange } from '../../../src/base/crc32c.ts'
 import { createCompression } from '../../../src/platform/compression.ts'

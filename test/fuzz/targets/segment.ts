@@ -1,6 +1,5 @@
-// Feeds arbitrary bytes to everything that reads a segment file or its tail. A reader may refuse
-// with a FormatError and nothing else; a scan never throws. Where a CRC would stop every random
-// input at the door, it is made right first, so that what lies behind it is reached.
+// Fuzzes the readers of segment files. Readers may throw only FormatError, and a scan never throws.
+// CRCs are repaired first so that random input gets past them.
 import { FormatError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
@@ -16,7 +15,7 @@ import { SparseIndex } from '../../../src/log/segment/sparse-index.ts'
 import { decodeTailBlock, tailBlockBytes } from '../../../src/log/segment/tail-block.ts'
 import { crypto } from '../../log/batches.ts'
 
-/** What this target is called on the command line and in the ledger. */
+/** The target's name on the command line and in reports. */
 export const name = 'segment'
 
 const LIMITS = { producersMax: 1_000, expirationMs: 1 }

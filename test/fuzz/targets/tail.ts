@@ -1,6 +1,6 @@
-// Fuzz target: the sidecar of an active segment. Whatever its bytes, loading gives a checkpoint of
-// no more data than there is, or a FormatError, and a checkpoint can be written behind what was
-// loaded and is read back. Odd inputs have the checksum of every block made right first.
+// Fuzzes the sidecar of an active segment. Loading must throw FormatError or return a checkpoint
+// within the data. A checkpoint appended afterwards must read back. Odd inputs get valid block
+// checksums first.
 import { FormatError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import { SegmentTail } from '../../../src/log/segment/segment-tail.ts'

@@ -1,7 +1,6 @@
-// Fuzz target: arbitrary bytes as any request or response at any version. Byte 0 chooses the API,
-// byte 1 the version, byte 2 request or response; the rest is the body. Oracles: nothing but
-// FormatError is thrown; what was decoded survives being encoded and decoded again; Produce and
-// Fetch requests come out of the straight-line code as they come out of the tables.
+// Fuzzes Kafka message decoding. The first three bytes select API, version and direction. Decoding
+// may throw only FormatError, and decoded messages must survive a round trip. The hand-written
+// Produce and Fetch decoders must agree with the table-driven ones.
 import { isDeepStrictEqual } from 'node:util'
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'

@@ -1,5 +1,5 @@
-// Opens the golden files with the code of this tree, at the time at which they were made: offsets,
-// sessions and producers expire by the clock, and the files grow older with every year.
+// Opens the golden files with the current code. The clock is set to their creation time, because
+// offsets, sessions and producers would otherwise expire.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import * as os from 'node:os'
@@ -30,7 +30,7 @@ const SETTINGS = {
 /** The names of the golden files. */
 export const GOLDEN = ['stopped', 'killed'] as const
 
-/** The release told fractions as they were set; later versions tell them as Kafka does. */
+/** The release reported fractions verbatim. Later versions format them as Kafka does. */
 const asToldNow = (name: string, value: unknown): unknown =>
   name === 'min.cleanable.dirty.ratio' && value === '0' ? '0.0' : value
 

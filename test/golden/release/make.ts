@@ -1,10 +1,9 @@
-// Makes the golden files beside it: data directories and buckets as a released version leaves them.
-// It starts brokers from a checkout of that version, as processes, and talks to them as a client:
+// Generates the golden data directories and buckets by running brokers from a release checkout:
 //
 //   node test/golden/release/make.ts CHECKOUT
 //
-// `stopped` ended by SIGTERM; `killed` by SIGKILL, with acknowledged records in its journal, after
-// a life in which offsets.topic.num.partitions was another than the partitions of the topic.
+// `stopped` ends with SIGTERM. `killed` ends with SIGKILL and has acknowledged records in its
+// journal. It also ran once with an offsets.topic.num.partitions that differed from the topic.
 import { spawn, execFileSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import * as fs from 'node:fs'
@@ -25,7 +24,7 @@ import type { GoldenState } from './state.ts'
 const here = fileURLToPath(new URL('.', import.meta.url))
 const checkout = must(process.argv[2], 'Name the checkout of the released version')
 
-/** Small files, and a tier that does at once what it does. */
+/** Small files and short tiering intervals. */
 const SETTINGS = {
   'journal.file.bytes': '1048576',
   'journal.files.max': '3',
@@ -101,7 +100,7 @@ async function put(
   return answer.baseOffset
 }
 
-/** What groups were told is committed; a later answer replaces the earlier one. */
+/** The latest acknowledged commits of each group. */
 type Ledger = Record<string, Record<string, string>>
 
 async function commit(client: Client, told: Ledger, group: string, at: Record<string, number>) {

@@ -1,5 +1,5 @@
-// Data directories and buckets of the released version open whole: every record, offset and
-// setting is there, and clients go on writing. How the files were made: make.ts.
+// Checks that data written by the released version opens with every record, offset and setting, and
+// accepts new writes. make.ts generates the files.
 import { afterEach, describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { restoreCluster } from '../../../src/broker/tier/restore.ts'
@@ -150,7 +150,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
       // The active segment was on the lost disk alone; an empty batch stands for what it had.
       expect(batches.slice(0, back.length - 1)).toEqual(back.slice(0, -1))
     }
-    // Places in what came back are kept; the topics that were not archived begin anew.
+    // Offsets in restored topics survive. Topics that were not archived start empty.
     const kept = (all: GroupOffsets): GroupOffsets =>
       Object.fromEntries(
         Object.entries(all).map(([group, offsets]) => [

@@ -1,6 +1,5 @@
-// All that clients can read from a broker, as one value that can be compared and kept in a file:
-// topics with their settings, every batch by its hash, producers' effects included. What groups
-// have committed is told apart, because the maker of the golden files knows it from the answers.
+// Captures a broker's client-visible state as a serialisable value: topics, settings and batch
+// hashes. Group offsets are separate, because make.ts records them from commit responses.
 import { createHash } from 'node:crypto'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
@@ -25,7 +24,7 @@ export interface TopicState {
 /** A committed offset as `offset metadata`, by group and `topic/partition`. */
 export type GroupOffsets = Readonly<Record<string, Readonly<Record<string, string>>>>
 
-/** What was acknowledged before the files were made. */
+/** The acknowledged state when the files were generated. */
 export interface GoldenState {
   /** Wall time at which the last broker ended. */
   readonly madeMs: number
@@ -119,7 +118,7 @@ export async function topicStates(client: Client): Promise<Record<string, TopicS
   return states
 }
 
-/** What a group has committed, once its coordinator has loaded it. */
+/** Returns a group's committed offsets once its coordinator has loaded them. */
 export async function offsetsOf(client: Client, group: string): Promise<Record<string, string>> {
   const { groups } = await until(
     () =>

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The README from nothing: a clean clone, a real `npm ci`, every example. Takes about two minutes
-# and the network that npm needs; 77 when there is no broker to start yet.
+# Runs every README example in a clean clone after `npm ci`. Takes about two minutes and needs the
+# npm registry.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 [ -f src/main.ts ] || exit 77

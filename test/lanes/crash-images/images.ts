@@ -1,5 +1,5 @@
-// One of several processes that share the crash images: lives the seeds `first`, `first + step`, …
-// until it has recovered `wanted` images or its time is over, and prints what it did as JSON.
+// Worker process. Runs seeds FIRST, FIRST + STEP, … until it has recovered WANTED crash images or
+// times out, then prints JSON.
 // `node images.ts WANTED FIRST STEP SECONDS`
 import { Prng } from '../../../src/base/prng.ts'
 import { COMPACTED_SHAPE, liveCompacted, noCompactedCounts } from '../../log/compaction/life.ts'

@@ -1,7 +1,6 @@
-// Lets the system fail one sync of a real broker, at every turn another, and looks at what it does:
-// it must stop with a sentence and an exit code other than 0, and after a restart on a sound system
-// every record that was acknowledged must be there. A sync that failed is never tried again,
-// because the second one succeeds without having written anything.
+// Fails a different fsync of a real broker in each round. The broker must exit with an error and
+// keep every acknowledged record. It must not retry, because a second fsync succeeds without
+// writing anything.
 //   node test/lanes/fsync-error/fsync-error.ts [--rounds N]
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A sync that fails stops a real broker: `--rounds N`. Needs strace; 77 without it.
+# Checks that a failed fsync stops the broker: `--rounds N`. Exits with 77 without strace.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 if ! command -v strace >/dev/null; then

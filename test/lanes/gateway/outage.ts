@@ -1,6 +1,6 @@
-// `STORE ROUNDS`: producers and readers go on at one gateway while the only broker is killed and
-// comes back. In the end every record that was taken is there once, each producer's in its order,
-// every receipt tells where, and what was archived could be read all the time.
+// Kills and restarts the only broker while clients use a gateway. Every accepted record must be
+// stored once, in producer order, at the position in its receipt. Archived records must stay
+// readable throughout. Arguments: `STORE ROUNDS`.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -65,7 +65,7 @@ const receipts: string[] = []
 const sent = new Map<string, number>()
 const answers = { appended: 0, taken: 0, again: 0 }
 
-/** Sends one numbered record after the other; each until somebody has taken it. */
+/** Sends numbered records in order, retrying each until it is accepted. */
 async function produce(name: string): Promise<void> {
   for (let seq = 0; !isOver; seq++) {
     for (;;) {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Kills the broker again and again while a gateway serves: three rounds on one store quickly,
-# `ROUNDS=50 OUTAGE_STORES="azurite versitygw fake-gcs-server"` in full; test/stores/server.ts has their names.
+# Repeatedly kills the broker behind a gateway. The default is three rounds on one store.
+# Full run: `ROUNDS=50 OUTAGE_STORES="azurite versitygw fake-gcs-server"`.
 set -euo pipefail
 ROUNDS=${ROUNDS:-3}
 OUTAGE_STORES=${OUTAGE_STORES:-fake-s3}

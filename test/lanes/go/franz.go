@@ -174,7 +174,7 @@ func franzGroup(adm *kadm.Client, balancer kgo.GroupBalancer) error {
 	if err := produceAll(first, topic, 4); err != nil {
 		return err
 	}
-	// Nothing is committed any more, so a rebalance may give a record twice; none from before comes.
+	// Commits have stopped, so a rebalance may repeat new records but never committed ones.
 	committed := map[int32]int64{}
 	for _, r := range got {
 		committed[r.Partition] = max(committed[r.Partition], r.Offset+1)

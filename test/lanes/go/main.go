@@ -1,5 +1,5 @@
-// Two Go clients against a broker: franz-go, which speaks the newest protocol, and sarama, which
-// speaks the one it is told to. Prints one line for each check and exits 1 if any failed.
+// Tests franz-go (newest protocol versions) and sarama (a configured version) against a broker.
+// Prints one line per check and exits with 1 if any fails.
 package main
 
 import (
@@ -12,7 +12,7 @@ import (
 
 var bootstrap string
 
-// sample is a record as either client has it.
+// sample is a record in client-independent form.
 type sample struct {
 	key, value []byte
 	headers    [][2]string

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# franz-go and sarama against a broker, by a small program. Needs go 1.26, and the module proxy on
-# the first run. Its build cache is go's own.
+# Tests franz-go and sarama against a broker. Needs Go 1.26, and the module proxy on the first run.
+# Uses Go's default build cache.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 

@@ -1,4 +1,4 @@
-// The lane itself: starts a broker, presses on it in one way after another, and measures.
+// Starts a broker and measures its memory and latency under several kinds of misbehaving clients.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'

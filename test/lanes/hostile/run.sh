@@ -1,8 +1,7 @@
 #!/bin/sh
-# Full sizes of bad input against a broker in a process of its own, over loopback: ten thousand idle
-# connections, five thousand that announce 100 MiB, ten thousand slow writers, a thousand consumers
-# that never read. What the broker's memory and another client's latency do meanwhile is printed,
-# and held against their bounds. Takes about a minute.
+# Loads a local broker with misbehaving clients: 10,000 idle connections, 5,000 that announce 100
+# MiB, 10,000 slow writers and 1,000 consumers that never read. Checks the broker's memory and a
+# normal client's latency against limits. Takes about a minute.
 set -eu
 here=$(CDPATH='' cd -P "${0%/*}" && pwd)
 root=$(CDPATH='' cd -P "$here/../../.." && pwd)

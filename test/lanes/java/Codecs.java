@@ -1,6 +1,6 @@
-// Holds a table of compressed batches against Apache Kafka's own reader. Each line of the table is
-// `yes|no TAB name TAB batch in base64`; the verdict is whether the broker's and the consumer's iterator
-// both give all 200 records. Prints one line for each codec and exits 1 if a verdict is wrong.
+// Checks compressed batches with Apache Kafka's reader. Each input line is `yes|no TAB name TAB
+// batch in base64`. `yes` means that the broker's and the consumer's iterators both return all 200
+// records. Prints one line per codec and exits with 1 on a mismatch.
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;

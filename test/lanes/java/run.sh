@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Apache Kafka's Java clients and command line tools, 4.3.1, from Maven: a program of ours, then the
-# tools as an operator runs them. Needs java and javac 17, mvn, and Maven Central on the first run.
+# Tests the Java clients and command-line tools of Apache Kafka 4.3.1. Needs JDK 17, mvn, and Maven
+# Central on the first run.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 
@@ -40,7 +40,7 @@ tool() {
   "${java[@]}" "$class" "$@" >"$WORK/tool.out" 2>&1 || { cat "$WORK/tool.out"; return 1; }
   [ -z "$expected" ] || grep -Eq -- "$expected" "$WORK/tool.out" || { cat "$WORK/tool.out"; return 1; }
 }
-# What `check` runs in a shell of its own: the tool's name in words, then what its output must match.
+# Runs a tool through `check`. Takes the check's name, then the pattern of the expected output.
 try() {
   local name=$1
   shift

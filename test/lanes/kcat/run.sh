@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# kcat as Debian ships it: librdkafka 2.0, which reads from ApiVersions what it may compress with.
-# Installs it with apt-get where it is missing and that is allowed.
+# Tests Debian's kcat. Its librdkafka 2.0 infers the supported codecs from ApiVersions. Installs
+# kcat with apt-get if needed and permitted.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 

@@ -1,8 +1,7 @@
-// Kills a broker under load again and again, at random moments, and compares what its producers
-// were told with what it has after each restart:
+// Repeatedly kills a broker under load and checks acknowledged records after each restart. Topics
+// with `fsync` or `write` durability must lose nothing. Losses with `memory` are only counted.
+// Prints one JSON line.
 //   node test/lanes/kill/kill.ts [--rounds N] [--seed S] [--check-every N]
-// A killed process loses nothing that reached the system, so topics that acknowledge after `fsync`
-// and after `write` must be whole; for `memory` the loss is only counted. Prints one JSON line.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-"""confluent-kafka: what current librdkafka does by itself, checked byte for byte."""
+"""confluent-kafka: checks current librdkafka against a broker, byte for byte."""
 import threading
 import time
 import uuid
@@ -30,7 +30,7 @@ ADMINS = {}
 
 
 def admin(bootstrap):
-    """One for all: a client that nobody holds ends with its requests unanswered."""
+    """Shared, because a garbage-collected client drops its pending requests."""
     if bootstrap not in ADMINS:
         ADMINS[bootstrap] = AdminClient({"bootstrap.servers": bootstrap})
     return ADMINS[bootstrap]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The package as npm publishes it: built and packed from what is committed, installed into an empty
-# project, imported there, and started through its bin. Needs the network that npm needs.
+# Packs the committed tree, installs it into an empty project, imports it and starts its binary.
+# Needs the npm registry.
 set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-300}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"

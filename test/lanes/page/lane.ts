@@ -1,5 +1,5 @@
-// Watches records arrive in the tail page, jumps, filters and pauses, as somebody at a keyboard
-// would. Told by HTTP where the broker is, by CHROMIUM the browser, by WORK where it may write.
+// Drives the tail page in a browser: following, seeking, filtering and pausing. The environment
+// provides HTTP (broker address), CHROMIUM (browser path) and WORK (scratch directory).
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -19,7 +19,7 @@ const FLAGS = [
   '--disable-sync',
 ]
 
-/** What nobody should see in the console of the page. */
+/** Unexpected messages in the browser console. */
 const complaints: string[] = []
 
 async function send(path: string, method: string, body?: unknown): Promise<void> {
@@ -127,7 +127,7 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
   },
   'a jump to a time finds the first record since': async (context) => {
     const page = await open(context, '#topic=orders')
-    // An hour ago, unless somebody says otherwise.
+    // The default is one hour ago.
     await page.getByLabel('From').selectOption('a time')
     await page.keyboard.press('Enter')
     await row(page, '"id":0,').waitFor()

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The tail page in a real browser: Chromium as Debian ships it. Installs it with apt-get where it is
-# missing and that is allowed. SHOTS=FOLDER keeps pictures of the page.
+# Tests the tail page in Debian's Chromium, installed with apt-get if needed and permitted.
+# SHOTS=FOLDER saves screenshots.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 

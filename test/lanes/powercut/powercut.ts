@@ -1,11 +1,9 @@
-// Cuts the power of a broker's file system under load, again and again: the shutdown ioctl of ext4
-// and XFS drops everything that was not synced, file contents and directory entries alike; then the
-// broker is killed, the file system mounted again and the broker restarted on what is left.
-// Producers of `fsync` topics must find every record they were told of; what `write` topics lose is
-// counted.
+// Simulates power cuts under load with the ext4 and XFS shutdown ioctl, which drops all unsynced
+// data. Each round then kills the broker, remounts and restarts. `fsync` topics must keep every
+// acknowledged record. Losses in `write` topics are only counted. Needs root and loop devices.
+// Prints one JSON line.
 //   node test/lanes/powercut/powercut.ts --file-system ext4|xfs [--rounds N] [--seed S]
 //     [--check-every N]
-// Needs root and loop devices; run.sh looks for both. Prints one JSON line.
 import { execFileSync } from 'node:child_process'
 import {
   closeSync,

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Power cuts on real file systems: three rounds on each quickly, `--rounds 50` in full. Needs root, loop
-# devices, python3, and e2fsprogs or xfsprogs; what is missing is skipped by name. 77: nothing ran.
+# Simulates power cuts on real file systems: three rounds each, or `--rounds 50` for a full run.
+# Needs root, loop devices, python3, and e2fsprogs or xfsprogs. Exits with 77 if all is skipped.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 ran=0

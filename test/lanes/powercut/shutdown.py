@@ -1,4 +1,4 @@
-# Shuts a file system down as a power cut does: nothing that is not on the device yet gets there.
+# Shuts down a file system and discards unwritten data, like a power cut.
 # EXT4_IOC_SHUTDOWN and XFS_IOC_GOINGDOWN are both _IOR('X', 125, __u32); 2 leaves the log unflushed.
 import fcntl
 import os

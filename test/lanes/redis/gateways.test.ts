@@ -1,5 +1,5 @@
-// Gateways as processes, one on each runtime, over one bucket and one Redis: what the first has
-// read costs the others only the head, and Redis may fall silent while they serve.
+// Runs one gateway per runtime on a shared bucket and Redis. After one has read the data, the
+// others fetch only the manifest head. All must keep serving when Redis hangs.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'

@@ -1,5 +1,4 @@
-// What gateways share in a real Redis: the contract of blocks, quotas that hold for all of them,
-// TLS and passwords, and a Redis that is full.
+// Tests shared blocks, shared quotas, TLS, passwords and memory exhaustion on a real Redis.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What gateways share in Redis, with the redis-server of Debian: blocks and quotas, TLS, a Redis that
-# is full or silent, and gateways on all runtimes. It is installed where it is missing.
+# Tests gateways with Debian's redis-server: shared blocks, quotas, TLS, a full or hung Redis, and
+# all runtimes. Installs Redis if needed.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$root/test/lanes/support/vitest.sh"

@@ -1,8 +1,6 @@
 #!/usr/bin/env bash
-# Object stores that npm does not bring: Ceph's RADOS gateway from Debian, versitygw and
-# fake-gcs-server from Go's module proxy. The contract of the object store is held against each of
-# them, and the fetch adapters run inside of workerd against them. What is missing is installed;
-# what cannot be is a failure.
+# Runs the object store contract tests against Ceph's RADOS gateway, versitygw and fake-gcs-server,
+# including the fetch adapters in workerd. Installs missing servers and fails if it cannot.
 set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-400}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"

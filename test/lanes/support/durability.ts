@@ -1,6 +1,5 @@
-// What the kill and power-cut lanes share: a broker as a real process, idempotent producers that
-// never give up and write down every acknowledgement, and the comparison of what they were told
-// with what the broker still has.
+// Helpers for the durability lanes: a broker process, retrying producers that record every
+// acknowledgement, and a check of those records against the log.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { createServer } from 'node:net'
 import { once } from 'node:events'
@@ -23,7 +22,7 @@ export async function freePort(): Promise<number> {
   return address.port
 }
 
-/** What a broker is started with besides: flags of `start`, variables of its environment. */
+/** Extra `start` flags and environment variables. */
 export interface BrokerWords {
   readonly flags?: readonly string[]
   readonly environment?: Readonly<Record<string, string>>
@@ -36,7 +35,7 @@ export class BrokerProcess {
   readonly #wrapper: readonly string[]
   readonly #more: BrokerWords
   #child: ChildProcess | null = null
-  /** What the latest process said on standard error. */
+  /** Standard error of the latest process. */
   errors = ''
   /** Where the latest process serves HTTP: `host:port`. */
   http = ''
@@ -119,7 +118,7 @@ export async function cli(
   if (child.exitCode !== 0) throw new Error(`stratalog ${args.join(' ')}: ${errors}`)
 }
 
-/** What is known of a topic's offsets: the number of the record at each, by partition. */
+/** The record number at each offset, by partition. */
 type Places = number[][]
 
 const PARTITIONS = 3
@@ -136,7 +135,7 @@ function numberOf(value: string): number {
   return producer * 2 ** 40 + n
 }
 
-/** What a comparison found: `lost`, `twice` and `renamed` count broken promises. */
+/** The result of a check. `lost`, `twice` and `renamed` count violations. */
 interface Comparison {
   readonly records: number
   readonly acknowledged: number
@@ -145,7 +144,7 @@ interface Comparison {
   readonly renamed: number
 }
 
-/** One topic under load, and everything its producers were told. */
+/** A topic under load and its acknowledged records. */
 export class Load {
   readonly topic: string
   readonly #acknowledged = noPlaces()
@@ -154,7 +153,7 @@ export class Load {
   readonly #producers: Producer[] = []
   #running: Promise<void>[] = []
   #stopping = false
-  /** What each offset was seen to hold: it must never hold anything else. */
+  /** The record seen at each offset, which must never change. */
   readonly #seen = noPlaces()
 
   constructor(topic: string) {
@@ -199,7 +198,7 @@ export class Load {
     }
   }
 
-  /** Lets go of the producers at once, whatever they wait for. */
+  /** Abandons the producers without waiting for pending requests. */
   abandon(): void {
     this.#stopping = true
     for (const running of this.#running) running.catch(() => undefined)
@@ -240,7 +239,7 @@ export class Load {
     let lost = 0
     for (const [partition, places] of known.entries()) {
       for (const [offset, number] of places.entries()) {
-        // What was not told of is a hole here: lost acknowledgements, retried by the producer.
+        // Holes are offsets whose acknowledgement was lost.
         if (number === undefined) continue
         acknowledged++
         if (there[partition]?.[offset] !== number) lost++

@@ -1,6 +1,6 @@
-# Shared by the lanes that need object stores which npm does not bring: Ceph's RADOS gateway from
-# Debian, versitygw and fake-gcs-server from Go's module proxy. Sourced after lane.sh by a run.sh,
-# which then calls `install_stores`: each of them is a check, and on the PATH afterwards.
+# Installs Ceph's RADOS gateway from Debian, and versitygw and fake-gcs-server from the Go module
+# proxy. Source this after lane.sh and call `install_stores`. Each install counts as a check and
+# puts the server on the PATH.
 STORES=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/stores
 export STORES PATH="$root/node_modules/.bin:$STORES/bin:$PATH"
 
@@ -16,7 +16,7 @@ install_ceph() {
   $as_root apt-get install --yes --no-install-recommends radosgw ceph-mon ceph-osd
 }
 
-# One build for each version that is asked for; a cache that was made for another does not count.
+# Builds are cached per version.
 install_go() {
   local name=$1 package=$2
   if [ "$(cat "$STORES/bin/$name.version" 2>/dev/null)" = "$package" ]; then return; fi

@@ -1,4 +1,4 @@
-// The tests of lanes, which need servers that npm does not bring.
+// Vitest configuration for lanes that need servers from outside npm.
 import { defineConfig } from 'vitest/config'
 
 export default defineConfig({

@@ -1,5 +1,5 @@
-# Shared by the lanes whose checks are vitest's. Sourced after lane.sh; `check_tests FILE` runs one
-# file of tests, a path from the root of the repository, and counts each of them.
+# Runs vitest from a lane. Source this after lane.sh. `check_tests FILE` takes a path from the
+# repository root and counts each test as a check.
 run_tests() {
   local report=$WORK/tests.json code=0
   cd "$root"

@@ -1,6 +1,5 @@
-// One of several processes that share the lives: lives the seeds `first`, `first + step`, … until
-// it has lived `wanted` of them or its time is over, and prints what happened as JSON; how far it
-// is goes to stderr.
+// Worker process. Simulates seeds FIRST, FIRST + STEP, … until it has run WANTED or times out.
+// Prints the result as JSON and progress to stderr.
 // `node lives.ts WANTED FIRST STEP SECONDS`
 import { live } from '../../tier/chaos/life.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'

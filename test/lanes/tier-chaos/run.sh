@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lives of the tier under chaos, in virtual time: `run.sh [LIVES] [SEED]`.
+# Simulates tiered storage under faults in virtual time: `run.sh [RUNS] [SEED]`.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 export PATH="$PWD/node_modules/.bin:$PATH"

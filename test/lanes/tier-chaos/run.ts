@@ -1,6 +1,6 @@
-// Lives many partitions with an archive through faults, kills, rivals and restores, on all cores:
-// `node run.ts [LIVES] [SEED]`. Exits with 1 and the seeds when one of them breaks a promise, or
-// when something that should happen in so many lives has not happened at all.
+// Simulates tiered partitions under faults, kills, competing writers and restores, on all cores.
+// Exits with 1 if a seed violates an invariant or an expected event never occurs.
+// `node run.ts [RUNS] [SEED]`
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { availableParallelism } from 'node:os'
@@ -15,7 +15,7 @@ const [wanted = 10_000, seed = 1] = process.argv.slice(2).map(Number)
 const SHARE = 8
 const seconds = Number(process.env['LANE_SECONDS'] ?? 7200 * SHARE) / SHARE
 const workers = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
-/** Lives after which everything must have happened once. */
+/** The number of runs after which every expected event must have occurred. */
 const ENOUGH = 200
 
 interface Outcome {

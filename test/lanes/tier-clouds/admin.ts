@@ -1,5 +1,4 @@
-// What an administrator asks for through KafkaJS: the offsets of a group and the settings of a
-// topic, to be compared before a cluster is lost and after it was restored.
+// KafkaJS admin calls for comparing group offsets and topic settings before and after a restore.
 import { Kafka, logLevel, type Admin } from 'kafkajs'
 
 /** Kafka's number of topics among the resources that have settings. */
@@ -28,7 +27,7 @@ export const commitOffsets = (
     await admin.setOffsets({ groupId, topic, partitions })
   })
 
-/** What a group has committed, by partition. */
+/** Returns a group's committed offsets by partition. */
 export const committedOffsets = (
   bootstrap: string,
   groupId: string,

@@ -1,6 +1,5 @@
-// A middlebox between a broker and its store: passes requests on as they are, or as a rule changes
-// them, or answers in the store's place; and can be gone for a while, as a network is. The Host
-// header stays what the client sent, because signatures cover it.
+// A proxy between a broker and its object store. It can rewrite requests, respond itself or go
+// offline. It preserves the Host header, which signatures cover.
 import { once } from 'node:events'
 import {
   createServer,
@@ -11,7 +10,7 @@ import {
 } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 
-/** A request on its way. */
+/** A request passing through the proxy. */
 export interface Passing {
   readonly method: string
   /** Path and query. */
@@ -20,7 +19,7 @@ export interface Passing {
   readonly body: Uint8Array
 }
 
-/** What is said in the store's place. */
+/** A response sent in place of the store's. */
 export interface Answer {
   readonly status: number
   readonly type: string
@@ -32,7 +31,7 @@ export type Rule = (passing: Passing) => Passing | Answer | Promise<Passing | An
 
 /** A middlebox towards one server of the loopback. */
 export class Middlebox {
-  /** What becomes of requests; they pass as they are at first. */
+  /** The current rule. The default forwards requests unchanged. */
   rule: Rule = (passing) => passing
   readonly #towards: number
   readonly #sockets = new Set<Socket>()

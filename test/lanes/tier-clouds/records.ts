@@ -1,6 +1,5 @@
-// Records of the story: produced one batch after the other by idempotent producers that never give
-// up, hashed in the order of their offsets as they are acknowledged, and read back by a consumer of
-// KafkaJS as it comes. What was acknowledged and what is read must have the same SHA-256.
+// Produces records with retrying, idempotent producers and reads them back with KafkaJS.
+// Acknowledged and consumed records must have the same SHA-256 in offset order.
 import { createHash, randomBytes } from 'node:crypto'
 import { Kafka, logLevel, type Consumer } from 'kafkajs'
 
@@ -23,7 +22,7 @@ const kafkaAt = (bootstrap: string): Kafka =>
     retry: { retries: 1_000_000, initialRetryTime: 20, maxRetryTime: 200 },
   })
 
-/** Records on their way to a topic. */
+/** Produces to a topic and hashes the acknowledged records. */
 export class Producing {
   readonly #bootstrap: string
   readonly #topic: string
@@ -66,7 +65,7 @@ export class Producing {
     await producer.disconnect()
   }
 
-  /** What was acknowledged. To be called once. */
+  /** Returns the digests of the acknowledged records. Call it only once. */
   sums(): Sums {
     return this.#hashes.map((hash, i) => ({
       records: this.#counts[i] ?? 0,

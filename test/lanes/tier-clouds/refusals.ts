@@ -1,6 +1,5 @@
-// How the stores differ where they refuse: who may not delete, what a wrong bucket is called, and
-// how a store looks that ignores conditions of writes. Azure's permissions are a real SAS; the
-// others' refusals are said by a middlebox in the words of the store.
+// Store-specific failures: denied deletes, missing buckets and ignored write conditions. Azure uses
+// a real SAS token. For other stores, the middlebox imitates their error responses.
 import {
   ContainerClient,
   ContainerSASPermissions,

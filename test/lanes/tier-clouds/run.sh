@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# The story of a tiered topic, told on each kind of store: produced, archived, killed, replayed by a
-# client of Kafka, verified, lost and restored. Then what a broker does while its store refuses it.
-# STORY_MIB says how much is produced, 96 MiB if absent; 5120 is the full form. STORY_STORES and PARTS
-# choose among stores, and between story and trouble. What no time is left for is skipped.
+# Tests tiered storage on each kind of store. The `story` part produces, archives, kills, replays,
+# verifies and restores. The `trouble` part injects store failures. STORY_MIB sets the data size
+# (default 96, full run 5120). STORY_STORES and PARTS select stores and parts. Parts that exceed the
+# remaining time are skipped.
 set -euo pipefail
 export STORY_MIB=${STORY_MIB:-96}
 PARTS=${PARTS:-story trouble}
-# What does not depend on the size, and a second for each 3 MiB.
+# Estimated duration: a fixed cost plus one second per 3 MiB.
 story_s=$((60 + STORY_MIB / 3))
 trouble_s=200
 CHECK_SECONDS=${CHECK_SECONDS:-$((2 * (story_s > trouble_s ? story_s : trouble_s)))}
@@ -26,7 +26,7 @@ install_faketime() {
   DEBIAN_FRONTEND=noninteractive $as_root apt-get install --yes --no-install-recommends faketime
 }
 
-# A part that can end in the time that is left; without a limit there is always time.
+# Runs a part if it fits into the remaining time, or if there is no limit.
 part() { # PART STORE SECONDS
   [[ " $PARTS " = *" $1 "* ]] || return 0
   if [ $((${LANE_SECONDS:-1000000} - SECONDS)) -ge "$3" ]; then
@@ -42,7 +42,7 @@ install_stores
 check 'faketime is installed' bash -euc install_faketime
 for store in ${STORY_STORES:-azurite versitygw fake-gcs-server rgw}; do
   part story "$store" "$story_s"
-  # Another server of the same protocol would only say the same again.
+  # A second server with the same protocol adds no coverage.
   if [ "$store" != rgw ]; then part trouble "$store" "$trouble_s"; fi
 done
 lane_end

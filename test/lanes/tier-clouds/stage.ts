@@ -1,5 +1,5 @@
-// What the story and the trouble are played on: a store server, brokers as real processes that use
-// it, the command line's words on the bucket, and scenes that say in a line how they came out.
+// Fixture for the object store scenarios: a store server, broker processes, command-line helpers
+// and result reporting.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
@@ -12,7 +12,7 @@ import { BrokerProcess, freePort } from '../support/durability.ts'
 
 const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 
-/** Settings of every broker: it looks after its disk and its archive every moment. */
+/** Broker settings with short maintenance intervals. */
 const SETTINGS: Readonly<Record<string, number>> = {
   'log.retention.check.interval.ms': 300,
   'tier.check.interval.ms': 100,
@@ -26,20 +26,20 @@ const SETTINGS: Readonly<Record<string, number>> = {
 /** Variables by name. */
 export type Environment = Readonly<Record<string, string>>
 
-/** A bucket and who asks for it. */
+/** A bucket and its credentials. */
 export interface Place {
   readonly store: string
   readonly environment: Environment
 }
 
-/** What a command printed, and its exit code. */
+/** The output and exit code of a command. */
 export interface Told {
   readonly code: number | null
   readonly out: string
   readonly errors: string
 }
 
-/** Looks again every `everyMs` until it is well. */
+/** Polls every `everyMs` until the condition holds. */
 export async function until(
   look: () => Promise<boolean> | boolean,
   limitMs = 120_000,
@@ -69,7 +69,7 @@ export async function run(
   return { code: child.exitCode, out, errors }
 }
 
-/** The same, for what must go well; what it printed. */
+/** Runs a command that must succeed and returns its output. */
 export async function ran(
   words: readonly string[],
   environment: Environment = {},
@@ -131,7 +131,7 @@ export class Stage {
     return sizes.reduce((sum, size) => sum + size, 0)
   }
 
-  /** What the brokers said last, for whoever looks for what went wrong. */
+  /** The brokers' latest log output, for diagnosing failures. */
   get words(): string {
     return this.#brokers.map(({ errors }) => errors.slice(-6_000)).join('\n')
   }
@@ -149,7 +149,7 @@ export class Stage {
     fs.rmSync(this.directory, { recursive: true, force: true })
   }
 
-  /** Plays a scene and says how it came out; what it returns, or null when it failed. */
+  /** Runs a scenario, prints its result and returns whether it passed. */
   async scene(what: string, task: () => Promise<string>): Promise<boolean> {
     const begun = performance.now()
     try {
@@ -191,7 +191,7 @@ export interface ArchivedPartition {
   readonly segments: number
 }
 
-/** What is archived of a topic; empty while nothing is. */
+/** Lists a topic's archived partitions. */
 export async function archivedOf(
   { store, environment }: Place,
   topic: string,
@@ -204,7 +204,7 @@ export async function archivedOf(
 export const archivedEnds = async (place: Place, topic: string): Promise<number> =>
   (await archivedOf(place, topic)).reduce((sum, { end }) => sum + end, 0)
 
-/** What `tier verify --json` says. */
+/** The output of `tier verify --json`. */
 export interface VerifyReport {
   readonly findings: readonly { readonly fault: string; readonly text: string }[]
   readonly segments: number

@@ -1,8 +1,8 @@
-// The story of a tiered topic on one store, told with real processes: a broker archives what a
-// client produces and lets go of its own copy, is killed again and again while it uploads, and
-// serves every acknowledged byte; then it is lost, and another is built from the bucket alone.
+// End-to-end test of a tiered topic. A broker archives records, deletes local copies and is killed
+// repeatedly during uploads. It must serve every acknowledged byte. A new broker is then restored
+// from the bucket alone.
 //   node test/lanes/tier-clouds/story.ts azurite|fake-gcs-server|rgw|versitygw
-// STORY_MIB is how much is produced, in at least a hundred segments. Prints a line for each step.
+// STORY_MIB sets the amount produced, in at least 100 segments. Prints one line per step.
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -43,7 +43,7 @@ const begun = performance.now()
 const stage = await Stage.open(name)
 const place = stage.place()
 
-/** A scene that the others build on: without it there is no story. */
+/** Runs a step that later steps depend on. */
 async function step<T>(what: string, task: () => Promise<readonly [T, string]>): Promise<T> {
   const results: T[] = []
   const isWell = await stage.scene(what, async () => {

@@ -1,7 +1,6 @@
-// A store that refuses: wrong credentials, no bucket, a bucket of another cluster, one that ignores
-// conditions, no permission to delete, a clock that is an hour off, a store that is gone for a
-// while, a bucket that was restored elsewhere. The broker starts, takes records and gives them
-// back, says once in a sentence what is wrong, and archives everything once it is mended.
+// Tests store failures: bad credentials, a missing or foreign bucket, ignored conditions, denied
+// deletes, clock skew, an outage and a restore elsewhere. The broker must keep serving, log the
+// cause once, and archive everything after the fix.
 //   node test/lanes/tier-clouds/trouble.ts azurite|fake-gcs-server|versitygw [part of a name]
 import { execFileSync } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -90,7 +89,7 @@ async function objects({ store, environment }: Place, pattern: RegExp): Promise<
   }
 }
 
-/** What a broker has logged at or above warning. */
+/** Returns a broker's log lines at warning level or above. */
 const complaints = (broker: BrokerProcess): string[] =>
   broker.errors.split('\n').filter((line) => /"level":"(warn|error|fatal)"/.test(line))
 
@@ -140,7 +139,7 @@ async function mended(data: string, wrong: Place, sentence: RegExp): Promise<str
   return `"${said}"; all is archived since it was mended`
 }
 
-/** What makes a program believe that it is an hour earlier; its timers go as they do. */
+/** Environment that sets the wall clock back one hour without affecting timers. */
 function hourBehind(): Environment {
   const words = ['-f', '-1h', 'printenv', 'LD_PRELOAD']
   const library = execFileSync('faketime', words, { encoding: 'utf8' }).trim()
@@ -207,7 +206,7 @@ const scenes: Record<string, () => Promise<string>> = {
     await createTopic(ill, TOPIC, TIERED)
     await useHot(ill, RECORDS)
     const sentence = /Cannot \w+ \w+:[^"]*the clocks differ[^"]*/
-    // The SDK has learned the store's time from its answer: nobody has to mend anything.
+    // The SDK corrects the clock skew from the store's response.
     await archives(place, RECORDS)
     const said = onlyOne(ill, sentence)
     await stopped(ill)
