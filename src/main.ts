@@ -101,7 +101,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     level: options.logLevel ?? 'warn',
     processMetrics: options.memory !== true,
   })
-  for (const about of warnings) telemetry.log('warn', 'setting read otherwise', { about })
+  for (const about of warnings) telemetry.log('warn', 'configuration warning', { about })
   const dataDirectory = options.memory === true ? 'memory:' : path.resolve(values.dataDir)
   const disk =
     options.memory === true

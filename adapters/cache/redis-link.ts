@@ -129,7 +129,7 @@ export class RedisLink {
     this.#hasRefused = false
     if (!this.#isDown) return
     this.#isDown = false
-    this.#ports.log('info', 'shared cache is back', this.#logFields)
+    this.#ports.log('info', 'shared cache reconnected', this.#logFields)
   }
 
   /** Handles a lost or failed connection. Returns the reconnect delay in ms. */
@@ -146,7 +146,7 @@ export class RedisLink {
     }
     this.#isDown = true
     this.#backoffMs = isSteady ? restMs : Math.min(this.#backoffMs * 2, BACKOFF_MS_MAX)
-    log('warn', 'shared cache is away', {
+    log('warn', 'shared cache is unreachable', {
       ...this.#logFields,
       why: why ?? 'it closed the connection',
     })
@@ -156,7 +156,10 @@ export class RedisLink {
   #onCommandError(error: unknown): null {
     if (error instanceof Error && error.name === 'ReplyError' && !this.#hasRefused) {
       this.#hasRefused = true
-      this.#ports.log('warn', 'shared cache refuses', { ...this.#logFields, why: reasonOf(error) })
+      this.#ports.log('warn', 'shared cache rejected a command', {
+        ...this.#logFields,
+        why: reasonOf(error),
+      })
     }
     return null
   }

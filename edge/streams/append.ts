@@ -98,7 +98,7 @@ function respond(
         detail: 'Stream-Seq has to be greater than the last one, compared as text',
       })
     case 'fenced':
-      throw refusal(403, 'fenced', 'A newer producer has taken over', {
+      throw refusal(403, 'fenced', 'Producer fenced by a newer epoch', {
         detail: 'Stop, or use an epoch above the Producer-Epoch of this response',
         headers: { 'producer-epoch': String(verdict.epoch) },
       })

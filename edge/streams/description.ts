@@ -78,7 +78,7 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     answers: {
       200: { what: 'An idempotent producer appended new data', headers: APPENDED },
       204: { what: 'The data was appended, or is a duplicate', headers: APPENDED },
-      403: { what: 'A newer producer has taken over' },
+      403: { what: 'Producer fenced by a newer epoch' },
       ...MISSING,
       409: {
         what: 'The stream is closed, has another type, or lacks earlier messages',

@@ -115,7 +115,7 @@ export class Tier {
     const metrics = new StoreMetrics(telemetry)
     this.complaints = new Complaints(telemetry, clock, {
       failing: 'cannot archive',
-      over: 'archiving goes on',
+      over: 'archiving resumed',
     })
     const { complaints } = this
     this.#backoff = new Troubles({ clock, telemetry, complaints, random })

@@ -139,7 +139,7 @@ describe('DirectHttp.get()', () => {
     ['more than it told', 'HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\nabc'],
   ])('fails for %s', async (_, text) => {
     answer = (socket) => socket.write(text)
-    expect(await get(10).catch(asError)).toMatchObject({ name: 'AnswerError', status: 0 })
+    expect(await get(10).catch(asError)).toMatchObject({ name: 'ResponseError', status: 0 })
     expect(memory.out).toBe(0)
   })
 

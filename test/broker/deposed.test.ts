@@ -110,7 +110,7 @@ test.each(['goes on to produce', 'creates a topic', 'deletes the topic'])(
     const added = after.filter((key) => !before.includes(key))
     expect(added.filter((key) => what !== 'goes on to produce' || !ORPHAN.test(key))).toEqual([])
     expect(said).toHaveLength(1)
-    expect(said[0]).toContain('was restored from it elsewhere and lives on there; stop this one')
+    expect(said[0]).toContain('was restored from it elsewhere and now runs there; stop this one')
     expect((await produce(client, await createTopic(client), batchOf(['on']))).errorCode).toBe(0)
   },
 )

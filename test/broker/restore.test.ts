@@ -212,7 +212,7 @@ describe('restoreCluster()', () => {
         new Settings(SETTINGS),
         () => undefined,
       ),
-    ).rejects.toThrow('it is no archive; check bucket and prefix')
+    ).rejects.toThrow('is not an archive; check bucket and prefix')
     await disk.makeDirectory('topics')
     await expect(
       restoreCluster(ports(disk), new Settings(SETTINGS), () => undefined),

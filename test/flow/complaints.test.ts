@@ -12,7 +12,7 @@ it('FailureLog logs each cause once until all sources recover', () => {
         void said.push(`${level} ${event} ${String(fields?.['reason'] ?? fields?.['failures'])}`),
     },
     { monotonicMs: () => nowMs },
-    { failing: 'cannot archive', over: 'archiving goes on' },
+    { failing: 'cannot archive', over: 'archiving resumed' },
   )
   const gone = (key: string): OperatingError =>
     new OperatingError('retry', `Cannot read ${key}: it is gone`, null, 'it is gone')
@@ -30,7 +30,7 @@ it('FailureLog logs each cause once until all sources recover', () => {
 
   failures.over('b')
   failures.over('a')
-  expect(said.slice(2)).toEqual(['info archiving goes on 5'])
+  expect(said.slice(2)).toEqual(['info archiving resumed 5'])
   expect(failures.isTold(gone('w'))).toBe(false)
   failures.over('a')
   failures.of('b', gone('x'), {})

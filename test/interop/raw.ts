@@ -1,7 +1,7 @@
 // Sends raw frames, for requests that real clients send but our encoder cannot produce.
 import { once } from 'node:events'
 import * as net from 'node:net'
-import { decodeBytes, encodeBytes } from '../../src/wire/codec.ts'
+import { decodeBytes, encodeBytes } from '../wire/support.ts'
 import type { Input, Schema } from '../../src/wire/schema.ts'
 
 /** A frame whose header, of version 1, names no client. */

@@ -71,7 +71,7 @@ describe('a partition that is damaged when the store opens', () => {
 
     const harness = await restart(old)
     await harness.verify(1)
-    expect(harness.telemetry.events).toContain('error partition set aside')
+    expect(harness.telemetry.events).toContain('error partition quarantined')
     expect(JSON.stringify(harness.telemetry.fields)).toContain(SEGMENT)
     await failsToOpen(harness)
     expect(harness.disk.peek(SEGMENT)).toEqual(damaged)
@@ -99,7 +99,7 @@ describe('a partition that is damaged when the store opens', () => {
     old.disk.crash()
     old.disk.faults.failNth('read', 1, 'EIO', SEGMENT)
     const harness = await restart(old)
-    expect(harness.telemetry.events).toContain('error partition set aside')
+    expect(harness.telemetry.events).toContain('error partition quarantined')
     await harness.verify(1)
     await harness.log(must(harness.models[0], 'model'))
     await harness.verify(0)

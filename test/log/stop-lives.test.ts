@@ -69,7 +69,7 @@ async function run(
   const share = [0, 0.3, 1][prng.below(3)] ?? 1
   const left = models.filter(() => !prng.chance(share)).map(({ index }) => index)
   const harness = await Harness.open(at, models, OPTIONS, directory.wasClean, left)
-  expect(harness.telemetry.events).not.toContain('error partition set aside')
+  expect(harness.telemetry.events).not.toContain('error partition quarantined')
   // Startup has synced the data that was only in the page cache.
   for (const model of models) model.durable = model.kept
   const open = new Set<DurabilityModel>()
@@ -165,7 +165,7 @@ test('LogStore keeps acknowledged records across any sequence of restarts', asyn
     try {
       for (let i = 0; i < RUNS; i++) await run({ scheduler, disk }, models, prng)
     } catch (error) {
-      const replay = `STRATALOG_SEED=${seed} npx vitest run test/log/stop-lives.test.ts`
+      const replay = `STRATALOG_SEED=${seed} npx vitest run test/log/restart-scenarios.test.ts`
       throw new Error(`seed ${seed}: ${String(error)}; replay: ${replay}`, { cause: error })
     }
   }

@@ -52,6 +52,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@azure/storage-blob': ['adapters'],
   '@google-cloud/storage': ['adapters'],
   '@hono/node-server': ['src/platform', 'src/main.ts', 'edge/entry'],
+  '@noble/hashes': ['adapters'],
   '@node-rs/crc32': ['src/platform', 'adapters'],
   '@platformatic/wasm-utils': ['src/platform'],
   aws4fetch: ['adapters'],

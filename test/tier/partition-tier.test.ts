@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { asError } from '../../src/base/errors.ts'
 import { offset } from '../../src/base/units.ts'
-import { BATCH_HEADER_BYTES } from '../../src/log/segment/batch-view.ts'
+import { HEADER_BYTES } from '../../src/record/header.ts'
 import { verifySegment } from '../../src/log/segment/segment-verify.ts'
 import { saveCopy } from '../../src/tier/bucket/manifest-copy.ts'
 import { parseKey } from '../../src/tier/keys.ts'
@@ -143,7 +143,7 @@ describe('PartitionTier', () => {
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
     const old = must(bed.tier.manifest, 'a manifest')
-    const payload = build(plainRecords(1)).subarray(BATCH_HEADER_BYTES)
+    const payload = build(plainRecords(1)).subarray(HEADER_BYTES)
     const shape = { producerId: 7, producerEpoch: 0, sequence: 0, attributes: 0x10 }
     const base = bed.append({ ...shape, time: 9e12, payload })
     bed.abort(7)

@@ -11,7 +11,7 @@ export type StoreAction = 'write' | 'read' | 'list' | 'delete' | 'sign'
 
 /** An error response from a store, or a failure to get any response. */
 export class AnswerError extends Error {
-  override name = 'AnswerError'
+  override name = 'ResponseError'
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number
   /** The provider's error code, such as `NoSuchBucket`, or a system error code. May be empty. */

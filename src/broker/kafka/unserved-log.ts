@@ -16,7 +16,7 @@ export class UnservedLog {
     const key = `${error.apiKey}/${error.apiVersion}`
     if (this.#logged.has(key) || this.#logged.size >= REPORTS_MAX) return
     this.#logged.add(key)
-    const event = 'closed a connection: a client asked for what is not served'
+    const event = 'closed a connection: unsupported request'
     telemetry.log('warn', event, { peer, reason: error.message })
   }
 }

@@ -4,6 +4,7 @@ import type { ControllerPolicy } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { ResolvedSetting, Settings } from '../../config/settings.ts'
 import { brokerConfigFault, listDefault } from '../../config/settings.ts'
+import { storedNoEffectWarnings } from '../../config/no-effect.ts'
 import { SettingTypeCode } from '../../config/setting.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { DescribeConfigsResourceResult } from '../../wire/messages/32-describe-configs.ts'
@@ -51,7 +52,7 @@ export const tellOldSettings = (
   settings: Settings,
   telemetry: Pick<Telemetry, 'log'>,
 ): void => {
-  const event = 'stored setting is not valid today: its nearest valid reading holds'
+  const event = 'stored setting is invalid; using the nearest valid value'
   let count = 0
   for (const { name: topic, configs } of image.allTopics()) {
     const [about] = settings.topicFaults(configs)
@@ -59,6 +60,9 @@ export const tellOldSettings = (
       telemetry.log('warn', event, { topic, about })
   }
   if (count > WARNINGS_MAX) telemetry.log('warn', event, { topics: count })
+  for (const about of storedNoEffectWarnings(image, settings.broker.nodeId)) {
+    telemetry.log('warn', 'stored setting has no effect', { about })
+  }
   for (const broker of ['', String(settings.broker.nodeId)]) {
     const about = brokerConfigFault(image.brokerConfigs(broker))
     if (about !== null) telemetry.log('warn', event, { broker, about })

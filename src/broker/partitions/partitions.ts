@@ -16,7 +16,7 @@ import { PartitionReader } from '../../log/partition/partition-reader.ts'
 import type { RecordTools } from '../../record/section.ts'
 import { Leader } from '../../replication/leader.ts'
 import type { Tier } from '../../tier/tier.ts'
-import type { TopicRules } from '../../replication/topic-rules.ts'
+import type { TopicRules } from '../../replication/leader.ts'
 
 /** Lower bound of the limit on a produced batch's decompressed size. */
 const DECOMPRESSED_MIN = 64 * MiB

@@ -62,7 +62,7 @@ export async function recoverLogs(
       const path = partitionDirectory(identity)
       openings.set(path, null)
       damaged.add(path)
-      telemetry.log('error', 'partition set aside', {
+      telemetry.log('error', 'partition quarantined', {
         topic: recovery.topicName(identity.topicId),
         partition: identity.index,
         path,

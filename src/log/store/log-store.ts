@@ -129,7 +129,7 @@ export class LogStore implements LogHost {
     this.#telemetry = deps.telemetry
     this.#readFailures = new Complaints(deps.telemetry, deps.clock, {
       failing: 'cannot read',
-      over: 'reads go well again',
+      over: 'reads recovered',
     })
     this.#options = options
     this.#onFailure = onFailure

@@ -153,7 +153,7 @@ export class Scrubber {
     this.#lastOrphanCount = objects
     const hasDamage = [...faultCounts.keys()].some((fault) => isHarm({ fault }))
     if (hasDamage || this.#logged.size === 0) return
-    telemetry.log('info', 'found no damage any more', { damagedBefore: this.#logged.size })
+    telemetry.log('info', 'archive damage is resolved', { damagedBefore: this.#logged.size })
     this.#logged.clear()
   }
 
@@ -219,7 +219,7 @@ export class Scrubber {
     if (this.#logged.size >= LOGGED_MAX) this.#logged.clear()
     this.#logged.add(`${fault} ${key}`)
     const parsed = parseKey(key)
-    this.#deps.telemetry.log('error', 'archive is not as it should be', {
+    this.#deps.telemetry.log('error', 'archive is damaged', {
       archive: archive.name,
       ...(parsed?.kind === 'segment' && { offset: parsed.name.base }),
       ...{ fault, key, text },

@@ -74,7 +74,7 @@ export class RemovedTopics {
   }
 
   #onSuccess(): void {
-    if (this.#failures > 0) this.#deps.telemetry.log('info', 'archives of deleted topics go again')
+    if (this.#failures > 0) this.#deps.telemetry.log('info', 'removal of deleted topics resumed')
     this.#failures = 0
   }
 

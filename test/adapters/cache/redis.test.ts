@@ -70,7 +70,9 @@ describe('openRedis()', () => {
     server.answer = (command) =>
       command === 'getrange' ? '-OOM no room for hunter2\r\n' : '+OK\r\n'
     for (let i = 0; i < 5; i++) expect(await blocks.get('k#0')).toBe(null)
-    expect(lines).toEqual([expect.stringMatching(/^warn shared cache refuses .*it says OOM/)])
+    expect(lines).toEqual([
+      expect.stringMatching(/^warn shared cache rejected a command .*it says OOM/),
+    ])
     expect(lines.join()).not.toContain('hunter2')
   })
 
@@ -130,8 +132,8 @@ describe('openRedis()', () => {
       (found) => found !== null,
     )
     expect(lines).toEqual([
-      expect.stringMatching(/^warn shared cache is away .*ECONNREFUSED/),
-      expect.stringMatching(/^info shared cache is back /),
+      expect.stringMatching(/^warn shared cache is unreachable .*ECONNREFUSED/),
+      expect.stringMatching(/^info shared cache reconnected /),
     ])
   })
 

@@ -1,6 +1,6 @@
 // Calls a handler as a connection would. Requests and responses pass through the wire format.
 import type { Handler } from '../../../src/broker/handlers/shared/handler.ts'
-import { decodeBytes, encodeBytes } from '../../../src/wire/codec.ts'
+import { decodeBytes, encodeBytes } from '../../wire/support.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
 import type { ManualClock } from '../../group/fakes.ts'
 

@@ -90,7 +90,7 @@ describe('Log.produce()', () => {
       status: 400,
       kafkaError: 'INVALID_TOPIC_EXCEPTION',
       detail:
-        "A topic's name has 1 to 249 letters, digits, '.', '_' or '-', and is not '.' or '..'.",
+        "A topic name must have 1 to 249 letters, digits, '.', '_' or '-', and not be '.' or '..'.",
     })
     expect(proxy.seen.length).toBe(before + 1)
   })

@@ -4,10 +4,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'
-import { decode, decodeBytes, encodeBytes } from '../../../src/wire/codec.ts'
+import { decode } from '../../../src/wire/codec.ts'
 import { decodeFetchRequest } from '../../../src/wire/fast/fetch-request.ts'
 import { ProduceRequestCursor } from '../../../src/wire/fast/produce-request.ts'
-import { apis, FETCH_KEY, PRODUCE_KEY } from '../../../src/wire/registry.ts'
+import { apis, decodeBytes, encodeBytes, FETCH_KEY, PRODUCE_KEY } from '../../wire/support.ts'
 import type { Schema } from '../../../src/wire/schema.ts'
 
 /** Names the target in reports. */

@@ -259,8 +259,8 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
   },
   'the API is explained': async (context) => {
     const page = await open(context, 'docs')
-    await page.getByText('Where a partition begins and ends').click()
-    await page.getByText('First offset that can be read.').first().waitFor()
+    await page.getByText("Get a partition's start and end offsets").click()
+    await page.getByText('First readable offset.').first().waitFor()
     await shoot(page, 'docs')
     await page.close()
   },

@@ -93,12 +93,12 @@ it('a Redis that falls silent costs some milliseconds and two lines', async () =
   redis.kill('SIGCONT')
   const end = performance.now() + 30_000
   const areBack = (): boolean =>
-    gateways.every(({ errors }) => errors.includes('shared cache is back'))
+    gateways.every(({ errors }) => errors.includes('shared cache reconnected'))
   while (!areBack() && performance.now() < end) await pause(50)
   for (const { errors } of gateways) {
     expect(errors.trim().split('\n')).toEqual([
-      expect.stringContaining('shared cache is away'),
-      expect.stringContaining('shared cache is back'),
+      expect.stringContaining('shared cache is unreachable'),
+      expect.stringContaining('shared cache reconnected'),
     ])
   }
 })

@@ -133,7 +133,7 @@ it('a Redis that is full gives what it has, and says once that it takes no more'
   expect(await blocks.get('k#1')).toBe(null)
   server.cli('config', 'set', 'maxmemory', '0')
   expect(lines.filter((line) => line.includes('"use":"blocks"'))).toEqual([
-    expect.stringMatching(/^warn shared cache refuses .*it says OOM/),
+    expect.stringMatching(/^warn shared cache rejected a command .*it says OOM/),
   ])
 })
 
@@ -144,7 +144,7 @@ it('a database that Redis does not have is told, and no other one is used', asyn
     async () => lines,
     (all) => all.length > 0,
   )
-  expect(lines[0]).toMatch(/shared cache is away .*it says ERR/)
+  expect(lines[0]).toMatch(/shared cache is unreachable .*it says ERR/)
   cache.blocks.put('k#0', blockOf(1))
   expect(await cache.blocks.get('k#0')).toBe(null)
   expect(server.cli('dbsize')).toBe('0')
@@ -168,7 +168,7 @@ it('rediss: and passwords work, and neither a wrong one nor a wrong certificate 
       async () => lines,
       (all) => all.length > 0,
     )
-    expect(lines[0]).toMatch(/shared cache is away .*self-signed certificate/)
+    expect(lines[0]).toMatch(/shared cache is unreachable .*self-signed certificate/)
     setDefaultCACertificates([...getCACertificates(), readFileSync(cert, 'utf8')])
     const { blocks } = await open(url)
     blocks.put('k#0', blockOf(1))
@@ -180,7 +180,7 @@ it('rediss: and passwords work, and neither a wrong one nor a wrong certificate 
       async () => lines,
       (all) => all.length > 0,
     )
-    expect(lines[0]).toMatch(/shared cache is away .*it says WRONGPASS/)
+    expect(lines[0]).toMatch(/shared cache is unreachable .*it says WRONGPASS/)
     expect(lines.join()).not.toContain('hunter')
   } finally {
     await secure.stop()

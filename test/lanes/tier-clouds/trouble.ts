@@ -263,7 +263,7 @@ const scenes: Record<string, () => Promise<string>> = {
     await useHot(old, 2 * RECORDS)
     await createTopic(old, 'another', TIERED)
     await produce(old, 'another')
-    const sentence = /Cannot archive to [^"]*lives on there[^"]*/
+    const sentence = /Cannot archive to [^"]*now runs there[^"]*/
     await complains(old, sentence)
     await ran(['topic', 'delete', TOPIC, '--bootstrap', old.bootstrap])
     await pause(FRUITLESS_MS)

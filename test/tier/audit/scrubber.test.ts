@@ -130,7 +130,7 @@ describe('Scrubber', () => {
     one.findings = []
     one.bad.clear()
     await rig.round()
-    expect(rig.lines.slice(3)).toEqual(['info found no damage any more {"damagedBefore":2}'])
+    expect(rig.lines.slice(3)).toEqual(['info archive damage is resolved {"damagedBefore":2}'])
   })
 
   it('respects the rate limit', async () => {

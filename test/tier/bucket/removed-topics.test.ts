@@ -49,7 +49,7 @@ it('RemovedTopics logs denied deletes once and resumes when they are allowed', a
 
   allowed = true
   await scheduler.advance(180_000)
-  expect(said.slice(1)).toEqual(['info archives of deleted topics go again'])
+  expect(said.slice(1)).toEqual(['info removal of deleted topics resumed'])
   expect(removed.size).toBe(0)
   expect(await store.head(segment)).toBeNull()
   expect(await store.head(goneKey(TOPIC))).toBeNull()

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
-import { stampBatch } from '../../../src/log/partition/partition-log.ts'
+import { stamp } from '../../../src/record/header.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { findArchivedTime, newestArchivedMs } from '../../../src/tier/read/time-search.ts'
 import { crypto } from '../../log/batches.ts'
@@ -30,7 +30,7 @@ async function filled(bed: ArchiveBed, prng: Prng, segments: number): Promise<Ti
         return { timestampMs, key: null, value: prng.chance(0.4) ? large : utf8('small') }
       })
       const batch = build(records, { codec: prng.chance(0.3) ? 'zstd' : 'none' })
-      stampBatch(batch, offset(next), leaderEpoch(3))
+      stamp(batch, 0, { baseOffset: offset(next), leaderEpoch: leaderEpoch(3) })
       for (const [at, { timestampMs }] of records.entries()) {
         all.push({ offset: next + at, timestampMs })
       }

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { asError } from '../../../src/base/errors.ts'
 import { MiB, offset } from '../../../src/base/units.ts'
-import { baseOffsetOf, batchBytesOf, recordCountOf } from '../../../src/log/segment/batch-view.ts'
+import * as header from '../../../src/record/header.ts'
 import { parseKey } from '../../../src/tier/keys.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { LostRecords, checkAsked, type DamagedSegment } from '../../../src/tier/repair/skip.ts'
@@ -51,9 +51,9 @@ async function lostIn(bed: Bed): Promise<{ records: LostRecords; damaged: Damage
 /** Offsets of the records in some batches. */
 function offsetsIn(bytes: Uint8Array): number[] {
   const offsets: number[] = []
-  for (let at = 0; at < bytes.length; at += batchBytesOf(bytes, at)) {
-    const count = recordCountOf(bytes, at)
-    for (let i = 0; i < count; i++) offsets.push(baseOffsetOf(bytes, at) + i)
+  for (let at = 0; at < bytes.length; at += header.batchLength(bytes, at)) {
+    const count = header.recordCount(bytes, at)
+    for (let i = 0; i < count; i++) offsets.push(header.baseOffset(bytes, at) + i)
   }
   return offsets
 }
