@@ -83,5 +83,5 @@ const tooLarge = ({ bodyBytesMax }: Pick<BodyOptions, 'bodyBytesMax'>): ProblemE
     type: 'too-large',
     title: 'Too large',
     detail: `The body exceeds ${bodyBytesMax} bytes: send the records in several requests.`,
-    more: { bytesMax: bodyBytesMax },
+    extensions: { bytesMax: bodyBytesMax },
   })

@@ -3,8 +3,8 @@
 // a header.
 import type { Context } from 'hono'
 import type { Clock } from '../src/ports/clock.ts'
-import { ANSWER_MS, type DueCall, type ReadAhead } from '../src/ports/upstream.ts'
-import { parseWhole } from './query.ts'
+import { QUERY_TIMEOUT_MS, type CallWithDeadline, type ReadAhead } from '../src/ports/upstream.ts'
+import { parseUnsigned } from './query.ts'
 
 /** Request header that holds the client's remaining time, in ms. */
 export const TIME_LEFT = 'stratalog-time-left'
@@ -16,16 +16,20 @@ const NEXT = 'next'
  * Returns the options for an upstream call made for this request. The first use starts the clock.
  * `waitMs` extends the deadline of a long poll.
  */
-export function callOf(context: Context, clock: Pick<Clock, 'monotonicMs'>, waitMs = 0): DueCall {
+export function callOf(
+  context: Context,
+  clock: Pick<Clock, 'monotonicMs'>,
+  waitMs = 0,
+): CallWithDeadline {
   const storedMs = context.get(DEADLINE) as number | undefined
   const next = context.get(NEXT) as ReadAhead | undefined
   const hint = next && { next }
   if (storedMs !== undefined) return { deadlineMs: storedMs + waitMs, ...hint }
-  const leftMs = parseWhole(context.req.header(TIME_LEFT) ?? '')
-  const deadlineMs = clock.monotonicMs() + Math.min(leftMs ?? ANSWER_MS, ANSWER_MS)
+  const leftMs = parseUnsigned(context.req.header(TIME_LEFT) ?? '')
+  const deadlineMs = clock.monotonicMs() + Math.min(leftMs ?? QUERY_TIMEOUT_MS, QUERY_TIMEOUT_MS)
   context.set(DEADLINE, deadlineMs)
   return { deadlineMs: deadlineMs + waitMs, ...hint }
 }
 
 /** Records the position that the request is about to read, as a hint for prefetching. */
-export const expect = (context: Context, next: ReadAhead): void => context.set(NEXT, next)
+export const setReadHint = (context: Context, next: ReadAhead): void => context.set(NEXT, next)

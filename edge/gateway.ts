@@ -6,9 +6,9 @@ import { cors } from 'hono/cors'
 import { guardStreams, keepPrivate } from './auth/guard.ts'
 import { checkOrigin, onlyOwnHosts } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
-import { Produce } from './produce/produce.ts'
-import { answerProblem, problemOf } from './problems.ts'
-import { Read } from './read/read.ts'
+import { ProduceHandler } from './produce/produce.ts'
+import { problemResponse, problemOf } from './problems.ts'
+import { ReadHandler } from './read/read.ts'
 import { checkEscapes } from './query.ts'
 import { mount } from './route.ts'
 import { archiveRoutes } from './routes/archive.ts'
@@ -24,9 +24,9 @@ import { topicRoutes } from './routes/topics.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { STREAMS_AT, streamPath, topicOfStream } from './streams/names.ts'
 import { streamRoutes } from './streams/routes.ts'
-import { asksForSocket } from './tail/socket.ts'
+import { isSocketUpgrade } from './tail/socket.ts'
 import { Tail } from './tail/tail.ts'
-import { Topics } from './topics.ts'
+import { TopicCache } from './topic-cache.ts'
 
 export { GATEWAY_LIMITS } from './deps.ts'
 export type { GatewayDeps, GatewayLimits } from './deps.ts'
@@ -48,9 +48,9 @@ export function createGateway(deps: GatewayDeps): Hono {
   const app = new Hono()
   app.onError((error, context) => {
     const problem = problemOf(error)
-    if (problem !== null) return answerProblem(context, problem)
+    if (problem !== null) return problemResponse(context, problem)
     deps.failed(error, context.req.method, context.req.path)
-    return answerProblem(context, {
+    return problemResponse(context, {
       status: 500,
       type: 'internal',
       title: 'The request failed',
@@ -58,7 +58,7 @@ export function createGateway(deps: GatewayDeps): Hono {
     })
   })
   app.notFound((context) =>
-    answerProblem(context, {
+    problemResponse(context, {
       status: 404,
       type: 'not-found',
       title: 'Not found',
@@ -72,20 +72,20 @@ export function createGateway(deps: GatewayDeps): Hono {
     const [origin, host] = [context.req.header('origin'), context.req.header('host')]
     if (deps.guard === undefined) checkOrigin(origin, host, origins)
     // CORS does not cover WebSockets, so the gateway must check their origin itself.
-    else if (asksForSocket(context)) checkOrigin(origin, host, [...origins, ...ownOrigins(host)])
+    else if (isSocketUpgrade(context)) checkOrigin(origin, host, [...origins, ...ownOrigins(host)])
     await next()
   })
   if (origins.length > 0)
     app.use(cors({ origin: corsOrigin(origins), exposeHeaders: EXPOSED_HEADERS }))
-  const topics = new Topics(deps.upstream, deps.clock)
+  const topics = new TopicCache(deps.upstream, deps.clock)
   const tail = new Tail(deps, topics)
   const { relay } = deps
   // If a relayed request finds no broker, read only the archive instead of retrying the brokers.
   const fallbackDeps = relay?.archived ? { ...deps, upstream: relay.archived } : deps
   const routes = [
     ...topicRoutes(deps, topics),
-    ...produceRoutes(new Produce(deps, topics)),
-    ...readRoutes(new Read(deps, topics)),
+    ...produceRoutes(new ProduceHandler(deps, topics)),
+    ...readRoutes(new ReadHandler(deps, topics)),
     ...archiveRoutes(fallbackDeps, topics),
     ...groupRoutes(deps),
     ...accessRoutes(deps),

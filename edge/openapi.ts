@@ -1,6 +1,6 @@
 // Builds the OpenAPI 3.1 document from the route table, so it always matches the served routes.
 import { VERSION } from '../src/base/version.ts'
-import type { Answer, Operation, Parameter, Schema } from './route.ts'
+import type { ResponseSpec, Operation, Parameter, Schema } from './route.ts'
 import { PROBLEM } from './schemas.ts'
 
 /** Returns the OpenAPI document as a JSON-serializable object. */
@@ -31,13 +31,13 @@ function operationOf(route: Operation): Schema {
     'application/problem+json': { schema: { $ref: '#/components/schemas/Problem' } },
   }
   const responses: Record<string, Schema> = {}
-  for (const [status, response] of Object.entries<Answer>(route.answers)) {
+  for (const [status, response] of Object.entries<ResponseSpec>(route.responses)) {
     const content = Number(status) >= 400 ? problem : contentOf(response.content ?? {})
     const headers = Object.entries(response.headers ?? {}).map(([name, description]) => {
       return [name, { description, schema: { type: 'string' } }] as const
     })
     responses[status] = {
-      description: response.what,
+      description: response.description,
       content,
       ...(headers.length === 0 ? {} : { headers: Object.fromEntries(headers) }),
     }
@@ -51,8 +51,8 @@ function operationOf(route: Operation): Schema {
   }
 }
 
-const parameterOf = ({ name, in: location, what, schema }: Parameter): Schema => {
-  return { name, in: location, description: what, schema: schema ?? { type: 'string' } }
+const parameterOf = ({ name, in: location, description, schema }: Parameter): Schema => {
+  return { name, in: location, description, schema: schema ?? { type: 'string' } }
 }
 
 const contentOf = (schemas: Readonly<Record<string, Schema>>): Schema =>

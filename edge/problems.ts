@@ -16,7 +16,7 @@ export interface Problem {
   /** One sentence with the cause and the remedy. */
   readonly detail: string
   /** Extension members of the document. */
-  readonly more?: Readonly<Record<string, string | number | boolean | null>>
+  readonly extensions?: Readonly<Record<string, string | number | boolean | null>>
   /** Extra response headers. */
   readonly headers?: Readonly<Record<string, string>>
 }
@@ -33,13 +33,13 @@ export class ProblemError extends Error {
 }
 
 /** Creates a 400 problem for an invalid request. A retry would fail again. */
-export const badRequest = (detail: string, extensions: Problem['more'] = {}): ProblemError =>
+export const badRequest = (detail: string, extensions: Problem['extensions'] = {}): ProblemError =>
   new ProblemError({
     status: 400,
     type: 'bad-request',
     title: 'Bad request',
     detail,
-    more: extensions,
+    extensions,
   })
 
 /** Creates a 403 problem. `action` is a verb phrase such as "read this topic". */
@@ -97,7 +97,7 @@ export function problemOf(error: unknown): Problem | null {
       'Rejected by broker',
     ]
     const headers = status === 503 || status === 429 ? RETRY_AFTER : {}
-    return { status, type, title, detail: error.message, more: { kafkaError: name }, headers }
+    return { status, type, title, detail: error.message, extensions: { kafkaError: name }, headers }
   }
   if (!(error instanceof OperatingError)) return null
   const { kind, message: detail } = error
@@ -115,8 +115,8 @@ export function problemOf(error: unknown): Problem | null {
 }
 
 /** Serializes a problem as an HTTP response. */
-export function answerProblem(context: Context, problem: Problem): Response {
-  const { status, type, title, detail, more: extensions, headers } = problem
+export function problemResponse(context: Context, problem: Problem): Response {
+  const { status, type, title, detail, extensions, headers } = problem
   const body = { type: `urn:stratalog:problem:${type}`, title, status, detail, ...extensions }
   return context.body(JSON.stringify(body), status, {
     ...headers,

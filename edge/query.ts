@@ -9,7 +9,7 @@ const ISO =
 const DAYS_TO_1970 = 719_468
 
 /** Parses a non-negative integer. Returns null if the text is malformed or at least 2^53. */
-export function parseWhole(text: string): number | null {
+export function parseUnsigned(text: string): number | null {
   if (!DIGITS.test(text)) return null
   const value = Number(text)
   return Number.isSafeInteger(value) ? value : null
@@ -21,7 +21,7 @@ export function parseWhole(text: string): number | null {
  */
 export function parseTime(text: string): number | null {
   const match = ISO.exec(text)
-  if (match === null) return parseWhole(text)
+  if (match === null) return parseUnsigned(text)
   const part = (index: number): number => Number(match[index] ?? 0)
   const [year, month, day] = [part(1), part(2), part(3)]
   const [hour, minute, second] = [part(4), part(5), part(6)]
@@ -66,16 +66,20 @@ function isUtf8(escapes: string): boolean {
 }
 
 /** An inclusive range of integers. */
-export interface WholeRange {
+export interface IntegerRange {
   readonly min: number
   readonly max: number
 }
 
 /** Returns an integer query parameter, or null if absent. Throws a 400 problem if invalid. */
-export function wholeOf(context: Context, name: string, range: WholeRange): number | null {
+export function integerParameter(
+  context: Context,
+  name: string,
+  range: IntegerRange,
+): number | null {
   const text = context.req.query(name)
   if (text === undefined) return null
-  const value = parseWhole(text)
+  const value = parseUnsigned(text)
   if (value !== null && value >= range.min && value <= range.max) return value
   throw badRequest(`'${name}' must be an integer from ${range.min} to ${range.max}.`)
 }
@@ -83,7 +87,7 @@ export function wholeOf(context: Context, name: string, range: WholeRange): numb
 /**
  * Returns an enumerated query parameter, or `fallback` if absent. Throws a 400 problem if invalid.
  */
-export function wordOf<T extends string>(
+export function enumParameter<T extends string>(
   context: Context,
   name: string,
   choices: readonly T[],
@@ -98,7 +102,7 @@ export function wordOf<T extends string>(
 
 /** Returns the `partition` path parameter. Throws a 400 problem if invalid. */
 export function partitionOf(context: Context): number {
-  const partition = parseWhole(context.req.param('partition') ?? '')
+  const partition = parseUnsigned(context.req.param('partition') ?? '')
   if (partition !== null && partition <= PARTITION_MAX) return partition
   throw badRequest('The partition must be a non-negative integer.')
 }

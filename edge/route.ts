@@ -11,7 +11,7 @@ export type Schema = Readonly<Record<string, unknown>>
 export interface Parameter {
   readonly name: string
   readonly in: 'query' | 'header'
-  readonly what: string
+  readonly description: string
   /** Defaults to a string. */
   readonly schema?: Schema
 }
@@ -26,7 +26,7 @@ export interface Operation {
   /** Request body schemas by content type. */
   readonly body?: Readonly<Record<string, Schema>>
   /** Responses by status. The document adds a default problem response for other statuses. */
-  readonly answers: Readonly<Record<number, Answer>>
+  readonly responses: Readonly<Record<number, ResponseSpec>>
 }
 
 /** An operation and its handler. */
@@ -40,8 +40,8 @@ export interface Route extends Operation {
 }
 
 /** The description of one response. */
-export interface Answer {
-  readonly what: string
+export interface ResponseSpec {
+  readonly description: string
   /** Schemas by content type. */
   readonly content?: Readonly<Record<string, Schema>>
   /** Descriptions of the response headers, by name. */

@@ -100,7 +100,7 @@ const RANGE: Schema = object(
 )
 
 /** The response to a produce request. */
-export const PLACED: Schema = {
+export const PRODUCE_RESULT: Schema = {
   oneOf: [
     RANGE,
     object({ partitions: { type: 'array', items: RANGE }, count: unsigned('Total records.') }, [
@@ -198,7 +198,7 @@ export const PROBLEM: Schema = object(
 )
 
 /** The 202 response for records stored in the intake. */
-export const TAKEN: Schema = object(
+export const INTAKE_ACCEPTED: Schema = object(
   {
     receipt: { type: 'string', description: 'ID to pass to GET /v1/receipts/{receipt}.' },
     state: { const: 'pending' },

@@ -4,14 +4,14 @@ import { OperatingError } from '../src/base/errors.ts'
 import { MiB } from '../src/base/units.ts'
 import type { ObjectStore } from '../src/ports/object-store.ts'
 import type { SharedBlocks, SharedQuotas } from '../src/ports/shared-cache.ts'
-import { ANSWER_MS, type Upstream } from '../src/ports/upstream.ts'
+import { QUERY_TIMEOUT_MS, type Upstream } from '../src/ports/upstream.ts'
 import { Inbox } from '../src/tier/intake/inbox.ts'
 import { ReadMemory } from '../src/tier/read/read-memory.ts'
-import { inTime } from '../src/tier/store/in-time.ts'
+import { withDeadlines } from '../src/tier/store/deadlines.ts'
 import { ARCHIVE_UPSTREAM_LIMITS, ArchiveUpstream } from './bucket/archive-upstream.ts'
 import { blockMemory } from './bucket/block-memory.ts'
-import { SeamUpstream } from './bucket/seam-upstream.ts'
-import { overShared } from './bucket/shared-blocks.ts'
+import { TieredUpstream } from './bucket/tiered-upstream.ts'
+import { withSharedCache } from './bucket/shared-blocks.ts'
 import { guardOf, type AuthSettings } from './auth/settings.ts'
 import type { GatewayDeps } from './deps.ts'
 import { Brokers, type Fetch } from './upstream/brokers.ts'
@@ -19,7 +19,7 @@ import { HttpUpstream } from './upstream/http-upstream.ts'
 import { Relay } from './upstream/relay.ts'
 
 /** The ports and options of a standalone gateway. */
-export interface ApartDeps extends Omit<
+export interface StandaloneOptions extends Omit<
   GatewayDeps,
   'upstream' | 'archive' | 'inbox' | 'guard' | 'origins' | 'relay'
 > {
@@ -47,15 +47,14 @@ const SERVER_LIMITS = { ...ARCHIVE_UPSTREAM_LIMITS, readBytesMax: 6 * MiB }
  * Builds the guard and the upstream, and an inbox if there is a store. Throws `refused` if there is
  * neither a store nor a broker.
  */
-export function standingApart({ auth, ...options }: ApartDeps): GatewayDeps {
+export function standaloneDeps({ auth, ...options }: StandaloneOptions): GatewayDeps {
   const deps = {
     ...options,
     ...(auth && { guard: guardOf(auth, options), origins: auth.origins }),
   }
   const { store, brokers: urls, fetch, clock, crypto, compression, sharedBlocks } = deps
   const hasFallback = store !== null
-  const brokers =
-    urls.length === 0 ? null : new HttpUpstream({ urls, fetch, clock, hasStandIn: hasFallback })
+  const brokers = urls.length === 0 ? null : new HttpUpstream({ urls, fetch, clock, hasFallback })
   const { isolated = false } = deps
   const relayOver = (archived: Upstream | null): Pick<GatewayDeps, 'relay'> =>
     isolated && brokers !== null
@@ -63,14 +62,18 @@ export function standingApart({ auth, ...options }: ApartDeps): GatewayDeps {
       : {}
   if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? throwNoUpstream() }
   const memory = blockMemory(deps.cacheBytes)
-  const cache = sharedBlocks ? overShared(memory, sharedBlocks, store.traits.url) : memory
+  const cache = sharedBlocks ? withSharedCache(memory, sharedBlocks, store.traits.url) : memory
   const ports = { store, clock, crypto, compression, cache }
   const archived = isolated
     ? new ArchiveUpstream(ports)
     : new ArchiveUpstream({ ...ports, memory: new ReadMemory(READ_POOL_BYTES_MAX) }, SERVER_LIMITS)
-  const upstream = brokers === null ? archived : new SeamUpstream({ brokers, archived }, clock)
+  const upstream = brokers === null ? archived : new TieredUpstream({ brokers, archived }, clock)
   const { archive } = archived
-  const storeWithDeadline = inTime(store, clock, () => clock.monotonicMs() + ANSWER_MS)
+  const storeWithDeadline = withDeadlines(
+    store,
+    clock,
+    () => clock.monotonicMs() + QUERY_TIMEOUT_MS,
+  )
   const inbox = new Inbox({ store: storeWithDeadline, clock, crypto, isolated })
   return { ...deps, ...relayOver(archived), upstream, archive, inbox }
 }

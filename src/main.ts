@@ -20,7 +20,7 @@ import { Broker } from './broker/broker.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
 import { loadSettings } from './config/load.ts'
-import type { ReadFile } from './config/settings-file.ts'
+import type { ParsedSettingsFile } from './config/settings-file.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import type { ObjectStore } from './ports/object-store.ts'
 import type { Telemetry } from './ports/telemetry.ts'
@@ -278,7 +278,7 @@ async function resolveSettings(
   return { settings: new Settings(loaded.values), warnings: loaded.warnings }
 }
 
-async function readConfig(path: string): Promise<ReadFile> {
+async function readConfig(path: string): Promise<ParsedSettingsFile> {
   let bytes: Uint8Array
   try {
     bytes = fs.readFileSync(path)

@@ -2,7 +2,7 @@
 // synthetic violation to prove that it can fail.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { cycleProblems, layerProblems, globalProblems, isProduction } from './tidy/floors.ts'
+import { cycleProblems, layerProblems, globalProblems, isProduction } from './tidy/layers.ts'
 import {
   headerProblems,
   longFiles,

@@ -8,7 +8,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 
 /** Address and credentials of a Redis server. */
-export interface RedisPlace {
+export interface RedisAddress {
   readonly host: string
   readonly port: number
   readonly db: number
@@ -69,7 +69,7 @@ export class RedisLink {
   #firstError: string | null = null
 
   /** `use` labels the connection in logs. */
-  constructor(address: RedisPlace, use: string, ports: LinkPorts) {
+  constructor(address: RedisAddress, use: string, ports: LinkPorts) {
     this.#ports = ports
     this.#backoffMs = ports.restMs ?? BACKOFF_MS
     this.#logFields = { server: `${address.host}:${address.port}`, use }
@@ -83,8 +83,8 @@ export class RedisLink {
   }
 
   /** Sends a command and returns its reply, or null on a timeout or any failure. */
-  async ask<T>(command: (redis: Redis) => Promise<T>): Promise<T | null> {
-    const reply = this.tell(command)
+  async request<T>(command: (redis: Redis) => Promise<T>): Promise<T | null> {
+    const reply = this.send(command)
     if (reply === null) return null
     const { clock } = this.#ports
     return new Promise((resolve) => {
@@ -109,7 +109,7 @@ export class RedisLink {
   }
 
   /** Sends a command without a timeout. Returns null if it was not sent. Never rejects. */
-  tell<T>(command: (redis: Redis) => Promise<T>): Promise<T | null> | null {
+  send<T>(command: (redis: Redis) => Promise<T>): Promise<T | null> | null {
     if (this.#redis.status !== 'ready' || this.#inFlight >= IN_FLIGHT_MAX) return null
     this.#inFlight++
     return command(this.#redis)

@@ -12,7 +12,7 @@ import {
   type SharedBlocks,
   type SharedQuotas,
 } from '../../src/ports/shared-cache.ts'
-import { RedisLink, type LinkPorts, type RedisPlace } from './redis-link.ts'
+import { RedisLink, type LinkPorts, type RedisAddress } from './redis-link.ts'
 
 const BLOCK_TTL_S = 3_600
 /** Maximum block writes in flight. Further blocks are not cached. */
@@ -51,7 +51,7 @@ export function openRedis(url: string, ports: LinkPorts): RedisCache {
 const URL_FORM =
   /^redis(s?):\/\/(?:([^:@/]*):([^@/]*)@)?(\[[\da-f:]+\]|[\w.-]+)(?::(\d+))?\/?(\d*)$/i
 
-function parseAddress(url: string): RedisPlace {
+function parseAddress(url: string): RedisAddress {
   const [, tls, username, password, host, port = '6379', db] = URL_FORM.exec(url) ?? []
   try {
     if (host === undefined || Number(port) > 65_535) throw new URIError()
@@ -75,7 +75,7 @@ function blocksOver(link: RedisLink): SharedBlocks {
   return {
     get: async (key) => {
       const name = `stratalog:block:${key}`
-      const bytes = await link.ask((redis) =>
+      const bytes = await link.request((redis) =>
         redis.getrangeBuffer(name, 0, SHARED_BLOCK_BYTES_MAX - 1),
       )
       return bytes === null || bytes.length === 0 ? null : bytes
@@ -84,7 +84,7 @@ function blocksOver(link: RedisLink): SharedBlocks {
       if (puts < PUTS_MAX) {
         const copy = Buffer.from(bytes)
         const name = `stratalog:block:${key}`
-        const sent = link.tell((redis) => redis.set(name, copy, 'EX', BLOCK_TTL_S))
+        const sent = link.send((redis) => redis.set(name, copy, 'EX', BLOCK_TTL_S))
         if (sent !== null) puts++
         void sent?.then(() => puts--)
       }
@@ -118,7 +118,7 @@ return '0'
 const quotasOver = (link: RedisLink, realm: string): SharedQuotas => ({
   spend: async (name, bytes, { requestsPerSecond, bytesPerSecond, burstSeconds }) => {
     const rates = [requestsPerSecond, bytesPerSecond, burstSeconds]
-    const wait = await link.ask((redis) =>
+    const wait = await link.request((redis) =>
       redis.eval(SPEND, 1, `stratalog:quota:${realm}|${name}`, ...rates, bytes),
     )
     const seconds = typeof wait === 'string' ? Number(wait) : NaN

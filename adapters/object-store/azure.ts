@@ -25,10 +25,10 @@ import type { AzureApi, AzureConditions } from './azure/api.ts'
 import type { AzureCredentials } from './azure/auth.ts'
 import { Delegation } from './azure/delegation.ts'
 import { credentialsOf, parseConnectionString, type Environment } from './azure/identity.ts'
-import type { AzurePlace } from './azure/rest.ts'
+import type { AzureLocation } from './azure/rest.ts'
 import { azureStore, type AzureStoreOptions } from './azure/store.ts'
 import { collect } from './shared/collect.ts'
-import { AnswerError, bareCause } from './shared/failure.ts'
+import { ResponseError, redactedCause } from './shared/failure.ts'
 import { bareEtag } from './shared/http.ts'
 import { nodeHttp } from './shared/node-http.ts'
 
@@ -37,7 +37,7 @@ const SOCKETS_MAX = 128
 const TOKEN_MS = 4 * 60_000
 
 /** Opens a container without sending a request. */
-export function openAzureStore(options: AzurePlace & AzureStoreOptions): ObjectStore {
+export function openAzureStore(options: AzureLocation & AzureStoreOptions): ObjectStore {
   return azureStore(sdkApi(options), options, options)
 }
 
@@ -74,7 +74,7 @@ export function openAzureFromEnvironment(
 }
 
 /** Implements AzureApi with the SDK. */
-function sdkApi({ account, container, endpoint, credentials }: AzurePlace): AzureApi {
+function sdkApi({ account, container, endpoint, credentials }: AzureLocation): AzureApi {
   const limits = { keepAlive: true, maxSockets: SOCKETS_MAX }
   const agents = { plain: new http.Agent(limits), tls: new https.Agent(limits) }
   const service = (endpoint ?? `https://${account}.blob.core.windows.net`).replace(/\/$/, '')
@@ -208,6 +208,6 @@ async function mapErrors<T>(request: Promise<T>): Promise<T> {
     if (!(error instanceof RestError)) throw error
     const { statusCode = 0, code = '', details } = error
     const { errorCode = code } = (details ?? {}) as { readonly errorCode?: string }
-    throw new AnswerError({ status: statusCode, code: errorCode }, bareCause(error))
+    throw new ResponseError({ status: statusCode, code: errorCode }, redactedCause(error))
   }
 }

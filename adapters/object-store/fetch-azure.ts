@@ -2,12 +2,12 @@
 // container, although an account key also works. Uploads carry an MD5 if the runtime's WebCrypto
 // supports it, as Workers do. Elsewhere they are unverified.
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import { restApi, type AzurePlace } from './azure/rest.ts'
+import { restApi, type AzureLocation } from './azure/rest.ts'
 import { azureStore, type AzureStoreOptions } from './azure/store.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
 
 /** Opens a container without sending a request. */
-export function openFetchAzureStore(options: AzurePlace & AzureStoreOptions): ObjectStore {
+export function openFetchAzureStore(options: AzureLocation & AzureStoreOptions): ObjectStore {
   let hasMd5 = true
   const md5 = async (bytes: Uint8Array): Promise<Uint8Array | null> => {
     if (!hasMd5) return null

@@ -2,12 +2,12 @@
 // key. WebCrypto uses that key to sign URLs and the JWTs that are exchanged for access tokens.
 import { crc32c } from '../../src/base/crc32c.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import { restApi, type GcsPlace } from './gcs/rest.ts'
+import { restApi, type GcsLocation } from './gcs/rest.ts'
 import type { GcsSigner } from './gcs/sign.ts'
 import { gcsStore, type GcsStoreOptions } from './gcs/store.ts'
-import { AnswerError } from './shared/failure.ts'
+import { ResponseError } from './shared/failure.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
-import { base64, queryOf, textOfAnswer, unbase64, utf8, type Http } from './shared/http.ts'
+import { base64, queryOf, responseText, unbase64, utf8, type Http } from './shared/http.ts'
 
 /** The fields of a service account key file that this adapter reads. */
 export interface ServiceAccountKey {
@@ -19,7 +19,7 @@ export interface ServiceAccountKey {
 }
 
 /** Location, credentials and upload options of a bucket. */
-export interface FetchGcsOptions extends GcsPlace, GcsStoreOptions {
+export interface FetchGcsOptions extends GcsLocation, GcsStoreOptions {
   /** A service account key or a token provider. Omit for anonymous access. */
   readonly credentials?: ServiceAccountKey | ((signal: AbortSignal) => Promise<string>)
 }
@@ -60,7 +60,7 @@ function signerOf({ client_email, private_key }: ServiceAccountKey): GcsSigner {
         imported ??= key()
         return new Uint8Array(await crypto.subtle.sign(algorithm.name, await imported, utf8(text)))
       } catch (error) {
-        throw new AnswerError({ status: 401, code: 'CannotAuthenticate' }, error)
+        throw new ResponseError({ status: 401, code: 'CannotAuthenticate' }, error)
       }
     },
   }
@@ -86,12 +86,12 @@ function tokenProvider(
     const response = await http.send({ method: 'POST', url, headers, body }, signal)
     if (response.status !== 200) {
       const isBusy = response.status === 429 || response.status >= 500
-      throw new AnswerError({
+      throw new ResponseError({
         status: isBusy ? response.status : 401,
         code: isBusy ? '' : 'CannotAuthenticate',
       })
     }
-    const json = JSON.parse(textOfAnswer(response)) as { access_token: string; expires_in: number }
+    const json = JSON.parse(responseText(response)) as { access_token: string; expires_in: number }
     cached = { token: json.access_token, endsMs: Date.now() + json.expires_in * 1000 }
     return cached.token
   }

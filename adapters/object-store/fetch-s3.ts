@@ -6,7 +6,7 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { S3Api, S3Conditions, S3PutPart } from './s3/api.ts'
 import { Session } from './s3/session.ts'
 import { s3Store, type S3StoreOptions } from './s3/store.ts'
-import { AnswerError } from './shared/failure.ts'
+import { ResponseError } from './shared/failure.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
 import {
   bareEtag,
@@ -14,9 +14,9 @@ import {
   millisOf,
   pathOf,
   queryOf,
-  textOfAnswer,
+  responseText,
   utf8,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
 } from './shared/http.ts'
 import { childrenOf, escapeXml, parseXml, textOf, type XmlElement } from './shared/xml.ts'
@@ -136,7 +136,7 @@ class FetchApi implements S3Api {
     const codes = childrenOf(root, 'Error').map((failed) => textOf(failed, 'Code'))
     const code = codes.find((candidate) => candidate !== 'NoSuchKey')
     if (code === undefined) return
-    throw new AnswerError({ status: code === 'AccessDenied' ? 403 : 500, code })
+    throw new ResponseError({ status: code === 'AccessDenied' ? 403 : 500, code })
   }
 
   async beginUpload(key: string, signal: AbortSignal): Promise<string> {
@@ -215,7 +215,7 @@ class FetchApi implements S3Api {
     return Object.keys(query).length === 0 ? base : `${base}?${queryOf(query)}`
   }
 
-  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const { method, url, body } = request
     const [bytes = new Uint8Array(0)] = body ?? []
     const digest = await crypto.subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>)
@@ -228,18 +228,18 @@ class FetchApi implements S3Api {
     const headers = Object.fromEntries(signed.headers)
     const response = await this.#http.send({ ...request, headers }, signal)
     if (response.status >= 200 && response.status < 300) return response
-    throw new AnswerError({ status: response.status, code: codeOf(response) })
+    throw new ResponseError({ status: response.status, code: codeOf(response) })
   }
 
   /** Sends a request and parses its XML response. S3 can report an error inside a 200 response. */
   async #requestXml(request: HttpRequest, signal: AbortSignal): Promise<XmlElement> {
-    const root = parseXml(textOfAnswer(await this.#send(request, signal)))
+    const root = parseXml(responseText(await this.#send(request, signal)))
     if (root.name !== 'Error') return root
-    throw new AnswerError({ status: 500, code: textOf(root, 'Code') })
+    throw new ResponseError({ status: 500, code: textOf(root, 'Code') })
   }
 }
 
-const etagOf = (response: HttpAnswer): string => bareEtag(response.header('etag'))
+const etagOf = (response: HttpResponse): string => bareEtag(response.header('etag'))
 
 const headersOf = ({ ifNoneMatch, ifMatch }: S3Conditions): Readonly<Record<string, string>> => ({
   ...(ifNoneMatch && { 'if-none-match': ifNoneMatch }),
@@ -247,9 +247,9 @@ const headersOf = ({ ifNoneMatch, ifMatch }: S3Conditions): Readonly<Record<stri
 })
 
 /** Extracts the XML error code. Returns '' if there is none, as for HEAD or a proxy's error. */
-function codeOf(response: HttpAnswer): string {
+function codeOf(response: HttpResponse): string {
   try {
-    const code = textOf(parseXml(textOfAnswer(response)), 'Code')
+    const code = textOf(parseXml(responseText(response)), 'Code')
     return /^Unknown(Error)?$/.test(code) ? '' : code
   } catch {
     return ''

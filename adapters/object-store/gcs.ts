@@ -12,24 +12,24 @@
 import type { ObjectSource, ObjectStore } from '../../src/ports/object-store.ts'
 import { Storage, type Bucket, type File } from '@google-cloud/storage'
 import { gcsFailure, type GcsApi, type GcsObject } from './gcs/api.ts'
-import { answerFailure, type GcsPlace } from './gcs/rest.ts'
+import { responseFailure, type GcsLocation } from './gcs/rest.ts'
 import { signedSeconds } from './gcs/sign.ts'
 import { gcsStore, type GcsStoreOptions } from './gcs/store.ts'
 import { putResumably } from './gcs/upload.ts'
-import { AnswerError, bareCause } from './shared/failure.ts'
+import { ResponseError, redactedCause } from './shared/failure.ts'
 import {
   encodeStrictly,
   rangeHeader,
-  type HttpAnswer,
+  type HttpResponse,
   type HttpRequest,
-  type Into,
+  type ReadTarget,
 } from './shared/http.ts'
 import { nativeCrc32c, type Crc32c } from './shared/native-crc32c.ts'
 import { nodeHttp } from './shared/node-http.ts'
 import { SourceError } from './shared/parts.ts'
 
 /** Location and options of a bucket. */
-export interface GcsOptions extends GcsPlace, GcsStoreOptions {
+export interface GcsOptions extends GcsLocation, GcsStoreOptions {
   /**
    * Sends no credentials, as emulators expect. By default the SDK uses the process's
    * GOOGLE_APPLICATION_CREDENTIALS, then the machine's service account.
@@ -105,7 +105,7 @@ class SdkApi implements GcsApi {
     key: string,
     range: { readonly from: number; readonly to: number } | undefined,
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<{ readonly bytes: Uint8Array; readonly generation: string }> {
     const headers = range && { range: rangeHeader(range) }
     const object = `storage/v1/b/${this.#bucket.name}/o/${encodeStrictly(key)}`
@@ -158,7 +158,7 @@ class SdkApi implements GcsApi {
   }
 
   /** Sends a request through our HTTP client with the SDK's credentials. */
-  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const authHeaders: Record<string, string> = {}
     if (!this.#isAnonymous) {
       const { authClient } = this.#storage
@@ -172,7 +172,7 @@ class SdkApi implements GcsApi {
     // 308 asks for the next part of a resumable upload.
     if ((response.status >= 200 && response.status < 300) || response.status === 308)
       return response
-    throw answerFailure(response)
+    throw responseFailure(response)
   }
 
   /** Runs an SDK request and maps its errors. Rejects on abort even if the request continues. */
@@ -201,9 +201,9 @@ class SdkApi implements GcsApi {
       const { code } = (error ?? {}) as { readonly code?: unknown }
       const isSystem = typeof code === 'string' && /^E[A-Z]+$/.test(code)
       if (isSystem && code !== 'ENOENT' && code !== 'EACCES') {
-        throw new AnswerError({ status: 0, code }, bareCause(error))
+        throw new ResponseError({ status: 0, code }, redactedCause(error))
       }
-      throw new AnswerError({ status: 401, code: 'CannotAuthenticate' }, bareCause(error))
+      throw new ResponseError({ status: 401, code: 'CannotAuthenticate' }, redactedCause(error))
     }
   }
 }
@@ -225,7 +225,7 @@ function objectOf(file: File): GcsObject {
 
 /** Maps an SDK error: an ApiError, a GaxiosError, a network error or a plain object. */
 function failureOf(error: unknown): unknown {
-  if (error instanceof SourceError || error instanceof AnswerError) return error
+  if (error instanceof SourceError || error instanceof ResponseError) return error
   const { code, status, errors, message, response } = (error ?? {}) as {
     readonly code?: unknown
     readonly status?: unknown
@@ -237,11 +237,11 @@ function failureOf(error: unknown): unknown {
   const text = typeof message === 'string' ? message : ''
   if (httpStatus === undefined) {
     const systemCode = typeof code === 'string' ? code : ''
-    return new AnswerError({ status: 0, code: systemCode }, bareCause(error))
+    return new ResponseError({ status: 0, code: systemCode }, redactedCause(error))
   }
   const reason = errors?.[0]?.reason ?? (httpStatus === 404 ? 'notFound' : '')
   return gcsFailure(
     { status: httpStatus, reason: typeof reason === 'string' ? reason : '', message: text },
-    bareCause(error),
+    redactedCause(error),
   )
 }

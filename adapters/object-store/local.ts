@@ -26,7 +26,7 @@ import type {
 import {
   codeOf,
   orAbsent,
-  OWN,
+  INTERNAL_PREFIX,
   removeEmpty,
   syncUpwards,
   tokenOf,
@@ -36,11 +36,11 @@ import {
 } from './directory/files.ts'
 import { DirectoryLock } from './directory/lock.ts'
 import { Calls } from './shared/calls.ts'
-import { assertKey, assertListing, cutRange } from './shared/keys.ts'
+import { assertKey, assertListing, clampRange } from './shared/keys.ts'
 import { eachPart, sourceOf, SourceError, unwrapSource } from './shared/parts.ts'
 
 const PARTS = { partBytes: 4 << 20, atOnce: 2, partsMax: Infinity }
-const LOCK = `${OWN}lock`
+const LOCK = `${INTERNAL_PREFIX}lock`
 const NAME_BYTES_MAX = 200
 const MAKE_ATTEMPTS_MAX = 10
 const DELETES_AT_ONCE = 16
@@ -102,7 +102,7 @@ class LocalStore implements ObjectStore {
       try {
         const stats = await file.stat({ bigint: true })
         if (!stats.isFile()) return null
-        const { from, to } = cutRange(options.range, Number(stats.size))
+        const { from, to } = clampRange(options.range, Number(stats.size))
         const bytes = new Uint8Array(to - from)
         for (let at = 0; at < bytes.length;) {
           const { bytesRead } = await file.read(bytes, at, bytes.length - at, from + at)
@@ -203,11 +203,11 @@ class LocalStore implements ObjectStore {
   #assertKey(key: string): void {
     assertKey(key)
     for (const segment of key.split('/')) {
-      if (segment.startsWith(OWN) || segment.length > NAME_BYTES_MAX) {
+      if (segment.startsWith(INTERNAL_PREFIX) || segment.length > NAME_BYTES_MAX) {
         throw new OperatingError(
           'refused',
           `Cannot use key ${key} in ${this.traits.url}: a part between slashes must not begin ` +
-            `with ${OWN} or have more than ${NAME_BYTES_MAX} characters; rename it`,
+            `with ${INTERNAL_PREFIX} or have more than ${NAME_BYTES_MAX} characters; rename it`,
         )
       }
     }

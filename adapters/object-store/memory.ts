@@ -15,7 +15,7 @@ import type {
   StoreTraits,
 } from '../../src/ports/object-store.ts'
 import { Calls } from './shared/calls.ts'
-import { assertKey, assertListing, cutRange } from './shared/keys.ts'
+import { assertKey, assertListing, clampRange } from './shared/keys.ts'
 import { eachPart, sourceOf, unwrapSource } from './shared/parts.ts'
 
 interface StoredObject {
@@ -92,7 +92,7 @@ class MemoryStore implements ObjectStore {
     return this.#calls.run(`read memory:${key}`, options, async () => {
       const stored = this.#objects.get(key)
       if (stored === undefined) return null
-      const { from, to } = cutRange(options.range, stored.bytes.length)
+      const { from, to } = clampRange(options.range, stored.bytes.length)
       return { bytes: Uint8Array.from(stored.bytes.subarray(from, to)), token: stored.info.token }
     })
   }

@@ -4,7 +4,7 @@
 import { UsageError } from '../../src/base/errors.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { AzureCredentials } from './azure/auth.ts'
-import { keptToken, tokenSource } from './azure/tokens.ts'
+import { cachedToken, tokenSource } from './azure/tokens.ts'
 import { openFetchAzureStore } from './fetch-azure.ts'
 import { openFetchGcsStore, type ServiceAccountKey } from './fetch-gcs.ts'
 import { openFetchS3Store } from './fetch-s3.ts'
@@ -84,7 +84,7 @@ function azureCredentials(account: string, secrets: StoreSecrets): AzureCredenti
   const { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET } = named
   const identity = { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET }
   const fetchToken = tokenSource(identity, fetchHttp())
-  if (fetchToken !== null) return { kind: 'token', token: keptToken(fetchToken) }
+  if (fetchToken !== null) return { kind: 'token', token: cachedToken(fetchToken) }
   return { kind: 'key', account, key: requireSecret(key, 'AZURE_STORAGE_SAS_TOKEN') }
 }
 

@@ -18,7 +18,7 @@ import type {
   StoreTraits,
 } from '../../src/ports/object-store.ts'
 import { Calls } from './shared/calls.ts'
-import { storeError, AnswerError, means } from './shared/failure.ts'
+import { storeError, ResponseError, hasErrorClass } from './shared/failure.ts'
 import { assertKey, assertListing, isEmptyRange } from './shared/keys.ts'
 import { eachPart, sendBody } from './shared/parts.ts'
 
@@ -112,7 +112,7 @@ class R2Store implements ObjectStore {
         },
         parts: (source) => this.#putParts(key, source, condition, signal),
       }).catch((error: unknown) => {
-        if (condition !== undefined && means(mapError(error), 'lost')) return null
+        if (condition !== undefined && hasErrorClass(mapError(error), 'lost')) return null
         throw error
       })
       if (info !== null) return { outcome: 'ok', token: info.etag, checked }
@@ -261,7 +261,7 @@ function mapError(error: unknown): unknown {
   const known = number === undefined ? undefined : CODES[number]
   if (known === undefined) return error
   const [status, code] = known
-  return new AnswerError({ status, code }, error)
+  return new ResponseError({ status, code }, error)
 }
 
 /** The equivalent S3 status and code for each R2 error number. */

@@ -22,12 +22,12 @@ import {
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { S3Api, S3PutPart } from './s3/api.ts'
-import { PartSums, isSafeWay } from './s3/part-sums.ts'
+import { PartChecksums, isSecureEndpoint } from './s3/part-checksums.ts'
 import { Session } from './s3/session.ts'
 import { s3Store, type S3StoreOptions } from './s3/store.ts'
 import { collect } from './shared/collect.ts'
-import { DirectHttp, readsDirectly, type DirectAnswer } from './shared/direct-http.ts'
-import { AnswerError } from './shared/failure.ts'
+import { DirectHttp, readsDirectly, type DirectResponse } from './shared/direct-http.ts'
+import { ResponseError } from './shared/failure.ts'
 import { bareEtag, encodeStrictly } from './shared/http.ts'
 import { nativeCrc32c } from './shared/native-crc32c.ts'
 
@@ -73,14 +73,14 @@ export async function openS3Store(options: S3Options): Promise<ObjectStore> {
       httpsAgent: agent,
     },
   } satisfies S3ClientConfig)
-  const checksums = new PartSums(await nativeCrc32c(), isSafeWay(endpoint))
+  const checksums = new PartChecksums(await nativeCrc32c(), isSecureEndpoint(endpoint))
   return s3Store(sdkApi(client, options.bucket, checksums), options.bucket, {
     ...options,
     credentials: 'check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and the profile or role',
   })
 }
 
-function sdkApi(client: S3Client, bucket: string, checksums: PartSums): S3Api {
+function sdkApi(client: S3Client, bucket: string, checksums: PartChecksums): S3Api {
   const direct = new DirectHttp()
   const session = new Session((forceRefresh) => client.config.credentials({ forceRefresh }))
   const objectAt = (key: string): { Bucket: string; Key: string } => ({ Bucket: bucket, Key: key })
@@ -99,7 +99,7 @@ function sdkApi(client: S3Client, bucket: string, checksums: PartSums): S3Api {
     },
     get: async (key, range, abortSignal, into) => {
       const command = new GetObjectCommand({ ...objectAt(key), ...(range && { Range: range }) })
-      const read: { answer?: DirectAnswer } = {}
+      const read: { answer?: DirectResponse } = {}
       if (into !== undefined && readsDirectly) {
         const step = { step: 'deserialize', priority: 'low', name: 'readDirectly' } as const
         command.middlewareStack.add(
@@ -154,7 +154,7 @@ function sdkApi(client: S3Client, bucket: string, checksums: PartSums): S3Api {
       const failed = Errors?.find(({ Code }) => Code !== 'NoSuchKey')
       if (failed === undefined) return
       const code = failed.Code ?? ''
-      throw new AnswerError({ status: code === 'AccessDenied' ? 403 : 500, code })
+      throw new ResponseError({ status: code === 'AccessDenied' ? 403 : 500, code })
     },
     beginUpload: async (key, abortSignal) => {
       const begin = async (options: { ChecksumAlgorithm?: 'CRC32C' }): Promise<string> => {
@@ -174,7 +174,7 @@ function sdkApi(client: S3Client, bucket: string, checksums: PartSums): S3Api {
         return { etag: bareEtag(ETag) }
       }
       const withCrc32c = async (): Promise<S3PutPart | null> => {
-        const crc32c = await checksums.of(bytes)
+        const crc32c = await checksums.compute(bytes)
         const command = new UploadPartCommand({ ...part, ChecksumCRC32C: crc32c })
         command.middlewareStack.add(
           (next) => (args) => {
@@ -200,11 +200,11 @@ function sdkApi(client: S3Client, bucket: string, checksums: PartSums): S3Api {
         ...(ifMatch && { IfMatch: ifMatch }),
       })
       const { ETag } = await mapErrors(client.send(command, { abortSignal }))
-      checksums.ended(uploadId)
+      checksums.forget(uploadId)
       return bareEtag(ETag)
     },
     abortUpload: async ({ key, uploadId }, abortSignal) => {
-      checksums.ended(uploadId)
+      checksums.forget(uploadId)
       const command = new AbortMultipartUploadCommand(uploadAt(key, uploadId))
       await mapErrors(client.send(command, { abortSignal }))
     },
@@ -258,7 +258,7 @@ function requestOf(signed: SignedRequest): {
 }
 
 /** Wraps a direct response for the SDK. Only error bodies are passed on, for the SDK to parse. */
-const responseOf = ({ status, headers, bytes }: DirectAnswer): object => ({
+const responseOf = ({ status, headers, bytes }: DirectResponse): object => ({
   statusCode: status,
   headers: Object.fromEntries(headers),
   body: Readable.from(status < 300 ? [] : [bytes]),
@@ -279,10 +279,10 @@ async function mapErrors<T>(request: Promise<T>): Promise<T> {
   } catch (error) {
     if (!(error instanceof S3ServiceException)) {
       const lacksRegion = error instanceof Error && error.message === 'Region is missing'
-      throw lacksRegion ? new AnswerError({ status: 0, code: 'RegionMissing' }, error) : error
+      throw lacksRegion ? new ResponseError({ status: 0, code: 'RegionMissing' }, error) : error
     }
     const status = error.$metadata.httpStatusCode ?? 0
     const code = /^Unknown(Error)?$/.test(error.name) ? '' : error.name
-    throw new AnswerError({ status, code }, error)
+    throw new ResponseError({ status, code }, error)
   }
 }

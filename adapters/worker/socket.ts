@@ -2,7 +2,7 @@
 // no backpressure. To bound memory, each socket closes after a fixed number of bytes. The client
 // receives all of them and then reconnects with its last id.
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
-import type { SocketUser } from '../../src/ports/web-socket.ts'
+import type { SocketHandler } from '../../src/ports/web-socket.ts'
 
 /** The subset of the Workers WebSocket API that this adapter uses. */
 interface WorkerSocket extends EventTarget {
@@ -19,7 +19,7 @@ const SENT_BYTES_MAX = 2 * 1024 * 1024
 const decoder = new TextDecoder()
 
 /** Returns a response that upgrades the request to a WebSocket driven by `user`. */
-export function upgradeInWorker(user: SocketUser): Response {
+export function upgradeInWorker(user: SocketHandler): Response {
   const { 0: client, 1: server } = new WebSocketPair()
   let sentBytes = 0
   let isClosed = false

@@ -6,10 +6,10 @@ import { MiB } from '../../src/base/units.ts'
 import { withRetries } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import { dueCall, type Place } from '../../src/ports/upstream.ts'
+import { withDefaultDeadline, type Place } from '../../src/ports/upstream.ts'
 import { baseOffset, batchLength, isControl } from '../../src/record/header.ts'
 import { readBatch } from '../../src/record/reader.ts'
-import { isUnanswered } from '../bucket/seam-upstream.ts'
+import { isUnavailable } from '../bucket/tiered-upstream.ts'
 import { unreadable, type ReaderDeps } from '../read/records.ts'
 import type { Range } from './range.ts'
 import type { ExportFormat } from './rows.ts'
@@ -87,10 +87,10 @@ function read(
   const context = { clock, random: () => crypto.random(), signal }
   return withRetries(context, { ...RETRIES, deadlineMs }, async () => {
     const request = { from, bytesMax: READ_BYTES, waitMs: 0 }
-    const call = dueCall({ signal }, clock.monotonicMs())
+    const call = withDefaultDeadline({ signal }, clock.monotonicMs())
     const due = { ...call, deadlineMs: Math.min(call.deadlineMs, deadlineMs) }
     const batches = await upstream.read(place, request, due).catch((error: unknown) => {
-      if (signal.aborted || !isUnanswered(error)) throw error
+      if (signal.aborted || !isUnavailable(error)) throw error
       throw new OperatingError('retry', asError(error).message, error)
     })
     try {

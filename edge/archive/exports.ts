@@ -4,14 +4,14 @@
 // resumes an aborted export learns the cause.
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
-import { eachAtOnce } from '../../src/flow/each.ts'
+import { forEachConcurrent } from '../../src/flow/for-each.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
 import { badRequest, problemOf } from '../problems.ts'
-import { wordOf } from '../query.ts'
-import type { Topics } from '../topics.ts'
+import { enumParameter } from '../query.ts'
+import type { TopicCache } from '../topic-cache.ts'
 import { exportBytes, type ExportCall } from './export-bytes.ts'
-import { parseAsked, settle, type Range } from './range.ts'
+import { parseRange, resolveRange, type Range } from './range.ts'
 import { EXPORT_FORMATS, type ExportFormat } from './rows.ts'
 
 /** Maximum concurrent exports. Each holds a few MiB and one decompressed batch. */
@@ -27,23 +27,23 @@ export const FORMAT_NAMES = ['ndjson', 'csv', 'kafka'] as const
 /** Runs the exports of one gateway and limits their number. */
 export class Exports {
   readonly #deps: GatewayDeps
-  readonly #topics: Topics
+  readonly #topics: TopicCache
   #running = 0
 
-  constructor(deps: GatewayDeps, topics: Topics) {
+  constructor(deps: GatewayDeps, topics: TopicCache) {
     this.#deps = deps
     this.#topics = topics
   }
 
   /** Resolves the requested ranges and responds with a stream of their records. */
-  async answer(context: Context): Promise<Response> {
+  async handle(context: Context): Promise<Response> {
     const { req } = context
-    const format = wordOf(context, 'format', FORMAT_NAMES, 'ndjson')
-    const requested = parseAsked((parameter) => req.query(parameter))
+    const format = enumParameter(context, 'format', FORMAT_NAMES, 'ndjson')
+    const requested = parseRange((parameter) => req.query(parameter))
     const call = callOf(context, this.#deps.clock)
     const found = await this.#topics.find(req.param('topic') ?? '', false, call)
-    const partitions = found.select(req.query('partitions') ?? 'all', PARTITIONS_MAX)
-    const topic = await this.#topics.having(Math.max(...partitions), found, call)
+    const partitions = found.selectPartitions(req.query('partitions') ?? 'all', PARTITIONS_MAX)
+    const topic = await this.#topics.requirePartition(Math.max(...partitions), found, call)
     const needsSinglePartition =
       format === 'kafka' || requested.fromOffset !== null || requested.toOffset !== null
     if (needsSinglePartition && partitions.length > 1) {
@@ -51,8 +51,13 @@ export class Exports {
     }
     const { name } = topic.info
     const ranges: Range[] = []
-    await eachAtOnce(partitions.entries(), LOOKUPS_MAX, async ([index, partition]) => {
-      ranges[index] = await settle(this.#deps.upstream, { topic: name, partition }, requested, call)
+    await forEachConcurrent(partitions.entries(), LOOKUPS_MAX, async ([index, partition]) => {
+      ranges[index] = await resolveRange(
+        this.#deps.upstream,
+        { topic: name, partition },
+        requested,
+        call,
+      )
     })
     const headers = headersOf(name, ranges, EXPORT_FORMATS[format])
     if (req.method === 'HEAD') return context.body(null, 200, headers)
@@ -72,7 +77,7 @@ export class Exports {
     return new ReadableStream<Uint8Array>(
       {
         start: (controller) => {
-          if (format.head !== '') controller.enqueue(new TextEncoder().encode(format.head))
+          if (format.preamble !== '') controller.enqueue(new TextEncoder().encode(format.preamble))
         },
         pull: async (controller) => {
           try {
@@ -121,13 +126,13 @@ export class Exports {
 function headersOf(
   topic: string,
   ranges: readonly Range[],
-  { type, ending }: ExportFormat,
+  { type, extension }: ExportFormat,
 ): Record<string, string> {
   const cut = ranges.filter(({ isCut }) => isCut).map(({ partition }) => partition)
   return {
     'content-type': type,
     // Topic names need no escaping. Truncate them because file names are limited to 255 bytes.
-    'content-disposition': `attachment; filename="stratalog-${topic.slice(0, 200)}.${ending}"`,
+    'content-disposition': `attachment; filename="stratalog-${topic.slice(0, 200)}.${extension}"`,
     'stratalog-ranges': ranges
       .map(({ partition, from, to }) => `${partition}:${from}-${to}`)
       .join(),

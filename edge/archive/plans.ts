@@ -8,15 +8,15 @@ import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { BLOCK_BYTES } from '../../src/tier/manifest/block-table.ts'
 import type { SegmentEntry } from '../../src/tier/manifest/entry.ts'
 import type { Archive } from '../bucket/archive.ts'
-import { checkDraws, checkMay } from '../auth/guard.ts'
+import { checkCanDelegate, checkAllowed } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JsonReader } from '../json/json-reader.ts'
 import { jsonText } from '../json/json-text.ts'
 import { ProblemError, badRequest } from '../problems.ts'
-import { PARTITION_MAX, parseTime, parseWhole } from '../query.ts'
-import type { Topics } from '../topics.ts'
-import { parseAsked, settle } from './range.ts'
+import { PARTITION_MAX, parseTime, parseUnsigned } from '../query.ts'
+import type { TopicCache } from '../topic-cache.ts'
+import { parseRange, resolveRange } from './range.ts'
 
 /** Maximum size of a plan request. */
 const BODY_BYTES_MAX = 4096
@@ -45,30 +45,34 @@ interface Part {
 }
 
 /** Handles `POST /v1/plans`. */
-export async function answerPlan(
+export async function handlePlan(
   deps: GatewayDeps,
-  topics: Topics,
+  topics: TopicCache,
   context: Context,
 ): Promise<Response> {
   const { compression, clock, archive } = deps
   const body = await readBody(context, { compression, bodyBytesMax: BODY_BYTES_MAX })
   const members = parseMembers(body)
   const name = members.get('topic') ?? ''
-  checkMay(context, 'read', name)
-  checkDraws(context, 'signed bucket URLs')
-  const ttlSeconds = parseWhole(members.get('ttlSeconds') ?? String(TTL_SECONDS)) ?? 0
+  checkAllowed(context, 'read', name)
+  checkCanDelegate(context, 'signed bucket URLs')
+  const ttlSeconds = parseUnsigned(members.get('ttlSeconds') ?? String(TTL_SECONDS)) ?? 0
   if (ttlSeconds < 1 || ttlSeconds > TTL_SECONDS_MAX) {
     throw badRequest(`'ttlSeconds' must be an integer from 1 to ${TTL_SECONDS_MAX}.`)
   }
-  const partition = parseWhole(members.get('partition') ?? '')
+  const partition = parseUnsigned(members.get('partition') ?? '')
   if (partition === null || partition > PARTITION_MAX) {
     throw badRequest("'partition' must be a non-negative integer: a plan covers one partition.")
   }
-  const requested = parseAsked((member) => members.get(member))
-  if (archive?.signs !== true) throw cannotSign(archive !== undefined)
-  const topic = await topics.having(partition, await topics.find(name))
+  const requested = parseRange((member) => members.get(member))
+  if (archive?.canSign !== true) throw cannotSign(archive !== undefined)
+  const topic = await topics.requirePartition(partition, await topics.find(name))
   const identity = { topicId: topic.info.id, partition }
-  const range = await settle(sourceOf(archive, identity), { topic: name, partition }, requested)
+  const range = await resolveRange(
+    sourceOf(archive, identity),
+    { topic: name, partition },
+    requested,
+  )
   const { parts, next } = await partsOf(archive, identity, range)
   const requestedExpiryMs = clock.wallMs() + ttlSeconds * 1000
   const urls = await Promise.all(
@@ -77,7 +81,10 @@ export async function answerPlan(
   const { from: fromOffset, to: toOffset, isCut } = range
   const plan = {
     ...{ topic: name, partition, fromOffset, toOffset, isCut },
-    expiresAt: Math.min(requestedExpiryMs, ...urls.map((url) => endOf(url) ?? requestedExpiryMs)),
+    expiresAt: Math.min(
+      requestedExpiryMs,
+      ...urls.map((url) => expiryOf(url) ?? requestedExpiryMs),
+    ),
     parts: parts.map((part, index) => ({ url: urls[index], ...partToJson(part) })),
     next:
       next < toOffset ? { topic: name, partition, fromOffset: next, toOffset, ttlSeconds } : null,
@@ -89,7 +96,7 @@ export async function answerPlan(
  * Returns the Unix time in ms at which a signed URL expires, or null if the URL does not state it.
  * A store shortens the requested lifetime if its session or delegation key expires first.
  */
-export function endOf(url: string): number | null {
+export function expiryOf(url: string): number | null {
   const query = new URL(url).searchParams
   for (const provider of ['X-Amz', 'X-Goog']) {
     const time = query.get(`${provider}-Date`)
@@ -112,7 +119,10 @@ function parseMembers(body: Uint8Array): ReadonlyMap<string, string> {
   return texts
 }
 
-const sourceOf = (archive: Archive, identity: ArchiveIdentity): Parameters<typeof settle>[0] => ({
+const sourceOf = (
+  archive: Archive,
+  identity: ArchiveIdentity,
+): Parameters<typeof resolveRange>[0] => ({
   bounds: async () => ({ ...(await archive.bounds(identity)), isArchiveEnd: true }),
   offsetAt: async (_, timeMs) => (await archive.offsetAt(identity, timeMs)) ?? Infinity,
 })
@@ -142,7 +152,7 @@ async function partsOf(
 function partOf(entry: SegmentEntry, fromOffset: number, toOffset: number): Part {
   const { blocks, dataLength, objectBase } = entry
   const first = blocks.floor(fromOffset - objectBase)
-  const batchesTo = blocks.startBehind(blocks.floor(toOffset - 1 - objectBase), dataLength)
+  const batchesTo = blocks.startAfter(blocks.floor(toOffset - 1 - objectBase), dataLength)
   return {
     ...{ entry, fromOffset, toOffset, first, end: Math.ceil(batchesTo / BLOCK_BYTES) },
     ...{ batchesFrom: blocks.startAt(first), batchesTo },

@@ -5,10 +5,10 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Call, Place, Upstream } from '../../src/ports/upstream.ts'
 import { badRequest } from '../problems.ts'
-import { parseTime, parseWhole } from '../query.ts'
+import { parseTime, parseUnsigned } from '../query.ts'
 
 /** A requested range. `from` and `to` are Unix times in ms. Omitted bounds are null. */
-export interface Asked {
+export interface RequestedRange {
   readonly from: number | null
   readonly to: number | null
   readonly fromOffset: number | null
@@ -25,7 +25,7 @@ export interface Range {
 }
 
 /** Parses `from`, `to`, `fromOffset` and `toOffset`. Throws a 400 problem if they are invalid. */
-export function parseAsked(textOf: (name: string) => string | undefined): Asked {
+export function parseRange(textOf: (name: string) => string | undefined): RequestedRange {
   const read = (name: string, parse: typeof parseTime, expected: string): number | null => {
     const text = textOf(name)
     if (text === undefined) return null
@@ -37,8 +37,8 @@ export function parseAsked(textOf: (name: string) => string | undefined): Asked 
   const requested = {
     from: read('from', parseTime, time),
     to: read('to', parseTime, time),
-    fromOffset: read('fromOffset', parseWhole, 'an offset'),
-    toOffset: read('toOffset', parseWhole, 'an offset'),
+    fromOffset: read('fromOffset', parseUnsigned, 'an offset'),
+    toOffset: read('toOffset', parseUnsigned, 'an offset'),
   }
   const { from, to, fromOffset, toOffset } = requested
   if ((from !== null && fromOffset !== null) || (to !== null && toOffset !== null)) {
@@ -51,10 +51,10 @@ export function parseAsked(textOf: (name: string) => string | undefined): Asked 
 }
 
 /** Resolves a range to offsets. Throws OFFSET_OUT_OF_RANGE, and propagates errors of `source`. */
-export async function settle(
+export async function resolveRange(
   source: Pick<Upstream, 'bounds' | 'offsetAt'>,
   place: Place,
-  { from, to, fromOffset, toOffset }: Asked,
+  { from, to, fromOffset, toOffset }: RequestedRange,
   call: Call = {},
 ): Promise<Range> {
   const before = await source.bounds(place, call)

@@ -15,9 +15,9 @@ export interface ExportFormat {
   /** Content type. */
   readonly type: string
   /** File name extension. */
-  readonly ending: string
+  readonly extension: string
   /** Text written before the first record. */
-  readonly head: string
+  readonly preamble: string
   /** Encodes one record. Null if the format passes whole batches through without decoding them. */
   readonly row: ((partition: number, record: BatchRecord) => string) | null
 }
@@ -28,19 +28,19 @@ const CSV_COLUMNS = 'partition,offset,timestamp,keyType,key,valueType,value,head
 export const EXPORT_FORMATS = {
   ndjson: {
     type: LINES_TYPE,
-    ending: 'ndjson',
-    head: '',
+    extension: 'ndjson',
+    preamble: '',
     row: (partition, record) => `{"partition":${partition},${recordJson(record).slice(1)}\n`,
   },
   csv: {
     type: 'text/csv; charset=utf-8; header=present',
-    ending: 'csv',
-    head: `\ufeff${CSV_COLUMNS}\r\n`,
+    extension: 'csv',
+    preamble: `\ufeff${CSV_COLUMNS}\r\n`,
     row: (partition, { offset, timestampMs, key, value, headers }) =>
       `${partition},${offset},${timestampMs},${typedCells(key)},${typedCells(value)},` +
       `${cell(headersJson(headers))}\r\n`,
   },
-  kafka: { type: BATCH_TYPE, ending: 'batches', head: '', row: null },
+  kafka: { type: BATCH_TYPE, extension: 'batches', preamble: '', row: null },
 } as const satisfies Readonly<Record<string, ExportFormat>>
 
 function typedCells(bytes: Uint8Array | null): string {

@@ -9,7 +9,7 @@ import { mayDo, type Action, type Principal } from './permissions.ts'
 import type { StreamTokens } from './stream-tokens.ts'
 
 /** Issues and verifies the credentials that are signed with the gateway's own secret. */
-export interface Drawn {
+export interface Signers {
   readonly tokens: StreamTokens
   readonly links: Links
 }
@@ -19,11 +19,11 @@ export interface AuthDeps {
   readonly keys: ApiKeys
   readonly issuers: JwtIssuers
   /** Null if `streamSecret` is not configured. */
-  readonly drawn: Drawn | null
+  readonly signers: Signers | null
 }
 
 /** The parts of a request that can carry a credential. */
-export interface Asking {
+export interface RequestCredentials {
   /** Returns a header's value, or null if it is absent. */
   header(name: string): string | null
   /** The `token` query parameter. */
@@ -50,13 +50,13 @@ export class Auth {
   }
 
   /** The token and link signers, or null if `streamSecret` is not configured. */
-  get drawn(): Drawn | null {
-    return this.#deps.drawn
+  get signers(): Signers | null {
+    return this.#deps.signers
   }
 
   /** Returns the request's principal. Throws a 401 problem unless it has one valid credential. */
-  async principal(credentials: Asking): Promise<Principal> {
-    const { keys, issuers, drawn: signers } = this.#deps
+  async authenticate(credentials: RequestCredentials): Promise<Principal> {
+    const { keys, issuers, signers } = this.#deps
     const { urlToken, signedUrl } = credentials
     const bearer = bearerOf(credentials.header('authorization'))
     const key = credentials.header('x-api-key')
@@ -64,20 +64,24 @@ export class Auth {
     // Two credentials could name different principals, which would make the request ambiguous.
     if (presented.length !== 1) throw unauthenticated()
     let principal: Principal | null = null
-    if (signedUrl !== null) principal = (await signers?.links.find(signedUrl)) ?? null
-    else if (urlToken !== null) principal = readOnly(await signers?.tokens.find(urlToken))
+    if (signedUrl !== null) principal = (await signers?.links.verify(signedUrl)) ?? null
+    else if (urlToken !== null) principal = readOnly(await signers?.tokens.verify(urlToken))
     else if (key !== null) principal = keys.find(key)
     else if (bearer !== null) {
-      principal = keys.find(bearer) ?? (await issuers.find(bearer))
-      principal ??= (await signers?.tokens.find(bearer)) ?? null
+      principal = keys.find(bearer) ?? (await issuers.verify(bearer))
+      principal ??= (await signers?.tokens.verify(bearer)) ?? null
     }
     if (principal === null) throw unauthenticated()
     return principal
   }
 
   /** Returns the principal if it may perform `action` on `topic`. Throws a 401 or 403 problem. */
-  async allow(credentials: Asking, action: Action, topic: string): Promise<Principal> {
-    const principal = await this.principal(credentials)
+  async authorize(
+    credentials: RequestCredentials,
+    action: Action,
+    topic: string,
+  ): Promise<Principal> {
+    const principal = await this.authenticate(credentials)
     if (mayDo(principal, action, topic)) return principal
     throw forbidden(`${action} this topic`)
   }

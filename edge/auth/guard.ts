@@ -2,8 +2,8 @@
 // authenticates the request, checks the grant and charges the quota before the handler runs.
 import type { Context, MiddlewareHandler } from 'hono'
 import { forbidden } from '../problems.ts'
-import { parseWhole } from '../query.ts'
-import type { Asking, Auth } from './auth.ts'
+import { parseUnsigned } from '../query.ts'
+import type { RequestCredentials, Auth } from './auth.ts'
 import { mayDo, type Action, type Principal } from './permissions.ts'
 import type { Quotas } from './quota.ts'
 
@@ -60,7 +60,7 @@ export const keepPrivate: MiddlewareHandler = async (context, next) => {
   await next()
   const { headers, status } = context.res
   const caching = headers.get('cache-control') ?? 'private'
-  if (askerOf(context) === undefined || status === 101 || caching === 'no-store') return
+  if (principalOf(context) === undefined || status === 101 || caching === 'no-store') return
   headers.set('cache-control', caching.replace('public', 'private'))
   headers.append('vary', 'authorization, x-api-key')
 }
@@ -75,9 +75,12 @@ async function admit(
   const credentials = credentialsOf(context)
   const principal =
     action === 'nothing'
-      ? await auth.principal(credentials)
-      : await auth.allow(credentials, action, topic)
-  await quotas?.spend(principal.name, parseWhole(context.req.header('content-length') ?? '') ?? 0)
+      ? await auth.authenticate(credentials)
+      : await auth.authorize(credentials, action, topic)
+  await quotas?.spend(
+    principal.name,
+    parseUnsigned(context.req.header('content-length') ?? '') ?? 0,
+  )
   context.set(PRINCIPAL, principal)
   context.set(QUOTAS, quotas)
 }
@@ -85,21 +88,21 @@ async function admit(
 /** Charges the quota for a body that had no Content-Length. */
 export function countBody(context: Context, bytes: number): void {
   const quotas = context.get(QUOTAS) as Quotas | null | undefined
-  quotas?.owe(askerOf(context)?.name ?? '', bytes)
+  quotas?.owe(principalOf(context)?.name ?? '', bytes)
 }
 
 /** Returns the request's principal, or undefined if authentication is off. */
-export const askerOf = (context: Context): Principal | undefined =>
+export const principalOf = (context: Context): Principal | undefined =>
   context.get(PRINCIPAL) as Principal | undefined
 
 /** Whether the caller may perform `action` on `topic`. */
 export function may(context: Context, action: Action, topic: string): boolean {
-  const principal = askerOf(context)
+  const principal = principalOf(context)
   return principal === undefined || mayDo(principal, action, topic)
 }
 
 /** Throws a 403 problem unless the action is allowed. Use it for topics named in the body. */
-export function checkMay(context: Context, action: Action, topic: string): void {
+export function checkAllowed(context: Context, action: Action, topic: string): void {
   if (!may(context, action, topic)) throw forbidden(`${action} this topic`)
 }
 
@@ -107,15 +110,16 @@ export function checkMay(context: Context, action: Action, topic: string): void 
  * Throws a 403 problem if the caller uses a token or link that a gateway issued. A credential
  * derived from it could outlive it. `kind` names the requested credentials in the error.
  */
-export function checkDraws(context: Context, kind: string): void {
-  if (askerOf(context)?.isDelegated === true) throw forbidden(`create ${kind}`, 'use an API key')
+export function checkCanDelegate(context: Context, kind: string): void {
+  if (principalOf(context)?.isDelegated === true)
+    throw forbidden(`create ${kind}`, 'use an API key')
 }
 
 /** Whether the caller has any grant on the topic and may therefore see that it exists. */
-export const mayKnow = (context: Context, topic: string): boolean =>
+export const maySeeTopic = (context: Context, topic: string): boolean =>
   ACTIONS.some((action) => may(context, action, topic))
 
-function credentialsOf({ req }: Context): Asking {
+function credentialsOf({ req }: Context): RequestCredentials {
   const header = (name: string): string | null => req.header(name) ?? null
   if (req.method !== 'GET') return { header, urlToken: null, signedUrl: null }
   const isSigned = req.query('signature') !== undefined

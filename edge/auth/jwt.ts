@@ -52,7 +52,7 @@ export class JwtIssuers {
    * Returns the token's principal, or null if the token is untrusted, altered, expired or meant for
    * another audience. Throws `retry` if the issuer's keys cannot be fetched.
    */
-  async find(token: string): Promise<Principal | null> {
+  async verify(token: string): Promise<Principal | null> {
     if (token.length > TOKEN_LENGTH_MAX) return null
     try {
       const issuer = this.#issuers.get(decodeJwt(token).iss ?? '')

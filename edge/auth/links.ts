@@ -29,7 +29,7 @@ export class Links {
    * Signs `path`, which may include a query, for `seconds`. Returns the signed path and its topic,
    * or null if the path cannot be linked. The caller must check read access to the topic.
    */
-  async make(
+  async sign(
     path: string,
     seconds: number,
   ): Promise<{ readonly path: string; readonly topic: string } | null> {
@@ -47,7 +47,7 @@ export class Links {
   }
 
   /** Verifies a raw path and query. Returns null if the link is invalid or expired. */
-  async find(url: string): Promise<Principal | null> {
+  async verify(url: string): Promise<Principal | null> {
     const [, path = '', query = '', expires, signature = ''] = SIGNED.exec(url) ?? []
     const topic = topicOf(path)
     if (topic === null || Number(expires) * 1000 <= this.#clock.wallMs()) return null

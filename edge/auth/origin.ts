@@ -3,7 +3,7 @@
 // from its own origin or a configured one. A page that uses DNS rebinding can read without sending
 // an Origin header, so a local gateway also checks the Host header.
 import type { MiddlewareHandler } from 'hono'
-import { ProblemError, answerProblem } from '../problems.ts'
+import { ProblemError, problemResponse } from '../problems.ts'
 
 /** Hosts that an attacker cannot register: IP addresses, single labels and reserved domains. */
 const OWN_HOST =
@@ -21,7 +21,7 @@ export const onlyOwnHosts =
   async (context, next) =>
     isOwnHost(context.req.header('host'), allowed)
       ? next()
-      : answerProblem(context, {
+      : problemResponse(context, {
           status: 403,
           type: 'foreign-host',
           title: 'Host not allowed',

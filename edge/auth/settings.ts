@@ -161,7 +161,7 @@ export function guardOf(
   const auth = new Auth({
     keys: new ApiKeys(ports.crypto, keys),
     issuers: new JwtIssuers(issuers, ports.fetch),
-    drawn: streamSecret && {
+    signers: streamSecret && {
       tokens: new StreamTokens(streamSecret),
       links: new Links(streamSecret, ports.clock),
     },

@@ -24,7 +24,7 @@ export class StreamTokens {
   }
 
   /** Issues a token. Returns null if `grants` is empty or exceeds the principal's own grants. */
-  async make(
+  async issue(
     principal: Principal,
     grants: readonly Grant[],
     seconds: number,
@@ -41,7 +41,7 @@ export class StreamTokens {
   }
 
   /** Returns the token's principal, or null if it is altered, expired or of another type. */
-  async find(token: string): Promise<Principal | null> {
+  async verify(token: string): Promise<Principal | null> {
     try {
       const { payload } = await jwtVerify(token, this.#secret, {
         audience: AUDIENCE,

@@ -4,12 +4,12 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import {
-  dueCall,
+  withDefaultDeadline,
   type Appended,
   type Batches,
   type Bounds,
   type Call,
-  type DueCall,
+  type CallWithDeadline,
   type GroupPosition,
   type Place,
   type ReadAhead,
@@ -19,11 +19,11 @@ import {
 } from '../../src/ports/upstream.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
-import { inTime } from '../../src/tier/store/in-time.ts'
+import { withDeadlines } from '../../src/tier/store/deadlines.ts'
 import { ARCHIVE_LIMITS, Archive, type ArchiveLimits, type ArchivePorts } from './archive.ts'
 import { TopicDirectory, type DirectoryLimits } from './directory.ts'
-import { foreseeing } from './foresight.ts'
-import type { ArchiveCall } from './heads.ts'
+import { prefetchingStore } from './prefetch.ts'
+import type { ArchiveCall } from './head-cache.ts'
 
 /** The default limits. */
 export const ARCHIVE_UPSTREAM_LIMITS: ArchiveLimits & DirectoryLimits = {
@@ -115,19 +115,19 @@ export class ArchiveUpstream implements Upstream {
   }
 
   /** Adds a deadline to the call and, on a cold start, the request's prefetching store. */
-  #prepareCall(options: Call, waitMs = 0): ArchiveCall & DueCall {
-    const call = dueCall(options, this.#clock.monotonicMs(), waitMs)
+  #prepareCall(options: Call, waitMs = 0): ArchiveCall & CallWithDeadline {
+    const call = withDefaultDeadline(options, this.#clock.monotonicMs(), waitMs)
     const { next, deadlineMs } = call
     if (next === undefined) return call
     let prefetchStore = this.#prefetchStores.get(next)
     if (prefetchStore === undefined && this.directory.isEmpty) {
-      prefetchStore = foreseeing(
-        inTime(this.#store, this.#clock, () => deadlineMs),
+      prefetchStore = prefetchingStore(
+        withDeadlines(this.#store, this.#clock, () => deadlineMs),
         next,
       )
       this.#prefetchStores.set(next, prefetchStore)
     }
-    return prefetchStore === undefined ? call : { ...call, ahead: prefetchStore }
+    return prefetchStore === undefined ? call : { ...call, prefetchStore }
   }
 
   async #identityOf({ topic, partition }: Place, call: ArchiveCall): Promise<ArchiveIdentity> {

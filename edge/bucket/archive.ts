@@ -14,19 +14,24 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Compression } from '../../src/ports/compression.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { ObjectMemory, ObjectStore } from '../../src/ports/object-store.ts'
-import { dueCall, type Batches, type Bounds, type DueCall } from '../../src/ports/upstream.ts'
+import {
+  withDefaultDeadline,
+  type Batches,
+  type Bounds,
+  type CallWithDeadline,
+} from '../../src/ports/upstream.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { entryKey, type SegmentEntry } from '../../src/tier/manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
-import { Blocks, type BlockCache } from '../../src/tier/read/blocks.ts'
+import { BlockReader, type BlockCache } from '../../src/tier/read/block-reader.ts'
 import { ColdReader } from '../../src/tier/read/cold-reader.ts'
 import { locateOffset } from '../../src/tier/read/locate.ts'
-import { PageCache } from '../../src/tier/read/pages.ts'
-import { FRESH_MEMORY } from '../../src/tier/read/read-memory.ts'
+import { PageCache } from '../../src/tier/read/page-cache.ts'
+import { UNPOOLED_MEMORY } from '../../src/tier/read/read-memory.ts'
 import { findArchivedTime } from '../../src/tier/read/time-search.ts'
-import { inTime } from '../../src/tier/store/in-time.ts'
+import { withDeadlines } from '../../src/tier/store/deadlines.ts'
 import { boundedReads } from './bounded-reads.ts'
-import { Heads, type ArchiveCall } from './heads.ts'
+import { HeadCache, type ArchiveCall } from './head-cache.ts'
 import { wholeBatches } from '../../src/record/whole-batches.ts'
 
 /** The ports that an archive reader uses. */
@@ -75,14 +80,14 @@ export class Archive {
   readonly #ports: ArchivePorts
   readonly #limits: ArchiveLimits
   readonly #store: ObjectStore
-  readonly #heads: Heads
+  readonly #heads: HeadCache
   readonly #pages: PageCache
 
   constructor(ports: ArchivePorts, limits: ArchiveLimits = ARCHIVE_LIMITS) {
     this.#ports = ports
     this.#limits = limits
     this.#store = boundedReads(ports.store, limits.rangeBytesMax)
-    this.#heads = new Heads(ports, limits.headsBytesMax)
+    this.#heads = new HeadCache(ports, limits.headsBytesMax)
     this.#pages = new PageCache(ports.crypto, limits.pagesBytesMax, { joins: false })
   }
 
@@ -159,7 +164,7 @@ export class Archive {
   }
 
   /** Whether the store can sign URLs. */
-  get signs(): boolean {
+  get canSign(): boolean {
     return this.#ports.store.sign !== undefined
   }
 
@@ -172,27 +177,27 @@ export class Archive {
   ): Promise<string> {
     const { store, clock } = this.#ports
     const { deadlineMs } = this.#withDeadline(options)
-    const signing = inTime(store, clock, () => deadlineMs)
+    const signing = withDeadlines(store, clock, () => deadlineMs)
     return must(await signing.sign?.(entryKey(identity, entry), ttlMs), 'The store can sign URLs')
   }
 
-  #withDeadline(call: ArchiveCall): ArchiveCall & DueCall {
-    return dueCall(call, this.#ports.clock.monotonicMs())
+  #withDeadline(call: ArchiveCall): ArchiveCall & CallWithDeadline {
+    return withDefaultDeadline(call, this.#ports.clock.monotonicMs())
   }
 
   /** Returns the store with the call's deadline applied to every request. */
-  #storeFor({ ahead: prefetchStore, deadlineMs }: ArchiveCall & DueCall): ObjectStore {
+  #storeFor({ prefetchStore, deadlineMs }: ArchiveCall & CallWithDeadline): ObjectStore {
     const { rangeBytesMax } = this.#limits
     const store =
       prefetchStore === undefined ? this.#store : boundedReads(prefetchStore, rangeBytesMax)
-    return inTime(store, this.#ports.clock, () => deadlineMs)
+    return withDeadlines(store, this.#ports.clock, () => deadlineMs)
   }
 
   async #readFrom(
     manifest: Manifest | null,
     from: number,
     bytesMax: number,
-    call: ArchiveCall & DueCall,
+    call: ArchiveCall & CallWithDeadline,
   ): Promise<Batches> {
     const { signal } = call
     const { start, end } = boundsOf(manifest)
@@ -226,11 +231,14 @@ export class Archive {
   }
 
   /** Creates a reader for one call. It shares only cached values with other calls. */
-  #readerOf(manifest: Manifest, call: ArchiveCall & DueCall, isScan = false): ColdReader {
-    const { crypto, cache: blockCache, memory = FRESH_MEMORY } = this.#ports
+  #readerOf(manifest: Manifest, call: ArchiveCall & CallWithDeadline, isScan = false): ColdReader {
+    const { crypto, cache: blockCache, memory = UNPOOLED_MEMORY } = this.#ports
     const cache = isScan && blockCache !== null ? scanCache(blockCache) : blockCache
     const lane = new Semaphore({ unitsMax: this.#limits.rangeBytesMax, waitersMax: 16 })
-    const blocks = new Blocks({ crypto, memory, cache, lane }, { aheadBytesMax: 0 })
+    const blocks = new BlockReader(
+      { crypto, memory, cache, inFlightBytes: lane },
+      { aheadBytesMax: 0 },
+    )
     const getManifest = (): Promise<Manifest> => Promise.resolve(manifest)
     return new ColdReader(
       {

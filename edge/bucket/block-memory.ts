@@ -2,9 +2,9 @@
 // gateways or within a data centre. Readers verify every block, so a lost or corrupt entry costs
 // only an extra request.
 import type { Telemetry } from '../../src/ports/telemetry.ts'
-import type { BlockCache } from '../../src/tier/cache/blocks.ts'
+import type { BlockCache } from '../../src/tier/cache/block-cache.ts'
 import { CacheMetrics } from '../../src/tier/cache/cache-metrics.ts'
-import { MemoryBlocks } from '../../src/tier/cache/memory-blocks.ts'
+import { MemoryCache } from '../../src/tier/cache/memory-cache.ts'
 
 /** No-op telemetry for runtimes that export no metrics, such as Workers. */
 const NO_TELEMETRY: Telemetry = {
@@ -16,4 +16,4 @@ const NO_TELEMETRY: Telemetry = {
 
 /** Creates a block cache of at most `bytesMax` bytes. Use one per process. */
 export const blockMemory = (bytesMax: number, telemetry: Telemetry = NO_TELEMETRY): BlockCache =>
-  new MemoryBlocks({ bytesMax, metrics: new CacheMetrics(telemetry), name: 'gateway' })
+  new MemoryCache({ bytesMax, metrics: new CacheMetrics(telemetry), name: 'gateway' })

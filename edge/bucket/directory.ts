@@ -5,10 +5,10 @@
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { INTERNAL_TOPICS } from '../../src/cluster/topic-name.ts'
-import { dueCall, type TopicInfo } from '../../src/ports/upstream.ts'
+import { withDefaultDeadline, type TopicInfo } from '../../src/ports/upstream.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
-import { inTime } from '../../src/tier/store/in-time.ts'
-import type { ArchiveCall, BucketPorts } from './heads.ts'
+import { withDeadlines } from '../../src/tier/store/deadlines.ts'
+import type { ArchiveCall, BucketPorts } from './head-cache.ts'
 
 /** Limits on the age of the cached topic list. */
 export interface DirectoryLimits {
@@ -56,14 +56,17 @@ export class TopicDirectory {
     const readMs = this.#ports.clock.monotonicMs()
     const cached = this.#listing
     if (cached !== null && readMs - cached.readMs < ageMsMax) return cached
-    const listing = { readMs, topics: await this.#read(call, dueCall(call, readMs).deadlineMs) }
+    const listing = {
+      readMs,
+      topics: await this.#read(call, withDefaultDeadline(call, readMs).deadlineMs),
+    }
     this.#listing = listing
     return listing
   }
 
   async #read(call: ArchiveCall, deadlineMs: number): Promise<ReadonlyMap<string, TopicInfo>> {
     const { crypto, clock } = this.#ports
-    const store = inTime(call.ahead ?? this.#ports.store, clock, () => deadlineMs)
+    const store = withDeadlines(call.prefetchStore ?? this.#ports.store, clock, () => deadlineMs)
     const damaged: string[] = []
     const snapshot = await newestSnapshot(store, crypto, (key) => damaged.push(key))
     if (snapshot === null && damaged.length > 0) {

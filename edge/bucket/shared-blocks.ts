@@ -3,10 +3,14 @@
 // never reused within a bucket. Readers verify each cached block against its hash and replace
 // corrupt ones.
 import type { SharedBlocks } from '../../src/ports/shared-cache.ts'
-import type { BlockCache } from '../../src/tier/read/blocks.ts'
+import type { BlockCache } from '../../src/tier/read/block-reader.ts'
 
 /** Layers `memory` over `shared`. `bucket` is the URL that prefixes the shared keys. */
-export function overShared(memory: BlockCache, shared: SharedBlocks, bucket: string): BlockCache {
+export function withSharedCache(
+  memory: BlockCache,
+  shared: SharedBlocks,
+  bucket: string,
+): BlockCache {
   const sharedKey = (key: string): string => `${bucket}|${key}`
   const share = (key: string, bytes: Uint8Array, done?: () => void): void =>
     shared.put(sharedKey(key), bytes, done)

@@ -8,13 +8,13 @@
 import { consume } from './consume.ts'
 import type { ConsumeOptions } from './consume.ts'
 import { StratalogError } from './error.ts'
-import { Line, pause } from './line.ts'
-import type { ConnectOptions } from './line.ts'
+import { Transport, backOff } from './transport.ts'
+import type { ConnectOptions } from './transport.ts'
 import { LogRecord, bodyOf } from './records.ts'
 import type { NewRecord, RecordJson } from './records.ts'
 
 export { StratalogError } from './error.ts'
-export type { ConnectOptions } from './line.ts'
+export type { ConnectOptions } from './transport.ts'
 export type { ConsumeOptions, Gap } from './consume.ts'
 export type { Data, LogRecord, NewRecord } from './records.ts'
 
@@ -86,11 +86,11 @@ export type NewTopic = Partial<Pick<Topic, 'partitions' | 'settings'>>
 
 /** A client of one gateway. Failed requests throw StratalogError. */
 export class Log {
-  readonly #transport: Line
+  readonly #transport: Transport
 
   /** See `connect`. */
   constructor(options: ConnectOptions) {
-    this.#transport = new Line(options)
+    this.#transport = new Transport(options)
   }
 
   /**
@@ -165,7 +165,7 @@ export class Log {
         const { why: detail, kafkaError } = receipt
         throw new StratalogError(200, { type: REJECTED, detail, kafkaError })
       }
-      await pause(polls, signal)
+      await backOff(polls, signal)
       signal?.throwIfAborted()
     }
   }

@@ -1,9 +1,9 @@
 // Consumes a topic over server-sent events. The client tracks the offsets, so it can resume a
 // broken stream at any gateway. It resolves the start offsets before the first stream opens and
 // advances them after each processed record. With a group, it commits them periodically.
-import { StratalogError, mayPass } from './error.ts'
-import { RETRIES_MAX, pause } from './line.ts'
-import type { Line, Open } from './line.ts'
+import { StratalogError, isRetriable } from './error.ts'
+import { RETRIES_MAX, backOff } from './transport.ts'
+import type { Transport, OpenResponse } from './transport.ts'
 import { LogRecord } from './records.ts'
 import type { RecordJson } from './records.ts'
 
@@ -43,7 +43,7 @@ const COMMIT_MS = 5_000
 
 /** Yields the records of the topic at `path`, in partition order, until the signal aborts. */
 export async function* consume(
-  transport: Line,
+  transport: Transport,
   path: string,
   options: ConsumeOptions,
 ): AsyncGenerator<LogRecord, void, undefined> {
@@ -66,7 +66,7 @@ async function* follow(
 ): AsyncGenerator<LogRecord, void, undefined> {
   const isAborted = (): boolean => signal?.aborted === true
   for (let retries = 0; !isAborted(); retries++) {
-    let stream: Open | null = null
+    let stream: OpenResponse | null = null
     let failure: unknown
     try {
       stream = await position.open()
@@ -99,7 +99,7 @@ async function* follow(
     } finally {
       stream?.abort()
     }
-    await pause(retries, signal, failure)
+    await backOff(retries, signal, failure)
   }
 }
 
@@ -108,7 +108,7 @@ function retriesMaxFor(error: unknown): number {
   if (!(error instanceof StratalogError)) return 0
   // A 500 may be permanent. A new partition becomes known within seconds.
   if (error.status === 500 || error.type === UNKNOWN_PARTITION) return RETRIES_MAX
-  return mayPass(error) ? Infinity : 0
+  return isRetriable(error) ? Infinity : 0
 }
 
 const UNKNOWN_PARTITION = 'urn:stratalog:problem:unknown-partition'
@@ -117,7 +117,7 @@ const UNKNOWN_PARTITION = 'urn:stratalog:problem:unknown-partition'
 class Position {
   /** The next offset to read, by partition. */
   readonly next = new Map<number, number>()
-  readonly #transport: Line
+  readonly #transport: Transport
   readonly #path: string
   readonly #options: ConsumeOptions
   #topicId: string | null = null
@@ -126,7 +126,7 @@ class Position {
   readonly #committed = new Map<number, number>()
   #committedMs = performance.now()
 
-  constructor(transport: Line, path: string, options: ConsumeOptions) {
+  constructor(transport: Transport, path: string, options: ConsumeOptions) {
     this.#transport = transport
     this.#path = path
     this.#options = options
@@ -138,7 +138,7 @@ class Position {
   }
 
   /** Opens a stream at the current offsets. */
-  async open(): Promise<Open> {
+  async open(): Promise<OpenResponse> {
     const { signal, partitions } = this.#options
     const topic = await this.#json<{ id: string; name: string; partitions: number }>('')
     if (this.isKnown && this.#topicId !== topic.id) throw new StratalogError(404, REPLACED)
@@ -215,7 +215,10 @@ const REPLACED = {
 }
 
 /** Name and data of each event; both may be empty. */
-async function* eventsOf({ response, receive }: Open): AsyncGenerator<readonly [string, string]> {
+async function* eventsOf({
+  response,
+  receive,
+}: OpenResponse): AsyncGenerator<readonly [string, string]> {
   const reader = (response.body as ReadableStream<Uint8Array>).getReader()
   const decoder = new TextDecoder()
   let text = ''

@@ -6,7 +6,7 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
-import { standingApart } from '../standalone-gateway.ts'
+import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
 
@@ -19,7 +19,7 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
   const openRedis = cache && (await import('../../adapters/cache/redis.ts')).openRedis
   const shared = openRedis ? openRedis(cache, { ...ports, log }) : null
   const realm = store?.traits.url ?? brokers.toSorted().join()
-  const deps = standingApart({
+  const deps = standaloneDeps({
     ...{ ...ports, store, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
     ...{ cacheBytes: 64 * MiB, isLocal: auth === null && open !== true },
     sharedBlocks: shared?.blocks ?? null,

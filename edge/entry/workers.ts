@@ -11,7 +11,7 @@ import { createWebCrypto } from '../../adapters/worker/crypto.ts'
 import { upgradeInWorker } from '../../adapters/worker/socket.ts'
 import { MiB } from '../../src/base/units.ts'
 import { createWebClock } from '../../src/platform/web-clock.ts'
-import { standingApart } from '../standalone-gateway.ts'
+import { standaloneDeps } from '../standalone-gateway.ts'
 import { parseAuthVariable } from '../auth/settings.ts'
 import { GATEWAY_LIMITS, createGateway, type GatewayDeps } from '../gateway.ts'
 import type { Environment } from './options.ts'
@@ -21,7 +21,7 @@ const LIMITS = { ...GATEWAY_LIMITS, readBytesMax: 4 * MiB, decompressedBytesMax:
 function createDeps(environment: Environment, url: string): GatewayDeps {
   const { BUCKET, STORE, BROKERS = '', AUTH } = environment
   const bucket = STORE === undefined ? null : openWebStore(STORE, environment)
-  return standingApart({
+  return standaloneDeps({
     ...{ clock: createWebClock(), crypto: createWebCrypto(), fetch: fetch.bind(globalThis) },
     ...{ compression: createScriptCompression(), limits: LIMITS, cacheBytes: 16 * MiB },
     store: BUCKET === undefined ? bucket : openR2Store(BUCKET, 'BUCKET'),

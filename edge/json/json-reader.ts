@@ -3,7 +3,7 @@
 // - returns values exactly as written, so numbers keep all their digits
 // - reports the position of a syntax error, in bytes from the start of the body
 // - builds no objects for values that are only passed through
-import { markBytes } from '../../src/base/text.ts'
+import { bomLength } from '../../src/base/text.ts'
 import { badRequest } from '../problems.ts'
 
 /** Maximum nesting depth of arrays and objects. */
@@ -37,7 +37,7 @@ export class JsonReader {
    * Reads `bytes[from, end)`, which must be UTF-8 (see `jsonText`). Skips a byte order mark by
    * default.
    */
-  constructor(bytes: Uint8Array, from: number = markBytes(bytes), end: number = bytes.length) {
+  constructor(bytes: Uint8Array, from: number = bomLength(bytes), end: number = bytes.length) {
     this.#bytes = bytes
     this.#at = from
     this.#end = end

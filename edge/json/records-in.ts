@@ -3,12 +3,12 @@
 //   {"key": K, "value": V, "headers": {"name": V} or [["name", V], …], "partition": 0,
 //    "timestamp": 1700000000000 or "2026-01-01T00:00:00Z"}
 //
-// A string is stored as UTF-8, null as null, and {"base64": "…"} as the decoded bytes. Any other
+// A string is stored as UTF-8, null, and {"base64": "…"} as the decoded bytes. Any other
 // JSON value is stored exactly as written. To store a literal {"base64": "…"} object or a quoted
 // JSON string, send its text inside a string.
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
-import { markBytes } from '../../src/base/text.ts'
+import { bomLength } from '../../src/base/text.ts'
 import { PARTITION_MAX, parseTime } from '../query.ts'
 import { fromBase64 } from './base64.ts'
 import { JsonReader } from './json-reader.ts'
@@ -58,7 +58,7 @@ function isBlank(bytes: Uint8Array, from: number, end: number): boolean {
 export function recordsOfLines(text: Uint8Array, defaults: IncomingDefaults): IncomingRecord[] {
   const body = jsonText(text)
   const records: IncomingRecord[] = []
-  for (let from = markBytes(body); from < body.length;) {
+  for (let from = bomLength(body); from < body.length;) {
     const newline = body.indexOf(10, from)
     const end = newline < 0 ? body.length : newline
     if (!isBlank(body, from, end)) {

@@ -2,7 +2,7 @@
 // is in collapsed sections, where the browser's search finds it.
 import { VERSION } from '../../src/base/version.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
-import type { Answer, Operation, Parameter, Schema } from '../route.ts'
+import type { ResponseSpec, Operation, Parameter, Schema } from '../route.ts'
 import { STREAMS_AT } from '../streams/names.ts'
 import { DOCS_STYLE } from './docs-style.ts'
 import { pageOf, type Page } from './document.ts'
@@ -43,7 +43,7 @@ export function docsPage(routes: readonly Operation[], crypto: Crypto): Page {
 }
 
 function section(route: Operation): string {
-  const { method, path, summary, parameters = [], body = {}, answers } = route
+  const { method, path, summary, parameters = [], body = {}, responses } = route
   const id = `${method} ${path}`.toLowerCase().replaceAll(/[^a-z]+/g, '-')
   const parts = [
     parameters.length === 0
@@ -51,7 +51,7 @@ function section(route: Operation): string {
       : `<h3>Parameters</h3><dl>${parameters.map(parameterHtml).join('')}</dl>`,
     contents('Body', body),
     '<h3>Responses</h3>',
-    `<dl>${Object.entries<Answer>(answers).map(responseHtml).join('')}</dl>`,
+    `<dl>${Object.entries<ResponseSpec>(responses).map(responseHtml).join('')}</dl>`,
   ]
   return `
 <details id="${id}">
@@ -70,18 +70,21 @@ const pathText = (path: string): string =>
     .replaceAll('/', '<wbr>/')
     .replaceAll(/\{\w+\}/g, '<i>$&</i>')
 
-const parameterHtml = ({ name, in: place, what, schema }: Parameter): string => {
+const parameterHtml = ({ name, in: place, description, schema }: Parameter): string => {
   const type = place === 'header' ? 'header' : schemaText(schema ?? { type: 'string' })
   return `<dt><code>${escaped(name)}</code> <small>${escaped(type)}</small></dt>
-<dd>${escaped(what)}</dd>`
+<dd>${escaped(description)}</dd>`
 }
 
-function responseHtml([status, { what, content = {}, headers = {} }]: [string, Answer]): string {
+function responseHtml([status, { description, content = {}, headers = {} }]: [
+  string,
+  ResponseSpec,
+]): string {
   const all = Object.entries(headers).map(([name, description]) =>
-    parameterHtml({ name, in: 'header', what: description }),
+    parameterHtml({ name, in: 'header', description }),
   )
   const list = all.length === 0 ? '' : `<dl>${all.join('')}</dl>`
-  return `<dt><code>${status}</code></dt><dd>${escaped(what)}${contents('', content)}${list}</dd>`
+  return `<dt><code>${status}</code></dt><dd>${escaped(description)}${contents('', content)}${list}</dd>`
 }
 
 function contents(title: string, schemas: Readonly<Record<string, Schema>>): string {

@@ -11,7 +11,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Place, Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import type { Placed } from './answer.ts'
+import type { AppendedRange } from './result.ts'
 import type { Records } from './records.ts'
 
 /** Maximum queued bytes. Beyond it, requests are rejected with `retry`. */
@@ -23,7 +23,7 @@ const WRITER_BYTES_MAX = 2 * MiB
 /** The result of one request on one partition. */
 export interface Outcome {
   /** The appended ranges, in order. There are several if other records were interleaved. */
-  readonly ranges: Placed[]
+  readonly ranges: AppendedRange[]
   /** The error that stopped the remaining records, or null if all were appended. */
   readonly failure: unknown
 }
@@ -32,7 +32,7 @@ interface Waiter {
   readonly records: Records
   /** Cursor of the first record not yet appended. */
   at: number
-  readonly ranges: Placed[]
+  readonly ranges: AppendedRange[]
   readonly settle: (outcome: Outcome) => void
 }
 

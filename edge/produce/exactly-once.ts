@@ -20,10 +20,10 @@ import { KafkaError } from '../../src/base/errors.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Appended, Place, Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import { NAMED_PRODUCERS_FROM } from '../../src/record/named-producers.ts'
+import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import { ProblemError, badRequest } from '../problems.ts'
-import { parseWhole } from '../query.ts'
+import { parseUnsigned } from '../query.ts'
 import { isSameBatch } from './compare.ts'
 import type { Records } from './records.ts'
 
@@ -33,7 +33,7 @@ const EPOCH_MAX = 0x7fff
 const SEQUENCE_MAX = 0x7fffffff
 
 /** The identity by which a request is deduplicated. */
-export type Once =
+export type Idempotency =
   | { readonly kind: 'key'; readonly name: string }
   | {
       readonly kind: 'producer'
@@ -43,7 +43,7 @@ export type Once =
     }
 
 /** Parses the idempotency headers. Returns null without them. Throws a 400 problem if invalid. */
-export function onceOf(header: (name: string) => string | undefined): Once | null {
+export function parseIdempotency(header: (name: string) => string | undefined): Idempotency | null {
   const key = header('idempotency-key')
   const id = header('producer-id')
   const epoch = header('producer-epoch')
@@ -69,7 +69,7 @@ function checkedName(header: string, name: string): string {
 }
 
 function checkedNumber(header: string, text: string, max: number): number {
-  const value = parseWhole(text)
+  const value = parseUnsigned(text)
   if (value !== null && value <= max) return value
   throw badRequest(`${header} must be an integer from 0 to ${max}.`)
 }
@@ -92,7 +92,7 @@ export interface OnceTarget {
 export async function appendOnce(
   deps: OnceDeps,
   target: OnceTarget,
-  idempotency: Once,
+  idempotency: Idempotency,
   records: Records,
 ): Promise<Appended[]> {
   const { to, topicId, batchBytesMax } = target
@@ -160,7 +160,7 @@ async function matchesOriginal(
 }
 
 /** Throws a 413 problem unless `records` fit in one batch, as an idempotent request requires. */
-export const checkWhole = (
+export const checkFitsOneBatch = (
   { crypto }: Pick<OnceDeps, 'crypto'>,
   records: Records,
   batchBytesMax: number,
@@ -173,7 +173,7 @@ function fillWhole(batch: BatchWriter, records: Records, at: number, batchBytesM
     type: 'too-large',
     title: 'Too large',
     detail: `The records of an idempotent request must fit in one batch of ${batchBytesMax} bytes.`,
-    more: { bytesMax: batchBytesMax },
+    extensions: { bytesMax: batchBytesMax },
   })
 }
 
@@ -192,5 +192,5 @@ const producerIdOf = (crypto: Pick<Crypto, 'sha256'>, names: readonly string[]):
 /** Derives a producer id from eight random or hashed bytes. */
 export function producerIdFrom(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset)
-  return NAMED_PRODUCERS_FROM + (view.getUint32(0) >>> 12) * 2 ** 32 + view.getUint32(4)
+  return NAMED_PRODUCER_ID_MIN + (view.getUint32(0) >>> 12) * 2 ** 32 + view.getUint32(4)
 }

@@ -8,13 +8,13 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import { seal } from '../../src/record/builder.ts'
+import { putChecksum } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import type { Inbox } from '../../src/tier/intake/inbox.ts'
 import type { IntakeBatch } from '../../src/tier/intake/intake-object.ts'
-import type { KnownTopic } from '../topics.ts'
-import { appendOnce, producerIdFrom, type Once } from './exactly-once.ts'
+import type { CachedTopic } from '../topic-cache.ts'
+import { appendOnce, producerIdFrom, type Idempotency } from './exactly-once.ts'
 import type { Records } from './records.ts'
 
 /** The ports that the intake uses. */
@@ -44,7 +44,7 @@ export class Intake {
    * Whether a failed append may fall back to the intake. If its outcome is unknown, only an
    * idempotent request may.
    */
-  mayTake(failure: unknown, idempotency: Once | null): boolean {
+  canAccept(failure: unknown, idempotency: Idempotency | null): boolean {
     if (!(failure instanceof OperatingError)) return false
     return failure.kind === 'retry' || (failure.kind === 'fenced' && idempotency !== null)
   }
@@ -54,7 +54,7 @@ export class Intake {
    * may hold the missing records. Throws `retry` after `DRAIN_WAIT_MS`, so that the caller queues
    * these records in the intake too.
    */
-  async follow<T>(topicId: string, append: () => Promise<T>): Promise<T> {
+  async appendAfterDrain<T>(topicId: string, append: () => Promise<T>): Promise<T> {
     const { inbox, clock } = this.#deps
     const startMs = clock.monotonicMs()
     let shouldRetry = true
@@ -73,9 +73,9 @@ export class Intake {
   }
 
   /** Stores the records of one request and returns the receipt. */
-  async take(
-    topic: KnownTopic,
-    idempotency: Once | null,
+  async accept(
+    topic: CachedTopic,
+    idempotency: Idempotency | null,
     parts: readonly { readonly partition: number; readonly records: Records }[],
   ): Promise<string> {
     const batches: IntakeBatch[] = []
@@ -87,7 +87,7 @@ export class Intake {
   }
 
   /** Validates and stores a client-built batch, and returns the receipt. */
-  takeBatch(topic: KnownTopic, partition: number, batch: Uint8Array): Promise<string> {
+  acceptBatch(topic: CachedTopic, partition: number, batch: Uint8Array): Promise<string> {
     const { crypto, inbox } = this.#deps
     const isValid =
       batch.length >= header.HEADER_BYTES &&
@@ -108,12 +108,16 @@ export class Intake {
       view.setBigInt64(header.Field.producerId, BigInt(this.#randomProducerId()))
       view.setInt16(header.Field.producerEpoch, 0)
       view.setInt32(header.Field.baseSequence, 0)
-      seal(bytes, crypto)
+      putChecksum(bytes, crypto)
     }
     return inbox.put(topic.info.id, [{ partition, bytes }])
   }
 
-  #plainBatches({ batchBytesMax }: KnownTopic, partition: number, records: Records): IntakeBatch[] {
+  #plainBatches(
+    { batchBytesMax }: CachedTopic,
+    partition: number,
+    records: Records,
+  ): IntakeBatch[] {
     const batches: IntakeBatch[] = []
     const batch = new BatchWriter(this.#deps.crypto)
     for (let at = 0; at < records.end;) {
@@ -127,8 +131,8 @@ export class Intake {
 
   /** Captures exactly the batches that `appendOnce` would send to a broker. */
   async #idempotentBatches(
-    { info, batchBytesMax }: KnownTopic,
-    idempotency: Once,
+    { info, batchBytesMax }: CachedTopic,
+    idempotency: Idempotency,
     partition: number,
     records: Records,
   ): Promise<IntakeBatch[]> {

@@ -2,7 +2,7 @@
 // clients do, and appends them. The gateway validates the whole request before it appends the first
 // record.
 import type { Context } from 'hono'
-import { eachAtOnce } from '../../src/flow/each.ts'
+import { forEachConcurrent } from '../../src/flow/for-each.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
 import { murmur2 } from '../../src/record/partitioner.ts'
@@ -15,15 +15,15 @@ import { jsonText } from '../json/json-text.ts'
 import { recordsOfJson, recordsOfLines } from '../json/records-in.ts'
 import type { IncomingRecord } from '../json/records-in.ts'
 import { ProblemError, badRequest } from '../problems.ts'
-import { PARTITION_MAX, wholeOf } from '../query.ts'
-import type { KnownTopic, Topics } from '../topics.ts'
-import type { Relay, Relayed } from '../upstream/relay.ts'
-import { isUnknownTopic, partialFailure, placedJson, worstOf } from './answer.ts'
-import type { Placed } from './answer.ts'
+import { PARTITION_MAX, integerParameter } from '../query.ts'
+import type { CachedTopic, TopicCache } from '../topic-cache.ts'
+import type { Relay, RelayRule } from '../upstream/relay.ts'
+import { isUnknownTopic, partialFailure, resultJson, worstOf } from './result.ts'
+import type { AppendedRange } from './result.ts'
 import { Batcher } from './batcher.ts'
 import type { Outcome } from './batcher.ts'
-import { appendOnce, checkWhole, onceOf } from './exactly-once.ts'
-import type { Once } from './exactly-once.ts'
+import { appendOnce, checkFitsOneBatch, parseIdempotency } from './exactly-once.ts'
+import type { Idempotency } from './exactly-once.ts'
 import { Intake } from './intake.ts'
 import { Lines, RecordList } from './records.ts'
 import type { Records } from './records.ts'
@@ -34,10 +34,10 @@ const TYPE_HEADER = utf8.encode('content-type')
 const JSON_HEADERS = { 'content-type': JSON_TYPE }
 
 /** The parameters and headers that control parsing, partitioning and deduplication. */
-const RELAY_RULE: Relayed = {
+const RELAY_RULE: RelayRule = {
   parameters: ['partition', 'envelope', 'key'],
   headers: ['content-type', 'idempotency-key', 'stratalog-key'],
-  sign: ['content-type', JSON_TYPE],
+  expectedHeader: ['content-type', JSON_TYPE],
 }
 
 /**
@@ -54,21 +54,21 @@ interface Part {
 
 /** Options from the URL and headers that apply to all records. */
 interface ProduceOptions {
-  readonly topic: KnownTopic
+  readonly topic: CachedTopic
   readonly partition: number | null
   readonly key: Uint8Array | null
-  readonly idempotency: Once | null
+  readonly idempotency: Idempotency | null
 }
 
 /** Appends the records of produce requests. */
-export class Produce {
+export class ProduceHandler {
   readonly #deps: GatewayDeps
-  readonly #topics: Topics
+  readonly #topics: TopicCache
   readonly #batcher: Batcher
   /** Null without a store. Requests then fail while no broker is available. */
   readonly #intake: Intake | null
 
-  constructor(deps: GatewayDeps, topics: Topics) {
+  constructor(deps: GatewayDeps, topics: TopicCache) {
     this.#deps = deps
     this.#topics = topics
     this.#batcher = new Batcher(deps)
@@ -81,11 +81,11 @@ export class Produce {
   }
 
   /** Responds once the write quorum or the intake has all records of the request. */
-  async answer(context: Context): Promise<Response> {
+  async handle(context: Context): Promise<Response> {
     const name = context.req.param('topic') ?? ''
     const type = context.req.header('content-type') ?? ''
     const isBatch = essenceOf(type) === BATCH_TYPE
-    const topic = this.#topics.recent(name) ?? (await this.#findTopic(context, name, isBatch))
+    const topic = this.#topics.cached(name) ?? (await this.#findTopic(context, name, isBatch))
     const options = parseOptions(context, topic, this.#deps.decodesHeaders === true)
     const { compression, limits, relay } = this.#deps
     const bodyOptions = { bodyBytesMax: limits.bodyBytesMax, compression }
@@ -93,22 +93,22 @@ export class Produce {
     const mode = modeOf(context)
     if (isBatch) {
       const target = batchPartition(options)
-      await this.#topics.having(target, topic)
+      await this.#topics.requirePartition(target, topic)
       return this.#appendOrStore(context, options, mode, {
         append: () => this.#appendBatch(options, target, body),
-        take: (intake) => intake.takeBatch(topic, target, body),
+        take: (intake) => intake.acceptBatch(topic, target, body),
       })
     }
     const parts = this.#partsOf(context, options, body, type)
     checkParts(topic, parts)
     const last = parts.reduce((max, { partition }) => Math.max(max, partition), 0)
-    if (last >= topic.info.partitions) await this.#topics.having(last, topic)
+    if (last >= topic.info.partitions) await this.#topics.requirePartition(last, topic)
     return this.#appendOrStore(context, options, mode, {
       append: () =>
         relay !== undefined && parts.length > 1 && hasAsciiHeaders(context)
           ? this.#relay(relay, context, body)
           : this.#appendParts(options, parts),
-      take: (intake) => intake.take(topic, options.idempotency, parts),
+      take: (intake) => intake.accept(topic, options.idempotency, parts),
     })
   }
 
@@ -116,7 +116,7 @@ export class Produce {
    * Looks up the topic. As in Kafka, it is auto-created only if the caller may create topics. A raw
    * batch never creates one, because another gateway may forward it to a deleted topic.
    */
-  #findTopic(context: Context, name: string, isBatch: boolean): Promise<KnownTopic> {
+  #findTopic(context: Context, name: string, isBatch: boolean): Promise<CachedTopic> {
     const call = callOf(context, this.#deps.clock)
     return this.#topics.find(name, !isBatch && may(context, 'admin', name), call)
   }
@@ -127,7 +127,7 @@ export class Produce {
     { idempotency, topic }: ProduceOptions,
     mode: 'append' | 'intake',
     actions: {
-      readonly append: () => Promise<Placed[] | Response>
+      readonly append: () => Promise<AppendedRange[] | Response>
       readonly take: (intake: Intake) => Promise<string>
     },
   ): Promise<Response> {
@@ -135,12 +135,12 @@ export class Produce {
     if (mode === 'append') {
       const { append } = actions
       try {
-        const ranges = await (intake?.follow(topic.info.id, append) ?? append())
+        const ranges = await (intake?.appendAfterDrain(topic.info.id, append) ?? append())
         return ranges instanceof Response
           ? ranges
-          : context.body(placedJson(ranges), 200, JSON_HEADERS)
+          : context.body(resultJson(ranges), 200, JSON_HEADERS)
       } catch (error) {
-        if (intake?.mayTake(error, idempotency) !== true) throw error
+        if (intake?.canAccept(error, idempotency) !== true) throw error
       }
     }
     if (intake === null) throw badRequest("This gateway has no intake: omit '?mode=intake'.")
@@ -178,16 +178,16 @@ export class Produce {
   /** Forwards the whole request to a broker, which avoids one subrequest per partition. */
   async #relay(relay: Relay, context: Context, body: Uint8Array): Promise<Response> {
     const response = await relay.post(context, RELAY_RULE, body)
-    if (response.status === 404) this.#topics.forget(context.req.param('topic') ?? '')
+    if (response.status === 404) this.#topics.invalidate(context.req.param('topic') ?? '')
     return response
   }
 
-  async #appendParts(options: ProduceOptions, parts: readonly Part[]): Promise<Placed[]> {
+  async #appendParts(options: ProduceOptions, parts: readonly Part[]): Promise<AppendedRange[]> {
     const { topic, idempotency } = options
     const [only] = parts
     if (idempotency !== null && parts.length > 1) {
       // Check all sizes first, so that an oversized part cannot cause a partial append.
-      for (const { records } of parts) checkWhole(this.#deps, records, topic.batchBytesMax)
+      for (const { records } of parts) checkFitsOneBatch(this.#deps, records, topic.batchBytesMax)
     }
     const outcomes =
       only !== undefined && parts.length === 1
@@ -197,26 +197,26 @@ export class Produce {
     const failures = outcomes.flatMap(({ failure }) => (failure === null ? [] : [failure]))
     if (failures.length === 0) return ranges
     const worst = worstOf(failures)
-    if (isUnknownTopic(worst)) this.#topics.forget(topic.info.name)
+    if (isUnknownTopic(worst)) this.#topics.invalidate(topic.info.name)
     throw partialFailure(worst, ranges)
   }
 
   async #appendEach(
-    topic: KnownTopic,
-    idempotency: Once | null,
+    topic: CachedTopic,
+    idempotency: Idempotency | null,
     parts: readonly Part[],
   ): Promise<Outcome[]> {
     const outcomes: Outcome[] = []
     const concurrency = this.#deps.isolated === true ? WORKER_APPENDS_MAX : parts.length
-    await eachAtOnce(parts.entries(), concurrency, async ([index, part]) => {
+    await forEachConcurrent(parts.entries(), concurrency, async ([index, part]) => {
       outcomes[index] = await this.#append(topic, idempotency, part)
     })
     return outcomes
   }
 
   async #append(
-    topic: KnownTopic,
-    idempotency: Once | null,
+    topic: CachedTopic,
+    idempotency: Idempotency | null,
     { partition, records }: Part,
   ): Promise<Outcome> {
     const to = { topic: topic.info.name, partition }
@@ -242,7 +242,7 @@ export class Produce {
     { topic }: ProduceOptions,
     partition: number,
     batch: Uint8Array,
-  ): Promise<Placed[]> {
+  ): Promise<AppendedRange[]> {
     try {
       const appended = await this.#deps.upstream.append(
         { topic: topic.info.name, partition },
@@ -251,7 +251,7 @@ export class Produce {
       const { baseOffset, endOffset, isDuplicate: duplicate } = appended
       return [{ partition, baseOffset, endOffset, duplicate }]
     } catch (error) {
-      if (isUnknownTopic(error)) this.#topics.forget(topic.info.name)
+      if (isUnknownTopic(error)) this.#topics.invalidate(topic.info.name)
       throw error
     }
   }
@@ -271,16 +271,16 @@ function batchPartition({ partition, idempotency }: ProduceOptions): number {
 }
 
 /** Rejects an empty request and oversized records. */
-function checkParts(topic: KnownTopic, parts: readonly Part[]): void {
+function checkParts(topic: CachedTopic, parts: readonly Part[]): void {
   if (parts.length === 0) throw badRequest('There are no records in the body.')
   for (const { records } of parts) {
     if (records.bytesMax > topic.batchBytesMax) throw tooLarge(topic)
   }
 }
 
-function parseOptions(context: Context, topic: KnownTopic, isDecoded: boolean): ProduceOptions {
-  const partition = wholeOf(context, 'partition', { min: 0, max: PARTITION_MAX })
-  const idempotency = onceOf((name) => context.req.header(name))
+function parseOptions(context: Context, topic: CachedTopic, isDecoded: boolean): ProduceOptions {
+  const partition = integerParameter(context, 'partition', { min: 0, max: PARTITION_MAX })
+  const idempotency = parseIdempotency((name) => context.req.header(name))
   const text = context.req.query('key')
   if (text !== undefined) return { topic, partition, key: utf8.encode(text), idempotency }
   const header = context.req.header('stratalog-key')
@@ -305,7 +305,7 @@ function choosePartition(options: ProduceOptions, key: Uint8Array | null, bytes:
   if (partition !== null) return partition
   const count = topic.info.partitions
   if (idempotency?.kind === 'producer' && key !== null && count > 1) throw partitionRequired()
-  if (key === null && idempotency === null) return topic.sticky(bytes)
+  if (key === null && idempotency === null) return topic.stickyPartition(bytes)
   // A retry must reach the same partition as the original.
   return (murmur2(key ?? utf8.encode(idempotency?.name)) & 0x7fffffff) % count
 }
@@ -339,17 +339,17 @@ function partsOfRecords(
   })
 }
 
-const tooLarge = ({ batchBytesMax }: KnownTopic): ProblemError =>
+const tooLarge = ({ batchBytesMax }: CachedTopic): ProblemError =>
   new ProblemError({
     status: 413,
     type: 'too-large',
     title: 'Too large',
     detail: `A record exceeds the topic's limit of ${batchBytesMax} bytes (max.message.bytes).`,
-    more: { bytesMax: batchBytesMax },
+    extensions: { bytesMax: batchBytesMax },
   })
 
 /** Merges two ranges if they are adjacent. */
-function mergeAdjacent(ranges: readonly Placed[]): Placed[] {
+function mergeAdjacent(ranges: readonly AppendedRange[]): AppendedRange[] {
   const [first, second] = ranges
   if (first === undefined || second === undefined || first.endOffset !== second.baseOffset)
     return [...ranges]

@@ -1,7 +1,7 @@
 // The records of one request for one partition. They are either a list of records or the lines of a
 // body, which need no object per line. Both can be read from any cursor, so a request can span
 // several batches, share a batch, or be retried after its batch is rejected.
-import { markBytes } from '../../src/base/text.ts'
+import { bomLength } from '../../src/base/text.ts'
 import { RECORD_OVERHEAD_BYTES } from '../../src/record/batch-writer.ts'
 import type { BatchWriter, RecordParts } from '../../src/record/batch-writer.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
@@ -92,7 +92,7 @@ export class Lines implements Records {
     this.#parts = { timestampMs, key, bytes: body, from: 0, end: 0, headers: [] }
     let count = 0
     let largest = 0
-    this.#start = markBytes(body)
+    this.#start = bomLength(body)
     for (let from = this.#start; from < body.length;) {
       const newline = newlineAt(body, from)
       const size = lineEnd(body, from, newline) - from

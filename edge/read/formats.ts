@@ -5,7 +5,7 @@ import type { BatchRecord } from '../../src/record/reader.ts'
 import { recordJson } from '../json/records-out.ts'
 import { BATCH_TYPE, BYTES_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
 import { ProblemError } from '../problems.ts'
-import type { Reached, Sink } from './records.ts'
+import type { ReadProgress, Sink } from './records.ts'
 
 /** The format names. The first is the default. */
 export const FORMATS = ['json', 'ndjson', 'raw', 'batch'] as const
@@ -18,7 +18,7 @@ export interface Format extends Sink {
   /** The content type. It is final only after all records have been added. */
   readonly type: string
   /** Returns the body, or null if there is no content. */
-  finish(reached: Reached): string | Uint8Array | null
+  finish(reached: ReadProgress): string | Uint8Array | null
 }
 
 /**
@@ -55,7 +55,7 @@ class JsonFormat implements Format {
     this.#records.push(recordJson(record))
   }
 
-  finish({ nextOffset, start, end }: Reached): string {
+  finish({ nextOffset, start, end }: ReadProgress): string {
     const records = this.#records.join(',')
     return `{"records":[${records}],"nextOffset":${nextOffset},"start":${start},"end":${end}}`
   }
@@ -99,7 +99,7 @@ const multilineValue = (offset: number): ProblemError =>
     type: 'value-has-lines',
     title: 'Value contains a line break',
     detail: `The value at offset ${offset} has a line break: use envelope=true or format=json.`,
-    more: { offset },
+    extensions: { offset },
   })
 
 class BatchFormat implements Format {

@@ -7,16 +7,16 @@ import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Call, Place } from '../../src/ports/upstream.ts'
-import { AnswerMemory } from '../answer-memory.ts'
+import { ResponseMemory } from '../response-memory.ts'
 import type { GatewayDeps } from '../deps.ts'
-import { callOf, expect } from '../deadline.ts'
+import { callOf, setReadHint } from '../deadline.ts'
 import { ProblemError, badRequest } from '../problems.ts'
-import { parseTime, partitionOf, wholeOf, wordOf } from '../query.ts'
-import type { KnownTopic, Topics } from '../topics.ts'
+import { parseTime, partitionOf, integerParameter, enumParameter } from '../query.ts'
+import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { FORMATS, acceptedFormat, openFormat } from './formats.ts'
 import type { FormatName } from './formats.ts'
 import { readRecords } from './records.ts'
-import type { Reached, Wanted } from './records.ts'
+import type { ReadProgress, ReadOptions } from './records.ts'
 
 /** Default and maximum of `limit`, and default of `maxBytes`. */
 const RECORDS_DEFAULT = 10_000
@@ -24,7 +24,7 @@ const RECORDS_MAX = 100_000
 const BYTES_DEFAULT = 1024 * 1024
 
 /** A parsed read request. */
-interface ReadQuery extends Wanted {
+interface ReadQuery extends ReadOptions {
   readonly place: Place
   readonly format: FormatName
   readonly envelope: boolean
@@ -33,12 +33,12 @@ interface ReadQuery extends Wanted {
 }
 
 /** Handles the read routes. */
-export class Read {
+export class ReadHandler {
   readonly #deps: GatewayDeps
-  readonly #topics: Topics
-  readonly #memory = new AnswerMemory()
+  readonly #topics: TopicCache
+  readonly #memory = new ResponseMemory()
 
-  constructor(deps: GatewayDeps, topics: Topics) {
+  constructor(deps: GatewayDeps, topics: TopicCache) {
     this.#deps = deps
     this.#topics = topics
   }
@@ -106,26 +106,27 @@ export class Read {
 
   async #findPartition(
     context: Context,
-  ): Promise<{ readonly topic: KnownTopic; readonly place: Place; readonly call: Call }> {
+  ): Promise<{ readonly topic: CachedTopic; readonly place: Place; readonly call: Call }> {
     const call = callOf(context, this.#deps.clock)
     const found = await this.#topics.find(context.req.param('topic') ?? '', false, call)
     const partition = partitionOf(context)
-    const topic = await this.#topics.having(partition, found, call)
+    const topic = await this.#topics.requirePartition(partition, found, call)
     return { topic, place: { topic: topic.info.name, partition }, call }
   }
 
   async #parseQuery(context: Context): Promise<ReadQuery> {
-    const offset = wholeOf(context, 'offset', OFFSETS)
-    expect(context, { partition: partitionOf(context), from: offset ?? 0 })
+    const offset = integerParameter(context, 'offset', OFFSETS)
+    setReadHint(context, { partition: partitionOf(context), from: offset ?? 0 })
     const { topic, place, call } = await this.#findPartition(context)
     const { readBytesMax, waitMsMax } = this.#deps.limits
     const { req } = context
-    const format = wordOf(context, 'format', FORMATS, acceptedFormat(req.header('accept')))
-    const limit = wholeOf(context, 'limit', { min: 1, max: RECORDS_MAX }) ?? RECORDS_DEFAULT
-    const bytes = wholeOf(context, 'maxBytes', { min: 1, max: readBytesMax })
+    const format = enumParameter(context, 'format', FORMATS, acceptedFormat(req.header('accept')))
+    const limit =
+      integerParameter(context, 'limit', { min: 1, max: RECORDS_MAX }) ?? RECORDS_DEFAULT
+    const bytes = integerParameter(context, 'maxBytes', { min: 1, max: readBytesMax })
     const bytesMax = bytes ?? Math.min(BYTES_DEFAULT, readBytesMax)
-    const waitMs = wholeOf(context, 'waitMs', { min: 0, max: waitMsMax }) ?? 0
-    const to = wholeOf(context, 'to', OFFSETS)
+    const waitMs = integerParameter(context, 'waitMs', { min: 0, max: waitMsMax }) ?? 0
+    const to = integerParameter(context, 'to', OFFSETS)
     const from = offset ?? (await this.#resolveStart(place, req.query('from') ?? 'start', call))
     if (to !== null && to <= from) throw badRequest("'to' must be greater than the start offset.")
     const envelope = req.query('envelope') === 'true'
@@ -165,7 +166,7 @@ export class Read {
         type: 'offset-out-of-range',
         title: 'Offset out of range',
         detail: `The partition has offsets from ${start} up to ${end}: start in that range.`,
-        more: { kafkaError: 'OFFSET_OUT_OF_RANGE', start, end },
+        extensions: { kafkaError: 'OFFSET_OUT_OF_RANGE', start, end },
         headers: { 'stratalog-start-offset': String(start), 'stratalog-end-offset': String(end) },
       },
       cause,
@@ -176,7 +177,7 @@ export class Read {
 const OFFSETS = { min: 0, max: Number.MAX_SAFE_INTEGER }
 const IMMUTABLE = 'public, max-age=31536000, immutable'
 
-function headersOf(progress: Reached, tag: string | null): Record<string, string> {
+function headersOf(progress: ReadProgress, tag: string | null): Record<string, string> {
   const headers: Record<string, string> = {
     'stratalog-next-offset': String(progress.nextOffset),
     'stratalog-start-offset': String(progress.start),

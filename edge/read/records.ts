@@ -15,7 +15,7 @@ const FETCH_BYTES_MAX = 2 * 1024 * 1024
 const OVERHEAD_BYTES = 32
 
 /** The range and limits of a read. */
-export interface Wanted {
+export interface ReadOptions {
   readonly from: number
   /** Exclusive end offset, or Infinity for the end of the partition. */
   readonly to: number
@@ -31,7 +31,7 @@ export interface Wanted {
 }
 
 /** The position after a read. */
-export interface Reached {
+export interface ReadProgress {
   /** The offset to read next. */
   readonly nextOffset: number
   /** The partition's bounds, `[start, end)`. */
@@ -57,9 +57,9 @@ export interface Sink {
 export async function readRecords(
   deps: ReaderDeps,
   place: Place,
-  options: Wanted,
+  options: ReadOptions,
   sink: Sink,
-): Promise<Reached> {
+): Promise<ReadProgress> {
   const cursor = new ReadCursor(deps, options, sink)
   const { signal } = options
   const call = { ...options.call, ...(signal !== undefined && { signal }) }
@@ -89,12 +89,12 @@ class ReadCursor {
   at: number
   isDone = false
   readonly #source: SectionSource
-  readonly #options: Wanted
+  readonly #options: ReadOptions
   readonly #sink: Sink
   #records = 0
   #bytes = 0
 
-  constructor(source: SectionSource, options: Wanted, sink: Sink) {
+  constructor(source: SectionSource, options: ReadOptions, sink: Sink) {
     this.at = options.from
     this.#source = source
     this.#options = options
@@ -167,7 +167,7 @@ export function unreadable(batch: Uint8Array, cause: FormatError): ProblemError 
       type: 'unreadable-batch',
       title: 'Cannot decode the batch',
       detail: `${cause.message}: read it with format=batch, or continue at offset ${next}.`,
-      more: { nextOffset: next },
+      extensions: { nextOffset: next },
     },
     cause,
   )

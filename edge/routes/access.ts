@@ -2,8 +2,8 @@
 // `streamSecret`, and the caller needs an API key or a trusted issuer's token. A delegated
 // credential cannot create another, so its holder cannot extend its lifetime.
 import type { Context } from 'hono'
-import { askerOf, checkDraws, checkMay } from '../auth/guard.ts'
-import type { Drawn } from '../auth/auth.ts'
+import { principalOf, checkCanDelegate, checkAllowed } from '../auth/guard.ts'
+import type { Signers } from '../auth/auth.ts'
 import {
   LINK_S_MAX,
   TOKEN_S_MAX,
@@ -35,18 +35,18 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
       needs: 'nothing',
       summary: 'Create a short-lived browser token with a subset of your grants',
       body: { [JSON_TYPE]: NEW_TOKEN },
-      answers: {
+      responses: {
         200: {
-          what: 'The token. Send it as a bearer token, or as ?token= for read-only access',
+          description: 'The token. Send it as a bearer token, or as ?token= for read-only access',
           content: { [JSON_TYPE]: TOKEN },
         },
-        403: { what: 'You lack a requested grant, or used a gateway-issued token' },
-        501: { what: 'The gateway has no streamSecret' },
+        403: { description: 'You lack a requested grant, or used a gateway-issued token' },
+        501: { description: 'The gateway has no streamSecret' },
       },
       handle: async (context) => {
-        const { signers, principal } = requireSigners(context, guard?.auth.drawn)
+        const { signers, principal } = requireSigners(context, guard?.auth.signers)
         const { grants, seconds } = parseTokenRequest(await body(context))
-        const token = await signers.tokens.make(principal, grants, seconds)
+        const token = await signers.tokens.issue(principal, grants, seconds)
         if (token === null) throw forbidden('delegate one of these grants')
         return context.json({ token }, 200, NO_STORE)
       },
@@ -57,22 +57,22 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
       needs: 'nothing',
       summary: 'Create a signed URL that reads one resource without a key until it expires',
       body: { [JSON_TYPE]: NEW_LINK },
-      answers: {
+      responses: {
         200: {
-          what: 'The signed URL. Any holder can use it, and any change invalidates it',
+          description: 'The signed URL. Any holder can use it, and any change invalidates it',
           content: { [JSON_TYPE]: LINK },
         },
-        403: { what: 'You cannot read this topic, or used a gateway-issued token' },
-        501: { what: 'The gateway has no streamSecret' },
+        403: { description: 'You cannot read this topic, or used a gateway-issued token' },
+        501: { description: 'The gateway has no streamSecret' },
       },
       handle: async (context) => {
-        const { signers } = requireSigners(context, guard?.auth.drawn)
+        const { signers } = requireSigners(context, guard?.auth.signers)
         const { path, seconds } = parseLinkRequest(await body(context))
-        const link = await signers.links.make(path, seconds)
+        const link = await signers.links.sign(path, seconds)
         if (link === null) {
           throw badRequest("'path' must be under /v1/topics/ or /v1/archive/ and contain no '%'.")
         }
-        checkMay(context, 'read', link.topic)
+        checkAllowed(context, 'read', link.topic)
         const url = new URL(link.path, context.req.url).href
         return context.json({ url }, 200, NO_STORE)
       },
@@ -85,9 +85,9 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
  */
 function requireSigners(
   context: Context,
-  signers: Drawn | null | undefined,
-): { readonly signers: Drawn; readonly principal: Principal } {
-  const principal = askerOf(context)
+  signers: Signers | null | undefined,
+): { readonly signers: Signers; readonly principal: Principal } {
+  const principal = principalOf(context)
   if (!signers || principal === undefined) {
     throw new ProblemError({
       status: 501,
@@ -98,7 +98,7 @@ function requireSigners(
         'value on all gateways.',
     })
   }
-  checkDraws(context, 'tokens and links')
+  checkCanDelegate(context, 'tokens and links')
   return { signers, principal }
 }
 

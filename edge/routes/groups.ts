@@ -14,7 +14,7 @@ import { forbidden } from '../problems.ts'
 import { PARTITION_MAX } from '../query.ts'
 import type { Route } from '../route.ts'
 import { GROUP_OFFSET, GROUP_POSITION } from '../schemas.ts'
-import { checkTopicName } from '../topics.ts'
+import { checkTopicName } from '../topic-cache.ts'
 
 const BODY_BYTES_MAX = 1024 * 1024
 const PATH = '/v1/groups/{group}/offsets'
@@ -28,10 +28,12 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
       path: PATH,
       needs: 'nothing',
       summary: "Get a consumer group's committed offsets and the end offsets of its partitions",
-      parameters: [{ name: 'topic', in: 'query', what: 'Return only the offsets of this topic' }],
-      answers: {
+      parameters: [
+        { name: 'topic', in: 'query', description: 'Return only the offsets of this topic' },
+      ],
+      responses: {
         200: {
-          what: 'The committed offsets. Empty for an unknown group',
+          description: 'The committed offsets. Empty for an unknown group',
           content: { [JSON_TYPE]: { type: 'array', items: GROUP_POSITION } },
         },
       },
@@ -48,9 +50,9 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
       needs: 'nothing',
       summary: 'Commit offsets for a consumer group that has no active members',
       body: { [JSON_TYPE]: { type: 'array', items: GROUP_OFFSET } },
-      answers: {
-        204: { what: 'The offsets are committed, with the same durability as records' },
-        409: { what: 'The group has active members' },
+      responses: {
+        204: { description: 'The offsets are committed, with the same durability as records' },
+        409: { description: 'The group has active members' },
       },
       handle: async (context) => {
         const options = { compression, bodyBytesMax: BODY_BYTES_MAX }

@@ -10,7 +10,9 @@ export function openapiRoute(routes: readonly Operation[]): Route {
     method: 'GET',
     path: '/openapi.json',
     summary: 'This document',
-    answers: { 200: { what: 'OpenAPI 3.1', content: { [JSON_TYPE]: { type: 'object' } } } },
+    responses: {
+      200: { description: 'OpenAPI 3.1', content: { [JSON_TYPE]: { type: 'object' } } },
+    },
     handle: (context) => {
       document ??= JSON.stringify(openapiOf(routes))
       return context.body(document, 200, { 'content-type': JSON_TYPE })

@@ -1,8 +1,8 @@
 // The produce route and its OpenAPI description. The handler is in edge/produce.
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
-import type { Produce } from '../produce/produce.ts'
+import type { ProduceHandler } from '../produce/produce.ts'
 import type { Parameter, Route } from '../route.ts'
-import { NEW_RECORD, PLACED, TAKEN } from '../schemas.ts'
+import { NEW_RECORD, PRODUCE_RESULT, INTAKE_ACCEPTED } from '../schemas.ts'
 
 const UNSIGNED = { type: 'integer', minimum: 0 }
 
@@ -10,47 +10,52 @@ const PARAMETERS: readonly Parameter[] = [
   {
     name: 'partition',
     in: 'query',
-    what: 'Partition for records that specify none. By default the key decides, as in Kafka',
+    description: 'Partition for records that specify none. By default the key decides, as in Kafka',
     schema: UNSIGNED,
   },
-  { name: 'key', in: 'query', what: 'Key for records that specify none' },
-  { name: 'Stratalog-Key', in: 'header', what: "Alternative to the 'key' parameter, in UTF-8" },
+  { name: 'key', in: 'query', description: 'Key for records that specify none' },
+  {
+    name: 'Stratalog-Key',
+    in: 'header',
+    description: "Alternative to the 'key' parameter, in UTF-8",
+  },
   {
     name: 'envelope',
     in: 'query',
-    what: 'Parse each NDJSON line as a full record instead of a value',
+    description: 'Parse each NDJSON line as a full record instead of a value',
     schema: { type: 'boolean' },
   },
   {
     name: 'Idempotency-Key',
     in: 'header',
-    what: 'Unique request ID. A retry with it appends nothing and returns the original offsets',
+    description:
+      'Unique request ID. A retry with it appends nothing and returns the original offsets',
   },
   {
     name: 'mode',
     in: 'query',
-    what:
+    description:
       "'intake' stores the records in the bucket and returns a receipt without waiting for a " +
       'broker to append them',
     schema: { enum: ['append', 'intake'] },
   },
-  { name: 'Producer-Id', in: 'header', what: 'ID of a producer that numbers its requests' },
+  { name: 'Producer-Id', in: 'header', description: 'ID of a producer that numbers its requests' },
   {
     name: 'Producer-Epoch',
     in: 'header',
-    what: 'Epoch of the producer. Increase it to fence older producers with the same ID',
+    description: 'Epoch of the producer. Increase it to fence older producers with the same ID',
     schema: UNSIGNED,
   },
   {
     name: 'Producer-Seq',
     in: 'header',
-    what: 'Sequence number of this request, starting at 0',
+    description: 'Sequence number of this request, starting at 0',
     schema: UNSIGNED,
   },
 ]
 
 /** Returns the produce route. */
-export function produceRoutes(produce: Produce): Route[] {
+export function produceRoutes(produce: ProduceHandler): Route[] {
   return [
     {
       method: 'POST',
@@ -66,20 +71,23 @@ export function produceRoutes(produce: Produce): Route[] {
           description: 'One value. Its content type is stored as a record header.',
         },
       },
-      answers: {
-        200: { what: 'The offsets of the records', content: { [JSON_TYPE]: PLACED } },
+      responses: {
+        200: {
+          description: 'The offsets of the records',
+          content: { [JSON_TYPE]: PRODUCE_RESULT },
+        },
         202: {
-          what:
+          description:
             'The records are stored durably in the bucket, because no broker is available or ' +
             'mode=intake was set. Poll the receipt for their offsets',
-          content: { [JSON_TYPE]: TAKEN },
+          content: { [JSON_TYPE]: INTAKE_ACCEPTED },
         },
-        403: { what: 'A producer with the same ID and a newer epoch has fenced this one' },
-        409: { what: 'Producer-Seq skips one or more sequence numbers' },
-        422: { what: 'The Idempotency-Key was already used for different records' },
-        504: { what: 'The outcome is unknown. Retry with the same idempotency headers' },
+        403: { description: 'A producer with the same ID and a newer epoch has fenced this one' },
+        409: { description: 'Producer-Seq skips one or more sequence numbers' },
+        422: { description: 'The Idempotency-Key was already used for different records' },
+        504: { description: 'The outcome is unknown. Retry with the same idempotency headers' },
       },
-      handle: (context) => produce.answer(context),
+      handle: (context) => produce.handle(context),
     },
   ]
 }

@@ -1,14 +1,14 @@
 // The routes that read one partition: its records, its bounds, and the offset of a time.
 import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
 import { FORMATS } from '../read/formats.ts'
-import type { Read } from '../read/read.ts'
+import type { ReadHandler } from '../read/read.ts'
 import type { Parameter, Route, Schema } from '../route.ts'
 import { BOUNDS, RECORDS } from '../schemas.ts'
 
 const UNSIGNED = { type: 'integer', minimum: 0 }
 
 const query = (name: string, description: string, schema: Schema = UNSIGNED): Parameter => {
-  return { name, in: 'query', what: description, schema }
+  return { name, in: 'query', description, schema }
 }
 
 const PARAMETERS: readonly Parameter[] = [
@@ -32,14 +32,14 @@ const PARAMETERS: readonly Parameter[] = [
 ]
 
 /** Returns the read routes. */
-export function readRoutes(read: Read): Route[] {
+export function readRoutes(read: ReadHandler): Route[] {
   const partition = '/v1/topics/{topic}/partitions/{partition}'
   return [
     {
       method: 'GET',
       path: partition,
       summary: "Get a partition's start and end offsets",
-      answers: { 200: { what: 'The offset range', content: { [JSON_TYPE]: BOUNDS } } },
+      responses: { 200: { description: 'The offset range', content: { [JSON_TYPE]: BOUNDS } } },
       handle: (context) => read.bounds(context),
     },
     {
@@ -47,9 +47,9 @@ export function readRoutes(read: Read): Route[] {
       path: `${partition}/offset`,
       summary: 'Find the offset of the first record at or after a time',
       parameters: [query('time', 'Unix time in ms, or an ISO 8601 date', { type: 'string' })],
-      answers: {
+      responses: {
         200: {
-          what: 'The offset, or the end offset if all records are older',
+          description: 'The offset, or the end offset if all records are older',
           content: { [JSON_TYPE]: { type: 'object', properties: { offset: UNSIGNED } } },
         },
       },
@@ -60,9 +60,9 @@ export function readRoutes(read: Read): Route[] {
       path: `${partition}/records`,
       summary: 'Read records starting at an offset or a time',
       parameters: PARAMETERS,
-      answers: {
+      responses: {
         200: {
-          what:
+          description:
             'The records. Stratalog-Next-Offset holds the offset to read next. ' +
             'Stratalog-Start-Offset and Stratalog-End-Offset hold the bounds',
           content: {
@@ -75,9 +75,9 @@ export function readRoutes(read: Read): Route[] {
             },
           },
         },
-        204: { what: 'With format=raw: no record is available, or its value is null' },
-        304: { what: 'The range matches the ETag in If-None-Match' },
-        416: { what: 'The offset is out of range. The problem states the valid range' },
+        204: { description: 'With format=raw: no record is available, or its value is null' },
+        304: { description: 'The range matches the ETag in If-None-Match' },
+        416: { description: 'The offset is out of range. The problem states the valid range' },
       },
       handle: (context) => read.records(context),
     },

@@ -16,7 +16,9 @@ export function receiptRoutes(inbox: Pick<Inbox, 'look'> | null): Route[] {
       path: '/v1/receipts/{receipt}',
       needs: 'nothing',
       summary: 'Get the state of records that were accepted with a receipt',
-      answers: { 200: { what: 'The state of the records', content: { [JSON_TYPE]: RECEIPT } } },
+      responses: {
+        200: { description: 'The state of the records', content: { [JSON_TYPE]: RECEIPT } },
+      },
       handle: async (context) => {
         const receipt = await inbox.look(context.req.param('receipt') ?? '')
         if (receipt !== null) return context.json(toJson(receipt))

@@ -1,15 +1,15 @@
 // The route that streams new records as server-sent events or over a WebSocket.
 import { EVENTS_TYPE } from '../media-types.ts'
 import type { Route } from '../route.ts'
-import { tellEvents } from '../tail/relayed.ts'
-import { answerBySocket, asksForSocket } from '../tail/socket.ts'
+import { relayEvents } from '../tail/relayed.ts'
+import { upgradeToSocket, isSocketUpgrade } from '../tail/socket.ts'
 import type { Tail } from '../tail/tail.ts'
-import type { Relay, Relayed } from '../upstream/relay.ts'
+import type { Relay, RelayRule } from '../upstream/relay.ts'
 
-const RELAY_RULE: Relayed = {
+const RELAY_RULE: RelayRule = {
   parameters: ['partitions', 'from', 'lastEventId'],
   headers: ['last-event-id'],
-  sign: ['content-type', EVENTS_TYPE],
+  expectedHeader: ['content-type', EVENTS_TYPE],
 }
 
 /** Returns the tail route. `tail` supplies the handler for requests that are not relayed. */
@@ -20,25 +20,29 @@ export function tailRoutes(relay: Relay | undefined, tail: () => Tail): Route[] 
       path: '/v1/topics/{topic}/tail',
       summary: 'Stream records from one or more partitions as server-sent events',
       parameters: [
-        { name: 'partitions', in: 'query', what: "'all' (default), or a list like 0,1" },
+        { name: 'partitions', in: 'query', description: "'all' (default), or a list like 0,1" },
         {
           name: 'from',
           in: 'query',
-          what: "Start position: 'end' (default), 'start', a time, or offsets like 0:17,1:4",
+          description: "Start position: 'end' (default), 'start', a time, or offsets like 0:17,1:4",
         },
-        { name: 'Last-Event-ID', in: 'header', what: 'Resume after the event with this ID' },
-        { name: 'lastEventId', in: 'query', what: 'Alternative to the Last-Event-ID header' },
-        { name: 'Upgrade', in: 'header', what: "Set to 'websocket' to open a WebSocket" },
+        { name: 'Last-Event-ID', in: 'header', description: 'Resume after the event with this ID' },
+        {
+          name: 'lastEventId',
+          in: 'query',
+          description: 'Alternative to the Last-Event-ID header',
+        },
+        { name: 'Upgrade', in: 'header', description: "Set to 'websocket' to open a WebSocket" },
       ],
-      answers: {
+      responses: {
         101: {
-          what:
+          description:
             'A WebSocket that sends each event as a JSON message {id, event, data}. A message ' +
             'without data is a heartbeat with the current position. Clients must not send ' +
             'messages.',
         },
         200: {
-          what:
+          description:
             'Each event holds {partition, records, nextOffset} and an ID to resume from. A ' +
             "'gap' event reports deleted offsets. A 'problem' event reports why the stream " +
             'ends.',
@@ -46,11 +50,11 @@ export function tailRoutes(relay: Relay | undefined, tail: () => Tail): Route[] 
         },
       },
       handle: async (context) => {
-        const response = (await relay?.answer(context, RELAY_RULE)) ?? null
-        if (response === null) return tail().answer(context)
+        const response = (await relay?.get(context, RELAY_RULE)) ?? null
+        if (response === null) return tail().handle(context)
         const { body, ok } = response
-        const isForSocket = ok && body !== null && asksForSocket(context)
-        return isForSocket ? answerBySocket(context, tellEvents(body)) : response
+        const isForSocket = ok && body !== null && isSocketUpgrade(context)
+        return isForSocket ? upgradeToSocket(context, relayEvents(body)) : response
       },
     },
   ]

@@ -4,7 +4,7 @@ import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { NewTopicInfo, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
-import { mayKnow } from '../auth/guard.ts'
+import { maySeeTopic } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
@@ -14,14 +14,14 @@ import { JSON_TYPE } from '../media-types.ts'
 import { ProblemError } from '../problems.ts'
 import type { Route } from '../route.ts'
 import { NEW_TOPIC, TOPIC } from '../schemas.ts'
-import { checkTopicName, unknownTopic } from '../topics.ts'
-import type { Topics } from '../topics.ts'
+import { checkTopicName, unknownTopic } from '../topic-cache.ts'
+import type { TopicCache } from '../topic-cache.ts'
 
 /** Maximum size of a topic definition. */
 const BODY_BYTES_MAX = 256 * 1024
 
 /** Returns the topic routes. */
-export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
+export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
   const { upstream } = deps
   const nameOf = (context: Context): string => {
     const name = context.req.param('topic') ?? ''
@@ -34,22 +34,22 @@ export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
       path: '/v1/topics',
       needs: 'nothing',
       summary: 'List topics, sorted by name',
-      answers: {
+      responses: {
         200: {
-          what: 'The topics on which you have a grant',
+          description: 'The topics on which you have a grant',
           content: { [JSON_TYPE]: { type: 'array', items: TOPIC } },
         },
       },
       handle: async (context) => {
         const all = await upstream.topics(callOf(context, deps.clock))
-        return context.json(all.filter(({ name }) => mayKnow(context, name)).map(toJson))
+        return context.json(all.filter(({ name }) => maySeeTopic(context, name)).map(toJson))
       },
     },
     {
       method: 'GET',
       path: '/v1/topics/{topic}',
       summary: 'Get a topic',
-      answers: { 200: { what: 'The topic', content: { [JSON_TYPE]: TOPIC } } },
+      responses: { 200: { description: 'The topic', content: { [JSON_TYPE]: TOPIC } } },
       handle: async (context) => {
         const topic = await upstream.topic(nameOf(context), callOf(context, deps.clock))
         if (topic === null) throw unknownTopic()
@@ -64,15 +64,18 @@ export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
         {
           name: 'auto',
           in: 'query',
-          what: 'Ignore the body and create the topic only if auto.create.topics.enable is set',
+          description:
+            'Ignore the body and create the topic only if auto.create.topics.enable is set',
           schema: { type: 'boolean' },
         },
       ],
       body: { [JSON_TYPE]: NEW_TOPIC },
-      answers: {
-        200: { what: 'A matching topic already exists', content: { [JSON_TYPE]: TOPIC } },
-        201: { what: 'The topic was created', content: { [JSON_TYPE]: TOPIC } },
-        409: { what: 'The topic exists with a different partition count or different settings' },
+      responses: {
+        200: { description: 'A matching topic already exists', content: { [JSON_TYPE]: TOPIC } },
+        201: { description: 'The topic was created', content: { [JSON_TYPE]: TOPIC } },
+        409: {
+          description: 'The topic exists with a different partition count or different settings',
+        },
       },
       handle: async (context) => {
         const name = nameOf(context)
@@ -83,7 +86,7 @@ export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
         }
         const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
         const requested = parseNewTopic(name, await readBody(context, options))
-        topics.forget(name)
+        topics.invalidate(name)
         const { topic, isNew } = await ensureTopic(upstream, requested)
         return context.json(toJson(topic), isNew ? 201 : 200)
       },
@@ -92,11 +95,11 @@ export function topicRoutes(deps: GatewayDeps, topics: Topics): Route[] {
       method: 'DELETE',
       path: '/v1/topics/{topic}',
       summary: 'Delete a topic and all its records',
-      answers: { 204: { what: 'The topic was deleted' } },
+      responses: { 204: { description: 'The topic was deleted' } },
       handle: async (context) => {
         const name = nameOf(context)
         await upstream.deleteTopic(name)
-        topics.forget(name)
+        topics.invalidate(name)
         return context.body(null, 204)
       },
     },
@@ -136,7 +139,7 @@ function requireMatch(existing: TopicInfo, { partitions, settings }: NewTopicInf
     type: 'topic-differs',
     title: 'Topic exists with a different definition',
     detail: 'GET the topic to see its definition, then match it or choose another name.',
-    more: { partitions: existing.partitions, differing: differing.join(', ') },
+    extensions: { partitions: existing.partitions, differing: differing.join(', ') },
   })
 }
 

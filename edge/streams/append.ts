@@ -3,11 +3,11 @@
 import type { Context } from 'hono'
 import { readBody } from '../body.ts'
 import { badRequest, ProblemError } from '../problems.ts'
-import { isType, messagesIn } from './content.ts'
-import { closes, missing, producerIn, refusal, seqOf } from './headers.ts'
+import { isType, splitMessages } from './content.ts'
+import { closes, missingStream, parseProducer, streamProblem, seqOf } from './headers.ts'
 import { streamPath } from './names.ts'
 import { offsetText } from './offsets.ts'
-import { judge, type AppendWish, type Verdict } from './log/rules.ts'
+import { decideAppend, type AppendRequest, type Verdict } from './log/rules.ts'
 import { tailOf, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
 
@@ -15,20 +15,20 @@ import type { Streams } from './log/streams.ts'
 export async function appendToStream(streams: Streams, context: Context): Promise<Response> {
   const { clock, compression, limits } = streams.deps
   const path = streamPath(context.req.path)
-  const producer = producerIn(context)
+  const producer = parseProducer(context)
   const seq = seqOf(context)
   const type = context.req.header('content-type') ?? ''
   const body = await readBody(context, { compression, ...limits })
   const isEmpty = body.length === 0
-  const request: AppendWish = { type, isEmpty, producer, seq, closes: closes(context) }
+  const request: AppendRequest = { type, isEmpty, producer, seq, closes: closes(context) }
   if (isEmpty && !request.closes) throw badRequest('The body is empty: send the data to append')
   if (!isEmpty && !isType(type)) throw badRequest('Content-Type is missing: send the stream’s type')
   const content = parseContent(body, type, limits.recordsMax)
   const log = await streams.find(path)
-  if (log === null) throw missing('absent')
+  if (log === null) throw missingStream('absent')
   const found: { verdict: Verdict } = { verdict: { is: 'absent' } }
   const state = await log.write((before) => {
-    const verdict = judge(before, request, clock.wallMs())
+    const verdict = decideAppend(before, request, clock.wallMs())
     found.verdict = verdict
     if (verdict.is !== 'append' || content instanceof ProblemError) return []
     return [{ note: verdict.note, messages: content }]
@@ -47,7 +47,7 @@ function parseContent(
   countMax: number,
 ): readonly Uint8Array[] | ProblemError {
   try {
-    const messages = messagesIn(body, type, countMax)
+    const messages = splitMessages(body, type, countMax)
     if (messages.length > 0 || body.length === 0) return messages
     return badRequest('The array is empty: it has no messages to append')
   } catch (error) {
@@ -58,7 +58,7 @@ function parseContent(
 
 function respond(
   context: Context,
-  { producer, isEmpty }: AppendWish,
+  { producer, isEmpty }: AppendRequest,
   verdict: Verdict,
   state: StreamState,
 ): Response {
@@ -83,29 +83,29 @@ function respond(
       )
     case 'absent':
     case 'gone':
-      throw missing(verdict.is)
+      throw missingStream(verdict.is)
     case 'closed':
-      throw refusal(409, 'closed', 'The stream is closed', {
+      throw streamProblem(409, 'closed', 'The stream is closed', {
         detail: 'A closed stream accepts no appends',
         headers,
       })
     case 'other-type':
-      throw refusal(409, 'other-type', 'Content type mismatch', {
+      throw streamProblem(409, 'other-type', 'Content type mismatch', {
         detail: 'Content-Type differs from the stream’s type, which HEAD returns',
       })
     case 'old-seq':
-      throw refusal(409, 'old-seq', 'Stream-Seq did not increase', {
+      throw streamProblem(409, 'old-seq', 'Stream-Seq did not increase', {
         detail: 'Stream-Seq has to be greater than the last one, compared as text',
       })
     case 'fenced':
-      throw refusal(403, 'fenced', 'Producer fenced by a newer epoch', {
+      throw streamProblem(403, 'fenced', 'Producer fenced by a newer epoch', {
         detail: 'Stop, or use an epoch above the Producer-Epoch of this response',
         headers: { 'producer-epoch': String(verdict.epoch) },
       })
     case 'epoch-start':
       throw badRequest('A new Producer-Epoch begins with Producer-Seq 0')
     case 'gap':
-      throw refusal(409, 'sequence-gap', 'Earlier messages are missing', {
+      throw streamProblem(409, 'sequence-gap', 'Earlier messages are missing', {
         detail: 'Resend the requests from Producer-Expected-Seq on',
         headers: {
           'producer-expected-seq': String(verdict.expected),

@@ -1,7 +1,7 @@
 // Splits request bodies into messages and joins messages for readers. In a JSON stream each value
 // is a message, and a top-level array is flattened. The bytes are kept as sent, so numbers lose no
 // precision. In other streams each request body is one message.
-import { markBytes } from '../../src/base/text.ts'
+import { bomLength } from '../../src/base/text.ts'
 import { jsonText } from '../json/json-text.ts'
 import { badRequest } from '../problems.ts'
 
@@ -60,7 +60,7 @@ function elementsOf(array: Uint8Array, countMax: number): Uint8Array[] {
  * Returns the messages as views of `body`. Throws a 400 problem for invalid JSON or more than
  * `countMax` messages.
  */
-export function messagesIn(
+export function splitMessages(
   body: Uint8Array,
   type: string,
   countMax: number,
@@ -68,7 +68,7 @@ export function messagesIn(
   if (body.length === 0) return []
   if (!isJson(type)) return [body]
   const marked = jsonText(body)
-  const text = marked.subarray(markBytes(marked))
+  const text = marked.subarray(bomLength(marked))
   try {
     JSON.parse(decoder.decode(text))
   } catch {
@@ -81,7 +81,7 @@ export function messagesIn(
 }
 
 /** Builds the response body for `messages` in memory from `allocate`. */
-export function joined(
+export function joinMessages(
   messages: readonly Uint8Array[],
   type: string,
   allocate: (bytes: number) => Uint8Array = (bytes) => new Uint8Array(bytes),

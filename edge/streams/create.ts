@@ -2,15 +2,15 @@
 // prefix of its source without copying it. The fork takes a reference on the source before it is
 // created, so the source's data cannot be deleted in between.
 import type { Context } from 'hono'
-import { checkMay } from '../auth/guard.ts'
+import { checkAllowed } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
-import { isJson, isType, messagesIn, plainType, TYPE_DEFAULT } from './content.ts'
-import type { Created, ForkWish, NewEntry, Piece } from './log/entries.ts'
-import { closes, lifeIn, missing, refusal } from './headers.ts'
+import { isJson, isType, splitMessages, plainType, TYPE_DEFAULT } from './content.ts'
+import type { Created, ForkRequest, NewEntry, Piece } from './log/entries.ts'
+import { closes, parseLifetime, missingStream, streamProblem } from './headers.ts'
 import { streamPath, topicOfStream } from './names.ts'
-import { offsetText, positionIn } from './offsets.ts'
-import { standingOf, tailOf, type StreamState } from './log/state.ts'
+import { offsetText, parsePosition } from './offsets.ts'
+import { statusOf, tailOf, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
 import { cutAt, groupAt, piecesOf } from './log/view.ts'
 import type { StreamLog } from './log/writer.ts'
@@ -30,7 +30,7 @@ interface CreateRequest {
 interface Branch {
   readonly source: StreamLog
   readonly state: StreamState
-  readonly wish: ForkWish
+  readonly request: ForkRequest
   readonly pieces: readonly Piece[]
   readonly base: number
 }
@@ -42,18 +42,18 @@ export async function createStream(streams: Streams, context: Context): Promise<
   const request = parseRequest(context)
   // A fork exposes its source, so the client needs read access to the source.
   if (request.fork !== null) {
-    checkMay(context, 'read', topicOfStream(request.fork.path, streams.deps.crypto))
+    checkAllowed(context, 'read', topicOfStream(request.fork.path, streams.deps.crypto))
   }
   const body = await readBody(context, { ...streams.deps, ...streams.deps.limits })
   const existing = await streams.open(request.path)
   const nowMs = streams.deps.clock.wallMs()
-  if (existing !== null && standingOf(existing.follower.state, nowMs) !== 'absent') {
+  if (existing !== null && statusOf(existing.follower.state, nowMs) !== 'absent') {
     return respondToExisting(context, request, existing.follower.state, nowMs)
   }
   const branch = request.fork === null ? null : await branchOf(streams, request)
   const type = request.type ?? branch?.state.created?.type ?? TYPE_DEFAULT
-  const messages = messagesIn(body, type, streams.deps.limits.recordsMax)
-  const log = await streams.make(request.path)
+  const messages = splitMessages(body, type, streams.deps.limits.recordsMax)
+  const log = await streams.openOrCreate(request.path)
   const fork = log.follower.topic.id
   if (branch !== null) await addReference(streams, branch, fork)
   const entries = initialEntries(request, branch, type, messages)
@@ -86,12 +86,12 @@ function parseRequest(context: Context): CreateRequest {
       ? null
       : {
           path: streamPath(from),
-          at: at === undefined ? null : positionIn(at, 'Stream-Fork-Offset'),
+          at: at === undefined ? null : parsePosition(at, 'Stream-Fork-Offset'),
           sub: Number(sub ?? 0),
         }
   const sentType = req.header('content-type') ?? ''
   const type = isType(sentType) ? sentType : fork === null ? TYPE_DEFAULT : null
-  return { path, type, ...lifeIn(context), closed: closes(context), fork }
+  return { path, type, ...parseLifetime(context), closed: closes(context), fork }
 }
 
 /** Responds 200 if the existing stream matches the request. Throws a 409 problem otherwise. */
@@ -105,7 +105,7 @@ function respondToExisting(
   const { fork } = request
   const isSame =
     created !== null &&
-    standingOf(state, nowMs) === 'live' &&
+    statusOf(state, nowMs) === 'live' &&
     (request.type === null || plainType(request.type) === plainType(created.type)) &&
     isSameLifetime(request, created) &&
     request.closed === (state.closed !== null) &&
@@ -113,7 +113,7 @@ function respondToExisting(
     (fork === null || fork.at === null || fork.at === created.fork?.at) &&
     (fork?.sub ?? 0) === (created.fork?.sub ?? 0)
   if (isSame) return respond(context, 200, state)
-  throw refusal(409, 'stream-exists', 'The stream already exists', {
+  throw streamProblem(409, 'stream-exists', 'The stream already exists', {
     detail: 'The path belongs to a stream with other settings, or to a deleted stream with forks',
   })
 }
@@ -147,7 +147,7 @@ function initialEntries(
     type,
     ttl: lifetime.ttl,
     expires: lifetime.expires,
-    fork: fork === null ? null : (branch?.wish ?? null),
+    fork: fork === null ? null : (branch?.request ?? null),
     source: branch?.source.follower.topic.name ?? null,
     base: branch?.base ?? 0,
     pieces: branch?.pieces ?? [],
@@ -162,14 +162,14 @@ function initialEntries(
 /** Finds the place in the source where the fork begins. */
 async function branchOf(streams: Streams, { fork, type }: CreateRequest): Promise<Branch> {
   const source = fork === null ? null : await streams.open(fork.path)
-  if (fork === null || source === null) throw missing('absent')
+  if (fork === null || source === null) throw missingStream('absent')
   const { state, topic } = source.follower
-  const status = standingOf(state, streams.deps.clock.wallMs())
+  const status = statusOf(state, streams.deps.clock.wallMs())
   if (status === 'gone') throw sourceGone()
-  if (status === 'absent') throw missing(status)
+  if (status === 'absent') throw missingStream(status)
   const sourceType = state.created?.type ?? TYPE_DEFAULT
   if (type !== null && plainType(type) !== plainType(sourceType)) {
-    throw refusal(409, 'other-type', 'Content type mismatch', {
+    throw streamProblem(409, 'other-type', 'Content type mismatch', {
       detail: 'A fork has the Content-Type of its source: leave the header out',
     })
   }
@@ -178,7 +178,7 @@ async function branchOf(streams: Streams, { fork, type }: CreateRequest): Promis
   if (at > tail) throw badRequest('Stream-Fork-Offset is past the end of the source')
   const request = { path: fork.path, at, sub: fork.sub }
   const all = piecesOf(state, topic)
-  if (fork.sub === 0) return { source, state, wish: request, pieces: cutAt(all, at, 0), base: at }
+  if (fork.sub === 0) return { source, state, request, pieces: cutAt(all, at, 0), base: at }
   const group = await groupAt(streams.deps, all, at)
   const parts = isJson(sourceType) ? group?.lengths.length : group?.lengths[0]
   if (group === null || parts === undefined || fork.sub > parts) {
@@ -186,22 +186,22 @@ async function branchOf(streams: Streams, { fork, type }: CreateRequest): Promis
   }
   if (isJson(sourceType) || fork.sub === parts) {
     const end = group.position + (isJson(sourceType) ? fork.sub : 1)
-    return { source, state, wish: request, pieces: cutAt(all, end, 0), base: end }
+    return { source, state, request, pieces: cutAt(all, end, 0), base: end }
   }
   const pieces = cutAt(all, group.position, fork.sub)
-  return { source, state, wish: request, pieces, base: group.position + 1 }
+  return { source, state, request, pieces, base: group.position + 1 }
 }
 
 /** Appends the fork's reference to the source's log. Throws if the source is no longer live. */
 async function addReference(streams: Streams, { source }: Branch, fork: string): Promise<void> {
   const state = await source.write((before) => {
-    const isLive = standingOf(before, streams.deps.clock.wallMs()) === 'live'
+    const isLive = statusOf(before, streams.deps.clock.wallMs()) === 'live'
     return isLive ? [{ note: { is: 'forked', by: fork }, messages: [] }] : []
   })
   if (!state.forks.has(fork)) throw sourceGone()
 }
 
 const sourceGone = (): Error =>
-  refusal(409, 'source-gone', 'The source was deleted', {
+  streamProblem(409, 'source-gone', 'The source was deleted', {
     detail: 'Only its existing forks can still read it',
   })

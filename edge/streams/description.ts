@@ -1,13 +1,17 @@
 // Describes the stream routes for the OpenAPI document and /docs. Stream paths contain slashes, so
 // routes.ts serves them outside the route table. A test checks that both files agree.
 import { EVENTS_TYPE } from '../media-types.ts'
-import type { Answer, Operation, Parameter } from '../route.ts'
+import type { ResponseSpec, Operation, Parameter } from '../route.ts'
 import { STREAMS_AT } from './names.ts'
 
 const path = `${STREAMS_AT}{path}`
 const BYTES = { type: 'string', description: 'Messages; in a JSON stream each value is one.' }
 
-const header = (name: string, what: string): Parameter => ({ name, in: 'header', what })
+const header = (name: string, what: string): Parameter => ({
+  name,
+  in: 'header',
+  description: what,
+})
 
 const CLOSES = header('Stream-Closed', 'true closes the stream')
 const PRODUCER: readonly Parameter[] = [
@@ -33,9 +37,9 @@ const READ = {
   'Stream-Cursor': 'Cursor for the next live read',
 }
 
-const MISSING: Readonly<Record<number, Answer>> = {
-  404: { what: 'The stream does not exist' },
-  410: { what: 'The stream was deleted but still has forks' },
+const MISSING: Readonly<Record<number, ResponseSpec>> = {
+  404: { description: 'The stream does not exist' },
+  410: { description: 'The stream was deleted but still has forks' },
 }
 
 /** All operations on streams. */
@@ -56,13 +60,13 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
       ),
     ],
     body: { '*/*': { ...BYTES, description: 'Initial content. Its type becomes the stream’s.' } },
-    answers: {
-      200: { what: 'An identical stream exists', headers: { ...NEXT, ...IS_CLOSED } },
+    responses: {
+      200: { description: 'An identical stream exists', headers: { ...NEXT, ...IS_CLOSED } },
       201: {
-        what: 'The stream was created',
+        description: 'The stream was created',
         headers: { Location: 'Its URL', ...NEXT, ...IS_CLOSED },
       },
-      409: { what: 'A stream with other settings exists' },
+      409: { description: 'A stream with other settings exists' },
     },
   },
   {
@@ -75,13 +79,13 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
       ...PRODUCER,
     ],
     body: { '*/*': BYTES },
-    answers: {
-      200: { what: 'An idempotent producer appended new data', headers: APPENDED },
-      204: { what: 'The data was appended, or is a duplicate', headers: APPENDED },
-      403: { what: 'Producer fenced by a newer epoch' },
+    responses: {
+      200: { description: 'An idempotent producer appended new data', headers: APPENDED },
+      204: { description: 'The data was appended, or is a duplicate', headers: APPENDED },
+      403: { description: 'Producer fenced by a newer epoch' },
       ...MISSING,
       409: {
-        what: 'The stream is closed, has another type, or lacks earlier messages',
+        description: 'The stream is closed, has another type, or lacks earlier messages',
         headers: {
           'Producer-Expected-Seq': 'The expected sequence number',
           'Producer-Received-Seq': 'The received sequence number',
@@ -94,27 +98,27 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     path,
     summary: 'Read a stream from an offset on',
     parameters: [
-      { name: 'offset', in: 'query', what: 'Stream-Next-Offset of a response, -1 or now' },
+      { name: 'offset', in: 'query', description: 'Stream-Next-Offset of a response, -1 or now' },
       {
         name: 'live',
         in: 'query',
-        what: 'Wait for new messages with a long poll or server-sent events',
+        description: 'Wait for new messages with a long poll or server-sent events',
         schema: { enum: ['long-poll', 'sse'] },
       },
-      { name: 'cursor', in: 'query', what: 'Stream-Cursor of the previous live read' },
+      { name: 'cursor', in: 'query', description: 'Stream-Cursor of the previous live read' },
       header('If-None-Match', 'ETag of the cached response'),
     ],
-    answers: {
+    responses: {
       200: {
-        what: 'Messages, up to the response size limit',
+        description: 'Messages, up to the response size limit',
         content: {
           '*/*': BYTES,
           [EVENTS_TYPE]: { type: 'string', description: 'Events data and control.' },
         },
         headers: { ...READ, 'Stream-SSE-Data-Encoding': 'base64, where events carry bytes' },
       },
-      204: { what: 'With live=long-poll: no message arrived in time', headers: READ },
-      304: { what: 'Not modified' },
+      204: { description: 'With live=long-poll: no message arrived in time', headers: READ },
+      304: { description: 'Not modified' },
       ...MISSING,
     },
   },
@@ -122,8 +126,8 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     method: 'HEAD',
     path,
     summary: 'Get the metadata and end offset of a stream',
-    answers: {
-      200: { what: 'The stream exists', headers: { ...NEXT, ...IS_CLOSED, ...LIFETIME } },
+    responses: {
+      200: { description: 'The stream exists', headers: { ...NEXT, ...IS_CLOSED, ...LIFETIME } },
       ...MISSING,
     },
   },
@@ -131,6 +135,6 @@ export const STREAM_OPERATIONS: readonly Operation[] = [
     method: 'DELETE',
     path,
     summary: 'Delete a stream',
-    answers: { 204: { what: 'The stream was deleted' }, ...MISSING },
+    responses: { 204: { description: 'The stream was deleted' }, ...MISSING },
   },
 ]

@@ -5,9 +5,9 @@ import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import { toBase64 } from '../json/base64.ts'
 import { problemOf } from '../problems.ts'
-import { isText, joined, TYPE_DEFAULT } from './content.ts'
+import { isText, joinMessages, TYPE_DEFAULT } from './content.ts'
 import { cursorAfter } from './cursor.ts'
-import { newsOf, type Patience } from './live.ts'
+import { waitForChange, type WaitLimit } from './live.ts'
 import { offsetText } from './offsets.ts'
 import { tailOf, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
@@ -69,7 +69,7 @@ async function readChunk(
   const type = state.created?.type ?? TYPE_DEFAULT
   const slice = await readSlice(deps, piecesOf(state, topic), position, EVENT_BYTES)
   try {
-    const bytes = joined(slice.messages, type)
+    const bytes = joinMessages(slice.messages, type)
     const data = isText(type) ? decoder.decode(bytes) : toBase64(bytes)
     const isEnd = slice.next >= tailOf(state)
     const isLast = isEnd && state.closed !== null
@@ -104,7 +104,7 @@ export function eventsOf(
     // The cached chunk may be large. Remaining readers fetch it again.
     lastReads.delete(log)
   })
-  const waitLimit: Patience = {
+  const waitLimit: WaitLimit = {
     endMs: clock.monotonicMs() + limits.waitMsMax,
     signal: closed.signal,
   }
@@ -119,7 +119,9 @@ export function eventsOf(
     async pull(controller) {
       try {
         // The first pull does not wait, so a reader at the end gets `upToDate` at once.
-        const state = isFirst ? log.follower.state : await newsOf(streams, log, position, waitLimit)
+        const state = isFirst
+          ? log.follower.state
+          : await waitForChange(streams, log, position, waitLimit)
         const isOver = closed.signal.aborted || clock.monotonicMs() >= waitLimit.endMs
         if (!isFirst && isOver) {
           end(controller)

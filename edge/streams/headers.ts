@@ -3,7 +3,7 @@
 import type { Context } from 'hono'
 import { badRequest, ProblemError, type Problem } from '../problems.ts'
 import type { ProducerMark } from './log/entries.ts'
-import type { Standing } from './log/state.ts'
+import type { StreamStatus } from './log/state.ts'
 import { timeOf, ttlSeconds } from './times.ts'
 
 /** Maximum characters of a stored header value. */
@@ -35,7 +35,7 @@ function integerHeader({ req }: Context, name: string): number {
 export const seqOf = (context: Context): string | null => storedHeader(context, 'Stream-Seq')
 
 /** Parses the producer headers. Returns null if there are none. */
-export function producerIn(context: Context): ProducerMark | null {
+export function parseProducer(context: Context): ProducerMark | null {
   const names = ['Producer-Id', 'Producer-Epoch', 'Producer-Seq'] as const
   const present = names.filter((name) => context.req.header(name) !== undefined)
   if (present.length === 0) return null
@@ -48,7 +48,7 @@ export function producerIn(context: Context): ProducerMark | null {
 }
 
 /** Parses the lifetime: idle seconds or an expiry time. */
-export function lifeIn({ req }: Context): { ttl: number | null; expires: string | null } {
+export function parseLifetime({ req }: Context): { ttl: number | null; expires: string | null } {
   const ttl = req.header('stream-ttl')
   const expires = req.header('stream-expires-at') ?? null
   if (ttl !== undefined && expires !== null) {
@@ -65,7 +65,7 @@ export function lifeIn({ req }: Context): { ttl: number | null; expires: string 
 }
 
 /** Builds a problem with the headers that the protocol requires. */
-export const refusal = (
+export const streamProblem = (
   status: Problem['status'],
   type: string,
   title: string,
@@ -73,11 +73,11 @@ export const refusal = (
 ): ProblemError => new ProblemError({ status, type, title, ...rest })
 
 /** Builds the 410 problem for a deleted stream, or the 404 problem for an unknown one. */
-export const missing = (status: Standing): ProblemError =>
+export const missingStream = (status: StreamStatus): ProblemError =>
   status === 'gone'
-    ? refusal(410, 'gone', 'The stream was deleted', {
+    ? streamProblem(410, 'gone', 'The stream was deleted', {
         detail: 'Its path is free again when the streams forked from it are deleted too',
       })
-    : refusal(404, 'unknown-stream', 'No such stream', {
+    : streamProblem(404, 'unknown-stream', 'No such stream', {
         detail: 'There is no stream at this path: create it with PUT',
       })

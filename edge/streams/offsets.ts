@@ -12,7 +12,7 @@ export const offsetText = (position: number): string =>
   String(position).padStart(DIGITS, '0') + REST
 
 /** The position in an offset that a client sent. Throws a problem for anything else. */
-export function positionIn(offset: string, name: string): number {
+export function parsePosition(offset: string, name: string): number {
   const digits = SHAPE.exec(offset)?.[1]
   if (digits === undefined) {
     throw badRequest(`${name} is not an offset: use a value from Stream-Next-Offset`)

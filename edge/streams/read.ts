@@ -2,14 +2,14 @@
 // whether the reader is up to date and whether the stream is closed.
 import type { Context } from 'hono'
 import { badRequest } from '../problems.ts'
-import { joined, TYPE_DEFAULT } from './content.ts'
+import { joinMessages, TYPE_DEFAULT } from './content.ts'
 import { cursorAfter } from './cursor.ts'
 import { eventsOf } from './events.ts'
-import { missing } from './headers.ts'
-import { newsOf, tellUse } from './live.ts'
+import { missingStream } from './headers.ts'
+import { waitForChange, renewTtl } from './live.ts'
 import { streamPath } from './names.ts'
-import { offsetText, positionIn } from './offsets.ts'
-import { standingOf, tailOf, type StreamState } from './log/state.ts'
+import { offsetText, parsePosition } from './offsets.ts'
+import { statusOf, tailOf, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
 import { piecesOf, readSlice } from './log/view.ts'
 import type { StreamLog } from './log/writer.ts'
@@ -27,9 +27,9 @@ interface ReadQuery {
 /** Opens the stream at the request's path. Throws a problem unless it is live. */
 async function liveStream(streams: Streams, context: Context): Promise<StreamLog> {
   const log = await streams.open(streamPath(context.req.path))
-  if (log === null) throw missing('absent')
-  const status = standingOf(log.follower.state, streams.deps.clock.wallMs())
-  if (status !== 'live') throw missing(status)
+  if (log === null) throw missingStream('absent')
+  const status = statusOf(log.follower.state, streams.deps.clock.wallMs())
+  if (status !== 'live') throw missingStream(status)
   return log
 }
 
@@ -50,7 +50,7 @@ export async function describeStream(streams: Streams, context: Context): Promis
 export async function readStream(streams: Streams, context: Context): Promise<Response> {
   const query = parseQuery(context)
   const log = await liveStream(streams, context)
-  await tellUse(streams, log)
+  await renewTtl(streams, log)
   const { state } = log.follower
   const tail = tailOf(state)
   // An offset past the end comes from an earlier stream at this path.
@@ -58,7 +58,7 @@ export async function readStream(streams: Streams, context: Context): Promise<Re
   if (query.live === 'sse') return eventsOf(streams, log, from, context)
   if (query.live === 'long-poll') return longPoll(streams, log, from, context)
   if (query.from !== null) return respond(streams, log, from, context, {})
-  const empty = joined([], state.created?.type ?? TYPE_DEFAULT)
+  const empty = joinMessages([], state.created?.type ?? TYPE_DEFAULT)
   const headers = { ...headersAt(state, tail), 'cache-control': 'no-store' }
   return context.body(empty as Uint8Array<ArrayBuffer>, 200, headers)
 }
@@ -75,7 +75,7 @@ function parseQuery({ req }: Context): ReadQuery {
     throw badRequest('A live read needs an offset: -1 for the beginning, now for the end')
   }
   if (offset === 'now') return { from: null, live }
-  const from = offset === undefined || offset === '-1' ? 0 : positionIn(offset, 'offset')
+  const from = offset === undefined || offset === '-1' ? 0 : parsePosition(offset, 'offset')
   return { from, live }
 }
 
@@ -105,7 +105,7 @@ async function longPoll(
   const { deps } = streams
   const endMs = deps.clock.monotonicMs() + deps.limits.waitMsMax
   const { signal } = context.req.raw
-  const state = await newsOf(streams, log, from, { endMs, signal })
+  const state = await waitForChange(streams, log, from, { endMs, signal })
   const cursor = { 'stream-cursor': cursorAfter(deps, context.req.query('cursor')) }
   if (tailOf(state) > from) return respond(streams, log, from, context, cursor)
   const { 'content-type': _, ...headers } = headersAt(state, from)
@@ -130,7 +130,7 @@ async function respond(
     const isCacheable = live['stream-cursor'] !== undefined || slice.next < tailOf(state)
     const scope = context.req.header('authorization') === undefined ? 'public' : 'private'
     const take = (bytes: number): Uint8Array => answers.take(context, bytes)
-    return context.body(joined(slice.messages, type, take) as Uint8Array<ArrayBuffer>, 200, {
+    return context.body(joinMessages(slice.messages, type, take) as Uint8Array<ArrayBuffer>, 200, {
       ...headersAt(state, slice.next),
       ...live,
       etag,

@@ -6,13 +6,13 @@ import { appendToStream } from './append.ts'
 import { createStream } from './create.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
-import { missing, refusal } from './headers.ts'
+import { missingStream, streamProblem } from './headers.ts'
 import { STREAMS_AT, streamPath } from './names.ts'
 import { describeStream, readStream } from './read.ts'
-import { isMissing } from './log/failures.ts'
-import { standingOf } from './log/state.ts'
+import { isTopicMissing } from './log/failures.ts'
+import { statusOf } from './log/state.ts'
 import { Streams } from './log/streams.ts'
-import type { Relayed } from '../upstream/relay.ts'
+import type { RelayRule } from '../upstream/relay.ts'
 
 const METHODS = 'GET, POST, PUT, DELETE, HEAD, OPTIONS'
 
@@ -32,10 +32,10 @@ const EXPOSED_HEADERS = [
 ].join(', ')
 
 /** A Worker relays `live=sse` to a broker. Otherwise each message would cost a subrequest. */
-const RELAYED: Relayed = {
+const RELAYED: RelayRule = {
   parameters: ['offset', 'live', 'cursor'],
   headers: [],
-  sign: ['content-type', EVENTS_TYPE],
+  expectedHeader: ['content-type', EVENTS_TYPE],
 }
 
 /**
@@ -63,10 +63,10 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   const serve =
     (handle: (streams: Streams, context: Context) => Promise<Response>) =>
     (context: Context): Promise<Response> =>
-      handle(deps.isolated === true ? streams.alone() : streams, context).catch(
+      handle(deps.isolated === true ? streams.forRequest() : streams, context).catch(
         (error: unknown) => {
           // The topic was deleted during the request.
-          throw isMissing(error) ? missing('absent') : error
+          throw isTopicMissing(error) ? missingStream('absent') : error
         },
       )
   app.put(at, serve(createStream))
@@ -74,7 +74,7 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   app.delete(at, serve(deleteStream))
   app.get(at, async (context, next) => {
     const isEvents = context.req.method === 'GET' && context.req.query('live') === 'sse'
-    const response = isEvents ? await deps.relay?.answer(context, RELAYED) : null
+    const response = isEvents ? await deps.relay?.get(context, RELAYED) : null
     return response ?? next()
   })
   // Hono hands HEAD to the route of GET.
@@ -94,7 +94,7 @@ export function streamRoutes(deps: GatewayDeps): Hono {
     }),
   )
   app.all(at, () => {
-    throw refusal(405, 'method', 'Method not allowed', {
+    throw streamProblem(405, 'method', 'Method not allowed', {
       detail: `Streams support ${METHODS}`,
       headers: { allow: METHODS },
     })
@@ -110,10 +110,10 @@ export const sweepStreams = (deps: GatewayDeps): Promise<void> => new Streams(de
 
 async function deleteStream(streams: Streams, context: Context): Promise<Response> {
   const log = await streams.open(streamPath(context.req.path))
-  if (log === null) throw missing('absent')
+  if (log === null) throw missingStream('absent')
   if (log.follower.state.forks.size > 0) await streams.prune(log)
   if (!(await streams.delete(log, 'live'))) {
-    throw missing(standingOf(log.follower.state, streams.deps.clock.wallMs()))
+    throw missingStream(statusOf(log.follower.state, streams.deps.clock.wallMs()))
   }
   return context.body(null, 204)
 }

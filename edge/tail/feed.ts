@@ -24,7 +24,7 @@ export class Feed {
   /** The offset after the last frame, or -1 before the feed starts. */
   end = -1
   /** Whether the feed stays at its initial end offset and reads no new records. */
-  isStill = false
+  isFrozen = false
   /** The error that ended the feed, or null while it runs. */
   failure: unknown = null
   /** When the owner first found the feed unwatched, on the owner's clock. -1 while watched. */
@@ -66,9 +66,9 @@ export class Feed {
   }
 
   /** Fixes the feed at `end` instead of following the partition. */
-  stay(end: number): void {
+  freeze(end: number): void {
     this.end = end
-    this.isStill = true
+    this.isFrozen = true
   }
 
   /** Follows the partition from `end` until closed. Never rejects, but sets `failure`. */

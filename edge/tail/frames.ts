@@ -2,31 +2,31 @@
 // `0:17,1:4`, so a client can resume without gaps or duplicates. Server-sent events and WebSockets
 // carry the same JSON payload and differ only in framing.
 import { recordJson } from '../json/records-out.ts'
-import type { Reached, Sink } from '../read/records.ts'
+import type { ReadProgress, Sink } from '../read/records.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
 
 const encoder = new TextEncoder()
 
 /** The framing of events for one transport. All strings are ASCII. */
-export interface Form {
+export interface Framing {
   /** Returns the text before and after a payload. `name` is empty for record events. */
-  around(id: string, name: string): readonly [string, string]
+  delimiters(id: string, name: string): readonly [string, string]
   /** Sent at the start of a stream. */
   readonly first: string
   /** Returns a message that carries only the client's position. */
-  place(id: string): string
+  position(id: string): string
   /** Returns a heartbeat for an idle connection. */
-  beat(id: string): string
+  heartbeat(id: string): string
   /** Sent when a stream ends normally. */
   readonly last: string
 }
 
 /** Framing for text/event-stream. A normal end shortens the client's reconnect delay. */
-export const EVENTS: Form = {
+export const SSE_FRAMING: Framing = {
   first: 'retry: 2000\n\n',
-  around: (id, name) => [`id: ${id}\n${name && `event: ${name}\n`}data: `, '\n\n'],
-  place: (id) => `id: ${id}\n\n`,
-  beat: () => ':\n\n',
+  delimiters: (id, name) => [`id: ${id}\n${name && `event: ${name}\n`}data: `, '\n\n'],
+  position: (id) => `id: ${id}\n\n`,
+  heartbeat: () => ':\n\n',
   last: 'retry: 100\n\n',
 }
 
@@ -36,17 +36,17 @@ const positionMessage = (id: string): string => `{"id":"${id}"}`
  * Framing for WebSockets, with one JSON object per message. Heartbeats are messages too, because
  * browsers do not expose pings.
  */
-export const MESSAGES: Form = {
+export const SOCKET_FRAMING: Framing = {
   first: '',
-  around: (id, name) => [`{"id":"${id}",${name && `"event":"${name}",`}"data":`, '}'],
-  place: positionMessage,
-  beat: positionMessage,
+  delimiters: (id, name) => [`{"id":"${id}",${name && `"event":"${name}",`}"data":`, '}'],
+  position: positionMessage,
+  heartbeat: positionMessage,
   last: '',
 }
 
 /** Encodes an event with the JSON payload `data`. `name` is empty for record events. */
-export function eventOf(framing: Form, id: string, name: string, data: Uint8Array): Uint8Array {
-  const [head, tail] = framing.around(id, name)
+export function eventOf(framing: Framing, id: string, name: string, data: Uint8Array): Uint8Array {
+  const [head, tail] = framing.delimiters(id, name)
   const bytes = new Uint8Array(head.length + data.length + tail.length)
   encoder.encodeInto(head, bytes)
   bytes.set(data, head.length)
@@ -62,7 +62,7 @@ export class Frame {
   readonly next: number
   readonly #id: string
   #data: Uint8Array | null
-  readonly #events = new Map<Form, Uint8Array>()
+  readonly #events = new Map<Framing, Uint8Array>()
 
   constructor(partition: number, from: number, next: number, data: Uint8Array | null) {
     this.from = from
@@ -77,13 +77,13 @@ export class Frame {
   }
 
   /** Returns the event for single-partition streams. It is encoded once per framing. */
-  event(framing: Form, data: Uint8Array): Uint8Array {
+  event(framing: Framing, data: Uint8Array): Uint8Array {
     const cached = this.#events.get(framing)
     if (cached !== undefined) return cached
     const event = eventOf(framing, this.#id, '', data)
     this.#events.set(framing, event)
     // Point the payload into the event, so that it is stored only once.
-    const at = framing.around(this.#id, '')[0].length
+    const at = framing.delimiters(this.#id, '')[0].length
     this.#data = event.subarray(at, at + data.length)
     return event
   }
@@ -98,7 +98,7 @@ export class FrameSink implements Sink {
   }
 
   /** Builds a frame from the collected records. */
-  finish(partition: number, from: number, { nextOffset: next }: Reached): Frame {
+  finish(partition: number, from: number, { nextOffset: next }: ReadProgress): Frame {
     if (this.#records.length === 0) return new Frame(partition, from, next, null)
     const records = this.#records.join(',')
     const data = `{"partition":${partition},"records":[${records}],"nextOffset":${next}}`

@@ -1,12 +1,12 @@
 // Bridges a broker's server-sent events to a WebSocket. Each event is read only after the previous
 // message has been sent, so a slow client's backpressure reaches the broker.
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
-import type { Socket, SocketUser } from '../../src/ports/web-socket.ts'
-import { MESSAGES, encode, eventOf } from './frames.ts'
-import { FAILED, NOT_TAKEN } from './socket.ts'
+import type { Socket, SocketHandler } from '../../src/ports/web-socket.ts'
+import { SOCKET_FRAMING, encode, eventOf } from './frames.ts'
+import { CLOSE_FAILED, CLOSE_UNSUPPORTED } from './socket.ts'
 
 /** Returns a socket handler that forwards `events`, a text/event-stream body, as messages. */
-export function tellEvents(events: ReadableStream<Uint8Array>): SocketUser {
+export function relayEvents(events: ReadableStream<Uint8Array>): SocketHandler {
   const reader = events.getReader()
   const messages = messagesOf(reader)
   let problem: string | null = null
@@ -16,7 +16,7 @@ export function tellEvents(events: ReadableStream<Uint8Array>): SocketUser {
     const { done, value } = await messages.next()
     if (done === true) {
       if (problem === null) socket?.close(...GOING_AWAY)
-      else socket?.close(FAILED, problem)
+      else socket?.close(CLOSE_FAILED, problem)
       return
     }
     if (value.problem !== null) problem = value.problem
@@ -30,7 +30,7 @@ export function tellEvents(events: ReadableStream<Uint8Array>): SocketUser {
       pull()
     },
     received: () => {
-      socket?.close(...NOT_TAKEN)
+      socket?.close(...CLOSE_UNSUPPORTED)
       cancel()
     },
     closed: cancel,
@@ -65,7 +65,9 @@ async function* messagesOf(
       const isRetry = data === '' && field('id') === '' && field('retry') !== ''
       if (isRetry) continue
       const message =
-        data === '' ? encode(MESSAGES.place(id)) : eventOf(MESSAGES, id, name, encode(data))
+        data === ''
+          ? encode(SOCKET_FRAMING.position(id))
+          : eventOf(SOCKET_FRAMING, id, name, encode(data))
       yield { text: message, problem: name === 'problem' ? titleOf(data) : null }
     }
   }

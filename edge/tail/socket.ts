@@ -4,24 +4,24 @@
 // memory.
 import type { Context } from 'hono'
 import { GOING_AWAY } from '../../src/ports/web-socket.ts'
-import type { Socket, SocketUser, Upgrading } from '../../src/ports/web-socket.ts'
+import type { Socket, SocketHandler, ServerHooks } from '../../src/ports/web-socket.ts'
 import { badRequest } from '../problems.ts'
 import type { EventStream, Outlet } from './stream.ts'
 
 /** Close code after a `problem` message (RFC 6455, section 7.4.1). */
-export const FAILED = 1011
+export const CLOSE_FAILED = 1011
 /** Close code and reason for a client that sends a message. */
-export const NOT_TAKEN: readonly [number, string] = [
+export const CLOSE_UNSUPPORTED: readonly [number, string] = [
   1003,
   'This socket accepts no messages: POST records to /v1/topics/{topic}/records',
 ]
 
 /** Whether a request asks for a WebSocket. */
-export const asksForSocket = (context: Context): boolean =>
+export const isSocketUpgrade = (context: Context): boolean =>
   context.req.header('upgrade')?.toLowerCase() === 'websocket'
 
 /** Returns a socket handler that sends the events of the stream that `open` creates. */
-export function tellFrom(open: (outlet: Outlet) => EventStream): SocketUser {
+export function socketHandler(open: (outlet: Outlet) => EventStream): SocketHandler {
   let socket: Socket | null = null
   let stream: EventStream | null = null
   const pull = (): void => stream?.pull()
@@ -31,12 +31,12 @@ export function tellFrom(open: (outlet: Outlet) => EventStream): SocketUser {
       stream = open({
         enqueue: (bytes) => opened.send(bytes, pull),
         close: (problem) =>
-          problem === undefined ? opened.close(...GOING_AWAY) : opened.close(FAILED, problem),
+          problem === undefined ? opened.close(...GOING_AWAY) : opened.close(CLOSE_FAILED, problem),
       })
       pull()
     },
     received: () => {
-      socket?.close(...NOT_TAKEN)
+      socket?.close(...CLOSE_UNSUPPORTED)
       stream?.close()
     },
     closed: () => stream?.close(),
@@ -44,8 +44,8 @@ export function tellFrom(open: (outlet: Outlet) => EventStream): SocketUser {
 }
 
 /** Upgrades the request to a WebSocket. Throws a 400 problem if the upgrade is not possible. */
-export function answerBySocket(context: Context, handler: SocketUser): Response {
-  const response = ((context.env ?? {}) as Upgrading).upgrade?.(handler)
+export function upgradeToSocket(context: Context, handler: SocketHandler): Response {
+  const response = ((context.env ?? {}) as ServerHooks).upgrade?.(handler)
   if (response) return response
   throw badRequest('Invalid WebSocket handshake: follow RFC 6455, or omit the Upgrade header.')
 }

@@ -9,7 +9,7 @@ import type { Bounds } from '../../src/ports/upstream.ts'
 import { problemOf } from '../problems.ts'
 import type { Feed } from './feed.ts'
 import { encode, eventOf, idOf } from './frames.ts'
-import type { Form, Frame } from './frames.ts'
+import type { Framing, Frame } from './frames.ts'
 
 /** The destination of events, such as a ReadableStream controller. */
 export interface Outlet {
@@ -42,7 +42,7 @@ export class EventStream {
   readonly #tracks: readonly Track[]
   readonly #unwatch: readonly (() => void)[]
   readonly #outlet: Outlet
-  readonly #framing: Form
+  readonly #framing: Framing
   /** Whether the initial position has been sent. */
   #hasSentPosition = false
   /** Whether the client is waiting for the next event. */
@@ -54,7 +54,7 @@ export class EventStream {
   /** Time of the last send, on the host's clock. */
   sentMs: number
 
-  constructor(host: StreamHost, tracks: readonly Track[], outlet: Outlet, framing: Form) {
+  constructor(host: StreamHost, tracks: readonly Track[], outlet: Outlet, framing: Framing) {
     this.#host = host
     this.#outlet = outlet
     this.#framing = framing
@@ -74,12 +74,12 @@ export class EventStream {
     }
     // Send the position first, so that a client can resume even before its first event.
     this.#hasSentPosition = true
-    this.#send(encode(this.#framing.first + this.#framing.place(this.#id())))
+    this.#send(encode(this.#framing.first + this.#framing.position(this.#id())))
   }
 
   /** Sends a heartbeat to a waiting client, which keeps the connection from timing out. */
-  beat(): void {
-    if (this.#hasDemand) this.#send(encode(this.#framing.beat(this.#id())))
+  heartbeat(): void {
+    if (this.#hasDemand) this.#send(encode(this.#framing.heartbeat(this.#id())))
   }
 
   /** Sends `last` unless it is empty, and ends the stream. `problem` goes to `Outlet.close`. */

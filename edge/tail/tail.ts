@@ -6,18 +6,18 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Cancel } from '../../src/ports/clock.ts'
 import type { Place } from '../../src/ports/upstream.ts'
-import type { Upgrading } from '../../src/ports/web-socket.ts'
+import type { ServerHooks } from '../../src/ports/web-socket.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
-import { parseTime, parseWhole } from '../query.ts'
+import { parseTime, parseUnsigned } from '../query.ts'
 import type { ReaderDeps } from '../read/records.ts'
-import type { KnownTopic, Topics } from '../topics.ts'
+import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { Feed, readFrame } from './feed.ts'
-import { EVENTS, MESSAGES } from './frames.ts'
-import type { Form } from './frames.ts'
-import { answerBySocket, asksForSocket, tellFrom } from './socket.ts'
+import { SSE_FRAMING, SOCKET_FRAMING } from './frames.ts'
+import type { Framing } from './frames.ts'
+import { upgradeToSocket, isSocketUpgrade, socketHandler } from './socket.ts'
 import { EventStream } from './stream.ts'
 import type { Outlet, StreamHost, Track } from './stream.ts'
 
@@ -53,7 +53,7 @@ const HEADERS = {
 /** Owns the tail streams and feeds of one gateway. */
 export class Tail {
   readonly #deps: GatewayDeps
-  readonly #topics: Topics
+  readonly #topics: TopicCache
   readonly #reader: ReaderDeps
   readonly #opening = new Map<string, Promise<Feed>>()
   readonly #feeds = new Map<string, Feed>()
@@ -63,7 +63,7 @@ export class Tail {
   readonly #host: StreamHost
   #tick: Cancel | null = null
 
-  constructor(deps: GatewayDeps, topics: Topics) {
+  constructor(deps: GatewayDeps, topics: TopicCache) {
     this.#deps = deps
     this.#topics = topics
     const { upstream, compression, limits, clock } = deps
@@ -80,10 +80,13 @@ export class Tail {
   }
 
   /** Responds with server-sent events, or upgrades to a WebSocket. */
-  async answer(context: Context): Promise<Response> {
+  async handle(context: Context): Promise<Response> {
     const found = await this.#topics.find(context.req.param('topic') ?? '')
-    const partitions = found.select(context.req.query('partitions') ?? 'all', PARTITIONS_MAX)
-    const topic = await this.#topics.having(Math.max(...partitions), found)
+    const partitions = found.selectPartitions(
+      context.req.query('partitions') ?? 'all',
+      PARTITIONS_MAX,
+    )
+    const topic = await this.#topics.requirePartition(Math.max(...partitions), found)
     const tracks = await this.#tracks(topic, partitions, context)
     if (this.#streams.size >= this.#deps.limits.tailsMax) {
       throw new OperatingError(
@@ -93,36 +96,36 @@ export class Tail {
     }
     // A HEAD response has no body, so a stream would never be consumed.
     if (context.req.method === 'HEAD') return context.body(null, 200, HEADERS)
-    if (asksForSocket(context)) {
-      return answerBySocket(
+    if (isSocketUpgrade(context)) {
+      return upgradeToSocket(
         context,
-        tellFrom((outlet) => this.#open(tracks, outlet, MESSAGES)),
+        socketHandler((outlet) => this.#open(tracks, outlet, SOCKET_FRAMING)),
       )
     }
-    const { tell } = (context.env ?? {}) as Upgrading
-    if (tell === undefined) return context.body(this.#stream(tracks), 200, HEADERS)
+    const { startStream } = (context.env ?? {}) as ServerHooks
+    if (startStream === undefined) return context.body(this.#stream(tracks), 200, HEADERS)
     const { headers } = context.body(null, 200, HEADERS)
-    return tell(
+    return startStream(
       headers,
-      tellFrom((outlet) => this.#open(tracks, outlet, EVENTS)),
+      socketHandler((outlet) => this.#open(tracks, outlet, SSE_FRAMING)),
     )
   }
 
   #stream(tracks: readonly Track[]): ReadableStream<Uint8Array> {
     let stream: EventStream | null = null
     const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
-      stream = this.#open(tracks, controller, EVENTS)
+      stream = this.#open(tracks, controller, SSE_FRAMING)
     }
     const source = { start, pull: () => stream?.pull(), cancel: () => stream?.close() }
     return new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
   }
 
-  #open(tracks: readonly Track[], outlet: Outlet, framing: Form): EventStream {
+  #open(tracks: readonly Track[], outlet: Outlet, framing: Framing): EventStream {
     const { isolated = false, crypto } = this.#deps
     const stream = new EventStream(this.#host, tracks, outlet, framing)
     // A Worker's subrequest limit also applies after a WebSocket upgrade.
-    const factor = framing === MESSAGES && !isolated ? SOCKET_LIFETIME_FACTOR : 1
-    const isFrozen = tracks.some(({ feed }) => feed.isStill)
+    const factor = framing === SOCKET_FRAMING && !isolated ? SOCKET_LIFETIME_FACTOR : 1
+    const isFrozen = tracks.some(({ feed }) => feed.isFrozen)
     const lifetimeMs = isFrozen
       ? FROZEN_LIFETIME_MS
       : LIFETIME_MS_MIN + (LIFETIME_MS_MAX - LIFETIME_MS_MIN) * crypto.random()
@@ -131,7 +134,7 @@ export class Tail {
   }
 
   async #tracks(
-    topic: KnownTopic,
+    topic: CachedTopic,
     partitions: readonly number[],
     context: Context,
   ): Promise<Track[]> {
@@ -170,7 +173,7 @@ export class Tail {
   }
 
   /** Returns the partition's feed, opening it on first use. */
-  async #feed(topic: KnownTopic, partition: number): Promise<Feed> {
+  async #feed(topic: CachedTopic, partition: number): Promise<Feed> {
     const name = `${topic.info.id}/${partition}`
     const existing = this.#feeds.get(name)
     if (existing !== undefined) {
@@ -195,7 +198,7 @@ export class Tail {
     this.#feeds.set(name, feed)
     this.#tick ??= this.#deps.clock.after(TICK_MS, this.#onTick)
     if (isolated && isArchiveEnd) {
-      feed.stay(end)
+      feed.freeze(end)
       return feed
     }
     void feed.follow(end).then(() => {
@@ -209,7 +212,7 @@ export class Tail {
     const now = this.#host.now()
     for (const [stream, untilMs] of this.#streams) {
       if (now >= untilMs) stream.finish()
-      else if (now - stream.sentMs >= HEARTBEAT_MS) stream.beat()
+      else if (now - stream.sentMs >= HEARTBEAT_MS) stream.heartbeat()
     }
     for (const [name, feed] of this.#feeds) {
       if (feed.isWatched) feed.idleSinceMs = -1
@@ -229,7 +232,7 @@ function parsePositions(text: string): Map<number, number> | null {
   const positions = new Map<number, number>()
   for (const part of text.split(',')) {
     const [partition = '', at = '', ...rest] = part.split(':')
-    const pair = [parseWhole(partition), parseWhole(at)] as const
+    const pair = [parseUnsigned(partition), parseUnsigned(at)] as const
     if (pair[0] === null || pair[1] === null || rest.length > 0) return null
     positions.set(pair[0], pair[1])
   }

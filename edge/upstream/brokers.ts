@@ -6,12 +6,12 @@ import { assert, must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import { dueCall, type Call } from '../../src/ports/upstream.ts'
+import { withDefaultDeadline, type Call } from '../../src/ports/upstream.ts'
 import { TIME_LEFT } from '../deadline.ts'
-import { errorOf } from './answers.ts'
-import type { Answer } from './answers.ts'
-import { Pulse } from './pulse.ts'
-import { watchedBody } from './watched-body.ts'
+import { errorOf } from './responses.ts'
+import type { BrokerResponse } from './responses.ts'
+import { HealthMonitor } from './health-monitor.ts'
+import { withIdleTimeout } from './idle-timeout.ts'
 
 /** The standard `fetch` function. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>
@@ -32,7 +32,7 @@ const WRITE_EXTRA_MISSES = 2
 const TIME_SHARE = 0.9
 
 /** A request that any broker can serve. */
-export interface Question {
+export interface BrokerRequest {
   readonly method: 'GET' | 'PUT' | 'POST' | 'DELETE'
   /** Path and query. */
   readonly path: string
@@ -51,7 +51,7 @@ export interface Question {
 /** One broker. */
 interface Peer {
   readonly url: string
-  readonly health: Pulse
+  readonly health: HealthMonitor
 }
 
 /** Error texts with which Node, Bun and Deno report that no connection was made. */
@@ -87,7 +87,7 @@ export class Brokers {
         const { body } = await fetch(`${url}/healthz`, { signal })
         await body?.cancel()
       }
-      return { url, health: new Pulse(clock, check, missesMax) }
+      return { url, health: new HealthMonitor(clock, check, missesMax) }
     })
     this.#fetch = fetch
     this.#clock = clock
@@ -97,12 +97,12 @@ export class Brokers {
    * Returns the first successful response. Throws at once for an error that forbids failover. If
    * all brokers fail, throws the first error.
    */
-  async send(request: Question): Promise<Answer> {
+  async send(request: BrokerRequest): Promise<BrokerResponse> {
     const isWrite = request.method !== 'GET'
     const first = this.#preferred
     let failure: unknown = null
     const { call, waitMs } = request
-    const due = dueCall(call, this.#clock.monotonicMs(), waitMs)
+    const due = withDefaultDeadline(call, this.#clock.monotonicMs(), waitMs)
     for (let i = 0; i < this.#peers.length; i++) {
       const index = (first + i) % this.#peers.length
       try {
@@ -122,10 +122,15 @@ export class Brokers {
     throw failure
   }
 
-  async #sendTo({ url, health }: Peer, request: Question, deadlineMs: number): Promise<Answer> {
+  async #sendTo(
+    { url, health }: Peer,
+    request: BrokerRequest,
+    deadlineMs: number,
+  ): Promise<BrokerResponse> {
     const { method, path, type, body, waitMs = 0, call } = request
     const isWrite = method !== 'GET'
-    if (health.isSilent && !(await health.isBack())) throw unavailable(url, UNRESPONSIVE)
+    if (health.isUnresponsive && !(await health.hasRecovered()))
+      throw unavailable(url, UNRESPONSIVE)
     const controller = new AbortController()
     const abort = (): void => controller.abort()
     let abortReason: string | null = null
@@ -152,11 +157,11 @@ export class Brokers {
         // The cast is safe because batches are never backed by a SharedArrayBuffer.
         ...(body === undefined ? {} : { body: body as string | Uint8Array<ArrayBuffer> }),
       })
-      health.heard()
+      health.recordResponse()
       const { status, headers } = response
       if (request.isStreaming === true && response.ok) {
-        const stream = response.body && watchedBody(response.body, this.#clock)
-        return { status, headers, body: new Uint8Array(0), coming: stream }
+        const stream = response.body && withIdleTimeout(response.body, this.#clock)
+        return { status, headers, body: new Uint8Array(0), stream }
       }
       return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
     } catch (error) {

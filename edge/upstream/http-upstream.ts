@@ -3,7 +3,7 @@
 // Problem responses are thrown as the errors that caused them.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import { INTERNAL_TOPICS, topicNameFault } from '../../src/cluster/topic-name.ts'
+import { INTERNAL_TOPICS, validateTopicName } from '../../src/cluster/topic-name.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type {
   Appended,
@@ -20,9 +20,9 @@ import type {
 } from '../../src/ports/upstream.ts'
 import { GATEWAY_LIMITS } from '../deps.ts'
 import { BATCH_TYPE, JSON_TYPE } from '../media-types.ts'
-import { jsonOf, notGateway, wholeOf } from './answers.ts'
+import { jsonOf, invalidResponse, unsignedOf } from './responses.ts'
 import { Brokers } from './brokers.ts'
-import type { Fetch, Question } from './brokers.ts'
+import type { Fetch, BrokerRequest } from './brokers.ts'
 
 /** The broker addresses and the HTTP client. */
 export interface HttpUpstreamOptions {
@@ -32,26 +32,26 @@ export interface HttpUpstreamOptions {
   readonly fetch: Fetch
   readonly clock: Clock
   /** Whether a store can take over from the brokers. If so, a hung broker is abandoned sooner. */
-  readonly hasStandIn?: boolean
+  readonly hasFallback?: boolean
 }
 
 /** Serves the `Upstream` port from the brokers' HTTP ports. */
 export class HttpUpstream implements Upstream {
   readonly #brokers: Brokers
 
-  constructor({ urls, fetch, clock, hasStandIn: hasFallback = false }: HttpUpstreamOptions) {
+  constructor({ urls, fetch, clock, hasFallback: hasFallback = false }: HttpUpstreamOptions) {
     this.#brokers = new Brokers(urls, fetch, clock, hasFallback)
   }
 
   async topics(call: Call = {}): Promise<readonly TopicInfo[]> {
     const response = await this.#brokers.send({ method: 'GET', path: '/v1/topics', call })
     const topics: unknown = jsonOf(response)
-    if (!Array.isArray(topics)) throw notGateway(false)
+    if (!Array.isArray(topics)) throw invalidResponse(false)
     return topics.map((topic) => topicOf(topic, false))
   }
 
   async topic(name: string, call: Call = {}): Promise<TopicInfo | null> {
-    if (topicNameFault(name) !== null || INTERNAL_TOPICS.has(name)) return null
+    if (validateTopicName(name) !== null || INTERNAL_TOPICS.has(name)) return null
     return this.#topic({ method: 'GET', path: topicPath(name), call })
   }
 
@@ -59,7 +59,7 @@ export class HttpUpstream implements Upstream {
     return this.#topic({ method: 'PUT', path: `${topicPath(name)}?auto=true`, call })
   }
 
-  async #topic(request: Question): Promise<TopicInfo | null> {
+  async #topic(request: BrokerRequest): Promise<TopicInfo | null> {
     try {
       return topicOf(jsonOf(await this.#brokers.send(request)), request.method !== 'GET')
     } catch (error) {
@@ -90,8 +90,8 @@ export class HttpUpstream implements Upstream {
     const request = { method: 'POST', path, type: BATCH_TYPE, body: batch, call } as const
     const json = jsonOf(await this.#brokers.send(request))
     return {
-      baseOffset: wholeOf(json['baseOffset'], true),
-      endOffset: wholeOf(json['endOffset'], true),
+      baseOffset: unsignedOf(json['baseOffset'], true),
+      endOffset: unsignedOf(json['endOffset'], true),
       isDuplicate: json['duplicate'] === true,
     }
   }
@@ -104,9 +104,9 @@ export class HttpUpstream implements Upstream {
     const path = `${partitionPath(from)}/records?${query}`
     const { body, headers } = await this.#brokers.send({ method: 'GET', path, waitMs, call })
     return {
-      start: wholeOf(headers.get('stratalog-start-offset')),
-      end: wholeOf(headers.get('stratalog-end-offset')),
-      nextOffset: wholeOf(headers.get('stratalog-next-offset')),
+      start: unsignedOf(headers.get('stratalog-start-offset')),
+      end: unsignedOf(headers.get('stratalog-end-offset')),
+      nextOffset: unsignedOf(headers.get('stratalog-next-offset')),
       parts: body.length === 0 ? [] : [body],
       release: () => undefined,
     }
@@ -116,15 +116,15 @@ export class HttpUpstream implements Upstream {
     const response = await this.#brokers.send({ method: 'GET', path: partitionPath(place), call })
     const { start, end, localStart, isArchiveEnd } = jsonOf(response)
     return {
-      ...{ start: wholeOf(start), end: wholeOf(end) },
-      ...(localStart !== undefined && { localStart: wholeOf(localStart) }),
+      ...{ start: unsignedOf(start), end: unsignedOf(end) },
+      ...(localStart !== undefined && { localStart: unsignedOf(localStart) }),
       ...(isArchiveEnd === true && { isArchiveEnd }),
     }
   }
 
   async offsetAt(place: Place, timestampMs: number, call: Call = {}): Promise<number> {
     const path = `${partitionPath(place)}/offset?time=${Math.max(0, timestampMs)}`
-    return wholeOf(jsonOf(await this.#brokers.send({ method: 'GET', path, call }))['offset'])
+    return unsignedOf(jsonOf(await this.#brokers.send({ method: 'GET', path, call }))['offset'])
   }
 
   async groupOffsets(
@@ -134,7 +134,7 @@ export class HttpUpstream implements Upstream {
   ): Promise<readonly GroupPosition[]> {
     const path = groupPath(group) + (topic === null ? '' : `?topic=${encodeURIComponent(topic)}`)
     const json: unknown = jsonOf(await this.#brokers.send({ method: 'GET', path, call }))
-    if (!Array.isArray(json)) throw notGateway(false)
+    if (!Array.isArray(json)) throw invalidResponse(false)
     return json.map(positionOf)
   }
 
@@ -151,7 +151,7 @@ export class HttpUpstream implements Upstream {
 
 /** Returns a topic's path. Validates the name to prevent path traversal. */
 function topicPath(name: string): string {
-  if (topicNameFault(name) === null) return `/v1/topics/${name}`
+  if (validateTopicName(name) === null) return `/v1/topics/${name}`
   const text = 'A topic name must have 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_", "-"'
   throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
 }
@@ -175,12 +175,12 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
   const json = typeof value === 'object' && value !== null ? value : {}
   const { id, name, partitions, settings } = json as Readonly<Record<string, unknown>>
   const isTopic = typeof id === 'string' && typeof name === 'string'
-  if (!isTopic || typeof settings !== 'object' || settings === null) throw notGateway(isWrite)
+  if (!isTopic || typeof settings !== 'object' || settings === null) throw invalidResponse(isWrite)
   const entries = Object.entries(settings).map(([key, text]) => [key, String(text)] as const)
   return {
     id,
     name,
-    partitions: wholeOf(partitions, isWrite),
+    partitions: unsignedOf(partitions, isWrite),
     settings: Object.fromEntries(entries),
   }
 }
@@ -188,12 +188,12 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
 function positionOf(value: unknown): GroupPosition {
   const json = typeof value === 'object' && value !== null ? value : {}
   const { topic, partition, offset, metadata, end } = json as Readonly<Record<string, unknown>>
-  if (typeof topic !== 'string' || typeof metadata !== 'string') throw notGateway(false)
+  if (typeof topic !== 'string' || typeof metadata !== 'string') throw invalidResponse(false)
   return {
     topic,
-    partition: wholeOf(partition),
-    offset: wholeOf(offset),
+    partition: unsignedOf(partition),
+    offset: unsignedOf(offset),
     metadata,
-    end: end === null ? null : wholeOf(end),
+    end: end === null ? null : unsignedOf(end),
   }
 }

@@ -5,17 +5,17 @@
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
-import { isUnanswered } from '../bucket/seam-upstream.ts'
-import { answerBehind, notGateway, type Answer } from './answers.ts'
-import type { Brokers, Question } from './brokers.ts'
+import { isUnavailable } from '../bucket/tiered-upstream.ts'
+import { responseOfError, invalidResponse, type BrokerResponse } from './responses.ts'
+import type { Brokers, BrokerRequest } from './brokers.ts'
 
 /** The parts of a request to forward. Never include credentials. */
-export interface Relayed {
+export interface RelayRule {
   /** Names of query parameters. */
   readonly parameters: readonly string[]
   readonly headers: readonly string[]
   /** A header name and value prefix that identify a genuine gateway response. */
-  readonly sign: readonly [string, string]
+  readonly expectedHeader: readonly [string, string]
 }
 
 /** Connection-specific and CORS headers, which are not forwarded to the client. */
@@ -34,48 +34,48 @@ export class Relay {
   }
 
   /** Forwards a GET. Returns null if no broker is available. */
-  async answer({ req }: Context, rule: Relayed): Promise<Response | null> {
+  async get({ req }: Context, rule: RelayRule): Promise<Response | null> {
     try {
       const response = await this.#forward({ method: 'GET', ...copyRequest(req, rule) }, rule)
       if (req.method === 'HEAD') await response.body?.cancel()
       return response
     } catch (error) {
-      if (isUnanswered(error)) return null
+      if (isUnavailable(error)) return null
       throw error
     }
   }
 
   /** Forwards a POST with `body`. Throws like `Upstream.append`. */
-  post({ req }: Context, rule: Relayed, body: Uint8Array): Promise<Response> {
+  post({ req }: Context, rule: RelayRule, body: Uint8Array): Promise<Response> {
     return this.#forward({ method: 'POST', ...copyRequest(req, rule), body }, rule)
   }
 
   /** Returns the broker's response, including a rejection. Throws if the broker is unavailable. */
   async #forward(
-    request: Omit<Question, 'isStreaming' | 'call'>,
-    { sign: [name, prefix] }: Relayed,
+    request: Omit<BrokerRequest, 'isStreaming' | 'call'>,
+    { expectedHeader: [name, prefix] }: RelayRule,
   ): Promise<Response> {
     try {
       const response = await this.#brokers.send({ ...request, isStreaming: true, call: {} })
       if (response.headers.get(name)?.startsWith(prefix) === true) return toResponse(response)
       // Release the connection. A Worker has only six.
-      void response.coming?.cancel().catch(() => undefined)
+      void response.stream?.cancel().catch(() => undefined)
     } catch (error) {
-      const rejection = answerBehind(error)
-      if (rejection !== null && error instanceof KafkaError && !isUnanswered(error)) {
+      const rejection = responseOfError(error)
+      if (rejection !== null && error instanceof KafkaError && !isUnavailable(error)) {
         return toResponse(rejection)
       }
       throw error
     }
-    throw notGateway(request.method !== 'GET')
+    throw invalidResponse(request.method !== 'GET')
   }
 }
 
 /** Copies the path and the listed parameters and headers of a request. */
 function copyRequest(
   req: Context['req'],
-  { parameters, headers: names }: Relayed,
-): Pick<Question, 'path' | 'headers'> {
+  { parameters, headers: names }: RelayRule,
+): Pick<BrokerRequest, 'path' | 'headers'> {
   const query = new URLSearchParams()
   for (const name of parameters) {
     for (const value of req.queries(name) ?? []) query.append(name, value)
@@ -88,7 +88,7 @@ function copyRequest(
   return { path: `${new URL(req.url).pathname}?${query}`, headers }
 }
 
-function toResponse({ status, headers, body, coming: stream }: Answer): Response {
+function toResponse({ status, headers, body, stream }: BrokerResponse): Response {
   const kept = [...headers].filter(([name]) => !DROPPED_HEADERS.test(name))
   const buffered = body as Uint8Array<ArrayBuffer>
   return new Response(stream === undefined ? buffered : stream, { status, headers: kept })

@@ -47,7 +47,7 @@ const scan = (bytes: Uint8Array): number => {
 }
 
 /** Returns the position of the first invalid UTF-8 sequence, or -1 if the input is valid. */
-export const notUtf8At = (bytes: Uint8Array): number => {
+export const findInvalidUtf8 = (bytes: Uint8Array): number => {
   if (bytes.length <= SHORT_BYTES) return scan(bytes)
   // Decode in chunks, because one large string would stay on the heap until a major collection.
   const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -102,7 +102,7 @@ const findLoneSurrogate = (units: Uint8Array): number => {
 }
 
 /** Returns the length of a leading UTF-8 BOM: 3 or 0. */
-export const markBytes = (bytes: Uint8Array): number =>
+export const bomLength = (bytes: Uint8Array): number =>
   startsWith(bytes, 0xef, 0xbb, 0xbf) ? 3 : 0
 
 /**
@@ -122,7 +122,7 @@ export const toUtf8 = (bytes: Uint8Array): Uint8Array => {
       throw new TextError('it looks like UTF-16 without a byte order mark; save it as UTF-8', at)
     }
   }
-  const at = notUtf8At(bytes)
+  const at = findInvalidUtf8(bytes)
   if (at >= 0) throw invalidUtf8Error(bytes, at)
   return bytes
 }

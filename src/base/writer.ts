@@ -34,7 +34,7 @@ export class Writer {
   }
 
   /** Records that `[from, at)` encodes `list`. The list must not change until `reset`. */
-  note(list: object, from: number): void {
+  remember(list: object, from: number): void {
     this.#remembered = { list, from, to: this.at }
   }
 

@@ -22,7 +22,7 @@ import type { NamedStore } from '../tier/tier-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { servedApis } from './apis.ts'
-import { controllerPolicy, tellOldSettings } from './metadata/config-view.ts'
+import { controllerPolicy, warnInvalidSettings } from './metadata/config-view.ts'
 import { DataDirectory } from './data-directory.ts'
 import { Dispatch } from './kafka/dispatch.ts'
 import { FetchPath } from './kafka/fetch-path.ts'
@@ -31,7 +31,7 @@ import { FrameMemory } from './kafka/frame-memory.ts'
 import { groupLimits } from './groups/group-limits.ts'
 import { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
-import { namingTopics } from './telemetry/topic-name-logger.ts'
+import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
@@ -40,7 +40,7 @@ import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
-import { Upkeep } from './partitions/maintenance.ts'
+import { Maintenance } from './partitions/maintenance.ts'
 import { ListenerView } from './metadata/topic-view.ts'
 import { BrokerUpstream } from './upstream/broker-upstream.ts'
 
@@ -94,7 +94,7 @@ export class Broker {
   #upstream: BrokerUpstream | null = null
   #partitions: Partitions | null = null
   #cancelExpiry: Cancel = () => undefined
-  #maintenance: Upkeep | null = null
+  #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
   #address = { host: '', port: 0 }
   #ready = false
@@ -103,7 +103,7 @@ export class Broker {
 
   private constructor(ports: BrokerPorts, options: BrokerOptions) {
     const nameOf = (id: string): string | undefined => this.#metadata?.image().topicById(id)?.name
-    this.#ports = { ...ports, telemetry: namingTopics(ports.telemetry, nameOf) }
+    this.#ports = { ...ports, telemetry: withTopicNames(ports.telemetry, nameOf) }
     this.#options = options
   }
 
@@ -215,14 +215,14 @@ export class Broker {
       image: () => metadata.image(),
     })
     this.#partitions = partitions
-    await partitions.removeStrangers()
+    await partitions.removeOrphanedTopics()
     const controller = new Controller(
       metadata,
       controllerPolicy(settings, () => crypto.uuid()),
       () => new Promise((resolve) => void clock.after(0, resolve)),
     )
     this.#applyBrokerSettings(metadata.image())
-    tellOldSettings(metadata.image(), settings, telemetry)
+    warnInvalidSettings(metadata.image(), settings, telemetry)
     await this.#serve(directory, metadata, controller, partitions)
   }
 
@@ -315,7 +315,9 @@ export class Broker {
     this.#leadGroups(metadata.image())
     this.#expire(partitions)
     const tools = { crypto, compression }
-    this.#maintenance = new Upkeep(partitions, { clock, telemetry, tools }, () => metadata.image())
+    this.#maintenance = new Maintenance(partitions, { clock, telemetry, tools }, () =>
+      metadata.image(),
+    )
     this.#background('upkeep', this.#maintenance.start(settings))
     this.#tiering?.start(partitions, {
       groups,

@@ -3,7 +3,7 @@
 // node, another cluster or a newer version is rejected without being modified.
 import { OperatingError } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
-import { makeJournalRoom } from '../log/journal/make-room.ts'
+import { reclaimJournalSpace } from '../log/journal/reclaim-space.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
 import { replaceFile } from '../flow/whole-file.ts'
@@ -72,7 +72,7 @@ export class DataDirectory {
       }
       check(meta, owner)
       const directory = new DataDirectory(disk, release, meta)
-      if (found !== null) await makeJournalRoom(disk, found.clean, START_BYTES)
+      if (found !== null) await reclaimJournalSpace(disk, found.clean, START_BYTES)
       // In format 1, a stop file is left over from an interrupted shutdown, and the journal has the
       // same frames. It may be stale if an older version has run since.
       if (meta.format === FORMAT) await disk.remove(STOP_FILE_PATH)

@@ -3,7 +3,7 @@
 // CR. The default mode rejects UTF-16, because splitting at byte 0x0A would cut its characters.
 import { concatBytes } from '../base/bytes.ts'
 import { UsageError } from '../base/errors.ts'
-import { markBytes, notUtf8At } from '../base/text.ts'
+import { bomLength, findInvalidUtf8 } from '../base/text.ts'
 
 /** The modes of `--lines`. `auto` equals `bytes` but rejects UTF-16. */
 export const LINE_KINDS = ['auto', 'bytes', 'text'] as const
@@ -81,7 +81,7 @@ async function* toUtf8(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Ar
     const encoding: string | null = isFirst ? bomEncoding(chunk) : null
     if (encoding !== null) decoder = new TextDecoder(encoding, { fatal: true })
     if (decoder !== null) yield transcode(decoder, chunk)
-    else yield isFirst ? chunk.subarray(markBytes(chunk)) : chunk
+    else yield isFirst ? chunk.subarray(bomLength(chunk)) : chunk
     isFirst = false
   }
   if (decoder !== null) transcode(decoder)
@@ -99,7 +99,7 @@ export const lineInput = (
     input: toUtf8(input),
     record: (line) => {
       count += 1
-      const at = notUtf8At(line)
+      const at = findInvalidUtf8(line)
       if (at >= 0) {
         throw new UsageError(
           `Line ${count} is not UTF-8 at byte ${at}: save the input as UTF-8, or give ` +

@@ -6,12 +6,12 @@ import { orAborted } from '../flow/arrivals.ts'
 const LINE_FEED = 10
 
 /** Receives a piece and owns its bytes. Returns a promise to apply backpressure. */
-export type Take = (piece: Uint8Array) => Promise<void> | undefined
+export type PieceHandler = (piece: Uint8Array) => Promise<void> | undefined
 
 /** A callback that runs if no chunk arrives within `ms`. */
 export interface Idle {
   readonly ms: number
-  act(): void
+  onIdle(): void
 }
 
 /**
@@ -22,7 +22,7 @@ export async function forEachLine(
   input: AsyncIterable<Uint8Array>,
   idle: Idle,
   stopped: AbortSignal,
-  onPiece: Take,
+  onPiece: PieceHandler,
 ): Promise<void> {
   let rest: Uint8Array[] = []
   for await (const chunk of chunks(input, idle, stopped)) {
@@ -48,7 +48,7 @@ export async function forEachPiece(
   input: AsyncIterable<Uint8Array>,
   size: number,
   stopped: AbortSignal,
-  onPiece: Take,
+  onPiece: PieceHandler,
 ): Promise<void> {
   let pending: Uint8Array[] = []
   let bytes = 0
@@ -83,7 +83,7 @@ async function* chunks(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const iterator = input[Symbol.asyncIterator]()
   while (!stopped.aborted) {
-    const timer = idle === null ? undefined : setTimeout(() => idle.act(), idle.ms)
+    const timer = idle === null ? undefined : setTimeout(() => idle.onIdle(), idle.ms)
     const next = await orAborted(iterator.next(), stopped)
     clearTimeout(timer)
     if (next === null || next.done === true) return

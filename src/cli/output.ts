@@ -30,7 +30,7 @@ export async function printRows(
 }
 
 /** Prints one object as JSON or as `name: value` lines. */
-export async function printFacts(io: Io, fields: Row, json: boolean): Promise<void> {
+export async function printFields(io: Io, fields: Row, json: boolean): Promise<void> {
   if (json) return io.out.write(`${JSON.stringify(fields, null, 2)}\n`)
   const entries = Object.entries(fields)
   const width = Math.max(...entries.map(([name]) => name.length))
@@ -39,7 +39,7 @@ export async function printFacts(io: Io, fields: Row, json: boolean): Promise<vo
 }
 
 /** Prints a status message. Prints nothing with `--json`, where callers use the exit code. */
-export async function say(io: Io, json: boolean, text: string): Promise<void> {
+export async function printStatus(io: Io, json: boolean, text: string): Promise<void> {
   if (!json) await io.out.write(`${text}\n`)
 }
 

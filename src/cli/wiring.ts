@@ -2,7 +2,7 @@
 // modules on first use, so a command loads only the code that it needs.
 import { access, readFile } from 'node:fs/promises'
 import { OperatingError, UsageError } from '../base/errors.ts'
-import type { ReadFile } from '../config/settings-file.ts'
+import type { ParsedSettingsFile } from '../config/settings-file.ts'
 import type { Services } from './services.ts'
 
 /** The production services. */
@@ -114,7 +114,10 @@ async function prepareServer(): Promise<void> {
   collectWhenIdle()
 }
 
-async function readSettings(path: string, kind: 'broker' | 'access' = 'broker'): Promise<ReadFile> {
+async function readSettings(
+  path: string,
+  kind: 'broker' | 'access' = 'broker',
+): Promise<ParsedSettingsFile> {
   const { readSettingsFile } = await import('../config/settings-file.ts')
   let bytes: Uint8Array
   try {

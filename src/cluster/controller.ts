@@ -9,11 +9,11 @@ import { assert } from '../base/assert.ts'
 import { concatBytes } from '../base/bytes.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
-import type { BrokerRegistration, ProducerIdBlock, StartOf } from './decide-brokers.ts'
+import type { BrokerRegistration, ProducerIdBlock, EpochStartLookup } from './decide-brokers.ts'
 import * as brokers from './decide-brokers.ts'
 import type { ChangedConfigs, ConfigChange } from './decide-configs.ts'
 import { alterConfigs } from './decide-configs.ts'
-import type { CreatedTopic, MorePartitions, NewTopic, TopicReference } from './decide-topics.ts'
+import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide-topics.ts'
 import {
   createPartitions,
   createTopics,
@@ -149,7 +149,7 @@ export class Controller {
   }
 
   createPartitions(
-    requests: readonly MorePartitions[],
+    requests: readonly NewPartitions[],
     validateOnly: boolean,
   ): Promise<readonly (Outcome & { readonly name: string })[]> {
     return this.#decide((image) => createPartitions(image, this.#policy, requests, validateOnly))
@@ -184,7 +184,10 @@ export class Controller {
   }
 
   /** Opens new epochs for the partitions that `broker` led before its restart. Idempotent. */
-  openEpochs(broker: BrokerIdentity, startOf?: StartOf): Promise<{ readonly opened: number }> {
+  openEpochs(
+    broker: BrokerIdentity,
+    startOf?: EpochStartLookup,
+  ): Promise<{ readonly opened: number }> {
     return this.#decide((image) => brokers.openEpochs(image, broker, startOf))
   }
 

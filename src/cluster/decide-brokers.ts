@@ -30,7 +30,7 @@ export interface ProducerIdBlock {
 export const PRODUCER_ID_BLOCK = 1000
 
 /** Looks up the start offset of a partition's new epoch. Returns null if it is not known yet. */
-export type StartOf = (topicId: string, index: number) => number | null
+export type EpochStartLookup = (topicId: string, index: number) => number | null
 
 const requireBroker = (image: ClusterImage, id: number, epoch: number): BrokerImage => {
   const broker = image.broker(id)
@@ -84,7 +84,7 @@ const openEpochRecord = (
 export const openEpochs = (
   image: ClusterImage,
   broker: { readonly id: number; readonly epoch: number },
-  startOf: StartOf = () => null,
+  startOf: EpochStartLookup = () => null,
 ): Decision<{ readonly opened: number }> => {
   const leader = requireBroker(image, broker.id, broker.epoch)
   const records: MetadataRecord[] = []

@@ -3,11 +3,11 @@
 // quorums opens a new leader epoch, because quorum sizes are fixed within an epoch.
 import { ErrorCode } from '../base/error-codes.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from './decision.ts'
-import { OK, refuse, repeated } from './decision.ts'
+import { OK, errorOutcome, findDuplicates } from './decision.ts'
 import type { ClusterImage, ConfigMap } from './image.ts'
 import { NO_CONFIGS } from './image.ts'
 import type { ConfigOwner, MetadataRecord } from './records.ts'
-import { topicNameFault } from './topic-name.ts'
+import { validateTopicName } from './topic-name.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -50,22 +50,28 @@ interface Target {
 const resolveTarget = (image: ClusterImage, change: ConfigChange): Target | Outcome => {
   const { resourceType, resourceName } = change
   if (resourceType === ResourceType.TOPIC) {
-    const error = topicNameFault(resourceName)
-    if (error !== null) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
+    const error = validateTopicName(resourceName)
+    if (error !== null) return errorOutcome(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
     const topic = image.topicByName(resourceName)
     return topic === undefined
-      ? refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${resourceName}' does not exist.`)
+      ? errorOutcome(
+          ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+          `The topic '${resourceName}' does not exist.`,
+        )
       : { owner: 'topic', ownerId: topic.id, configs: topic.configs }
   }
   if (resourceType !== ResourceType.BROKER) {
-    return refuse(
+    return errorOutcome(
       ErrorCode.INVALID_REQUEST,
       `Settings of resource type ${resourceType} cannot be altered.`,
     )
   }
   const id = Number(resourceName)
   if (resourceName !== '' && (String(id) !== resourceName || image.broker(id) === undefined)) {
-    return refuse(ErrorCode.INVALID_REQUEST, `No broker with id '${resourceName}' is registered.`)
+    return errorOutcome(
+      ErrorCode.INVALID_REQUEST,
+      `No broker with id '${resourceName}' is registered.`,
+    )
   }
   return { owner: 'broker', ownerId: resourceName, configs: image.brokerConfigs(resourceName) }
 }
@@ -74,7 +80,7 @@ const toConfigMap = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
   const next = new Map<string, string>()
   for (const { name, value } of entries) {
     if (value === null) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Null value not supported for: ${name}`)
+      return errorOutcome(ErrorCode.INVALID_REQUEST, `Null value not supported for: ${name}`)
     }
     next.set(name, value)
   }
@@ -111,10 +117,13 @@ const applySteps = (
       continue
     }
     if (operation < ConfigOperation.SET || operation > ConfigOperation.SUBTRACT) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Operation ${operation} on ${name} is not known.`)
+      return errorOutcome(
+        ErrorCode.INVALID_REQUEST,
+        `Operation ${operation} on ${name} is not known.`,
+      )
     }
     if (value === null) {
-      return refuse(ErrorCode.INVALID_REQUEST, `Null value not supported for: ${name}`)
+      return errorOutcome(ErrorCode.INVALID_REQUEST, `Null value not supported for: ${name}`)
     }
     if (operation === ConfigOperation.SET) {
       next.set(name, value)
@@ -123,7 +132,7 @@ const applySteps = (
     const start = policy.listDefault(target.owner, name)
     if (start === null) {
       const verb = operation === ConfigOperation.APPEND ? 'APPEND to' : 'SUBTRACT from'
-      return refuse(
+      return errorOutcome(
         ErrorCode.INVALID_CONFIG,
         `Can't ${verb} key ${name} because its type is not LIST.`,
       )
@@ -144,11 +153,11 @@ const validateConfigs = (
 ): Outcome => {
   if (target.owner === 'topic') {
     const replicas = replicationFactor(image, target.ownerId)
-    const error = policy.topicConfigFault(next, replicas, target.configs)
-    return error === null ? OK : refuse(ErrorCode.INVALID_CONFIG, error)
+    const error = policy.validateTopicConfig(next, replicas, target.configs)
+    return error === null ? OK : errorOutcome(ErrorCode.INVALID_CONFIG, error)
   }
-  const error = policy.brokerConfigFault(target.ownerId, next, target.configs)
-  return error === null ? OK : refuse(ErrorCode.INVALID_REQUEST, error)
+  const error = policy.validateBrokerConfig(target.ownerId, next, target.configs)
+  return error === null ? OK : errorOutcome(ErrorCode.INVALID_REQUEST, error)
 }
 
 const configRecords = (target: Target, next: ConfigMap): MetadataRecord[] => {
@@ -187,12 +196,12 @@ const keyOf = ({ resourceType, resourceName }: ConfigChange): string =>
 
 const checkDuplicates = (change: ConfigChange, duplicates: ReadonlySet<string>): Outcome => {
   if (duplicates.has(keyOf(change))) {
-    return refuse(ErrorCode.INVALID_REQUEST, 'Each resource must appear at most once.')
+    return errorOutcome(ErrorCode.INVALID_REQUEST, 'Each resource must appear at most once.')
   }
   const names = (change.replace ?? change.steps ?? []).map(({ name }) => name)
-  return repeated(names).size === 0
+  return findDuplicates(names).size === 0
     ? OK
-    : refuse(ErrorCode.INVALID_REQUEST, 'Error due to duplicate config keys.')
+    : errorOutcome(ErrorCode.INVALID_REQUEST, 'Error due to duplicate config keys.')
 }
 
 /** Decides config changes. Returns one result per resource, in request order. */
@@ -203,7 +212,7 @@ export const alterConfigs = (
   validateOnly: boolean,
 ): Decision<readonly ChangedConfigs[]> => {
   const entries: MetadataRecord[][] = []
-  const duplicates = repeated(changes.map(keyOf))
+  const duplicates = findDuplicates(changes.map(keyOf))
   const decide = (change: ConfigChange): Outcome => {
     const uniqueness = checkDuplicates(change, duplicates)
     if (uniqueness.code !== 0) return uniqueness

@@ -3,12 +3,12 @@
 // not fail the others. The topics of one request are also checked against each other.
 import { ErrorCode } from '../base/error-codes.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from './decision.ts'
-import { OK, refuse, repeated } from './decision.ts'
+import { OK, errorOutcome, findDuplicates } from './decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from './image.ts'
 import type { Load } from './placement.ts'
 import { placePartitions } from './placement.ts'
 import type { MetadataRecord } from './records.ts'
-import { lookalike, METADATA_TOPIC, topicNameFault } from './topic-name.ts'
+import { collisionKey, METADATA_TOPIC, validateTopicName } from './topic-name.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -50,7 +50,7 @@ export interface TopicReference {
 }
 
 /** A request to add partitions. `assignments` is null or has one item per new partition. */
-export interface MorePartitions {
+export interface NewPartitions {
   readonly name: string
   /** The new total number of partitions. */
   readonly count: number
@@ -80,19 +80,22 @@ const validateName = (
   pending: ReadonlyMap<string, string>,
 ): Outcome => {
   if (name === METADATA_TOPIC) {
-    return refuse(ErrorCode.INVALID_REQUEST, `Creation of internal topic ${name} is prohibited.`)
+    return errorOutcome(
+      ErrorCode.INVALID_REQUEST,
+      `Creation of internal topic ${name} is prohibited.`,
+    )
   }
-  const error = topicNameFault(name)
-  if (error !== null) return refuse(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
+  const error = validateTopicName(name)
+  if (error !== null) return errorOutcome(ErrorCode.INVALID_TOPIC_EXCEPTION, error)
   if (image.topicByName(name) !== undefined) {
-    return refuse(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
+    return errorOutcome(ErrorCode.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`)
   }
-  const key = lookalike(name)
+  const key = collisionKey(name)
   if (key === null) return OK
   const existing = image.state.lookalikes.get(key)?.[0] ?? pending.get(key)
   return existing === undefined
     ? OK
-    : refuse(
+    : errorOutcome(
         ErrorCode.INVALID_TOPIC_EXCEPTION,
         `Topic '${name}' collides with existing topic: ${existing}`,
       )
@@ -103,7 +106,10 @@ const configsOf = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
   const configs = new Map<string, string>()
   for (const { name, value } of entries) {
     if (value === null) {
-      return refuse(ErrorCode.INVALID_CONFIG, `Null value not supported for topic configs: ${name}`)
+      return errorOutcome(
+        ErrorCode.INVALID_CONFIG,
+        `Null value not supported for topic configs: ${name}`,
+      )
     }
     configs.set(name, value)
   }
@@ -111,7 +117,7 @@ const configsOf = (entries: readonly ConfigEntry[]): ConfigMap | Outcome => {
 }
 
 /** Validates a partition's replica list. Returns an error message, or null. */
-export const assignmentFault = (image: ClusterImage, ids: readonly number[]): string | null => {
+export const validateAssignment = (image: ClusterImage, ids: readonly number[]): string | null => {
   if (ids.length === 0) return 'The manual partition assignment includes an empty replica list.'
   if (new Set(ids).size !== ids.length) {
     return `The manual partition assignment includes a broker more than once: ${ids.join(', ')}.`
@@ -126,23 +132,23 @@ const placeManually = (image: ClusterImage, topic: NewTopic): Placement => {
   const field = topic.replicas !== -1 ? 'replication factor' : 'number of partitions'
   if (topic.replicas !== -1 || topic.partitions !== -1) {
     const message = `A manual partition assignment was specified, but ${field} was not set to -1.`
-    return refuse(ErrorCode.INVALID_REQUEST, message)
+    return errorOutcome(ErrorCode.INVALID_REQUEST, message)
   }
   const sorted = [...topic.assignments].sort((a, b) => a.index - b.index)
   const size = sorted[0]?.brokerIds.length ?? 0
   for (const [at, { index, brokerIds }] of sorted.entries()) {
-    let error = assignmentFault(image, brokerIds)
+    let error = validateAssignment(image, brokerIds)
     if (index !== at) error = 'Partitions should be a consecutive 0-based integer sequence.'
     else if (brokerIds.length !== size) {
       error = 'The manual partition assignment has replica lists of different lengths.'
     }
-    if (error !== null) return refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, error)
+    if (error !== null) return errorOutcome(ErrorCode.INVALID_REPLICA_ASSIGNMENT, error)
   }
   return { replicas: sorted.map(({ brokerIds }) => brokerIds) }
 }
 
 const tooFewBrokers = (replicas: number, live: number): Outcome =>
-  refuse(
+  errorOutcome(
     ErrorCode.INVALID_REPLICATION_FACTOR,
     `Unable to replicate the partition ${replicas} time(s): only ${live} broker(s) are available.`,
   )
@@ -168,13 +174,13 @@ const place = (
   if (topic.assignments.length > 0) return placeManually(image, topic)
   const defaults = policy.topicDefaults()
   if (topic.replicas < -1 || topic.replicas === 0) {
-    return refuse(
+    return errorOutcome(
       ErrorCode.INVALID_REPLICATION_FACTOR,
       'Replication factor must be larger than 0, or -1 to use the default value.',
     )
   }
   if (topic.partitions < -1 || topic.partitions === 0) {
-    return refuse(
+    return errorOutcome(
       ErrorCode.INVALID_PARTITIONS,
       'Number of partitions must be larger than 0, or -1 to use the default value.',
     )
@@ -186,7 +192,7 @@ const place = (
 }
 
 const tooManyPartitions = (): Outcome =>
-  refuse(
+  errorOutcome(
     ErrorCode.POLICY_VIOLATION,
     `A request may ask for at most ${PARTITIONS_PER_REQUEST_MAX} new partitions.`,
   )
@@ -235,21 +241,21 @@ const topicEntry = (
 /** State shared by all chunks of one CreateTopics request. */
 export interface CreationRequest {
   /** Names that occur more than once in the request. */
-  readonly twice: ReadonlySet<string>
+  readonly duplicates: ReadonlySet<string>
   /** The names accepted so far, by collision key. */
   readonly pending: Map<string, string>
   /** Load of the brokers before the request. */
   load: ((id: number) => Load) | null
   /** Number of partitions that the request may still create. */
-  room: number
+  partitionsLeft: number
 }
 
 /** The state of a request before its first topic is decided. */
 export const creationRequest = (topics: readonly NewTopic[]): CreationRequest => ({
-  twice: repeated(topics.map(({ name }) => name)),
+  duplicates: findDuplicates(topics.map(({ name }) => name)),
   pending: new Map(),
   load: null,
-  room: PARTITIONS_PER_REQUEST_MAX,
+  partitionsLeft: PARTITIONS_PER_REQUEST_MAX,
 })
 
 /**
@@ -271,8 +277,8 @@ export const createTopics = (
     const fail = (outcome: Outcome): void => {
       results.set(name, notCreated(name, outcome))
     }
-    if (request.twice.has(name)) {
-      fail(refuse(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.'))
+    if (request.duplicates.has(name)) {
+      fail(errorOutcome(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.'))
       continue
     }
     const nameCheck = validateName(image, name, request.pending)
@@ -286,24 +292,24 @@ export const createTopics = (
       continue
     }
     request.load ??= loadOf(image)
-    const placed = place(image, topic, policy, request.room, request.load)
+    const placed = place(image, topic, policy, request.partitionsLeft, request.load)
     if ('code' in placed) {
       fail(placed)
       continue
     }
     const count = placed.replicas.length
-    if (count > request.room) {
+    if (count > request.partitionsLeft) {
       fail(tooManyPartitions())
       continue
     }
     const replicas = placed.replicas[0]?.length ?? 0
-    const error = policy.topicConfigFault(configs, replicas)
+    const error = policy.validateTopicConfig(configs, replicas)
     if (error !== null) {
-      fail(refuse(ErrorCode.INVALID_CONFIG, error))
+      fail(errorOutcome(ErrorCode.INVALID_CONFIG, error))
       continue
     }
-    request.room -= count
-    request.pending.set(lookalike(name) ?? name, name)
+    request.partitionsLeft -= count
+    request.pending.set(collisionKey(name) ?? name, name)
     const topicId = policy.newTopicId()
     const created = { ...OK, name, topicId, partitions: count, replicas, configs }
     results.set(name, created)
@@ -328,7 +334,7 @@ export interface DeletionRequest {
   /** The references without duplicates. */
   readonly distinct: readonly TopicReference[]
   /** Keys of the references that occur more than once. */
-  readonly twice: ReadonlySet<string>
+  readonly duplicates: ReadonlySet<string>
   readonly ids: ReadonlySet<string | null>
   /** Names that occur exactly once. */
   readonly names: ReadonlySet<string | null>
@@ -336,10 +342,10 @@ export interface DeletionRequest {
 
 /** Indexes the references of one request to detect duplicates. */
 export const deletionRequest = (references: readonly TopicReference[]): DeletionRequest => {
-  const duplicates = repeated(references.map(keyOf))
+  const duplicates = findDuplicates(references.map(keyOf))
   return {
     distinct: [...new Map(references.map((reference) => [keyOf(reference), reference])).values()],
-    twice: duplicates,
+    duplicates,
     ids: new Set(references.map(({ topicId }) => topicId)),
     names: new Set(
       references.filter((reference) => !duplicates.has(keyOf(reference))).map(({ name }) => name),
@@ -355,12 +361,12 @@ export const deletionRequest = (references: readonly TopicReference[]): Deletion
 export const deleteTopics = (
   image: ClusterImage,
   references: readonly TopicReference[],
-  { twice: duplicates, ids, names }: DeletionRequest = deletionRequest(references),
+  { duplicates, ids, names }: DeletionRequest = deletionRequest(references),
 ): Decision<readonly (Outcome & TopicReference)[]> => {
   const entries: MetadataRecord[][] = []
   const result = references.flatMap((reference): (Outcome & TopicReference)[] => {
     const { topicId } = reference
-    const invalid = (message: string): Outcome => refuse(ErrorCode.INVALID_REQUEST, message)
+    const invalid = (message: string): Outcome => errorOutcome(ErrorCode.INVALID_REQUEST, message)
     if (duplicates.has(keyOf(reference))) {
       const field = topicId === null ? 'name' : 'id'
       return [{ ...reference, ...invalid(`Duplicate topic ${field}.`) }]
@@ -369,8 +375,11 @@ export const deleteTopics = (
     if (topic === undefined) {
       const outcome =
         topicId === null
-          ? refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'This server does not host this topic.')
-          : refuse(ErrorCode.UNKNOWN_TOPIC_ID, 'This server does not host this topic id.')
+          ? errorOutcome(
+              ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+              'This server does not host this topic.',
+            )
+          : errorOutcome(ErrorCode.UNKNOWN_TOPIC_ID, 'This server does not host this topic id.')
       return [{ ...reference, ...outcome }]
     }
     const known = { name: topic.name, topicId: topic.id }
@@ -393,10 +402,10 @@ export const deleteTopics = (
 const validateNewPartitions = (
   image: ClusterImage,
   topic: TopicImage | undefined,
-  request: MorePartitions,
+  request: NewPartitions,
 ): Outcome => {
   if (topic === undefined) {
-    return refuse(
+    return errorOutcome(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       `The topic '${request.name}' does not exist.`,
     )
@@ -408,7 +417,7 @@ const validateNewPartitions = (
         ? `Topic already has ${currentCount} partition(s).`
         : `The topic ${request.name} currently has ${currentCount} partition(s); ` +
           `${request.count} would not be an increase.`
-    return refuse(ErrorCode.INVALID_PARTITIONS, message)
+    return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
   const addedCount = request.count - currentCount
   if (request.assignments === null) return OK
@@ -419,29 +428,29 @@ const validateNewPartitions = (
   }
   const replicas = topic.partitions.get(0)?.replicas.length ?? 0
   for (const ids of request.assignments) {
-    error ??= assignmentFault(image, ids)
+    error ??= validateAssignment(image, ids)
     if (ids.length !== replicas) error ??= `Each new partition needs ${replicas} replica(s).`
   }
-  return error === null ? OK : refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, error)
+  return error === null ? OK : errorOutcome(ErrorCode.INVALID_REPLICA_ASSIGNMENT, error)
 }
 
 /** Decides which topics get new partitions. Returns one result per name, in request order. */
 export const createPartitions = (
   image: ClusterImage,
   policy: ControllerPolicy,
-  requests: readonly MorePartitions[],
+  requests: readonly NewPartitions[],
   validateOnly: boolean,
 ): Decision<readonly (Outcome & { readonly name: string })[]> => {
   const entries: MetadataRecord[][] = []
   const results = new Map<string, Outcome & { readonly name: string }>()
-  const duplicates = repeated(requests.map(({ name }) => name))
+  const duplicates = findDuplicates(requests.map(({ name }) => name))
   let partitionsLeft = PARTITIONS_PER_REQUEST_MAX
   let load: ((id: number) => Load) | null = null
   for (const request of requests) {
     const { name } = request
     const topic = image.topicByName(name)
     let outcome = duplicates.has(name)
-      ? refuse(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
+      ? errorOutcome(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.')
       : validateNewPartitions(image, topic, request)
     if (outcome.code === 0 && topic !== undefined) {
       const currentCount = topic.partitions.size

@@ -32,9 +32,9 @@ export interface ControllerPolicy {
    * Validates all settings of a topic with `replicas` replicas. Returns an error message, or null.
    * Ignores errors that already exist in `before`.
    */
-  topicConfigFault(configs: ConfigMap, replicas: number, before?: ConfigMap): string | null
+  validateTopicConfig(configs: ConfigMap, replicas: number, before?: ConfigMap): string | null
   /** Validates a broker's dynamic settings likewise. The id "" means the cluster defaults. */
-  brokerConfigFault(brokerId: string, configs: ConfigMap, before?: ConfigMap): string | null
+  validateBrokerConfig(brokerId: string, configs: ConfigMap, before?: ConfigMap): string | null
   /** The default value of a list setting, or null if the setting is not a list. */
   listDefault(owner: 'topic' | 'broker', name: string): string | null
   /** Write and seal quorum of a topic with these settings. */
@@ -45,13 +45,13 @@ export interface ControllerPolicy {
 export const OK: Outcome = { code: 0, message: null }
 
 /** Builds an error outcome. */
-export const refuse = (code: number, message: string): Outcome => ({ code, message })
+export const errorOutcome = (code: number, message: string): Outcome => ({ code, message })
 
 /** Maximum records per entry for changes that need not be atomic. */
 const ENTRY_RECORDS_MAX = 1000
 
 /** Finds duplicate names. It must run in linear time, because clients control the input size. */
-export const repeated = (names: Iterable<string>): ReadonlySet<string> => {
+export const findDuplicates = (names: Iterable<string>): ReadonlySet<string> => {
   const seen = new Set<string>()
   const duplicates = new Set<string>()
   for (const name of names) {

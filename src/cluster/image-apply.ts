@@ -9,7 +9,7 @@ import { ClusterImage, NO_CONFIGS } from './image.ts'
 import type { MapDraft } from './persistent-map.ts'
 import { PersistentMap } from './persistent-map.ts'
 import type { EpochStart, MetadataRecord } from './records.ts'
-import { lookalike } from './topic-name.ts'
+import { collisionKey } from './topic-name.ts'
 
 type RecordOf<K extends MetadataRecord['kind']> = Extract<MetadataRecord, { kind: K }>
 
@@ -166,7 +166,7 @@ class ImageDraft {
     const partitions = PersistentMap.empty<number, PartitionImage>().draft()
     this.#drafts.set(topicId, { id: topicId, name, partitions, configs: NO_CONFIGS })
     this.#topicIds.set(name, topicId)
-    const key = lookalike(name)
+    const key = collisionKey(name)
     if (key !== null) this.#lookalikes.set(key, [...(this.#lookalikes.get(key) ?? []), name])
   }
 
@@ -175,7 +175,7 @@ class ImageDraft {
     this.#drafts.delete(topicId)
     this.#topics.delete(topicId)
     this.#topicIds.delete(name)
-    const key = lookalike(name)
+    const key = collisionKey(name)
     if (key === null) return
     const others = (this.#lookalikes.get(key) ?? []).filter((other) => other !== name)
     if (others.length === 0) this.#lookalikes.delete(key)

@@ -17,7 +17,7 @@ export const METADATA_TOPIC = '__cluster_metadata'
 const LEGAL = /^[A-Za-z0-9._-]+$/
 
 /** Returns an error message, or null for 1 to 249 of `[A-Za-z0-9._-]` other than "." and "..". */
-export const topicNameFault = (name: string): string | null => {
+export const validateTopicName = (name: string): string | null => {
   if (name === '') return "Topic name is illegal, it can't be empty"
   if (name === '.' || name === '..') return `Topic name cannot be "." or ".."`
   if (name.length > TOPIC_NAME_LENGTH_MAX) {
@@ -30,5 +30,5 @@ export const topicNameFault = (name: string): string | null => {
 }
 
 /** The name with each '.' replaced by '_'. Null if it has neither and so cannot collide. */
-export const lookalike = (name: string): string | null =>
+export const collisionKey = (name: string): string | null =>
   name.includes('.') || name.includes('_') ? name.replaceAll('.', '_') : null

@@ -2,7 +2,7 @@
 // settings, drops controller listeners, and turns unsupported settings into warnings. All other
 // names pass through unchanged. The caller rejects the unknown ones.
 import { UsageError } from '../base/errors.ts'
-import { replacedBy } from './kafka-names.ts'
+import { ignoredReason } from './kafka-names.ts'
 import { listItems } from './setting.ts'
 
 /** Kafka's names of settings that have another name here. */
@@ -50,7 +50,7 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
   }
   for (const entry of entries) {
     const { name, value } = entry
-    const reason = replacedBy(name)
+    const reason = ignoredReason(name)
     if (reason !== null) {
       notes.push({ ...entry, note: `Setting ${name} has no effect here: ${reason}` })
     } else if (name === 'broker.id') {

@@ -152,8 +152,8 @@ for (const [reason, names] of IGNORED_BY_REASON) {
 }
 
 /** Returns why a Kafka setting is ignored and what replaces it, or null for any other name. */
-export const replacedBy = (name: string): string | null =>
+export const ignoredReason = (name: string): string | null =>
   exact.get(name) ?? families.find(([prefix]) => name.startsWith(prefix))?.[1] ?? null
 
 /** The ignored Kafka settings, excluding the wildcard families. */
-export const REPLACED_NAMES: readonly string[] = [...exact.keys()]
+export const IGNORED_NAMES: readonly string[] = [...exact.keys()]

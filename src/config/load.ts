@@ -7,7 +7,7 @@ import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
 import { brokerValues } from './broker-values.ts'
 import { RENAMED, fromKafka } from './from-kafka.ts'
-import { REPLACED_NAMES } from './kafka-names.ts'
+import { IGNORED_NAMES } from './kafka-names.ts'
 import { nearest } from './nearest.ts'
 import { noEffectWarning } from './no-effect.ts'
 import { canonical, settingFault } from './setting.ts'
@@ -56,7 +56,7 @@ export const environmentName = (name: string): string =>
 const NAMES: readonly string[] = [
   ...BROKER_SETTINGS.map(({ name }) => name),
   ...RENAMED,
-  ...REPLACED_NAMES,
+  ...IGNORED_NAMES,
 ]
 
 const environmentNames = new Map(NAMES.map((name) => [environmentName(name), name]))

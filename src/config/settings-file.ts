@@ -20,7 +20,7 @@ export interface SettingsFile {
 const isWindowsOnlyByte = (byte: number): boolean => byte >= 0x80 && byte < 0xa0
 
 /** A parsed settings file, the input of `loadSettings`. */
-export interface ReadFile {
+export interface ParsedSettingsFile {
   readonly path: string
   readonly content: unknown
   /** Warnings about the file's encoding. */
@@ -58,7 +58,7 @@ export const readSettingsFile = (
   path: string,
   bytes: Uint8Array,
   options: Pick<SettingsFile, 'intAsBigInt' | 'allowsProperties'> = {},
-): ReadFile => {
+): ParsedSettingsFile => {
   try {
     return { path, content: parseSettings({ ...options, path, text: textOf(bytes) }), warnings: [] }
   } catch (cause) {

@@ -9,7 +9,7 @@ import { MAIN_STORE, brokerValues } from './broker-values.ts'
 import type { Setting } from './setting.ts'
 import { canonical, effective, settingFault } from './setting.ts'
 import { nearest } from './nearest.ts'
-import { clashes } from './topic-clashes.ts'
+import { topicConflicts } from './topic-conflicts.ts'
 import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 import type { TopicSettings } from './topic-values.ts'
 import { quorumOf, topicValues } from './topic-values.ts'
@@ -199,7 +199,7 @@ export class Settings {
       const setting = must(topicSetting(name), 'A compared topic setting is defined in the table')
       return must(this.resolveTopic(setting, configs).value, 'Every topic setting has a default')
     }
-    return [...faults, ...clashes({ configs, text, stores, usesStore })]
+    return [...faults, ...topicConflicts({ configs, text, stores, usesStore })]
   }
 
   /** Resolves every setting of a topic, sorted by name. */

@@ -8,7 +8,7 @@
 // with the wire format.
 import { assert, must } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
-import { eachAtOnce } from '../flow/each.ts'
+import { forEachConcurrent } from '../flow/for-each.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { joinFailed, syncFailed } from './classic/types.ts'
 import type { GroupDescription, JoinReply, MemberIdentity, SyncReply } from './classic/types.ts'
@@ -18,7 +18,7 @@ import type { GroupCounters } from './metrics.ts'
 import { checkDelete } from './offsets.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { PartitionCoordinator } from './partition.ts'
-import type { JoinRequest, PartitionShared, SyncRequest } from './partition.ts'
+import type { JoinRequest, PartitionDeps, SyncRequest } from './partition.ts'
 import { isStorable } from './records.ts'
 import { relocate } from './relocation.ts'
 import type { Relocation } from './relocation.ts'
@@ -64,7 +64,7 @@ export class GroupCoordinator {
   readonly limits: GroupLimits
   readonly counters: GroupCounters
   readonly #ports: GroupPorts
-  readonly #shared: PartitionShared
+  readonly #shared: PartitionDeps
   readonly #slots = new Map<number, Slot>()
   /** Partition count of `__consumer_offsets`, or 0 if the topic does not exist. */
   #partitionCount = 0
@@ -82,7 +82,7 @@ export class GroupCoordinator {
       counters: this.counters,
       hasRoomForGroup: () => this.groupCount < limits.groupsMax,
       onLost: (index, isFenced) => this.#onLost(index, isFenced),
-      homeOf: (groupId) => this.partitionFor(groupId),
+      partitionFor: (groupId) => this.partitionFor(groupId),
     }
   }
 
@@ -171,7 +171,7 @@ export class GroupCoordinator {
     if (typeof partition === 'number') return joinFailed(partition, memberId)
     if (partition.isFull) return joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId)
     // Only a join without a member id may create a group.
-    const entry = memberId === '' ? partition.obtain(groupId) : partition.shard.get(groupId)
+    const entry = memberId === '' ? partition.getOrCreate(groupId) : partition.shard.get(groupId)
     if (entry === undefined) return joinFailed(ErrorCode.UNKNOWN_MEMBER_ID, memberId)
     if (entry === null) return joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, memberId)
     return new Promise((resolve) => partition.join(entry, request, resolve))
@@ -245,7 +245,7 @@ export class GroupCoordinator {
 
   /** Deletes all committed offsets of the given topics. */
   topicsDeleted(topics: ReadonlySet<string>): void {
-    for (const { partition } of this.#slots.values()) partition?.forgetTopics(topics)
+    for (const { partition } of this.#slots.values()) partition?.deleteTopicOffsets(topics)
   }
 
   #find(
@@ -363,7 +363,7 @@ export class GroupCoordinator {
       this.#isRelocating = false
       this.#openLoaded()
     }
-    eachAtOnce(relocations, RELOCATION_CONCURRENCY, relocate).then(
+    forEachConcurrent(relocations, RELOCATION_CONCURRENCY, relocate).then(
       () => {
         const ms = Math.round(clock.monotonicMs() - startMs)
         telemetry.log('info', 'group.relocated', { groups, ms })

@@ -9,7 +9,7 @@ import { checkOffsetDelete, isSubscribed } from './offsets.ts'
 import type { CommittedOffset, GroupOffsets, TopicPartition } from './offsets.ts'
 import { isStorable } from './records.ts'
 import type { GroupRecord } from './records.ts'
-import { keptGroup } from './shard.ts'
+import { placeholderGroup } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
 /** One partition of a commit. */
@@ -86,7 +86,7 @@ export function commitOffsets(
   if (entry === undefined) {
     if (generation >= 0) return failAll(request.unknownGroupCode)
     if (!isStorable(groupId)) return failAll(ErrorCode.INVALID_GROUP_ID)
-    entry = partition.obtain(groupId)
+    entry = partition.getOrCreate(groupId)
   }
   if (entry === null) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const at = partition.now()
@@ -107,7 +107,7 @@ export function commitOffsets(
   })
   for (const record of records) partition.shard.apply(record)
   partition.write(records)
-  partition.settle(entry)
+  partition.refresh(entry)
   if (records.length === 0) return codes
   coordinator.counters.commits.value += records.length
   return new Promise((resolve) => {
@@ -164,12 +164,12 @@ export function deleteOffsets(
   })
   for (const record of records) partition.shard.apply(record)
   if (partition.shard.get(groupId) === undefined) {
-    const placeholder = keptGroup(groupId)
+    const placeholder = placeholderGroup(groupId)
     partition.shard.apply(placeholder)
     records.push(placeholder)
   }
   partition.write(records)
-  partition.settle(entry)
+  partition.refresh(entry)
   return new Promise((resolve) => {
     partition.whenDurable((writeCode) =>
       resolve({ code: writeCode, codes: writeCode === 0 ? codes : [] }),

@@ -19,7 +19,7 @@ import type {
   SyncEvent,
   SyncReply,
 } from './classic/types.ts'
-import { Journal } from './journal.ts'
+import { OffsetsWriter } from './offsets-writer.ts'
 import type { GroupCounters } from './metrics.ts'
 import type { GroupLimits, GroupPorts } from './options.ts'
 import { encodeRecord } from './records.ts'
@@ -42,7 +42,7 @@ interface Timer {
 }
 
 /** Dependencies shared by all partition coordinators of a broker. */
-export interface PartitionShared {
+export interface PartitionDeps {
   readonly ports: GroupPorts
   readonly limits: GroupLimits
   readonly counters: GroupCounters
@@ -51,15 +51,15 @@ export interface PartitionShared {
   /** Called after a failed append. The partition must be reloaded unless it was fenced. */
   readonly onLost: (partition: number, isFenced: boolean) => void
   /** Returns the partition that a group belongs to. */
-  readonly homeOf: (groupId: string) => number
+  readonly partitionFor: (groupId: string) => number
 }
 
 /** The coordinator of one partition. Create it with `load`. */
 export class PartitionCoordinator {
   readonly index: number
   readonly shard: Shard
-  readonly #shared: PartitionShared
-  readonly #writer: Journal
+  readonly #shared: PartitionDeps
+  readonly #writer: OffsetsWriter
   readonly #rewrite: Rewrite
   readonly #joins = new Map<number, (reply: JoinReply) => void>()
   readonly #syncs = new Map<number, (reply: SyncReply) => void>()
@@ -69,12 +69,12 @@ export class PartitionCoordinator {
   #lastTicket = 0
   #isClosed = false
 
-  private constructor(index: number, shard: Shard, replayed: number, shared: PartitionShared) {
+  private constructor(index: number, shard: Shard, replayed: number, shared: PartitionDeps) {
     this.index = index
     this.shard = shard
     this.#shared = shared
     const { ports, limits } = shared
-    this.#writer = new Journal({
+    this.#writer = new OffsetsWriter({
       clock: ports.clock,
       tools: ports,
       batchBytesMax: limits.batchBytesMax,
@@ -98,7 +98,7 @@ export class PartitionCoordinator {
    */
   static async load(
     index: number,
-    shared: PartitionShared,
+    shared: PartitionDeps,
     isCurrent: () => boolean,
   ): Promise<PartitionCoordinator | null> {
     const { ports, limits } = shared
@@ -112,7 +112,7 @@ export class PartitionCoordinator {
       }
     }
     if (!isCurrent()) return null
-    shard.setAside((groupId) => shared.homeOf(groupId) === index)
+    shard.markStrays((groupId) => shared.partitionFor(groupId) === index)
     return new PartitionCoordinator(index, shard, replayed, shared)
   }
 
@@ -120,7 +120,7 @@ export class PartitionCoordinator {
   activate(): void {
     this.shard.activate(this.now())
     for (const entry of this.shard.entries()) this.#arm(entry)
-    this.#rewrite.considerLoaded()
+    this.#rewrite.maybeStartAfterLoad()
   }
 
   now(): Instant {
@@ -134,10 +134,10 @@ export class PartitionCoordinator {
   }
 
   /** Returns the group, creating it if needed. Returns null if the group limit is reached. */
-  obtain(groupId: string): GroupEntry | null {
+  getOrCreate(groupId: string): GroupEntry | null {
     const entry = this.shard.get(groupId)
     if (entry !== undefined) return entry
-    return this.#shared.hasRoomForGroup() ? this.shard.obtain(groupId) : null
+    return this.#shared.hasRoomForGroup() ? this.shard.getOrCreate(groupId) : null
   }
 
   join(entry: GroupEntry, request: JoinRequest, done: (reply: JoinReply) => void): void {
@@ -164,7 +164,7 @@ export class PartitionCoordinator {
   write(records: readonly GroupRecord[]): void {
     if (records.length === 0) return
     this.#writer.append(records.map(encodeRecord))
-    this.#rewrite.consider()
+    this.#rewrite.maybeStart()
   }
 
   /**
@@ -193,7 +193,7 @@ export class PartitionCoordinator {
   }
 
   /** Updates a group's timer after a change, or removes the group if it has no state left. */
-  settle(entry: GroupEntry): void {
+  refresh(entry: GroupEntry): void {
     this.#runEffects(entry, [])
   }
 
@@ -209,12 +209,12 @@ export class PartitionCoordinator {
   }
 
   /** Deletes all committed offsets of the given topics. */
-  forgetTopics(topics: ReadonlySet<string>): void {
-    const records = this.shard.forgetTopics(topics)
+  deleteTopicOffsets(topics: ReadonlySet<string>): void {
+    const records = this.shard.deleteTopicOffsets(topics)
     this.write(records)
     for (const groupId of new Set(records.map((record) => record.groupId))) {
       const entry = this.shard.get(groupId)
-      if (entry !== undefined) this.settle(entry)
+      if (entry !== undefined) this.refresh(entry)
     }
   }
 
@@ -285,15 +285,15 @@ export class PartitionCoordinator {
       // Defer the failure, because the group's current effects are still being processed.
       this.#shared.ports.clock.turn(() => {
         if (this.#isClosed) return
-        this.#runEffects(entry, entry.group.storeRefused(token, code, this.now()))
+        this.#runEffects(entry, entry.group.onStoreRejected(token, code, this.now()))
       })
       return
     }
     entry.stored = effect.group
     this.#shared.counters.stores.value++
     this.#writer.append([record])
-    this.#writer.whenDurable(() => this.#runEffects(entry, entry.group.stored(token, this.now())))
-    this.#rewrite.consider()
+    this.#writer.whenDurable(() => this.#runEffects(entry, entry.group.onStored(token, this.now())))
+    this.#rewrite.maybeStart()
   }
 
   #arm(entry: GroupEntry): void {
@@ -323,7 +323,7 @@ export class PartitionCoordinator {
     const { lateTimerMs } = this.#shared.limits
     if (lateMs > lateTimerMs) {
       this.#shared.counters.lateTimers.value++
-      entry.group.forgive(lateMs + lateTimerMs, at)
+      entry.group.extendDeadlines(lateMs + lateTimerMs, at)
     }
     this.#runEffects(entry, entry.group.expire(at))
   }

@@ -4,7 +4,7 @@
 //
 // The trim is safe because every key that was live at the start has a later record by the end: the
 // rewritten value, a newer value or a tombstone.
-import type { Journal } from './journal.ts'
+import type { OffsetsWriter } from './offsets-writer.ts'
 import { encodeRecord } from './records.ts'
 import type { GroupRecord } from './records.ts'
 import type { Shard } from './shard.ts'
@@ -19,7 +19,7 @@ const isWorthRewriting = (records: number, live: number, recordsMin: number): bo
 /** Options of a rewrite. */
 export interface RewriteOptions {
   readonly shard: Shard
-  readonly writer: Journal
+  readonly writer: OffsetsWriter
   /** Records that were in the log when it was loaded. */
   readonly recordsBefore: number
   readonly recordsMin: number
@@ -40,27 +40,27 @@ export class Rewrite {
   }
 
   /** Starts a rewrite if one is due. Cheap enough to call after every change. */
-  consider(): void {
+  maybeStart(): void {
     const { shard, recordsMin } = this.#options
     if (isWorthRewriting(this.#records, shard.liveRecords, recordsMin)) this.#start()
   }
 
   /** Starts a rewrite after a load if it would at least halve the next load time. */
-  considerLoaded(): void {
+  maybeStartAfterLoad(): void {
     const { shard, recordsMin } = this.#options
     const superseded = this.#records - shard.liveRecords
     if (superseded >= shard.liveRecords && superseded >= recordsMin / 10) this.#start()
   }
 
   get #records(): number {
-    return this.#recordsBase + this.#options.writer.taken
+    return this.#recordsBase + this.#options.writer.enqueued
   }
 
   #start(): void {
     const { shard, writer } = this.#options
     if (this.#isRunning) return
     this.#isRunning = true
-    this.#recordsBase = -writer.taken
+    this.#recordsBase = -writer.enqueued
     let firstOffset = -1
     writer.markNext((offset) => {
       firstOffset = offset

@@ -24,7 +24,7 @@ export interface GroupEntry {
  * A record that keeps an empty group alive after its last offset is deleted. As in Kafka, tools
  * that delete offsets can then still find the group. The next `expire` removes it.
  */
-export const keptGroup = (groupId: string): GroupRecord & { readonly kind: 'group' } => ({
+export const placeholderGroup = (groupId: string): GroupRecord & { readonly kind: 'group' } => ({
   kind: 'group',
   groupId,
   group: {
@@ -70,7 +70,7 @@ export class Shard {
   }
 
   /** Marks the groups that fail `belongs` as strays. Call it before `activate`. */
-  setAside(belongs: (groupId: string) => boolean): void {
+  markStrays(belongs: (groupId: string) => boolean): void {
     for (const entry of this.#entries.values()) {
       if (belongs(entry.groupId)) continue
       this.#entries.delete(entry.groupId)
@@ -108,7 +108,7 @@ export class Shard {
   }
 
   /** Returns the group, creating an empty one without a protocol if needed. */
-  obtain(groupId: string): GroupEntry {
+  getOrCreate(groupId: string): GroupEntry {
     let entry = this.#entries.get(groupId)
     if (entry === undefined) {
       const group = new ClassicGroup(groupId, this.#limits)
@@ -128,7 +128,7 @@ export class Shard {
   /** Applies a live or replayed record. Members are rebuilt only by `activate`. */
   apply(record: GroupRecord): void {
     if (record.kind === 'group') {
-      const entry = this.obtain(record.groupId)
+      const entry = this.getOrCreate(record.groupId)
       entry.stored = record.group
       if (record.group === null && entry.offsets.size === 0) this.remove(entry)
       return
@@ -143,7 +143,7 @@ export class Shard {
       }
       return
     }
-    const entry = this.obtain(groupId)
+    const entry = this.getOrCreate(groupId)
     const before = entry.offsets.size
     entry.offsets.set(topic, partition, committed)
     this.#offsetCount += entry.offsets.size - before
@@ -204,7 +204,7 @@ export class Shard {
   }
 
   /** Removes all offsets of the given topics. Returns the records to write. */
-  forgetTopics(topics: ReadonlySet<string>): GroupRecord[] {
+  deleteTopicOffsets(topics: ReadonlySet<string>): GroupRecord[] {
     const records: GroupRecord[] = []
     for (const entry of this.#entries.values()) {
       const { groupId, offsets } = entry
@@ -217,7 +217,7 @@ export class Shard {
         }
       }
       if (before === 0 || offsets.size > 0 || entry.stored !== null) continue
-      const placeholder = keptGroup(groupId)
+      const placeholder = placeholderGroup(groupId)
       entry.stored = placeholder.group
       records.push(placeholder)
     }

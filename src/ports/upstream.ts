@@ -35,17 +35,21 @@ export interface ReadAhead {
 }
 
 /** The default timeout of a query. */
-export const ANSWER_MS = 8_000
+export const QUERY_TIMEOUT_MS = 8_000
 
 /** Call options with a resolved deadline. */
-export interface DueCall extends Call {
+export interface CallWithDeadline extends Call {
   readonly deadlineMs: number
 }
 
 /** Fills in the default deadline of a query that starts at `nowMs` and long-polls for `waitMs`. */
-export const dueCall = <C extends Call>(call: C, nowMs: number, waitMs = 0): C & DueCall => ({
+export const withDefaultDeadline = <C extends Call>(
+  call: C,
+  nowMs: number,
+  waitMs = 0,
+): C & CallWithDeadline => ({
   ...call,
-  deadlineMs: call.deadlineMs ?? nowMs + waitMs + ANSWER_MS,
+  deadlineMs: call.deadlineMs ?? nowMs + waitMs + QUERY_TIMEOUT_MS,
 })
 
 /** The topic metadata that a gateway needs. */

@@ -20,7 +20,7 @@ export interface Socket {
 }
 
 /** Receives a socket's events. */
-export interface SocketUser {
+export interface SocketHandler {
   /** Called once, before any other event. */
   opened(socket: Socket): void
   /** Called when the client sends a message. */
@@ -30,17 +30,17 @@ export interface SocketUser {
 }
 
 /** Runtime-specific capabilities that the HTTP server passes to the app with each request. */
-export interface Upgrading {
+export interface ServerHooks {
   /**
    * Upgrades the connection to a WebSocket. Returns the response that the app must return, or null
    * if the handshake is invalid. Omitted if the connection cannot be upgraded.
    */
-  readonly upgrade?: (handler: SocketUser) => Response | null
+  readonly upgrade?: (handler: SocketHandler) => Response | null
   /**
    * Starts a streaming 200 response with `headers`, at a third of the cost of a ReadableStream.
    * Returns the response that the app must return. Omitted on runtimes with efficient streams.
    */
-  readonly tell?: (headers: Headers, handler: SocketUser) => Response
+  readonly startStream?: (headers: Headers, handler: SocketHandler) => Response
   /**
    * Calls `done` once the response has been sent or aborted, so that its body buffer can be reused.
    * Omitted if the runtime does not report this.

@@ -3,13 +3,13 @@
 // current leader holds a lease. Section numbers refer to the Raft paper.
 import { assert } from '../base/assert.ts'
 import type { VoteReply, VoteRequest } from './messages.ts'
-import { NOBODY } from './messages.ts'
+import { NO_NODE } from './messages.ts'
 import type { Term } from '../base/units.ts'
 import { term as asTerm } from '../base/units.ts'
 import type { NodeId } from './membership.ts'
 import { voterOf } from './membership.ts'
-import { isAlone } from './quorum.ts'
-import { lead } from './leader.ts'
+import { isSoleVoter } from './quorum.ts'
+import { startLeading } from './leader.ts'
 import type { State } from './state.ts'
 import {
   becomeCandidate,
@@ -17,7 +17,7 @@ import {
   becomePreCandidate,
   mayCampaign,
   members,
-  others,
+  peerIds,
   send,
 } from './state.ts'
 
@@ -25,11 +25,11 @@ import {
 export function tickElection(s: State): void {
   assert(s.role !== 'leader', 'A leader must not run the election timer')
   s.electionElapsed += 1
-  if (!mayCampaign(s) || s.install !== null) return
-  const alone = isAlone(members(s), s.options.id, s.options.disk)
+  if (!mayCampaign(s) || s.pendingSnapshot !== null) return
+  const alone = isSoleVoter(members(s), s.options.id, s.options.disk)
   // A sole candidate only waits for its own vote to become durable.
   if (alone && s.role === 'candidate') return
-  if (alone || s.electionElapsed >= s.patience) campaign(s, 'pre')
+  if (alone || s.electionElapsed >= s.electionTimeout) campaign(s, 'pre')
 }
 
 /** Requests votes. `pre` starts a pre-vote. `transfer` overrides the current leader's lease. */
@@ -39,7 +39,7 @@ export function campaign(s: State, kind: 'pre' | 'real' | 'transfer'): void {
   if (pre) becomePreCandidate(s)
   else becomeCandidate(s)
   const term: Term = pre ? asTerm(s.term + 1) : s.term
-  for (const to of others(s)) {
+  for (const to of peerIds(s)) {
     if (voterOf(members(s), to) === null) continue
     send(s, {
       type: 'vote',
@@ -69,9 +69,9 @@ function countVote(
   s.tally.record(ballot.from, { disk: ballot.disk, granted: ballot.granted })
   const outcome = s.tally.outcome(members(s))
   if (outcome === 'pending') return
-  if (outcome === 'lost') becomeFollower(s, s.term, NOBODY)
+  if (outcome === 'lost') becomeFollower(s, s.term, NO_NODE)
   else if (s.role === 'pre-candidate') campaign(s, 'real')
-  else lead(s)
+  else startLeading(s)
 }
 
 /**
@@ -83,7 +83,7 @@ function countVote(
  */
 export function onVote(s: State, message: VoteRequest): void {
   assert(message.term >= s.term, 'Vote request has a stale term')
-  const isVoteFree = s.vote === message.from || (s.vote === NOBODY && s.leader === NOBODY)
+  const isVoteFree = s.vote === message.from || (s.vote === NO_NODE && s.leader === NO_NODE)
   const canVote = isVoteFree || (message.pre && message.term > s.term)
   const isUpToDate = s.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm })
   const granted = canVote && isUpToDate

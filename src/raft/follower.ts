@@ -25,8 +25,8 @@ export function appendEntries(s: State, entries: readonly Entry[]): void {
 /** Removes the entries at and after `from` and rolls back their membership changes. */
 function truncateEntries(s: State, from: number): void {
   if (from > s.log.lastIndex) return
-  s.log.cut(from)
-  s.history.cut(from)
+  s.log.truncateFrom(from)
+  s.history.truncateFrom(from)
 }
 
 /** Handles AppendEntries (5.3). Uses etcd's conflict hint: one probe per conflicting term. */
@@ -95,7 +95,7 @@ export function onSnapshot(s: State, message: SnapshotRequest): void {
   s.log.reset(snapshot.index, snapshot.term)
   s.history = new MembershipHistory(snapshot.index, snapshot.membership)
   s.snapshot = snapshot
-  s.install = snapshot
+  s.pendingSnapshot = snapshot
   assert(s.log.lastIndex === snapshot.index, 'A snapshot was not installed')
   accept(s, message.from, snapshot.index)
 }

@@ -7,24 +7,31 @@ import { assert, must } from '../base/assert.ts'
 import type { Membership, NodeId } from './membership.ts'
 import { encodeMembership, isSingleStep, isVoter, voterOf } from './membership.ts'
 import type { AppendReply, EntryKind, HeartbeatReply, Message, ReadRequest } from './messages.ts'
-import { NOBODY, entryBytes } from './messages.ts'
+import { NO_NODE, entryBytes } from './messages.ts'
 import type { Progress } from './progress.ts'
-import { isAlone, majority, majorityValue } from './quorum.ts'
+import { isSoleVoter, majority, majorityValue } from './quorum.ts'
 import { appendEntries } from './follower.ts'
-import type { ReadAsk, State } from './state.ts'
-import { becomeFollower, becomeLeader, isEligible, members, send, syncProgress } from './state.ts'
+import type { PendingRead, State } from './state.ts'
+import {
+  becomeFollower,
+  becomeLeader,
+  isOwnVoteCounted,
+  members,
+  send,
+  syncProgress,
+} from './state.ts'
 
 const NO_BYTES = new Uint8Array(0)
 
 /** Becomes leader and appends an empty entry. Committing that entry commits all older ones. */
-export function lead(s: State): void {
+export function startLeading(s: State): void {
   becomeLeader(s)
-  appendOwn(s, 'empty', NO_BYTES)
+  appendAsLeader(s, 'empty', NO_BYTES)
   broadcastAppend(s)
 }
 
 /** Appends an entry in the current term and returns its index. `broadcastAppend` sends it. */
-export function appendOwn(s: State, kind: EntryKind, data: Uint8Array): number {
+export function appendAsLeader(s: State, kind: EntryKind, data: Uint8Array): number {
   assert(s.role === 'leader', 'Only a leader appends')
   const entry = { index: s.log.lastIndex + 1, term: s.term, kind, data }
   appendEntries(s, [entry])
@@ -37,7 +44,7 @@ export function appendOwn(s: State, kind: EntryKind, data: Uint8Array): number {
  * Whether `next` may be proposed now. The leader must have committed an entry in its term, no other
  * change may be pending, and `next` must add or remove at most one voter.
  */
-export function mayChange(s: State, next: Membership): boolean {
+export function mayChangeMembership(s: State, next: Membership): boolean {
   if (s.log.termAt(s.log.committed) !== s.term) return false
   if (s.history.latestIndex > s.log.committed) return false
   return isSingleStep(members(s), next)
@@ -45,7 +52,7 @@ export function mayChange(s: State, next: Membership): boolean {
 
 /** Appends a membership entry, which takes effect immediately. */
 export const appendMembership = (s: State, next: Membership): number =>
-  appendOwn(s, 'membership', encodeMembership(next))
+  appendAsLeader(s, 'membership', encodeMembership(next))
 
 /** Sends each follower its missing entries, up to its in-flight limit. */
 export function broadcastAppend(s: State): void {
@@ -76,8 +83,8 @@ function sendAppend(s: State, id: NodeId, allowEmpty: boolean): boolean {
   })
   if (entries.length === 0 && !allowEmpty) return false
   send(s, { type: 'append', to: id, prevIndex, prevTerm, commit: s.log.committed, entries })
-  progress.sent(prevIndex + entries.length, entries.length)
-  progress.commitTold = s.log.committed
+  progress.onSent(prevIndex + entries.length, entries.length)
+  progress.sentCommit = s.log.committed
   return entries.length > 0
 }
 
@@ -134,7 +141,7 @@ export function advanceCommit(s: State): void {
     replicateTo(s, id)
   }
   const membershipCommitted = s.history.latestIndex <= s.log.committed
-  if (membershipCommitted && !isEligible(s)) becomeFollower(s, s.term, NOBODY)
+  if (membershipCommitted && !isOwnVoteCounted(s)) becomeFollower(s, s.term, NO_NODE)
 }
 
 /** Marks the sender active and checks its disk id. Returns null for a non-member. */
@@ -142,7 +149,7 @@ function markActive(s: State, message: Message): Progress | null {
   const progress = s.progress.get(message.from)
   if (progress === undefined) return null
   if (progress.disk === null) progress.disk = message.disk
-  else if (progress.disk !== message.disk) progress.forget(message.disk)
+  else if (progress.disk !== message.disk) progress.resetForDisk(message.disk)
   progress.active = true
   return progress
 }
@@ -154,11 +161,11 @@ export function onAppendReply(s: State, message: AppendReply): void {
   if (progress === null) return
   if (message.rejected) {
     const hint = s.log.findConflict(message.hintIndex, message.hintTerm)
-    if (progress.refused(message.index, hint.index)) sendAppend(s, message.from, true)
+    if (progress.onRejected(message.index, hint.index)) sendAppend(s, message.from, true)
     return
   }
   assert(message.index <= s.log.lastIndex, 'A follower acknowledged an unsent entry')
-  const advanced = progress.acknowledged(message.index)
+  const advanced = progress.onAccepted(message.index)
   const matches = message.index === progress.match
   if (progress.state === 'probe' && matches) progress.becomeReplicate()
   if (progress.state === 'snapshot' && s.log.termAt(progress.match) !== null) {
@@ -169,7 +176,7 @@ export function onAppendReply(s: State, message: AppendReply): void {
   if (s.role !== 'leader') return
   replicateTo(s, message.from)
   // A follower that was paused missed the new commit index. Send it before the next heartbeat.
-  if (progress.commitTold < s.log.committed) sendAppend(s, message.from, true)
+  if (progress.sentCommit < s.log.committed) sendAppend(s, message.from, true)
   if (s.transferee === message.from) continueTransfer(s)
 }
 
@@ -178,7 +185,7 @@ export function onHeartbeatReply(s: State, message: HeartbeatReply): void {
   assert(s.role === 'leader', 'Only a leader handles replies')
   const progress = markActive(s, message)
   if (progress === null) return
-  progress.heard()
+  progress.onHeartbeatReply()
   progress.round = Math.max(progress.round, message.round)
   if (progress.match < s.log.lastIndex || progress.state === 'probe') {
     sendAppend(s, message.from, true)
@@ -196,7 +203,7 @@ export function tickLeader(s: State): void {
     if (progress.snapshotAge >= s.options.snapshotTicks) progress.becomeProbe()
   }
   s.transferAge += 1
-  if (s.transferAge >= s.options.electionTicks) s.transferee = NOBODY
+  if (s.transferAge >= s.options.electionTicks) s.transferee = NO_NODE
   if (s.electionElapsed >= s.options.electionTicks) {
     s.electionElapsed = 0
     checkQuorum(s)
@@ -216,7 +223,7 @@ function checkQuorum(s: State): void {
   }
   for (const progress of s.progress.values()) progress.active = false
   const lostQuorum = active < majority(members(s).voters.length)
-  if (lostQuorum) becomeFollower(s, s.term, NOBODY)
+  if (lostQuorum) becomeFollower(s, s.term, NO_NODE)
 }
 
 /** Starts a leadership transfer. Proposals are rejected until it completes or times out. */
@@ -238,17 +245,20 @@ function continueTransfer(s: State): void {
 }
 
 /** Queues a read for the next round. Returns false if the queue is full. */
-export function askRead(s: State, read: ReadAsk): boolean {
+export function queueRead(s: State, read: PendingRead): boolean {
   assert(s.role === 'leader', 'Only a leader confirms reads')
-  const waiting = s.readRounds.reduce((sum, round) => sum + round.asks.length, s.readAsks.length)
+  const waiting = s.readRounds.reduce(
+    (sum, round) => sum + round.reads.length,
+    s.queuedReads.length,
+  )
   if (waiting >= s.options.readsMax) return false
-  s.readAsks.push(read)
+  s.queuedReads.push(read)
   return true
 }
 
 /** Queues a follower's read. If the queue is full the request is dropped and must be retried. */
 export function onRead(s: State, message: ReadRequest): void {
-  askRead(s, { id: message.id, from: message.from })
+  queueRead(s, { id: message.id, from: message.from })
 }
 
 /**
@@ -256,12 +266,12 @@ export function onRead(s: State, message: ReadRequest): void {
  * leader commits an entry in its term, because its commit index may be stale before that.
  */
 export function beginReadRound(s: State): void {
-  if (s.role !== 'leader' || s.readAsks.length === 0) return
+  if (s.role !== 'leader' || s.queuedReads.length === 0) return
   if (s.log.termAt(s.log.committed) !== s.term) return
   s.round += 1
-  s.readRounds.push({ round: s.round, index: s.log.committed, asks: s.readAsks })
-  s.readAsks = []
-  if (!isAlone(members(s), s.options.id, s.options.disk)) broadcastHeartbeat(s)
+  s.readRounds.push({ round: s.round, index: s.log.committed, reads: s.queuedReads })
+  s.queuedReads = []
+  if (!isSoleVoter(members(s), s.options.id, s.options.disk)) broadcastHeartbeat(s)
   releaseReads(s)
 }
 
@@ -273,7 +283,7 @@ function releaseReads(s: State): void {
     const round = must(s.readRounds[0], 'Read round is missing')
     if (round.round > confirmed) return
     s.readRounds.shift()
-    for (const { id, from } of round.asks) {
+    for (const { id, from } of round.reads) {
       if (from === s.options.id) s.reads.push({ id, index: round.index })
       else send(s, { type: 'read-reply', to: from, id, index: round.index })
     }

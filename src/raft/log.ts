@@ -132,7 +132,7 @@ export class RaftLog {
   }
 
   /** Removes the entries at and after `from`. They must be uncommitted. */
-  cut(from: number): void {
+  truncateFrom(from: number): void {
     assert(from > this.#committed, 'Cannot truncate a committed entry')
     assert(from > this.#baseIndex, 'Cannot truncate below the base index')
     this.#entries.length = Math.min(this.#entries.length, from - this.#baseIndex - 1)
@@ -162,20 +162,20 @@ export class RaftLog {
   }
 
   /** Returns the entries to persist next. Call `markPersisted` once they are durable. */
-  handUnstable(): readonly Entry[] {
+  takeUnstable(): readonly Entry[] {
     const out = this.#entries.slice(this.#persisting - this.#baseIndex)
     this.#persisting = this.lastIndex
     return out
   }
 
   /** Marks the entries from `takeUnstable` as durable, except those truncated since. */
-  persisted(): void {
+  markPersisted(): void {
     assert(this.#persisting >= this.#stable, 'A log lost durable entries')
     this.#stable = this.#persisting
   }
 
   /** Returns the next committed entries to apply. Each entry is returned exactly once. */
-  handCommitted(bytesMax: number): readonly Entry[] {
+  takeCommitted(bytesMax: number): readonly Entry[] {
     if (this.#applied === this.#committed) return []
     const out = this.slice({ from: this.#applied + 1, to: this.#committed + 1, bytesMax })
     this.#applied += out.length

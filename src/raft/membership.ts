@@ -146,7 +146,7 @@ export class MembershipHistory {
   }
 
   /** Rolls back the memberships at and after `index`. */
-  cut(index: number): void {
+  truncateFrom(index: number): void {
     while (this.#steps.length > 1 && this.latestIndex >= index) this.#steps.pop()
     assert(this.latestIndex < index, 'Cannot truncate below the snapshot')
   }

@@ -8,7 +8,7 @@ import type { Term } from '../base/units.ts'
 import type { Membership, NodeId } from './membership.ts'
 
 /** Stands for "no node" in votes and leader hints. */
-export const NOBODY: NodeId = 0
+export const NO_NODE: NodeId = 0
 
 /**
  * `data` carries an application payload, `empty` starts a leader's term, and `membership` carries

@@ -26,7 +26,7 @@ export class Progress {
   /** Last read round that the follower confirmed. */
   round = 0
   /** Commit index sent with the last append. */
-  commitTold = 0
+  sentCommit = 0
   /** Whether a probe is in flight. An append reply or a heartbeat reply clears it. */
   probing = false
   /** Index of the snapshot in flight. */
@@ -82,7 +82,7 @@ export class Progress {
   }
 
   /** Resets the progress of a follower with a new disk. Its old acknowledgements are invalid. */
-  forget(disk: number): void {
+  resetForDisk(disk: number): void {
     this.disk = disk
     this.match = 0
     this.round = 0
@@ -91,7 +91,7 @@ export class Progress {
   }
 
   /** Records a sent append of `count` entries that ends at index `end`. */
-  sent(end: number, count: number): void {
+  onSent(end: number, count: number): void {
     assert(this.state !== 'snapshot', 'Append sent while a snapshot is in flight')
     assert(end >= this.match, 'Append ends below the match index')
     if (this.state === 'probe') {
@@ -105,7 +105,7 @@ export class Progress {
   }
 
   /** Records an acknowledgement up to `index`. Returns whether `match` advanced. */
-  acknowledged(index: number): boolean {
+  onAccepted(index: number): boolean {
     while (this.#inflight.length > 0 && (this.#inflight[0] ?? 0) <= index) this.#inflight.shift()
     const advanced = index > this.match
     if (advanced) {
@@ -121,7 +121,7 @@ export class Progress {
    * Records that the follower rejected the append with prevIndex `rejected`. `hint` is the highest
    * index that may match. Returns false if the rejection is stale.
    */
-  refused(rejected: number, hint: number): boolean {
+  onRejected(rejected: number, hint: number): boolean {
     if (this.state === 'snapshot') return false
     if (this.state === 'replicate') {
       if (rejected <= this.match) return false
@@ -135,7 +135,7 @@ export class Progress {
   }
 
   /** Records a heartbeat reply. The follower is reachable, so a lost append may be resent. */
-  heard(): void {
+  onHeartbeatReply(): void {
     this.active = true
     this.probing = false
     if (this.state === 'replicate' && this.paused) this.#inflight.shift()

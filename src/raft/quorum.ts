@@ -62,5 +62,5 @@ export function majorityValue(
 }
 
 /** Whether this node, with this disk, is the only voter. */
-export const isAlone = (members: Membership, id: NodeId, disk: number): boolean =>
+export const isSoleVoter = (members: Membership, id: NodeId, disk: number): boolean =>
   members.voters.length === 1 && isVoter(members, id, disk)

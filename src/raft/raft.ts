@@ -13,11 +13,11 @@ import { onAppend, onHeartbeat, onSnapshot } from './follower.ts'
 import {
   advanceCommit,
   appendMembership,
-  appendOwn,
-  askRead,
+  appendAsLeader,
+  queueRead,
   beginReadRound,
   broadcastAppend,
-  mayChange,
+  mayChangeMembership,
   onAppendReply,
   onHeartbeatReply,
   onRead,
@@ -28,7 +28,7 @@ import { RaftLog } from './log.ts'
 import type { Membership, NodeId } from './membership.ts'
 import { MembershipHistory, decodeMembership } from './membership.ts'
 import type { Entry, HardState, Message, Snapshot } from './messages.ts'
-import { NOBODY } from './messages.ts'
+import { NO_NODE } from './messages.ts'
 import { Tally } from './quorum.ts'
 import type { Ready } from './ready.ts'
 import { takeReady } from './ready.ts'
@@ -161,9 +161,9 @@ export class Raft {
   /** Appends `data` to the log if this node leads. The log owns the bytes from then on. */
   propose(data: Uint8Array): ProposeOutcome {
     const s = this.#s
-    if (s.role !== 'leader' || s.transferee !== NOBODY) return 'not-leader'
+    if (s.role !== 'leader' || s.transferee !== NO_NODE) return 'not-leader'
     if (s.uncommittedBytes > s.options.uncommittedBytesMax) return 'busy'
-    const index = appendOwn(s, 'data', data)
+    const index = appendAsLeader(s, 'data', data)
     broadcastAppend(s)
     return { index, term: s.term }
   }
@@ -174,8 +174,8 @@ export class Raft {
    */
   proposeMembership(next: Membership): ProposeOutcome | 'refused' {
     const s = this.#s
-    if (s.role !== 'leader' || s.transferee !== NOBODY) return 'not-leader'
-    if (!mayChange(s, next)) {
+    if (s.role !== 'leader' || s.transferee !== NO_NODE) return 'not-leader'
+    if (!mayChangeMembership(s, next)) {
       const isPending = s.history.latestIndex > s.log.committed || !this.isSettledLeader
       return isPending ? 'busy' : 'refused'
     }
@@ -187,8 +187,8 @@ export class Raft {
   /** Requests a read index. Returns false if no leader is known or the read queue is full. */
   read(id: number): boolean {
     const s = this.#s
-    if (s.role === 'leader') return askRead(s, { id, from: s.options.id })
-    if (s.leader === NOBODY) return false
+    if (s.role === 'leader') return queueRead(s, { id, from: s.options.id })
+    if (s.leader === NO_NODE) return false
     send(s, { type: 'read', to: s.leader, id })
     return true
   }
@@ -242,8 +242,8 @@ export class Raft {
     assert(ready !== null, 'advance() called without a pending Ready')
     this.#pendingReady = null
     const s = this.#s
-    s.log.persisted()
-    const durable = s.handed.term === s.term && s.handed.vote === s.vote
+    s.log.markPersisted()
+    const durable = s.lastHardState.term === s.term && s.lastHardState.vote === s.vote
     if (s.role === 'candidate' && durable) ownVoteDurable(s)
     if (s.role === 'leader') advanceCommit(s)
   }
@@ -299,27 +299,27 @@ function initialState(options: RaftOptions, start: RaftStart): State {
     history,
     snapshot,
     term: asTerm(Math.max(hardState.term, log.lastTerm)),
-    vote: hardState.term >= log.lastTerm ? hardState.vote : NOBODY,
+    vote: hardState.term >= log.lastTerm ? hardState.vote : NO_NODE,
     role: 'follower',
-    leader: NOBODY,
+    leader: NO_NODE,
     electionElapsed: 0,
     heartbeatElapsed: 0,
-    patience: 0,
+    electionTimeout: 0,
     random: options.seed >>> 0,
     tally: new Tally(),
     progress: new Map(),
-    transferee: NOBODY,
+    transferee: NO_NODE,
     transferAge: 0,
     uncommittedBytes: 0,
-    readAsks: [],
+    queuedReads: [],
     readRounds: [],
     round: 0,
     outbox: [],
     reads: [],
-    install: null,
-    handed: hardState,
+    pendingSnapshot: null,
+    lastHardState: hardState,
   }
-  becomeFollower(s, s.term, NOBODY)
+  becomeFollower(s, s.term, NO_NODE)
   return s
 }
 
@@ -336,7 +336,7 @@ function checkTerm(s: State, message: Message): boolean {
       if (message.pre) return true
     }
     if (message.type === 'vote-reply' && message.pre && message.granted) return true
-    becomeFollower(s, message.term, isFromLeader ? message.from : NOBODY)
+    becomeFollower(s, message.term, isFromLeader ? message.from : NO_NODE)
     return true
   }
   if (message.term === s.term) return true

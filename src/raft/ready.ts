@@ -31,11 +31,12 @@ export interface Ready {
 /** Removes the pending work from `s` and returns it. Returns null if there is none. */
 export function takeReady(s: State): Ready | null {
   const hardState: HardState = { term: s.term, vote: s.vote, commit: s.log.committed }
-  const termOrVoteChanged = hardState.term !== s.handed.term || hardState.vote !== s.handed.vote
-  const changed = termOrVoteChanged || hardState.commit !== s.handed.commit
-  const snapshot = s.install
-  const entries = s.log.hasUnstable ? s.log.handUnstable() : []
-  const committed = s.log.handCommitted(COMMITTED_BYTES_MAX)
+  const termOrVoteChanged =
+    hardState.term !== s.lastHardState.term || hardState.vote !== s.lastHardState.vote
+  const changed = termOrVoteChanged || hardState.commit !== s.lastHardState.commit
+  const snapshot = s.pendingSnapshot
+  const entries = s.log.hasUnstable ? s.log.takeUnstable() : []
+  const committed = s.log.takeCommitted(COMMITTED_BYTES_MAX)
   const idle = s.outbox.length === 0 && s.reads.length === 0 && committed.length === 0
   if (!changed && snapshot === null && entries.length === 0 && idle) return null
   const ready: Ready = {
@@ -47,8 +48,8 @@ export function takeReady(s: State): Ready | null {
     committed,
     reads: s.reads,
   }
-  s.handed = hardState
-  s.install = null
+  s.lastHardState = hardState
+  s.pendingSnapshot = null
   s.outbox = []
   s.reads = []
   assert(!s.log.hasUnstable, 'Ready must include all unstable entries')

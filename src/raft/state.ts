@@ -15,7 +15,7 @@ import type { RaftLog } from './log.ts'
 import type { Membership, MembershipHistory, NodeId } from './membership.ts'
 import { isMember, isVoter } from './membership.ts'
 import type { HardState, Message, Snapshot } from './messages.ts'
-import { NOBODY } from './messages.ts'
+import { NO_NODE } from './messages.ts'
 import { Progress } from './progress.ts'
 import { Tally } from './quorum.ts'
 
@@ -45,7 +45,7 @@ export interface RaftOptions {
 }
 
 /** A read that awaits confirmation by a majority. */
-export interface ReadAsk {
+export interface PendingRead {
   readonly id: number
   readonly from: NodeId
 }
@@ -60,7 +60,7 @@ export interface ReadState {
 export interface ReadRound {
   readonly round: number
   readonly index: number
-  readonly asks: readonly ReadAsk[]
+  readonly reads: readonly PendingRead[]
 }
 
 /** The complete state of a node. Only the functions in this folder modify it. */
@@ -78,7 +78,7 @@ export interface State {
   electionElapsed: number
   heartbeatElapsed: number
   /** The election timeout in ticks. Randomized on every role change. */
-  patience: number
+  electionTimeout: number
   random: number
 
   tally: Tally
@@ -87,7 +87,7 @@ export interface State {
   transferAge: number
   uncommittedBytes: number
   /** Reads queued for the next round. */
-  readAsks: ReadAsk[]
+  queuedReads: PendingRead[]
   /** Rounds that await a majority, oldest first. */
   readRounds: ReadRound[]
   /** Number of the last round started. */
@@ -97,9 +97,9 @@ export interface State {
   outbox: Message[]
   reads: ReadState[]
   /** A snapshot from the leader for the next Ready. */
-  install: Snapshot | null
+  pendingSnapshot: Snapshot | null
   /** The hard state as of the last Ready. */
-  handed: HardState
+  lastHardState: HardState
 }
 
 /** A message without the fields that `send` fills in. */
@@ -108,7 +108,7 @@ type Draft<M> = M extends Message ? Omit<M, 'from' | 'disk' | 'term'> & { term?:
 /** Queues a message for the next Ready. Fills in the sender, its disk id and the default term. */
 export function send(s: State, draft: Draft<Message>): void {
   assert(draft.to !== s.options.id, 'A node sends to itself')
-  assert(draft.to !== NOBODY, 'Message has no recipient')
+  assert(draft.to !== NO_NODE, 'Message has no recipient')
   const { id, disk } = s.options
   s.outbox.push({ ...draft, from: id, disk, term: draft.term ?? s.term })
 }
@@ -117,13 +117,14 @@ export function send(s: State, draft: Draft<Message>): void {
 export const members = (s: State): Membership => s.history.latest
 
 /** The ids of all other voters and learners. */
-export const others = (s: State): readonly NodeId[] => {
+export const peerIds = (s: State): readonly NodeId[] => {
   const { voters, learners } = members(s)
   return [...voters.map((voter) => voter.id), ...learners].filter((id) => id !== s.options.id)
 }
 
 /** Whether this node is a voter and has the disk id recorded in the membership. */
-export const isEligible = (s: State): boolean => isVoter(members(s), s.options.id, s.options.disk)
+export const isOwnVoteCounted = (s: State): boolean =>
+  isVoter(members(s), s.options.id, s.options.disk)
 
 /**
  * Whether this node is a voter in the latest or the committed membership. A leader that was
@@ -131,11 +132,11 @@ export const isEligible = (s: State): boolean => isVoter(members(s), s.options.i
  * campaign, but its own vote does not count.
  */
 export const mayCampaign = (s: State): boolean =>
-  isEligible(s) || isVoter(s.history.at(s.log.committed), s.options.id, s.options.disk)
+  isOwnVoteCounted(s) || isVoter(s.history.at(s.log.committed), s.options.id, s.options.disk)
 
 /** Whether the leader has been in contact within the minimum election timeout. */
 export const hasLease = (s: State): boolean =>
-  s.leader !== NOBODY && s.electionElapsed < s.options.electionTicks
+  s.leader !== NO_NODE && s.electionElapsed < s.options.electionTicks
 
 /** Picks a new election timeout with the seeded mulberry32 generator. */
 function randomizeElectionTimeout(s: State): void {
@@ -144,18 +145,18 @@ function randomizeElectionTimeout(s: State): void {
   mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1)
   mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
   const unit = ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296
-  s.patience = s.options.electionTicks + Math.floor(unit * s.options.electionTicks)
-  assert(s.patience >= s.options.electionTicks, 'An election timeout is too short')
+  s.electionTimeout = s.options.electionTicks + Math.floor(unit * s.options.electionTicks)
+  assert(s.electionTimeout >= s.options.electionTicks, 'An election timeout is too short')
 }
 
 /** Switches to `role` and resets all per-role state. */
 function enterRole(s: State, role: Role): void {
-  for (const read of s.readAsks) dropRead(s, read)
-  for (const round of s.readRounds) for (const read of round.asks) dropRead(s, read)
-  s.readAsks = []
+  for (const read of s.queuedReads) dropRead(s, read)
+  for (const round of s.readRounds) for (const read of round.reads) dropRead(s, read)
+  s.queuedReads = []
   s.readRounds = []
   s.progress.clear()
-  s.transferee = NOBODY
+  s.transferee = NO_NODE
   s.transferAge = 0
   s.uncommittedBytes = 0
   s.electionElapsed = 0
@@ -165,7 +166,7 @@ function enterRole(s: State, role: Role): void {
   randomizeElectionTimeout(s)
 }
 
-function dropRead(s: State, read: ReadAsk): void {
+function dropRead(s: State, read: PendingRead): void {
   if (read.from === s.options.id) s.reads.push({ id: read.id, index: -1 })
 }
 
@@ -174,7 +175,7 @@ function raiseTerm(s: State, to: Term): void {
   assert(to >= s.term, 'Term must not decrease')
   if (to === s.term) return
   s.term = to
-  s.vote = NOBODY
+  s.vote = NO_NODE
 }
 
 /** Becomes a follower in term `to`. `leader` is `NO_NODE` if unknown. */
@@ -189,7 +190,7 @@ export function becomeFollower(s: State, to: Term, leader: NodeId): void {
 export function becomePreCandidate(s: State): void {
   assert(s.role !== 'leader', 'A leader must not campaign')
   enterRole(s, 'pre-candidate')
-  s.leader = NOBODY
+  s.leader = NO_NODE
 }
 
 /** Starts a new term and votes for this node. The vote counts once it is durable. */
@@ -199,7 +200,7 @@ export function becomeCandidate(s: State): void {
   raiseTerm(s, asTerm(s.term + 1))
   enterRole(s, 'candidate')
   s.vote = s.options.id
-  s.leader = NOBODY
+  s.leader = NO_NODE
 }
 
 /** Becomes the leader of the current term. The caller appends the term's first entry. */
@@ -218,12 +219,12 @@ export function syncProgress(s: State): void {
   for (const id of s.progress.keys()) {
     if (!isMember(members(s), id)) s.progress.delete(id)
   }
-  for (const id of others(s)) {
+  for (const id of peerIds(s)) {
     if (s.progress.has(id)) continue
     const progress = new Progress(s.log.lastIndex + 1, s.options.inflightMax)
     // A new member counts as active until the next quorum check.
     progress.active = true
     s.progress.set(id, progress)
   }
-  assert(s.progress.size === others(s).length, 'Progress and membership disagree')
+  assert(s.progress.size === peerIds(s).length, 'Progress and membership disagree')
 }

@@ -3,7 +3,7 @@
 // request body need no allocation each. The output is byte-identical to that of `buildBatch`.
 import { assert } from '../base/assert.ts'
 import type { Crypto } from '../ports/crypto.ts'
-import { putHeader, seal } from './builder.ts'
+import { putHeader, putChecksum } from './builder.ts'
 import type { BatchOptions } from './builder.ts'
 import type { RecordHeader } from './cursor.ts'
 import { HEADER_BYTES, NONE } from './header.ts'
@@ -23,7 +23,7 @@ export interface RecordParts {
 }
 
 /** The producer id, epoch and sequence by which the log deduplicates a batch. */
-export type Sender = Pick<BatchOptions, 'producerId' | 'producerEpoch' | 'baseSequence'>
+export type ProducerFields = Pick<BatchOptions, 'producerId' | 'producerEpoch' | 'baseSequence'>
 
 /** An upper bound on a record's size excluding its key, value and headers. */
 export const RECORD_OVERHEAD_BYTES: number = 1 + 5 * 5 + 10
@@ -98,7 +98,7 @@ export class BatchWriter {
   }
 
   /** Writes the header and checksum. Returns a view of the batch, valid until `reset`. */
-  finish(producer: Sender = {}): Uint8Array {
+  finish(producer: ProducerFields = {}): Uint8Array {
     assert(this.#count > 0, 'A batch has records')
     const batch = this.#bytes.subarray(0, this.#at)
     putHeader(batch, {
@@ -109,7 +109,7 @@ export class BatchWriter {
       maxTimestamp: this.#maxTimestamp,
       recordCount: this.#count,
     })
-    seal(batch, this.#crypto)
+    putChecksum(batch, this.#crypto)
     return batch
   }
 

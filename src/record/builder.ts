@@ -79,7 +79,7 @@ export function buildBatch(
     maxTimestamp: options.logAppendTimeMs ?? maxTimestamp,
     recordCount: records.length,
   })
-  seal(bytes, tools.crypto)
+  putChecksum(bytes, tools.crypto)
   return bytes
 }
 
@@ -107,9 +107,9 @@ export function recompress(
   batch.set(packed, header.HEADER_BYTES)
   const attributes = header.attributes(bytes, 0) & ~header.Attribute.codecMask
   const view = new DataView(batch.buffer)
-  view.setInt32(header.Field.length, batch.length - header.PREFIX_BYTES)
+  view.setInt32(header.Field.length, batch.length - header.LOG_OVERHEAD_BYTES)
   view.setInt16(header.Field.attributes, attributes | CODECS.indexOf(to))
-  seal(batch, tools.crypto)
+  putChecksum(batch, tools.crypto)
   return batch
 }
 
@@ -142,7 +142,7 @@ export interface HeaderFields extends BatchOptions {
 export function putHeader(bytes: Uint8Array, fields: HeaderFields): void {
   const out = new Writer(header.HEADER_BYTES)
   out.int64(fields.baseOffset ?? 0)
-  out.int32(bytes.length - header.PREFIX_BYTES)
+  out.int32(bytes.length - header.LOG_OVERHEAD_BYTES)
   out.int32(fields.leaderEpoch ?? header.NONE)
   out.int8(header.MAGIC)
   out.uint32(0)
@@ -159,7 +159,7 @@ export function putHeader(bytes: Uint8Array, fields: HeaderFields): void {
 }
 
 /** Writes the checksum of a complete batch. */
-export function seal(bytes: Uint8Array, crypto: RecordTools['crypto']): void {
+export function putChecksum(bytes: Uint8Array, crypto: RecordTools['crypto']): void {
   const crc = crypto.crc32c(bytes.subarray(header.Field.attributes))
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(header.Field.crc, crc)
 }

@@ -15,7 +15,7 @@ import { CODECS } from '../ports/compression.ts'
 import type { Codec } from '../ports/compression.ts'
 
 /** Size of the base offset and length fields, which the length excludes (Kafka's LOG_OVERHEAD). */
-export const PREFIX_BYTES = 12
+export const LOG_OVERHEAD_BYTES = 12
 /** Size of the leading fields that the CRC excludes: base offset, length, epoch, magic and CRC. */
 export const CRC_EXCLUDED_BYTES = 21
 /** Size of the header. The records section, possibly compressed, follows it. */
@@ -100,7 +100,7 @@ function putInt64(bytes: Uint8Array, at: number, value: number): void {
 
 /** Total size of the batch, including the log overhead. The caller must validate the value. */
 export function batchLength(bytes: Uint8Array, at: number): number {
-  return int32At(bytes, at + Field.length) + PREFIX_BYTES
+  return int32At(bytes, at + Field.length) + LOG_OVERHEAD_BYTES
 }
 
 /** Offset of the batch's first record; 0 in a batch from a producer. */

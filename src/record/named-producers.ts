@@ -3,10 +3,10 @@
 import * as header from './header.ts'
 
 /** The smallest id of a named producer. */
-export const NAMED_PRODUCERS_FROM: number = 2 ** 52
+export const NAMED_PRODUCER_ID_MIN: number = 2 ** 52
 
 /** Whether `batch` comes from a named producer and is not its first (base sequence above 0). */
-export const hasNamedBefore = (batch: Uint8Array): boolean =>
+export const continuesNamedProducer = (batch: Uint8Array): boolean =>
   batch.length >= header.HEADER_BYTES &&
   header.baseSequence(batch, 0) > 0 &&
-  header.producerId(batch, 0) >= NAMED_PRODUCERS_FROM
+  header.producerId(batch, 0) >= NAMED_PRODUCER_ID_MIN

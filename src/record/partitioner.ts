@@ -18,7 +18,7 @@ export class Partitioner {
   }
 
   /** Reports a full batch. If `partition` is the sticky partition, the next one takes over. */
-  moveOn(partition: number): void {
+  onBatchFull(partition: number): void {
     if (partition === this.#sticky) this.#sticky = (this.#sticky + 1) % this.#count
   }
 }

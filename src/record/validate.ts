@@ -111,7 +111,7 @@ function checkFrame(bytes: Uint8Array, rules: BatchRules, verdict: BatchVerdict)
     return reject(verdict, ErrorCode.INVALID_RECORD, 'Partition entry holds no record batch')
   }
   const length = header.batchLength(bytes, 0)
-  if (length < LENGTH_MIN + header.PREFIX_BYTES) {
+  if (length < LENGTH_MIN + header.LOG_OVERHEAD_BYTES) {
     return reject(verdict, ErrorCode.CORRUPT_MESSAGE, 'Batch length is too small')
   }
   const magic = header.magic(bytes, 0)

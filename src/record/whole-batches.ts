@@ -2,7 +2,7 @@
 // that may split a batch. Sockets accept that, but decoders need each batch to be contiguous. Only
 // batches that span a boundary are copied.
 import { assert, must } from '../base/assert.ts'
-import { HEADER_BYTES, PREFIX_BYTES, batchLength } from './header.ts'
+import { HEADER_BYTES, LOG_OVERHEAD_BYTES, batchLength } from './header.ts'
 
 /** Returns the same bytes with no batch split across parts. The input must not end mid-batch. */
 export function wholeBatches(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -17,7 +17,7 @@ export function wholeBatches(buffers: readonly Uint8Array[]): readonly Uint8Arra
     if (end > at) whole.push(part.subarray(at, end))
     at = end
     if (end < part.length) {
-      const length = batchLength(copyAcross(parts, index, at, PREFIX_BYTES), 0)
+      const length = batchLength(copyAcross(parts, index, at, LOG_OVERHEAD_BYTES), 0)
       assert(length >= HEADER_BYTES, 'A batch in the log has a header')
       whole.push(copyAcross(parts, index, at, length))
       at += length
@@ -47,7 +47,7 @@ function mergeAdjacent(parts: readonly Uint8Array[]): readonly Uint8Array[] {
 /** Returns the end of the last complete batch in `part`, scanning from the batch at `at`. */
 function completeBatchesEnd(part: Uint8Array, at: number): number {
   let end = at
-  while (part.length - end >= PREFIX_BYTES) {
+  while (part.length - end >= LOG_OVERHEAD_BYTES) {
     const next = end + batchLength(part, end)
     assert(next > end, 'A batch in the log has a length')
     if (next > part.length) break

@@ -2,7 +2,7 @@
 // placeholders for a range of offsets. A read consists of parts that may split a batch anywhere,
 // even inside its header.
 import { assert, must } from '../base/assert.ts'
-import { Field, HEADER_BYTES, PREFIX_BYTES, int32At } from '../record/header.ts'
+import { Field, HEADER_BYTES, LOG_OVERHEAD_BYTES, int32At } from '../record/header.ts'
 
 /** Whether any batch in `parts` contains a record. The first batch almost always does. */
 export function hasRecords(parts: readonly Uint8Array[]): boolean {
@@ -11,7 +11,7 @@ export function hasRecords(parts: readonly Uint8Array[]): boolean {
   let at = 0
   while (part < parts.length) {
     if (int32In(parts, part, at + Field.recordCount) > 0) return true
-    const length = int32In(parts, part, at + Field.length) + PREFIX_BYTES
+    const length = int32In(parts, part, at + Field.length) + LOG_OVERHEAD_BYTES
     assert(length >= HEADER_BYTES, 'Batch is shorter than its header')
     at += length
     for (; part < parts.length; part++) {

@@ -72,7 +72,7 @@ export type AppendVerdict =
   | 'duplicate' // already in the log
 
 /** The position of an append: its epoch, the preceding epoch and the offsets [from, to). */
-export interface AppendPlace {
+export interface AppendPosition {
   readonly epoch: LeaderEpoch
   readonly previousEpoch: LeaderEpoch
   readonly from: Offset
@@ -80,7 +80,7 @@ export interface AppendPlace {
 }
 
 /** Decides whether to accept an append. An empty range denotes the start of an epoch. */
-export function judgeAppend(state: PromiseState, position: AppendPlace): AppendVerdict {
+export function judgeAppend(state: PromiseState, position: AppendPosition): AppendVerdict {
   assert(position.from <= position.to, 'An append ends before it begins')
   assert(position.previousEpoch <= position.epoch, 'An append follows a later epoch')
   const last = lastEpochOf(state)
@@ -100,7 +100,7 @@ export function judgeAppend(state: PromiseState, position: AppendPlace): AppendV
 }
 
 /** The state after an accepted append or epoch start. */
-export function afterAppend(state: PromiseState, position: AppendPlace): PromiseState {
+export function afterAppend(state: PromiseState, position: AppendPosition): PromiseState {
   assert(judgeAppend(state, position) === 'take', 'Cannot apply a rejected append')
   const isStart = position.epoch > lastEpochOf(state)
   const lineage = isStart

@@ -257,7 +257,7 @@ export class Leader implements Partition, LogListener {
   /** Completes acks=1 requests. Called when the local journal has all records below `end`. */
   written(end: Offset): void {
     this.#writtenEnd = end
-    this.#writeWaiters.reach(end)
+    this.#writeWaiters.completeUpTo(end)
   }
 
   /**
@@ -276,7 +276,7 @@ export class Leader implements Partition, LogListener {
     if (after <= before) return
     assert(after <= this.log.nextOffset, 'High watermark exceeds the log end offset')
     this.#highWatermark = after
-    this.#commitWaiters.reach(after)
+    this.#commitWaiters.completeUpTo(after)
     this.#wake()
   }
 

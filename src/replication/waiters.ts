@@ -29,7 +29,7 @@ export class Waiters {
   }
 
   /** Completes the waiters at or below offset `end` with code 0. */
-  reach(end: number): void {
+  completeUpTo(end: number): void {
     while (this.#head < this.#queue.length) {
       const waiter = must(this.#queue[this.#head], 'waiter')
       if (waiter.end > end) break

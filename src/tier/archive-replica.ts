@@ -5,40 +5,40 @@ import type { Offset } from '../base/units.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import { auditObject } from './audit/audit-object.ts'
 import { auditPartition, type AuditFinding } from './audit/audit-partition.ts'
-import { Orphans } from './audit/orphans.ts'
+import { OrphanCollector } from './audit/orphans.ts'
 import type { AuditedBytes, ScrubbedArchive } from './audit/scrubber.ts'
 import { headKey, partitionPrefix } from './keys.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, type Manifest } from './manifest/manifest.ts'
-import { placeKey, type SegmentPlace } from './read/blocks.ts'
+import { placeKey, type SegmentLocation } from './read/block-reader.ts'
 import { locateOffset, type LoadPage } from './read/locate.ts'
-import type { SiteParts, TierStore } from './tier-parts.ts'
-import { Garbage } from './upload/garbage.ts'
+import type { ReplicaContext, TierStore } from './tier-context.ts'
+import { GarbageQueue } from './upload/garbage.ts'
 import { PartitionArchive, readHead, type ArchiveOwner } from './upload/partition-archive.ts'
 
 /** Age at which an incomplete multipart upload is aborted. Far above any plausible clock skew. */
 const UPLOAD_MS_MAX = 2 * 86_400_000
 
 /** One partition's archive in one store. */
-export class Site implements ScrubbedArchive {
-  readonly at: TierStore
+export class ArchiveReplica implements ScrubbedArchive {
+  readonly tierStore: TierStore
   readonly owner: ArchiveOwner
   readonly store: ObjectStore
   readonly archive: PartitionArchive
-  readonly garbage: Garbage
-  readonly #context: SiteParts
-  readonly #orphans: Orphans
+  readonly garbage: GarbageQueue
+  readonly #context: ReplicaContext
+  readonly #orphans: OrphanCollector
 
   /** `isPending` returns true for objects that this process is about to add to the manifest. */
   constructor(
-    context: SiteParts,
+    context: ReplicaContext,
     tierStore: TierStore,
     owner: ArchiveOwner,
     isPending: (key: string) => boolean,
   ) {
     const { clock, crypto, pages, graceMs } = context
     const store = tierStore.storeOf(owner.topicId)
-    this.at = tierStore
+    this.tierStore = tierStore
     this.owner = owner
     this.store = store
     this.#context = context
@@ -46,9 +46,9 @@ export class Site implements ScrubbedArchive {
       { store, crypto, pages, generation: () => context.generation() },
       owner,
     )
-    this.garbage = new Garbage({ store, pages, clock }, owner, graceMs)
+    this.garbage = new GarbageQueue({ store, pages, clock }, owner, graceMs)
     const { archive, loadPage } = this
-    this.#orphans = new Orphans({ store, clock, archive, loadPage, isPending }, graceMs)
+    this.#orphans = new OrphanCollector({ store, clock, archive, loadPage, isPending }, graceMs)
   }
 
   get name(): string {
@@ -63,7 +63,7 @@ export class Site implements ScrubbedArchive {
     return found === null ? null : readHead(this.#context.crypto, key, this.owner, found.bytes)
   }
 
-  placeOf(entry: SegmentEntry): SegmentPlace {
+  placeOf(entry: SegmentEntry): SegmentLocation {
     return { store: this.store, identity: this.owner, entry }
   }
 
@@ -96,9 +96,9 @@ export class Site implements ScrubbedArchive {
    * Records `keys` as orphans and deletes those whose grace period has expired. Also aborts stale
    * multipart uploads. Returns the number of deleted objects.
    */
-  async orphans(keys: readonly string[]): Promise<number> {
+  async collectOrphans(keys: readonly string[]): Promise<number> {
     const beforeMs = this.#context.clock.wallMs() - UPLOAD_MS_MAX
     await this.store.dropUploads?.(partitionPrefix(this.owner), beforeMs)
-    return this.#orphans.found(keys)
+    return this.#orphans.collect(keys)
   }
 }

@@ -7,7 +7,7 @@ import { Writer } from '../base/writer.ts'
 import type { Crypto } from '../ports/crypto.ts'
 
 /** Identifies the content of an envelope. */
-export interface SealedFormat {
+export interface EnvelopeFormat {
   /** Name used in error messages, such as `an intake`. */
   readonly name: string
   readonly magic: number
@@ -19,9 +19,9 @@ const LENGTH_AT = 8
 const CRC_BYTES = 4
 
 /** Wraps the output of `write` in an envelope. `size` estimates the content's size in bytes. */
-export function seal(
+export function encodeEnvelope(
   crypto: Pick<Crypto, 'crc32c'>,
-  { magic, version }: SealedFormat,
+  { magic, version }: EnvelopeFormat,
   size: number,
   write: (to: Writer) => void,
 ): Uint8Array {
@@ -40,9 +40,9 @@ export function seal(
  * Validates an envelope and returns a reader over its content. Throws FormatError if the object is
  * corrupt or has another type, and `refused` if its version is too new.
  */
-export function unseal(
+export function decodeEnvelope(
   crypto: Pick<Crypto, 'crc32c'>,
-  { name, magic, version: supported }: SealedFormat,
+  { name, magic, version: supported }: EnvelopeFormat,
   bytes: Uint8Array,
 ): Reader {
   const head = new Reader(bytes)

@@ -14,32 +14,32 @@ import type { FoundRecord } from '../log/partition/timestamp-search.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { AuditFinding } from './audit/audit-partition.ts'
 import type { AuditedBytes, ScrubbedArchive } from './audit/scrubber.ts'
-import { readCopy, saveCopy } from './bucket/manifest-copy.ts'
+import { readLocalManifest, saveLocalManifest } from './bucket/local-manifest.ts'
 import { lineageOf } from './manifest/change.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
 import { archiveEnd, archiveSize, type Manifest } from './manifest/manifest.ts'
 import type { Mirror } from './mirror/mirror.ts'
-import { Sites } from './mirror/sites.ts'
+import { ArchiveReplicaSet } from './mirror/replica-set.ts'
 import type { Sweep } from './mirror/sweep.ts'
 import { AbortedLists } from './read/aborted.ts'
 import { ColdReader, type ColdLimits } from './read/cold-reader.ts'
 import { findArchivedTime, newestArchivedMs } from './read/time-search.ts'
 import { expiredTo } from './upload/expiry.ts'
-import type { Site } from './archive-replica.ts'
+import type { ArchiveReplica } from './archive-replica.ts'
 import type { PartitionArchive, ArchiveOwner } from './upload/partition-archive.ts'
 import { Uploader, endOf, type Uploaded } from './upload/uploader.ts'
-import type { TierParts, TierStore } from './tier-parts.ts'
-import { allInTurn, type Troubled } from './troubles.ts'
+import type { TierContext, TierStore } from './tier-context.ts'
+import { runAllInOrder, type Retryable } from './failure-backoff.ts'
 
 /** Background work for one partition in one store. Tasks run and fail independently. */
-export interface Chore extends Troubled {
+export interface TierTask extends Retryable {
   readonly tier: PartitionTier
   /** The store that the task writes to. */
-  readonly at: TierStore
+  readonly tierStore: TierStore
   /** Whether the store has no manifest yet that could fence this broker after a restore. */
   readonly isUnwritten: boolean
   /** Whether the store is the partition's primary. */
-  readonly isOriginal: boolean
+  readonly isPrimary: boolean
   /** Whether tasks of this kind run one at a time per store. */
   readonly isSerial: boolean
   /** Whether `step` has work. Only offsets below `limit` may be archived. */
@@ -56,16 +56,16 @@ const NOTHING: Uploaded = { segments: 0, bytes: 0 }
 export class PartitionTier {
   readonly log: PartitionLog
   readonly owner: ArchiveOwner
-  readonly #context: TierParts
-  readonly #replicas: Sites
+  readonly #context: TierContext
+  readonly #replicas: ArchiveReplicaSet
   readonly #reader: ColdReader
   readonly #aborted: AbortedLists
   /** The upload, cleanup and merge tasks, in that order. */
-  readonly #primaryTasks: readonly Chore[]
-  readonly #mirrorTasks = new Map<Mirror | Sweep, Chore>()
+  readonly #primaryTasks: readonly TierTask[]
+  readonly #mirrorTasks = new Map<Mirror | Sweep, TierTask>()
   /** Uploads to `#primary`. */
   #uploader: Uploader
-  #primary: Site
+  #primary: ArchiveReplica
   /** Read-only fallback manifest, from local disk or from a mirror. */
   #fallbackManifest: Manifest | null = null
   /** Monotonic time of the last manifest reload triggered by a damaged object. */
@@ -75,17 +75,17 @@ export class PartitionTier {
   /** Nonce of the manifest that is cached on local disk. */
   #savedNonce: string | null = null
 
-  private constructor(context: TierParts, owner: ArchiveOwner, log: PartitionLog) {
+  private constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
     this.log = log
     this.owner = owner
     this.#context = context
-    this.#replicas = new Sites(context, owner, log)
-    this.#primary = this.#replicas.home
+    this.#replicas = new ArchiveReplicaSet(context, owner, log)
+    this.#primary = this.#replicas.primary
     this.#uploader = this.#uploaderTo(this.#primary)
     this.#replicas.isUploading = (key) => this.#uploader.isPending(key)
     this.#reader = new ColdReader(
       {
-        store: this.#replicas.reading,
+        store: this.#replicas.readStore,
         blocks: context.blocks,
         pages: context.pages,
         ...(context.pace === undefined ? {} : { pace: context.pace }),
@@ -105,7 +105,7 @@ export class PartitionTier {
       this.#primaryTask({
         isSerial: false,
         hasWork: () => this.#needsCleanup,
-        step: () => done(this.tidy()),
+        step: () => done(this.cleanUp()),
       }),
       this.#primaryTask({
         isSerial: true,
@@ -115,15 +115,15 @@ export class PartitionTier {
     ]
   }
 
-  #primaryTask(work: Pick<Chore, 'isSerial' | 'hasWork' | 'step'>): Chore {
+  #primaryTask(work: Pick<TierTask, 'isSerial' | 'hasWork' | 'step'>): TierTask {
     const { log } = this
-    const primary = (): Site => this.#primary
+    const primary = (): ArchiveReplica => this.#primary
     const manifest = (): Manifest | null => this.manifest
     return {
       ...work,
       tier: this,
-      get at(): TierStore {
-        return primary().at
+      get tierStore(): TierStore {
+        return primary().tierStore
       },
       get isGone(): boolean {
         return log.closed
@@ -131,18 +131,18 @@ export class PartitionTier {
       get isUnwritten(): boolean {
         return (manifest()?.sequence ?? 0) === 0
       },
-      isOriginal: true,
+      isPrimary: true,
     }
   }
 
   /** Opens the archive with the locally cached manifest. Sends no request to the store. */
   static async open(
-    context: TierParts,
+    context: TierContext,
     owner: ArchiveOwner,
     log: PartitionLog,
   ): Promise<PartitionTier> {
     const tier = new PartitionTier(context, owner, log)
-    tier.#fallbackManifest = await readCopy(context, owner)
+    tier.#fallbackManifest = await readLocalManifest(context, owner)
     tier.#savedNonce = tier.#fallbackManifest?.nonce ?? null
     return tier
   }
@@ -157,12 +157,12 @@ export class PartitionTier {
    * few stores have confirmed any.
    */
   get archivedEnd(): Offset | null {
-    const { manifest, isOvertaken } = this.archive
-    if (!this.#isLoaded || manifest === null || isOvertaken) return null
+    const { manifest, isSuperseded } = this.archive
+    if (!this.#isLoaded || manifest === null || isSuperseded) return null
     const { listed } = this.#replicas
     const required = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
     const ends = [endOf(manifest)]
-    for (const { site: replica } of required > 1 ? this.#replicas.mirrors() : []) {
+    for (const { replica } of required > 1 ? this.#replicas.mirrors() : []) {
       const copy = replica.archive.manifest
       ends.push(copy === null ? null : endOf(copy))
     }
@@ -176,7 +176,7 @@ export class PartitionTier {
   }
 
   /** All tasks of this partition, for the primary, the mirrors and the stores being emptied. */
-  chores(): Chore[] {
+  tasks(): TierTask[] {
     const all = [...this.#primaryTasks]
     for (const mirror of this.#replicas.mirrors()) {
       all.push(
@@ -200,52 +200,52 @@ export class PartitionTier {
   /** Yields each mirror's store name and lag in segments. */
   *lags(): Generator<readonly [string, number]> {
     const { manifest } = this.archive
-    for (const { site: replica } of this.#replicas.mirrors()) {
+    for (const { replica } of this.#replicas.mirrors()) {
       const copy = replica.archive.manifest
       const all = manifest === null ? 0 : archiveSize(manifest).segments
       const mirrored = copy === null ? 0 : archiveSize(copy).segments
-      yield [replica.at.name, Math.max(all - mirrored, 0)]
+      yield [replica.tierStore.name, Math.max(all - mirrored, 0)]
     }
   }
 
   /** Yields the last known manifest of each store. */
-  *named(): Generator<{ readonly store: string; readonly manifest: Manifest }> {
+  *manifests(): Generator<{ readonly store: string; readonly manifest: Manifest }> {
     const { manifest } = this
-    if (manifest !== null) yield { store: this.#primary.at.name, manifest }
-    for (const { site: replica } of this.#replicas.mirrors()) {
+    if (manifest !== null) yield { store: this.#primary.tierStore.name, manifest }
+    for (const { replica } of this.#replicas.mirrors()) {
       const copy = replica.archive.manifest
-      if (copy !== null) yield { store: replica.at.name, manifest: copy }
+      if (copy !== null) yield { store: replica.tierStore.name, manifest: copy }
     }
   }
 
   /** The replicas to scrub: the primary and the mirrors whose buckets are claimed. */
   get scrubbed(): readonly ScrubbedArchive[] {
-    const primary = this.#primary.at.claimed ? [this] : []
+    const primary = this.#primary.tierStore.claimed ? [this] : []
     return [
       ...primary,
-      ...this.#replicas.mirrors().filter(({ site: replica }) => replica.at.claimed),
+      ...this.#replicas.mirrors().filter(({ replica }) => replica.tierStore.claimed),
     ]
   }
 
   #mirrorTask(
     worker: Mirror | Sweep,
-    hasWork: Chore['hasWork'],
+    hasWork: TierTask['hasWork'],
     step: () => Promise<Uploaded>,
-  ): Chore {
+  ): TierTask {
     const known = this.#mirrorTasks.get(worker)
     if (known !== undefined) return known
-    const { at, archive } = worker.site
+    const { tierStore: at, archive } = worker.replica
     const { log } = this
-    const task: Chore = {
+    const task: TierTask = {
       tier: this,
-      at,
+      tierStore: at,
       get isGone(): boolean {
         return log.closed
       },
       get isUnwritten(): boolean {
         return (archive.manifest?.sequence ?? 0) === 0
       },
-      isOriginal: false,
+      isPrimary: false,
       isSerial: false,
       hasWork,
       step,
@@ -254,22 +254,22 @@ export class PartitionTier {
     return task
   }
 
-  #uploaderTo({ store, archive }: Site): Uploader {
+  #uploaderTo({ store, archive }: ArchiveReplica): Uploader {
     return new Uploader({ ...this.#context, store }, this.log, archive)
   }
 
   /** Whether `step` has something to do. */
   hasWork(limit: Offset): boolean {
-    if (this.archive.fenced !== null || !this.#primary.at.claimed) return false
-    if (this.archive.isOvertaken) return true
+    if (this.archive.fenced !== null || !this.#primary.tierStore.claimed) return false
+    if (this.archive.isSuperseded) return true
     if (!this.#isLoaded || this.#startFor(limit) > this.log.logStart) return true
     return this.#replicas.canMove || this.#uploader.hasWork(limit)
   }
 
   /** Whether this leader may change the archive, according to the last known manifest. */
   get #isWritable(): boolean {
-    const { fenced, isOvertaken } = this.archive
-    return this.#isLoaded && fenced === null && !isOvertaken && this.#primary.at.claimed
+    const { fenced, isSuperseded } = this.archive
+    return this.#isLoaded && fenced === null && !isSuperseded && this.#primary.tierStore.claimed
   }
 
   /** Whether `cleanUp` has work. */
@@ -302,7 +302,7 @@ export class PartitionTier {
     await this.#loadPrimary()
     const { archive, garbage } = this.#primary
     // A deposed leader must get the `fenced` error even if it has nothing to upload.
-    if (archive.isOvertaken) await archive.confirm()
+    if (archive.isSuperseded) await archive.confirm()
     await this.log.advanceLogStart(this.#startFor(limit))
     // Move the primary only if the target is current. Until then its mirror task catches it up.
     const { canMove } = this.#replicas
@@ -315,13 +315,10 @@ export class PartitionTier {
   }
 
   /** Repairs objects, trims the manifest, caches it on disk and deletes expired garbage. */
-  async tidy(): Promise<void> {
+  async cleanUp(): Promise<void> {
     const { archive, garbage } = this.#primary
-    const replicas = [
-      this.#primary,
-      ...this.#replicas.mirrors().map(({ site: replica }) => replica),
-    ]
-    await allInTurn([
+    const replicas = [this.#primary, ...this.#replicas.mirrors().map(({ replica }) => replica)]
+    await runAllInOrder([
       () => this.#replicas.repair.run(replicas),
       () => garbage.trim(archive, this.log.logStart),
       () => this.#save(),
@@ -333,7 +330,7 @@ export class PartitionTier {
     const { manifest } = this.archive
     // A closed log may belong to a deleted topic whose directory is being removed.
     if (manifest === null || !this.#isUnsaved || this.log.closed) return
-    await saveCopy(this.#context, manifest)
+    await saveLocalManifest(this.#context, manifest)
     this.#savedNonce = manifest.nonce
   }
 
@@ -344,10 +341,10 @@ export class PartitionTier {
 
   /** Finds the primary store and loads its manifest. */
   async #loadPrimary(): Promise<Manifest> {
-    await this.#replicas.settle(this.#fallbackManifest !== null)
+    await this.#replicas.resolvePrimary(this.#fallbackManifest !== null)
     this.#updatePrimary()
     const { archive } = this.#primary
-    if (this.#fallbackManifest !== null) archive.recall(this.#fallbackManifest)
+    if (this.#fallbackManifest !== null) archive.seed(this.#fallbackManifest)
     const manifest = await archive.load()
     if (manifest.isCopy) {
       throw new OperatingError(
@@ -362,7 +359,7 @@ export class PartitionTier {
   }
 
   #updatePrimary(): void {
-    const { home: primary } = this.#replicas
+    const { primary } = this.#replicas
     if (primary === this.#primary) return
     this.#primary = primary
     this.#uploader = this.#uploaderTo(primary)
@@ -387,12 +384,12 @@ export class PartitionTier {
   }
 
   /** Collects orphans in the primary. See ArchiveReplica.collectOrphans(). */
-  orphans(keys: readonly string[]): Promise<number> {
-    return this.#primary.orphans(keys)
+  collectOrphans(keys: readonly string[]): Promise<number> {
+    return this.#primary.collectOrphans(keys)
   }
 
   /** Queues a damaged object for repair from a mirror. */
-  damaged(key: string): void {
+  reportDamage(key: string): void {
     if (this.#replicas.mirrors().length > 0) this.#replicas.repair.add(key)
   }
 

@@ -7,8 +7,8 @@ import { OperatingError, asError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
-import type { TierStore } from './tier-parts.ts'
-import type { Troubled, Troubles } from './troubles.ts'
+import type { TierStore } from './tier-context.ts'
+import type { Retryable, FailureBackoff } from './failure-backoff.ts'
 import { StoreHealth } from './store/failover.ts'
 import { layered, type LayeredStore } from './store/layers.ts'
 import type { MeteredStore } from './store/metered.ts'
@@ -21,7 +21,7 @@ export interface NamedStore {
 }
 
 /** Wraps a store as already claimed, without metering or retries. */
-export const ownStore = (name: string, store: ObjectStore): TierStore => ({
+export const preclaimedStore = (name: string, store: ObjectStore): TierStore => ({
   name,
   health: new StoreHealth(),
   claimed: true,
@@ -34,7 +34,7 @@ export interface ClaimedStoreDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly metrics: StoreMetrics
-  readonly backoff: Troubles
+  readonly backoff: FailureBackoff
   random(): number
   /** Claims the bucket. Throws `refused` if it has another owner. Retried after a failure. */
   claim(store: ObjectStore, name: string): Promise<void>
@@ -44,7 +44,7 @@ export interface ClaimedStoreDeps {
 }
 
 /** A store that must be claimed before it is written to. */
-export class ClaimedStore implements TierStore, Troubled {
+export class ClaimedStore implements TierStore, Retryable {
   readonly isGone = false
   readonly name: string
   readonly health: StoreHealth = new StoreHealth()
@@ -82,16 +82,16 @@ export class ClaimedStore implements TierStore, Troubled {
   /** Starts a claim, unless one has succeeded, is in flight or is backing off. */
   claim(): void {
     const { backoff } = this.#deps
-    if (this.#claimed || this.#claiming !== null || backoff.isResting(this)) return
+    if (this.#claimed || this.#claiming !== null || backoff.isBackingOff(this)) return
     this.#claiming = this.#deps.claim(this.store, this.name).then(
       () => {
         this.#claiming = null
         this.#claimed = true
-        backoff.end(this)
+        backoff.reset(this)
       },
       (error: unknown) => {
         this.#claiming = null
-        backoff.add(this, asError(error), { store: this.name })
+        backoff.recordFailure(this, asError(error), { store: this.name })
       },
     )
     this.#deps.background('claim the object store', this.#claiming)
@@ -109,7 +109,7 @@ export class ClaimedStore implements TierStore, Troubled {
     } catch (error) {
       if (!(error instanceof OperatingError) || error.kind !== 'refused') throw error
       this.#claimed = false
-      this.#deps.backoff.add(this, error, { store: this.name })
+      this.#deps.backoff.recordFailure(this, error, { store: this.name })
     }
     return this.#claimed
   }

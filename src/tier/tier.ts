@@ -6,7 +6,7 @@
 // once.
 import { OperatingError, asError } from '../base/errors.ts'
 import { MiB, type Offset } from '../base/units.ts'
-import { Complaints } from '../flow/complaints.ts'
+import { FailureLog } from '../flow/failure-log.ts'
 import { Pace } from '../flow/pace.ts'
 import { Semaphore } from '../flow/semaphore.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
@@ -15,16 +15,16 @@ import type { Crypto } from '../ports/crypto.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { ObjectMemory, ObjectStore } from '../ports/object-store.ts'
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
-import type { BlockCache } from './cache/blocks.ts'
-import { PartitionTier, type Chore } from './partition-tier.ts'
-import { Blocks } from './read/blocks.ts'
-import { PageCache } from './read/pages.ts'
+import type { BlockCache } from './cache/block-cache.ts'
+import { PartitionTier, type TierTask } from './partition-tier.ts'
+import { BlockReader } from './read/block-reader.ts'
+import { PageCache } from './read/page-cache.ts'
 import { ReadMemory } from './read/read-memory.ts'
 import { SharedReadMemory } from './read/shared-memory.ts'
 import { StoreMetrics } from './store/store-metrics.ts'
-import type { MirrorMetrics, TierParts, TierStore } from './tier-parts.ts'
+import type { MirrorMetrics, TierContext, TierStore } from './tier-context.ts'
 import { ClaimedStore, type NamedStore } from './tier-store.ts'
-import { Troubles } from './troubles.ts'
+import { FailureBackoff } from './failure-backoff.ts'
 import { PartMemory } from './upload/part-memory.ts'
 import type { ArchiveOwner } from './upload/partition-archive.ts'
 
@@ -72,7 +72,7 @@ export interface TieredPartition {
 
 /** A serial task that waits for its store. */
 interface QueuedTask {
-  readonly chore: Chore
+  readonly chore: TierTask
   readonly partition: TieredPartition
 }
 
@@ -92,12 +92,12 @@ const readMemory = (bytesMax: number, shared: boolean): ObjectMemory =>
 export class Tier {
   readonly #deps: TierDeps
   readonly #options: TierOptions
-  readonly #context: TierParts
+  readonly #context: TierContext
   readonly #stores: readonly ClaimedStore[]
-  readonly #backoff: Troubles
+  readonly #backoff: FailureBackoff
   /** Logs each failure once. Other components that use the buckets share it. */
-  readonly complaints: Complaints
-  readonly #running = new Map<Chore, Promise<void>>()
+  readonly complaints: FailureLog
+  readonly #running = new Map<TierTask, Promise<void>>()
   /** Stores that are currently running serial tasks. */
   readonly #busyStores = new Set<TierStore>()
   readonly #uploadedSegments: Counter
@@ -113,12 +113,12 @@ export class Tier {
     const { readBytesMax } = options
     const random = (): number => crypto.random()
     const metrics = new StoreMetrics(telemetry)
-    this.complaints = new Complaints(telemetry, clock, {
+    this.complaints = new FailureLog(telemetry, clock, {
       failing: 'cannot archive',
-      over: 'archiving resumed',
+      recovered: 'archiving resumed',
     })
     const { complaints } = this
-    this.#backoff = new Troubles({ clock, telemetry, complaints, random })
+    this.#backoff = new FailureBackoff({ clock, telemetry, complaints, random })
     const { background } = deps
     const claim = (store: ObjectStore, name: string): Promise<void> => deps.claim(store, name)
     const confirm = (store: ObjectStore): Promise<void> => deps.confirm(store)
@@ -139,12 +139,12 @@ export class Tier {
       crypto,
       pages: new PageCache(crypto, PAGES_BYTES_MAX),
       pace,
-      blocks: new Blocks(
+      blocks: new BlockReader(
         {
           crypto,
           memory,
           cache,
-          lane: inFlightBytes,
+          inFlightBytes,
           pace,
         },
         { aheadBytesMax: readBytesMax },
@@ -201,8 +201,8 @@ export class Tier {
   }
 
   /** The error that currently blocks archiving of the partition, or null. */
-  troubleOf(tier: PartitionTier): string | null {
-    const messages = [...this.#stores, ...tier.chores()].map((subject) =>
+  errorOf(tier: PartitionTier): string | null {
+    const messages = [...this.#stores, ...tier.tasks()].map((subject) =>
       this.#backoff.messageOf(subject),
     )
     return messages.find((message) => message !== null) ?? null
@@ -228,22 +228,22 @@ export class Tier {
   }
 
   #scheduleTasks(wallMs: number): void {
-    this.#backoff.endGone()
+    this.#backoff.pruneGone()
     const waiting = new Map<TierStore, QueuedTask[]>()
     for (const partition of this.#partitions()) {
       const { tier } = partition
       rollIfOverdue(tier.log, wallMs)
       const limit = partition.limit()
-      for (const task of tier.chores()) {
-        if (this.#running.has(task) || this.#backoff.isResting(task)) continue
+      for (const task of tier.tasks()) {
+        if (this.#running.has(task) || this.#backoff.isBackingOff(task)) continue
         if (!task.hasWork(limit)) continue
         if (!task.isSerial) {
           void this.#run(task, partition)
           continue
         }
-        const queue = waiting.get(task.at) ?? []
+        const queue = waiting.get(task.tierStore) ?? []
         queue.push({ chore: task, partition })
-        waiting.set(task.at, queue)
+        waiting.set(task.tierStore, queue)
       }
     }
     for (const [store, queue] of waiting) {
@@ -267,7 +267,7 @@ export class Tier {
     }
   }
 
-  #run(task: Chore, partition: TieredPartition): Promise<void> {
+  #run(task: TierTask, partition: TieredPartition): Promise<void> {
     const work = this.#runSteps(task, partition)
       .catch((error: unknown) => this.#handleError(task, asError(error)))
       .finally(() => this.#running.delete(task))
@@ -276,40 +276,40 @@ export class Tier {
     return work
   }
 
-  async #runSteps(task: Chore, { limit }: TieredPartition): Promise<void> {
+  async #runSteps(task: TierTask, { limit }: TieredPartition): Promise<void> {
     const { tier } = task
     // Without a manifest, only the bucket's owner object can reveal a restore elsewhere.
-    if (task.isUnwritten && !(await task.at.confirm())) return
+    if (task.isUnwritten && !(await task.tierStore.confirm())) return
     do {
       const before = tier.manifest
       const { segments, bytes } = await task.step(limit())
-      if (task.isOriginal) {
+      if (task.isPrimary) {
         this.#uploadedSegments.value += segments
         this.#uploadedBytes.value += bytes
       }
-      this.#backoff.end(task)
+      this.#backoff.reset(task)
       // Repeating a step that made no progress would spin, so wait for the next poll.
       if (task.isSerial || (segments === 0 && tier.manifest === before)) return
     } while (!this.#closed && !tier.log.closed && task.hasWork(limit()))
   }
 
   /** Handles a failure. `fenced` may mean a restore elsewhere, so it rechecks bucket ownership. */
-  async #handleError(task: Chore, error: Error): Promise<void> {
+  async #handleError(task: TierTask, error: Error): Promise<void> {
     const isFenced = error instanceof OperatingError && error.kind === 'fenced'
-    const ownsBucket = !isFenced || (await task.at.confirm().catch(() => true))
+    const ownsBucket = !isFenced || (await task.tierStore.confirm().catch(() => true))
     if (ownsBucket) this.#recordFailure(task, error)
   }
 
-  #recordFailure(task: Chore, error: Error): void {
+  #recordFailure(task: TierTask, error: Error): void {
     if (this.#closed || task.isGone) return
-    this.#backoff.add(task, error, logFields(task))
+    this.#backoff.recordFailure(task, error, logFields(task))
   }
 
   #countFailingPartitions(): number {
-    const failing = new Set<unknown>(this.#backoff.of())
+    const failing = new Set<unknown>(this.#backoff.failing())
     let count = 0
     for (const { tier } of this.#partitions()) {
-      if (tier.chores().some((task) => failing.has(task))) count++
+      if (tier.tasks().some((task) => failing.has(task))) count++
     }
     return count
   }
@@ -323,7 +323,7 @@ export class Tier {
   }
 }
 
-const logFields = ({ tier: { owner }, at: tierStore }: Chore): Record<string, unknown> => ({
+const logFields = ({ tier: { owner }, tierStore }: TierTask): Record<string, unknown> => ({
   topic: owner.topicName,
   partition: owner.partition,
   store: tierStore.name,

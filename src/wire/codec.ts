@@ -59,7 +59,7 @@ export function encode<T>(
 }
 
 /** Whether a message has a top-level list long enough to need `encodePaced`. */
-export const isLong = (value: object): boolean =>
+export const hasLongList = (value: object): boolean =>
   Object.values(value).some((field) => Array.isArray(field) && field.length > PACED_ITEMS)
 
 /** Like `encode`, but awaits `pause` after every `PACED_ITEMS` items of a top-level list. */

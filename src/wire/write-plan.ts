@@ -172,7 +172,7 @@ function planValueWrite(kind: Field[1], fields: readonly Field[], shape: Shape):
     const from = writer.at
     writeLength(writer, list.length, shape.flexible)
     for (const item of list) element(writer, item)
-    if (list.length >= REPEATED_MIN) writer.note(list, from)
+    if (list.length >= REPEATED_MIN) writer.remember(list, from)
   }
 }
 

@@ -2,7 +2,7 @@
 // oversized, chunked or missing. Also covers connection reuse.
 import * as net from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { DirectHttp, type DirectAnswer } from '../../adapters/object-store/shared/direct-http.ts'
+import { DirectHttp, type DirectResponse } from '../../adapters/object-store/shared/direct-http.ts'
 import { asError } from '../../src/base/errors.ts'
 import { SpoiledMemory } from '../tier/support.ts'
 import { patterned } from '../contract/object-store.ts'
@@ -51,7 +51,7 @@ afterEach(async () => {
 const get = (
   bytesMax: number,
   signal = new AbortController().signal,
-): Promise<DirectAnswer | null> => {
+): Promise<DirectResponse | null> => {
   const { port } = server.address() as net.AddressInfo
   const headers = { range: `bytes=0-${bytesMax - 1}`, host: 'signed:80', 'x-token': 'abc' }
   return http.get({ url: `http://127.0.0.1:${port}/b/k?a=b%2F`, headers, memory, bytesMax }, signal)
@@ -72,7 +72,7 @@ const sending =
     send(0)
   }
 
-const same = (got: DirectAnswer | null, bytes: Uint8Array): boolean =>
+const same = (got: DirectResponse | null, bytes: Uint8Array): boolean =>
   got !== null && Buffer.compare(got.bytes, bytes) === 0
 
 describe('DirectHttp.get()', () => {

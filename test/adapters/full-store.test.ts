@@ -1,6 +1,6 @@
 // Tests that each provider's out-of-space error is reported as a full store, not a busy one.
 import { expect, test } from 'vitest'
-import { AnswerError, storeError } from '../../adapters/object-store/shared/failure.ts'
+import { ResponseError, storeError } from '../../adapters/object-store/shared/failure.ts'
 
 const WORDS = {
   url: 's3://bucket',
@@ -21,7 +21,7 @@ test.each([
   [503, 'ServerBusy', 'is busy'],
   [500, 'InternalError', 'is busy'],
 ])('an answer of %i %s tells that the store %s', (status, code, trouble) => {
-  const error = storeError(WORDS, 'write', 'a', new AnswerError({ status, code }))
+  const error = storeError(WORDS, 'write', 'a', new ResponseError({ status, code }))
   expect(error).toMatchObject({
     kind: 'retry',
     message: expect.stringContaining(trouble),

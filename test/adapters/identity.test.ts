@@ -9,7 +9,7 @@ import { credentialsOf } from '../../adapters/object-store/azure/identity.ts'
 import { openFetchAzureStore } from '../../adapters/object-store/fetch-azure.ts'
 import { openFetchGcsStore } from '../../adapters/object-store/fetch-gcs.ts'
 import { openGcsStore } from '../../adapters/object-store/gcs.ts'
-import type { AnswerError } from '../../adapters/object-store/shared/failure.ts'
+import type { ResponseError } from '../../adapters/object-store/shared/failure.ts'
 import { nodeHttp } from '../../adapters/object-store/shared/node-http.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { kindOf } from '../contract/disk.ts'
@@ -154,7 +154,7 @@ describe('credentialsOf() for Azure', () => {
     // Simulate a service that drops connections while it starts.
     server.removeAllListeners('request').on('request', (request) => request.socket.destroy())
     const gone = await tokenFor(identity).catch((error: unknown) => error)
-    expect((gone as AnswerError).meaning).toBe('noToken')
+    expect((gone as ResponseError).errorClass).toBe('noToken')
     http.close()
   })
 
@@ -198,7 +198,7 @@ describe('credentialsOf() for Azure', () => {
       const silent = credentials.token(signal).catch((error: unknown) => error)
       await expect.poll(() => asked.length).toBe(1)
       late.abort()
-      expect((await silent) as AnswerError).toMatchObject({ meaning: 'noToken' })
+      expect((await silent) as ResponseError).toMatchObject({ meaning: 'noToken' })
       const expires_on = String(Math.floor(Date.now() / 1000) + 3600)
       answer = () => ({ status: 200, body: { access_token: 'its', expires_on } })
       expect(await credentials.token(signal)).toBe('its')
@@ -215,7 +215,7 @@ describe('credentialsOf() for Azure', () => {
       answer = () => ({ status, body: { error: 'no', error_description: 'no' } })
       const environment = { ...process.env } as Record<string, string>
       const error = await tokenFor(environment).catch((caught: unknown) => caught)
-      expect((error as AnswerError).meaning).toBe(meaning)
+      expect((error as ResponseError).errorClass).toBe(meaning)
       expect(asked.length).toBeGreaterThan(0)
     })
   })
@@ -228,7 +228,7 @@ describe('credentialsOf() for Azure', () => {
     answer = () => ({ status, body: { error: 'no' } })
     const secret = { AZURE_CLIENT_SECRET: 's', AZURE_AUTHORITY_HOST: endpoint }
     const error = await tokenFor({ ...client, ...secret }).catch((caught: unknown) => caught)
-    expect((error as AnswerError).status).toBe(told)
+    expect((error as ResponseError).status).toBe(told)
   })
 })
 

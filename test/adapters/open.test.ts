@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest'
 import { parseConnectionString } from '../../adapters/object-store/azure/identity.ts'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { openObjectStore } from '../../adapters/object-store/open.ts'
-import { AnswerError, storeError } from '../../adapters/object-store/shared/failure.ts'
+import { ResponseError, storeError } from '../../adapters/object-store/shared/failure.ts'
 import { prefixed } from '../../adapters/object-store/shared/prefixed.ts'
 import { OperatingError, UsageError } from '../../src/base/errors.ts'
 
@@ -129,7 +129,7 @@ describe('storeError()', () => {
     [0, 'ECONNREFUSED', 'retry', 'the store cannot be reached (ECONNREFUSED)'],
     [400, 'InvalidArgument', 'refused', 'the store refuses it (InvalidArgument); check'],
   ])('tells %i %s as %s', (status, code, kind, why) => {
-    const error = storeError(words, 'write', 'k', new AnswerError({ status, code }))
+    const error = storeError(words, 'write', 'k', new ResponseError({ status, code }))
     expect(error).toBeInstanceOf(OperatingError)
     expect((error as OperatingError).kind).toBe(kind)
     expect(String(error)).toContain(`Cannot write s3://b/p/k: ${why}`)

@@ -6,7 +6,7 @@ import { Delegation } from '../../adapters/object-store/azure/delegation.ts'
 import { openFetchS3Store } from '../../adapters/object-store/fetch-s3.ts'
 import { signedSeconds } from '../../adapters/object-store/gcs/sign.ts'
 import { openS3Store } from '../../adapters/object-store/s3.ts'
-import { endOf } from '../../edge/archive/plans.ts'
+import { expiryOf } from '../../edge/archive/plans.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 
 const HOUR = 3_600_000
@@ -20,7 +20,8 @@ async function hours(store: ObjectStore, ttlMs: number): Promise<number> {
   await store.close()
   return hoursOf(url)
 }
-const hoursOf = (url: string): number => Math.round(((endOf(url) ?? 0) - Date.now()) / 36_000) / 100
+const hoursOf = (url: string): number =>
+  Math.round(((expiryOf(url) ?? 0) - Date.now()) / 36_000) / 100
 
 afterEach(() => {
   vi.unstubAllEnvs()
@@ -153,7 +154,7 @@ describe('URLs of Google', () => {
 
   it('include their expiry', () => {
     const url = 'https://h/b/k?X-Goog-Date=20260102T030405Z&X-Goog-Expires=60'
-    expect(endOf(url)).toBe(Date.UTC(2026, 0, 2, 3, 5, 5))
-    expect(endOf('https://h/b/k')).toBeNull()
+    expect(expiryOf(url)).toBe(Date.UTC(2026, 0, 2, 3, 5, 5))
+    expect(expiryOf('https://h/b/k')).toBeNull()
   })
 })

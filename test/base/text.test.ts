@@ -1,7 +1,7 @@
 // Tests encoding detection and the errors reported for invalid text.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { TextError, notUtf8At, textOf, toUtf8 } from '../../src/base/text.ts'
+import { TextError, findInvalidUtf8, textOf, toUtf8 } from '../../src/base/text.ts'
 
 const utf8 = (text: string) => new TextEncoder().encode(text)
 const utf16 = (text: string, isBig = false) =>
@@ -27,7 +27,7 @@ describe('findInvalidUtf8()', () => {
     fc.assert(
       fc.property(bytes, (list) => {
         const given = Uint8Array.from(list)
-        const at = notUtf8At(given)
+        const at = findInvalidUtf8(given)
         expect(at < 0).toBe(decodes(given))
         if (at >= 0) expect(decodes(given.subarray(0, at))).toBe(true)
       }),
@@ -37,14 +37,14 @@ describe('findInvalidUtf8()', () => {
 
   test.each([0, 1, 2, 3])('finds the first wrong byte of a large body, %i bytes off', (shift) => {
     const body = utf8(`${'x'.repeat(shift)}${'grün €𝄞'.repeat(10_000)}`)
-    expect(notUtf8At(body)).toBe(-1)
+    expect(findInvalidUtf8(body)).toBe(-1)
     const at = body.length - 1000 - shift
     const wrong = Uint8Array.from(body)
     wrong[at] = 0xff
-    const found = notUtf8At(wrong)
+    const found = findInvalidUtf8(wrong)
     expect(found).toBeLessThanOrEqual(at)
     expect(found).toBeGreaterThan(at - 4)
-    expect(notUtf8At(body.subarray(0, -1))).toBe(body.length - 4)
+    expect(findInvalidUtf8(body.subarray(0, -1))).toBe(body.length - 4)
   })
 })
 

@@ -13,7 +13,7 @@ import { comparisonLines } from './compare.ts'
 import { openLoadClient } from './load/client.ts'
 import { encodeBatch, encodeProduce } from './load/frames.ts'
 import { Histogram } from './load/histogram.ts'
-import { LOAD_DEFAULTS, loadWords, parseLoadWords } from './load/options.ts'
+import { LOAD_DEFAULTS, loadArgs, parseLoadArgs } from './load/options.ts'
 import { runProduce } from './load/produce.ts'
 import { exists } from './process.ts'
 import { atLeast, atMost, holds, markdown, median } from './report.ts'
@@ -42,8 +42,8 @@ describe('the load generator', () => {
       maxBytes: 77,
       rate: 0.5,
     }
-    expect(parseLoadWords(loadWords(options))).toEqual(options)
-    expect(() => parseLoadWords(['--depth=deep'])).toThrow('--depth takes a number')
+    expect(parseLoadArgs(loadArgs(options))).toEqual(options)
+    expect(() => parseLoadArgs(['--depth=deep'])).toThrow('--depth takes a number')
   })
 })
 

@@ -1,14 +1,14 @@
 // Lists the rows of `npm run bench` and their targets, in run order. A batch of 158 records of 100
 // bytes is just over 16 KiB.
 import type { Row } from './bench.ts'
-import { besideConnections, besidePartitions } from './measures/beside.ts'
+import { withIdleConnections, withIdlePartitions } from './measures/idle-overhead.ts'
 import { coldGateway, streamsPeer } from './measures/gateway-peers.ts'
 import { gatewayRows } from './measures/gateway.ts'
-import { heaviestMemory } from './measures/memory.ts'
+import { peakMemoryRow } from './measures/memory.ts'
 import { deliveryRow, fetchFromCache, fetchFromDisk, randomReads } from './measures/read.ts'
 import { scaleRows } from './measures/scale.ts'
 import { startRows } from './measures/start.ts'
-import { tierBeside, tierFar, tierThroughput } from './measures/tier.ts'
+import { tierInterference, tierHighLatency, tierThroughput } from './measures/tier.ts'
 import { consumerTool, producerTool } from './measures/tools.ts'
 import { partitionsRow } from './measures/partitions.ts'
 import { produceRow } from './measures/produce.ts'
@@ -85,12 +85,12 @@ export const ROWS: readonly Row[] = [
   producerTool,
   consumerTool,
   ...startRows,
-  ...CORE.slice(0, 2).flatMap((row) => [besideConnections(row), besidePartitions(row)]),
-  heaviestMemory,
+  ...CORE.slice(0, 2).flatMap((row) => [withIdleConnections(row), withIdlePartitions(row)]),
+  peakMemoryRow,
   ...scaleRows,
   tierThroughput,
-  tierFar,
-  tierBeside,
+  tierHighLatency,
+  tierInterference,
   ...gatewayRows,
   coldGateway,
   streamsPeer,

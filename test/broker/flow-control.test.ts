@@ -181,7 +181,7 @@ describe('KafkaConnection', () => {
     expect(connection.overdue(0, -1)).toBe(false)
     expect(connection.overdue(60_000, -1)).toBe(false)
     while (host.responseMemory.reserve(4 * MiB) > 0);
-    expect(host.responseMemory.crowded).toBe(true)
+    expect(host.responseMemory.underPressure).toBe(true)
     expect(connection.overdue(60_001, -1)).toBe(true)
     socket.take()
     expect(connection.overdue(60_002, -1)).toBe(false)
@@ -215,10 +215,10 @@ describe('KafkaConnection', () => {
     endTurn()
     connection.onBytes(new Uint8Array(1000))
     expect(host.responseMemory.queuedBytes).toBeGreaterThan(0)
-    expect(host.frames.asideBytes).toBeGreaterThan(0)
+    expect(host.frames.backlogBytes).toBeGreaterThan(0)
     connection.onClose()
     expect(host.responseMemory.queuedBytes).toBe(0)
-    expect(host.frames.asideBytes).toBe(0)
+    expect(host.frames.backlogBytes).toBe(0)
     expect(host.frames.usedBytes).toBe(0)
   })
 })
@@ -232,7 +232,7 @@ describe('ResponseMemory', () => {
     let grants = 0
     while (memory.reserve(100 * MiB) > 0) grants++
     expect(grants).toBeLessThan(60)
-    expect(memory.crowded).toBe(true)
+    expect(memory.underPressure).toBe(true)
     expect(memory.usedBytes).toBeLessThanOrEqual(64 * MiB)
   })
 
@@ -245,7 +245,7 @@ describe('ResponseMemory', () => {
     const woken: number[] = []
     const cancels = Array.from({ length: 20 }, (_, i) => memory.onFreed(() => void woken.push(i)))
     cancels[0]?.()
-    for (const grant of granted) memory.give(grant)
+    for (const grant of granted) memory.release(grant)
     expect(woken.slice(0, 8)).toEqual([1, 2, 3, 4, 5, 6, 7, 8])
     expect(memory.usedBytes).toBe(0)
   })

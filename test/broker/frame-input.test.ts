@@ -112,7 +112,7 @@ describe('FrameInput', () => {
         for (let tries = 0; input.stopped && tries < 100; tries++) input.resume()
         expectFrames(frames, sizes)
         expect(memory.usedBytes).toBe(0)
-        expect(memory.asideBytes).toBe(0)
+        expect(memory.backlogBytes).toBe(0)
       }),
       { numRuns: 60 },
     )
@@ -137,7 +137,7 @@ describe('FrameInput', () => {
           expectFrames(frames, sizes)
         }
         expect(memory.usedBytes).toBe(0)
-        expect(memory.asideBytes).toBe(0)
+        expect(memory.backlogBytes).toBe(0)
       }),
       { numRuns: 60 },
     )
@@ -162,13 +162,13 @@ describe('FrameInput', () => {
       else expect(input.stopped).toBe(false)
     }
     // All data has arrived. The remaining frames complete as memory is released.
-    const filler = memory.take(8 * KiB)
-    if (filler !== null) memory.give(filler)
+    const filler = memory.allocate(8 * KiB)
+    if (filler !== null) memory.release(filler)
     expect(waiting).toBeLessThan(5)
     expect(frames.filter((one) => one.length === 900 * KiB)).toHaveLength(5)
     expect(frames.filter((one) => one.length === 10)).toHaveLength(5)
     expect(memory.usedBytes).toBe(0)
-    expect(memory.asideBytes).toBe(0)
+    expect(memory.backlogBytes).toBe(0)
   })
 
   it('partial frames that fill the budget block others until one is closed', () => {
@@ -189,7 +189,7 @@ describe('FrameInput', () => {
     for (const hog of hogs) hog.close()
     expect(frames).toHaveLength(1)
     expect(memory.usedBytes).toBe(0)
-    expect(memory.asideBytes).toBe(0)
+    expect(memory.backlogBytes).toBe(0)
     expect(memory.starving).toBe(false)
   })
 
@@ -241,19 +241,19 @@ describe('FrameInput', () => {
         refused++
       }
     }
-    expect(memory.asideBytes).toBeLessThanOrEqual(4 * MiB)
+    expect(memory.backlogBytes).toBeLessThanOrEqual(4 * MiB)
     expect(refused).toBe(20)
     for (const input of inputs) input.close()
-    expect(memory.asideBytes).toBe(0)
+    expect(memory.backlogBytes).toBe(0)
   })
 
   it('target() asks for small pieces while memory is short', () => {
     const memory = new FrameMemory(MiB)
     const input = new FrameInput(memory, LIMIT, () => 'more')
     expect(input.target()).toBeNull()
-    const room = memory.take(900 * KiB)
+    const room = memory.allocate(900 * KiB)
     expect(input.target()?.length).toBe(8 * KiB)
-    if (room !== null) memory.give(room)
+    if (room !== null) memory.release(room)
     expect(input.target()).toBeNull()
   })
 })

@@ -11,7 +11,7 @@ import { createCrypto } from '../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import { NAMED_PRODUCERS_FROM } from '../../src/record/named-producers.ts'
+import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
 
 const crypto = createCrypto()
@@ -81,7 +81,7 @@ it('a new producer continues while its first records are in the intake', async (
   try {
     const { id, store } = await topicIn(broker, dataDir)
     await broker.close()
-    const producerId = NAMED_PRODUCERS_FROM + 7
+    const producerId = NAMED_PRODUCER_ID_MIN + 7
     const inbox = new Inbox({ store, clock: createClock(), crypto })
     const receipt = await inbox.put(id, [{ partition: 0, bytes: batchOf('first', producerId) }])
     broker = await startIn(dataDir)

@@ -1,6 +1,6 @@
 // A broker must start with stored settings that only earlier versions accepted.
 import { afterEach, expect, test, vi } from 'vitest'
-import { tellOldSettings } from '../../src/broker/metadata/config-view.ts'
+import { warnInvalidSettings } from '../../src/broker/metadata/config-view.ts'
 import { Settings } from '../../src/config/settings.ts'
 import * as m19 from '../../src/wire/messages/19-create-topics.ts'
 import * as m32 from '../../src/wire/messages/32-describe-configs.ts'
@@ -63,7 +63,7 @@ test('each affected topic is logged at startup, up to a limit', async () => {
   for (let i = 0; i < 25; i++) await create(`t${i}`, { configs: STORED })
   checks.mockRestore()
   const log = vi.fn()
-  tellOldSettings(image(), settings, { log })
+  warnInvalidSettings(image(), settings, { log })
   expect(log).toHaveBeenCalledTimes(21)
   const about = expect.stringContaining('empty item') as string
   expect(log.mock.calls[0]?.[2]).toMatchObject({ topic: expect.any(String) as string, about })

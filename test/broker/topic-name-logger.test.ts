@@ -1,6 +1,6 @@
 // Tests that log lines with topic ids or object keys get topic names.
 import { expect, test } from 'vitest'
-import { namingTopics } from '../../src/broker/telemetry/topic-name-logger.ts'
+import { withTopicNames } from '../../src/broker/telemetry/topic-name-logger.ts'
 import { Instruments } from '../tier/chaos/instruments.ts'
 
 const ID = '3f2504e0-4f89-41d3-9a0c-0305e82c3301'
@@ -30,7 +30,7 @@ test.each([
   const inner = Object.assign(new Instruments(), {
     log: (_level: string, _event: string, told?: unknown) => void lines.push(told),
   })
-  const telemetry = namingTopics(inner, (id) => (id === ID ? 'orders' : undefined))
+  const telemetry = withTopicNames(inner, (id) => (id === ID ? 'orders' : undefined))
   telemetry.log('info', 'an event', fields)
   expect(lines).toEqual([expected])
 })

@@ -12,7 +12,7 @@ import { wholeBatches } from '../../src/record/whole-batches.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
-import { taken, upstreamContract } from '../contract/upstream.ts'
+import { consumeRecords, upstreamContract } from '../contract/upstream.ts'
 import { batchOf, openBroker, recordsIn, until } from './harness.ts'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 
@@ -78,7 +78,7 @@ describe('BrokerUpstream', () => {
     broker = await openBroker({ telemetry })
     await broker.upstream.createTopic({ name: 'orders', settings: {} })
     await broker.upstream.append(orders, batchOf(['a']))
-    taken(await broker.upstream.read(orders, { from: 0, bytesMax: MiB, waitMs: 0 }))
+    consumeRecords(await broker.upstream.read(orders, { from: 0, bytesMax: MiB, waitMs: 0 }))
     const text = telemetry.render('text')
     expect(text).toContain('stratalog_requests_total{path="produce"} 1\n')
     expect(text).toContain('stratalog_requests_total{path="fetch"} 1\n')
@@ -97,11 +97,11 @@ describe('BrokerUpstream', () => {
     const topic = must(partitions.byName('orders'), 'topic')
     const read = (from = 0) => reads.read(topic, 0, { from, bytesMax: MiB, waitMs: 0 }, undefined)
     const held = [await read()]
-    while (!memory.crowded) held.push(await read())
+    while (!memory.underPressure) held.push(await read())
     // A further read waits until an earlier one is released.
     const late = read()
     held.pop()?.release()
-    taken(await late)
+    consumeRecords(await late)
     for (const { release } of held) release()
     ;(await read(1)).release()
     await expect(read(9)).rejects.toMatchObject({ code: ErrorCode.OFFSET_OUT_OF_RANGE })
@@ -134,7 +134,7 @@ describe('BrokerUpstream', () => {
     for (let from = 0; from < 100;) {
       const batches = await upstream.read(orders, { from, bytesMax: 300_000, waitMs: 0 })
       from = batches.nextOffset
-      offsets.push(...taken(batches).map(([offset]) => offset))
+      offsets.push(...consumeRecords(batches).map(([offset]) => offset))
     }
     expect(offsets).toEqual(Array.from({ length: 100 }, (_, i) => i))
     expect(await upstream.bounds(orders)).toEqual({

@@ -1,6 +1,6 @@
 // Tests `topic` and `group` against the fake cluster: effects, table and JSON output, and errors.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { startCluster } from './fake-answers.ts'
+import { startCluster } from './fake-handlers.ts'
 import type { FakeCluster } from './fake-cluster.ts'
 import { runCli } from './harness.ts'
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { startCluster } from './fake-answers.ts'
+import { startCluster } from './fake-handlers.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const launcher = join(repository, 'bin/stratalog')

@@ -22,7 +22,7 @@ const recordsOf = async (bytes: Uint8Array, kind: Kind, size = bytes.length): Pr
   }
   const records: string[] = []
   const lines = lineInput(chunks(), kind)
-  const idle = { ms: 1000, act: () => undefined }
+  const idle = { ms: 1000, onIdle: () => undefined }
   await forEachLine(lines.input, idle, new AbortController().signal, (line) => {
     records.push(Buffer.from(lines.record(line)).toString('latin1'))
     return undefined

@@ -19,7 +19,7 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
   return {
     newTopicId: () => uuid(++ids),
     topicDefaults: () => defaults,
-    topicConfigFault: (configs) => {
+    validateTopicConfig: (configs) => {
       for (const [name, value] of configs) {
         if (!['retention.ms', 'cleanup.policy', 'w'].includes(name)) {
           return `Unknown topic config name: ${name}`
@@ -28,7 +28,7 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
       }
       return null
     },
-    brokerConfigFault: (_, configs) =>
+    validateBrokerConfig: (_, configs) =>
       [...configs.keys()].every((name) => name === 'log.retention.ms') ? null : 'Not dynamic',
     listDefault: (_, name) => (name === 'cleanup.policy' ? 'delete' : null),
     quorum: (configs, replicas) => {

@@ -1,7 +1,7 @@
 // Tests loading Kafka's server.properties: translation, syntax and encodings.
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
-import { replacedBy } from '../../src/config/kafka-names.ts'
+import { ignoredReason } from '../../src/config/kafka-names.ts'
 import { loadSettings } from '../../src/config/load.ts'
 import { readProperties } from '../../src/config/properties.ts'
 import { parseSettings, readSettingsFile } from '../../src/config/settings-file.ts'
@@ -80,7 +80,7 @@ describe("Kafka's server.properties", () => {
     const { values, warnings } = loadSettings({ environment, flags: ['zookeeper.connect=x'] })
     expect(values.get('data.dir')).toBe('a')
     expect(warnings).toHaveLength(2)
-    expect(replacedBy('num.partitions')).toBeNull()
+    expect(ignoredReason('num.partitions')).toBeNull()
   })
 })
 

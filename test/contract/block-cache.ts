@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { MiB } from '../../src/base/units.ts'
-import { blockKey } from '../../src/tier/cache/blocks.ts'
-import type { BlockCache } from '../../src/tier/cache/blocks.ts'
+import { blockKey } from '../../src/tier/cache/block-cache.ts'
+import type { BlockCache } from '../../src/tier/cache/block-cache.ts'
 import { keptBlocksContract } from './kept-blocks.ts'
 import { blockOf, same } from './test-blocks.ts'
 

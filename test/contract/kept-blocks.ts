@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { MiB } from '../../src/base/units.ts'
-import type { BlockCache } from '../../src/tier/read/blocks.ts'
+import type { BlockCache } from '../../src/tier/read/block-reader.ts'
 import { blockOf, same } from './test-blocks.ts'
 
 /** An empty cache under test. */

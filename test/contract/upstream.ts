@@ -23,7 +23,7 @@ const batchOf = (values: readonly string[], options: BatchOptions = {}): Uint8Ar
   )
 
 /** Returns the offset and value of each record, and releases the batches. */
-export function taken({ parts, release }: Batches): [number, string][] {
+export function consumeRecords({ parts, release }: Batches): [number, string][] {
   const records: [number, string][] = []
   for (const part of parts) {
     for (let at = 0; at < part.length; at += header.batchLength(part, at)) {
@@ -115,7 +115,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       expect(await upstream.bounds(orders)).toEqual({ start: 0, end: 3 })
       const batches = await upstream.read(orders, READ)
       expect(batches).toMatchObject({ start: 0, end: 3, nextOffset: 3 })
-      expect(taken(batches)).toEqual([
+      expect(consumeRecords(batches)).toEqual([
         [0, 'a'],
         [1, 'b'],
         [2, 'c'],
@@ -183,14 +183,14 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       const small = { ...READ, bytesMax: 1_000 }
       const first = await upstream.read(orders, small)
       expect(first.nextOffset).toBe(2)
-      expect(taken(first)).toHaveLength(2)
+      expect(consumeRecords(first)).toHaveLength(2)
       const second = await upstream.read(orders, { ...small, from: 2 })
       expect(second.nextOffset).toBe(4)
-      expect(taken(second)[0]).toEqual([2, large])
+      expect(consumeRecords(second)[0]).toEqual([2, large])
       // A read from the middle of a batch returns the whole batch.
       const third = await upstream.read(orders, { ...small, from: 5 })
       expect(third.nextOffset).toBe(8)
-      expect(taken(third).map(([offset]) => offset)).toEqual([4, 5, 6, 7])
+      expect(consumeRecords(third).map(([offset]) => offset)).toEqual([4, 5, 6, 7])
     })
 
     it('read() is empty at the end and rejected beyond it', async () => {
@@ -214,7 +214,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       await upstream.append({ ...orders, partition: 1 }, batchOf(['elsewhere']))
       expect(isSettled).toBe(false)
       await upstream.append(orders, batchOf(['a']))
-      expect(taken(await reading)).toEqual([[0, 'a']])
+      expect(consumeRecords(await reading)).toEqual([[0, 'a']])
     })
 
     it('read() ends when it is aborted or the topic is deleted', async () => {

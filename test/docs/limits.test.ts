@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { groupLimits } from '../../src/broker/groups/group-limits.ts'
 import { DECODED_ELEMENTS_MAX } from '../../src/broker/kafka/connection.ts'
-import { NAMED_MAX } from '../../src/broker/kafka/produce-path.ts'
+import { PRODUCE_ENTRIES_MAX } from '../../src/broker/kafka/produce-path.ts'
 import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide-topics.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { brokerSetting } from '../../src/config/broker-settings.ts'
@@ -39,7 +39,7 @@ test('docs/limits.md matches the fixed limits', () => {
     groups.pendingJoinsMax,
     groups.queuedRecordsMax,
     TEXT_BYTES_MAX,
-    NAMED_MAX,
+    PRODUCE_ENTRIES_MAX,
     DECODED_ELEMENTS_MAX,
     PARTITIONS_PER_REQUEST_MAX,
   ]

@@ -3,7 +3,7 @@
 // it.
 import type { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { standingApart } from '../../edge/standalone-gateway.ts'
+import { standaloneDeps } from '../../edge/standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import { must } from '../../src/base/assert.ts'
 import { createClock } from '../../src/platform/clock.ts'
@@ -29,7 +29,7 @@ function gateway(frozen: readonly ('broker' | 'store')[]): {
 } {
   const frosts = { broker: new Frost(), store: new Frost() }
   const inner = createGateway({ ...common, upstream: cold.broker.upstream })
-  const deps = standingApart({
+  const deps = standaloneDeps({
     ...{ ...common, brokers: ['http://broker-1:8080'], auth: null, cacheBytes: 1 << 20 },
     store: freezing(cold.store, frosts.store),
     fetch: (url, init) =>

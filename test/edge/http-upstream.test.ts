@@ -11,7 +11,7 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { batchOf, openBroker } from '../broker/harness.ts'
-import { taken, upstreamContract } from '../contract/upstream.ts'
+import { consumeRecords, upstreamContract } from '../contract/upstream.ts'
 
 const clock = createClock()
 const orders = { topic: 'orders', partition: 0 }
@@ -141,7 +141,7 @@ test("a broker's HTTP port has a gateway, which other gateways reach by the netw
   const large = 'x'.repeat(15_000_000)
   await upstream.append(orders, batchOf([large]))
   const read = await upstream.read(orders, { from: 0, bytesMax: 1000, waitMs: 0 })
-  expect(taken(read)[0]?.[1]).toHaveLength(large.length)
+  expect(consumeRecords(read)[0]?.[1]).toHaveLength(large.length)
   const unknown = await fetch(`${url}/v1/nothing`)
   expect(unknown.headers.get('content-type')).toBe('application/problem+json')
   expect(unknown.status).toBe(404)

@@ -2,10 +2,14 @@
 import { Hono } from 'hono'
 import { expect, test } from 'vitest'
 import { Brokers } from '../../edge/upstream/brokers.ts'
-import { Relay, type Relayed } from '../../edge/upstream/relay.ts'
+import { Relay, type RelayRule } from '../../edge/upstream/relay.ts'
 import { ManualClock } from '../group/fakes.ts'
 
-const EVENTS: Relayed = { parameters: [], headers: [], sign: ['content-type', 'text/event-stream'] }
+const EVENTS: RelayRule = {
+  parameters: [],
+  headers: [],
+  expectedHeader: ['content-type', 'text/event-stream'],
+}
 
 /** A relay whose broker responds with an endless body of the given type. */
 function open(type = 'text/event-stream') {
@@ -24,10 +28,7 @@ function open(type = 'text/event-stream') {
     new Response(body, { headers: { 'content-type': type } })
   const relay = new Relay(new Brokers(['http://broker'], fetch, clock, true), null)
   const app = new Hono()
-  app.get(
-    '/',
-    async (context) => (await relay.answer(context, EVENTS)) ?? context.text('none', 503),
-  )
+  app.get('/', async (context) => (await relay.get(context, EVENTS)) ?? context.text('none', 503))
   return { clock, state, send, ask: async () => app.request('/') }
 }
 

@@ -20,12 +20,12 @@ export interface RecordJson {
 }
 
 /** The members of all response types. Each test reads only those that apply. */
-export interface Told {
+export interface ResponseJson {
   readonly id: string
   readonly name: string
   readonly settings: Readonly<Record<string, string>>
   readonly records: readonly RecordJson[]
-  readonly partitions: readonly Told[]
+  readonly partitions: readonly ResponseJson[]
   readonly baseOffset: number
   readonly endOffset: number
   readonly nextOffset: number
@@ -84,7 +84,7 @@ export const JSON_BODY = { 'content-type': 'application/json' }
 export const LINES_BODY = { 'content-type': 'application/x-ndjson' }
 
 /** Asserts the response's status and returns its JSON body. */
-export async function jsonOf<T = Told>(response: Response, status = 200): Promise<T> {
+export async function jsonOf<T = ResponseJson>(response: Response, status = 200): Promise<T> {
   const text = await response.text()
   if (response.status !== status) throw new Error(`${response.status} instead: ${text}`)
   return JSON.parse(text) as T

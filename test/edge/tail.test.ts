@@ -5,7 +5,7 @@ import { createGateway } from '../../edge/gateway.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import type { Upgrading } from '../../src/ports/web-socket.ts'
+import type { ServerHooks } from '../../src/ports/web-socket.ts'
 import { LINES_BODY, RECORDS, jsonOf, openGateway } from './support.ts'
 import type { RecordJson, TestGateway } from './support.ts'
 
@@ -251,7 +251,7 @@ test('a silent stream is kept alive, and ends before proxies end it', async () =
 test('a silent WebSocket is kept alive, and ends within the hour', async () => {
   const { app, pass, timers } = await openTimed()
   const told: string[] = []
-  const env: Upgrading = {
+  const env: ServerHooks = {
     upgrade: (user) => {
       user.opened({
         send: (text, taken) => {

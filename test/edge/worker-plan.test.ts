@@ -2,7 +2,7 @@
 // plan. Responses must be prompt and complete.
 import { describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
-import { standingApart } from '../../edge/standalone-gateway.ts'
+import { standaloneDeps } from '../../edge/standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Settings } from '../../src/config/settings.ts'
@@ -33,7 +33,7 @@ function openWorker(broker: TestGateway | null, store: ObjectStore | null = null
   })
   const { clock, crypto, compression } = ports
   const app = createGateway(
-    standingApart({
+    standaloneDeps({
       ...{ clock, crypto, compression, fetch, auth: null, limits: GATEWAY_LIMITS },
       ...{ store: store && plan.counted(store), brokers: ['http://broker'], cacheBytes: 1 << 20 },
       ...{ isolated: true, failed: (error) => expect.soft(error).toBeUndefined() },
@@ -140,7 +140,7 @@ describe('a Worker with brokers', () => {
     expect(told).toMatchObject({
       partitions: Array.from(Array(12), (_, partition) => ({ partition })),
     })
-    expect(plan.waitingMost).toBe(5)
+    expect(plan.pendingMax).toBe(5)
   })
 
   test('keeps a partly appended request out of the intake', async () => {

@@ -11,14 +11,14 @@ export class WorkerPlan {
   /** Since the last `begin`. */
   subrequests = 0
   /** Peak number of pending subrequests since the last `begin`. */
-  waitingMost = 0
+  pendingMax = 0
   #waiting = 0
   readonly #queue: (() => void)[] = []
 
   /** Resets the counters for the next request. */
   begin(): void {
     this.subrequests = 0
-    this.waitingMost = 0
+    this.pendingMax = 0
   }
 
   /** Wraps `fetch` in the limits. */
@@ -43,7 +43,7 @@ export class WorkerPlan {
     if (this.#waiting === WAITING_MAX) {
       await new Promise<void>((resolve) => this.#queue.push(resolve))
     } else this.#waiting++
-    this.waitingMost = Math.max(this.waitingMost, this.#waiting)
+    this.pendingMax = Math.max(this.pendingMax, this.#waiting)
     try {
       return await send()
     } finally {

@@ -28,7 +28,7 @@ interface Upload {
 }
 
 /** A received request. */
-export interface Asked {
+export interface S3Request {
   readonly method: string
   readonly key: string
   readonly query: URLSearchParams
@@ -60,7 +60,7 @@ export async function startFakeS3(keys: {
   /** Treatment of part checksums. Defaults to `compared`. */
   readonly sums?: 'compared' | 'ignored' | 'refused'
   /** Called for every request. */
-  readonly heard?: (asked: Omit<Asked, 'key' | 'body'>) => void
+  readonly heard?: (asked: Omit<S3Request, 'key' | 'body'>) => void
 }): Promise<FakeS3> {
   const bucket = new Bucket(keys.sums ?? 'compared')
   const { delayMs = 0 } = keys
@@ -89,7 +89,7 @@ export async function startFakeS3(keys: {
 async function serve(
   request: IncomingMessage,
   response: ServerResponse,
-  answer: (asked: Omit<Asked, 'key'>, url: URL) => Promise<Told>,
+  answer: (asked: Omit<S3Request, 'key'>, url: URL) => Promise<Told>,
 ): Promise<void> {
   const chunks: Uint8Array[] = []
   try {
@@ -121,7 +121,7 @@ class Bucket {
     this.#sums = sums
   }
 
-  async answer(asked: Asked): Promise<Told> {
+  async answer(asked: S3Request): Promise<Told> {
     const { method, key, query } = asked
     const uploadId = query.get('uploadId')
     if (key === '') {
@@ -138,7 +138,7 @@ class Bucket {
     return this.#get(asked)
   }
 
-  #put({ key, headers }: Asked, bytes: Uint8Array, etag: string): Told {
+  #put({ key, headers }: S3Request, bytes: Uint8Array, etag: string): Told {
     const before = this.#objects.get(key)
     if (headers['if-none-match'] === '*' && before !== undefined) {
       throw new Refusal(412, 'PreconditionFailed')
@@ -150,7 +150,7 @@ class Bucket {
     return { status: 200, headers: { etag: `"${etag}"` } }
   }
 
-  #get({ method, key, headers }: Asked): Told {
+  #get({ method, key, headers }: S3Request): Told {
     const held = this.#objects.get(key)
     if (held === undefined) throw new Refusal(404, method === 'HEAD' ? 'NotFound' : 'NoSuchKey')
     const { bytes, etag, modified } = held
@@ -189,13 +189,13 @@ class Bucket {
     return xml(`<ListBucketResult>${cut}${rows.join('')}</ListBucketResult>`)
   }
 
-  #deleteMany({ body }: Asked): Told {
+  #deleteMany({ body }: S3Request): Told {
     const objects = childrenOf(parseXml(new TextDecoder().decode(body)), 'Object')
     for (const object of objects) this.#objects.delete(textOf(object, 'Key'))
     return xml('<DeleteResult/>')
   }
 
-  #begin({ key, headers }: Asked): Told {
+  #begin({ key, headers }: S3Request): Told {
     const id = `upload-${String(++this.#count)}`
     const isSummed = headers['x-amz-checksum-algorithm'] !== undefined && this.#sums !== 'ignored'
     this.#uploads.set(id, { key, begun: new Date(), isSummed, parts: new Map() })
@@ -203,7 +203,7 @@ class Bucket {
     return xml(`<InitiateMultipartUploadResult>${result}</InitiateMultipartUploadResult>`)
   }
 
-  #toUpload(asked: Asked, id: string): Told {
+  #toUpload(asked: S3Request, id: string): Told {
     const upload = this.#uploads.get(id)
     if (upload?.key !== asked.key) throw new Refusal(404, 'NoSuchUpload')
     if (asked.method === 'DELETE') {
@@ -237,7 +237,7 @@ class Bucket {
   }
 
   /** Verifies a request's checksum and returns the header that echoes it. */
-  #verifyChecksum({ headers, body }: Asked): Readonly<Record<string, string>> {
+  #verifyChecksum({ headers, body }: S3Request): Readonly<Record<string, string>> {
     const told = headers[SUM]
     if (typeof told !== 'string' || this.#sums === 'ignored') return {}
     if (this.#sums === 'refused') throw new Refusal(501, 'NotImplemented')

@@ -61,7 +61,7 @@ describe('memory', () => {
         await Promise.resolve()
       }
     }
-    const idle = { ms: 1000, act: () => undefined }
+    const idle = { ms: 1000, onIdle: () => undefined }
     await forEachLine(input(), idle, new AbortController().signal, () => undefined)
     expect(most).toBeLessThan(100)
   })

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { fuzz } from './engine.ts'
 import type { FuzzTarget } from './engine.ts'
-import { keptInputs, loadTargets } from './targets.ts'
+import { savedCorpus, loadTargets } from './targets.ts'
 import { crc32c } from '../../src/base/crc32c.ts'
 import { FormatError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'
@@ -56,7 +56,11 @@ describe('fuzz()', () => {
 
 describe('a second of fuzzing finds nothing in', () => {
   it.each(targets.map((target) => [target.name, target] as const))('%s', async (name, target) => {
-    const report = await fuzz(target, { seed: 1, executions: 20_000, seconds: 1 }, keptInputs(name))
+    const report = await fuzz(
+      target,
+      { seed: 1, executions: 20_000, seconds: 1 },
+      savedCorpus(name),
+    )
     expect(report.findings).toEqual([])
     expect(report.blocks).toBeGreaterThan(20)
   })

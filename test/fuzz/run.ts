@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { fuzz } from './engine.ts'
-import { keptInputs, loadTargets } from './targets.ts'
+import { savedCorpus, loadTargets } from './targets.ts'
 
 const { values } = parseArgs({
   options: {
@@ -46,7 +46,7 @@ for (const target of chosen) {
   const report = await fuzz(
     target,
     { seed, executions: Math.ceil(executions), seconds },
-    keptInputs(target.name),
+    savedCorpus(target.name),
   )
   const { findings, ...counts } = report
   const took = (performance.now() - began) / 1000

@@ -13,7 +13,7 @@ export async function loadTargets(): Promise<FuzzTarget[]> {
 }
 
 /** Reads corpus/<target>/, which holds regression inputs and inputs with deep coverage. */
-export function keptInputs(target: string): Uint8Array[] {
+export function savedCorpus(target: string): Uint8Array[] {
   const folder = new URL(`corpus/${target}/`, here)
   if (!existsSync(folder)) return []
   const names = readdirSync(folder).sort()

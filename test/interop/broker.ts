@@ -10,7 +10,7 @@ export const brokerForTests = (): Promise<RunningBroker> => startBroker({ memory
 export const addressOf = ({ kafka }: RunningBroker): string => `${kafka.host}:${kafka.port}`
 
 /** A name that is used once. */
-export const nameOf = (what: string): string => `${what}-${randomUUID().slice(0, 8)}`
+export const uniqueName = (what: string): string => `${what}-${randomUUID().slice(0, 8)}`
 
 /** A record in client-independent form. */
 export interface Sample {
@@ -32,7 +32,7 @@ export const samples: readonly Sample[] = [
 ]
 
 /** Formats a sample as text for assertions. */
-export const shown = ({ key, value, headers }: Sample): string =>
+export const formatSample = ({ key, value, headers }: Sample): string =>
   JSON.stringify([
     key?.toString('hex') ?? null,
     value === null

@@ -12,7 +12,7 @@ import { produceRequest } from '../../src/wire/messages/00-produce.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import { askFor, frame, frameOf, sendAndClose } from './raw.ts'
+import { requestDecoded, frame, frameOf, sendAndClose } from './raw.ts'
 
 let broker: RunningBroker
 let dataDir: string
@@ -49,7 +49,7 @@ describe('KafkaConnection', () => {
     const body = Uint8Array.of(0, 0, 0, 0, 1, 0, 0)
     const asked = frame({ key: 3, version: 13, flexible: true }, body)
     const answer = { schema: metadataResponse, version: 13, flexible: true }
-    const { brokers } = await askFor(broker.kafka.port, [asked], answer)
+    const { brokers } = await requestDecoded(broker.kafka.port, [asked], answer)
     expect(brokers.map(({ port }) => port)).toEqual([broker.kafka.port])
   })
 

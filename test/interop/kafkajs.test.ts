@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import type { Codec } from '../../src/ports/compression.ts'
-import { addressOf, brokerForTests, nameOf, samples, shown, until } from './broker.ts'
+import { addressOf, brokerForTests, uniqueName, samples, formatSample, until } from './broker.ts'
 
 const { CompressionCodecs, CompressionTypes, ConfigResourceTypes, Kafka, logLevel } = kafkajs
 const TIME_0 = 1_700_000_000_000
@@ -42,7 +42,7 @@ afterAll(async () => {
 })
 
 async function topicOf(numPartitions = 1): Promise<string> {
-  const topic = nameOf('kafkajs')
+  const topic = uniqueName('kafkajs')
   await admin.createTopics({ topics: [{ topic, numPartitions }], waitForLeaders: true })
   return topic
 }
@@ -78,7 +78,7 @@ interface ReadOptions {
 
 /** Joins a group, reads `count` records, from an offset if asked, and leaves. */
 async function read(topic: string, { groupId, from, count }: ReadOptions): Promise<Got[]> {
-  const consumer = kafka.consumer({ groupId: groupId ?? nameOf('g'), maxWaitTimeInMs: 100 })
+  const consumer = kafka.consumer({ groupId: groupId ?? uniqueName('g'), maxWaitTimeInMs: 100 })
   const got: Got[] = []
   await consumer.connect()
   try {
@@ -101,7 +101,7 @@ async function read(topic: string, { groupId, from, count }: ReadOptions): Promi
 }
 
 const shownMessage = ({ key, value, headers }: KafkaMessage): string =>
-  shown({ key, value, headers: (headers ?? {}) as Record<string, Buffer> })
+  formatSample({ key, value, headers: (headers ?? {}) as Record<string, Buffer> })
 
 describe('kafkajs', () => {
   test.each([
@@ -115,7 +115,7 @@ describe('kafkajs', () => {
     const [sent] = await send(topic, { messages: sampleMessages, compression })
     expect(sent).toMatchObject({ errorCode: 0, baseOffset: '0' })
     const got = await read(topic, { count: samples.length })
-    expect(got.map(shownMessage)).toEqual(samples.map(shown))
+    expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
     expect(got.map(({ offset }) => offset)).toEqual(samples.map((_sample, i) => String(i)))
   })
 
@@ -123,7 +123,7 @@ describe('kafkajs', () => {
     const topic = await topicOf()
     await send(topic, { messages: sampleMessages, acks })
     const got = await read(topic, { count: samples.length })
-    expect(got.map(shownMessage)).toEqual(samples.map(shown))
+    expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
   })
 
   test('sends idempotently, batch after batch', async () => {
@@ -161,7 +161,7 @@ describe('kafkajs', () => {
 
   test('a group resumes where it committed', async () => {
     const topic = await topicOf()
-    const groupId = nameOf('g')
+    const groupId = uniqueName('g')
     await send(topic, { messages: numbers(10) })
     await read(topic, { groupId, count: 10 })
     await send(topic, { messages: numbers(3) })
@@ -171,7 +171,7 @@ describe('kafkajs', () => {
 
   test('two members share partitions, and one takes over when the other leaves', async () => {
     const topic = await topicOf(4)
-    const groupId = nameOf('g')
+    const groupId = uniqueName('g')
     const got = new Set<string>()
     const assigned = new Map<Consumer, number>()
     const join = async (): Promise<Consumer> => {
@@ -207,7 +207,7 @@ describe('kafkajs', () => {
   })
 
   test('administers topics, partitions and configurations', async () => {
-    const topic = nameOf('kafkajs')
+    const topic = uniqueName('kafkajs')
     const configEntries = [{ name: 'retention.ms', value: '3600000' }]
     const created = await admin.createTopics({
       topics: [{ topic, numPartitions: 2, configEntries }],
@@ -241,7 +241,7 @@ describe('kafkajs', () => {
 
   test('administers offsets, records and groups', async () => {
     const topic = await topicOf()
-    const groupId = nameOf('g')
+    const groupId = uniqueName('g')
     await send(topic, { messages: numbers(10) })
     // It deletes only where it knows the leaders, and asks for those with the offsets.
     expect(await admin.fetchTopicOffsets(topic)).toMatchObject([{ low: '0', high: '10' }])

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
 import type { Sample } from './broker.ts'
-import { addressOf, brokerForTests, nameOf, samples, shown, until } from './broker.ts'
+import { addressOf, brokerForTests, uniqueName, samples, formatSample, until } from './broker.ts'
 
 const TIME_0 = 1_700_000_000_000n
 
@@ -37,7 +37,7 @@ const base = () => ({
 })
 
 async function topicOf(partitions = 1): Promise<string> {
-  const topic = nameOf('platformatic')
+  const topic = uniqueName('platformatic')
   await admin.createTopics({ topics: [topic], partitions, replicas: 1 })
   return topic
 }
@@ -83,7 +83,11 @@ interface ReadOptions {
 
 /** Reads `count` records from an offset, or from where the group stands, and commits them. */
 async function read(topic: string, { groupId, from, count }: ReadOptions): Promise<Got[]> {
-  const consumer = new Consumer({ ...base(), groupId: groupId ?? nameOf('g'), maxWaitTime: 100 })
+  const consumer = new Consumer({
+    ...base(),
+    groupId: groupId ?? uniqueName('g'),
+    maxWaitTime: 100,
+  })
   const got: Got[] = []
   try {
     const stream = await consumer.consume({
@@ -109,7 +113,7 @@ async function read(topic: string, { groupId, from, count }: ReadOptions): Promi
 
 /** The client says undefined, against its own types, where a key or a value is null. */
 const shownMessage = ({ key, value, headers }: Got): string =>
-  shown({
+  formatSample({
     key: key ?? null,
     value: value ?? null,
     headers: Object.fromEntries([...headers].map(([name, bytes]) => [name.toString(), bytes])),
@@ -123,7 +127,7 @@ describe('@platformatic/kafka', () => {
       const { offsets } = await send(topic, samples, { compression })
       expect(offsets).toEqual([{ topic, partition: 0, offset: 0n }])
       const got = await read(topic, { count: samples.length })
-      expect(got.map(shownMessage)).toEqual(samples.map(shown))
+      expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
       expect(got.map(({ offset }) => Number(offset))).toEqual(samples.map((_, i) => i))
     },
   )
@@ -134,7 +138,7 @@ describe('@platformatic/kafka', () => {
       const topic = await topicOf()
       await send(topic, samples, { acks })
       const got = await read(topic, { count: samples.length })
-      expect(got.map(shownMessage)).toEqual(samples.map(shown))
+      expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
     },
   )
 
@@ -176,7 +180,7 @@ describe('@platformatic/kafka', () => {
 
   test('a group resumes where it committed', async () => {
     const topic = await topicOf()
-    const groupId = nameOf('g')
+    const groupId = uniqueName('g')
     await send(topic, 10)
     await read(topic, { groupId, count: 7 })
     const got = await read(topic, { groupId, count: 3 })
@@ -185,7 +189,7 @@ describe('@platformatic/kafka', () => {
 
   test('two members share partitions, and one takes over when the other leaves', async () => {
     const topic = await topicOf(4)
-    const groupId = nameOf('g')
+    const groupId = uniqueName('g')
     const member = async (): Promise<Consumer> => {
       const consumer = new Consumer({ ...base(), groupId, heartbeatInterval: 100 })
       consumer.topics.track(topic)
@@ -210,7 +214,7 @@ describe('@platformatic/kafka', () => {
   })
 
   test('administers topics, partitions and configurations', async () => {
-    const topic = nameOf('platformatic')
+    const topic = uniqueName('platformatic')
     const configs = [{ name: 'retention.ms', value: '3600000' }]
     const [created] = await admin.createTopics({
       topics: [topic],
@@ -255,7 +259,7 @@ describe('@platformatic/kafka', () => {
 
   test('administers offsets, records and groups', async () => {
     const topic = await topicOf()
-    const groupId = nameOf('g')
+    const groupId = uniqueName('g')
     await send(topic, 10)
     const upTo = [{ name: topic, partitions: [{ partition: 0, offset: 4n }] }]
     const [deleted] = await admin.deleteRecords({ topics: upTo })

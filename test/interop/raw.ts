@@ -38,7 +38,7 @@ export async function sendAndClose(port: number, frames: readonly Uint8Array[]):
 }
 
 /** Sends frames and gives back the body of the first answer; throws if the broker closes before. */
-export async function ask(
+export async function requestRaw(
   port: number,
   frames: readonly Uint8Array[],
   headerBytes = 4,
@@ -61,11 +61,11 @@ export async function ask(
 }
 
 /** As `ask`, decoded. */
-export async function askFor<T>(
+export async function requestDecoded<T>(
   port: number,
   frames: readonly Uint8Array[],
   answer: { readonly schema: Schema<T>; readonly version: number; readonly flexible: boolean },
 ): Promise<T> {
-  const body = await ask(port, frames, answer.flexible ? 5 : 4)
+  const body = await requestRaw(port, frames, answer.flexible ? 5 : 4)
   return decodeBytes(answer.schema, answer.version, body)
 }

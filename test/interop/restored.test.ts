@@ -17,7 +17,7 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { Client, batchOf, keptOpen, openBroker, until as reached } from '../broker/harness.ts'
 import { createTopic, listOffset, produce, type TopicRef } from '../broker/requests.ts'
-import { nameOf, until } from './broker.ts'
+import { uniqueName, until } from './broker.ts'
 
 const { Kafka, logLevel } = kafkajs
 
@@ -96,7 +96,7 @@ const OLD = Array.from({ length: 10 }, (_, i): [number, string] => [i, `v${i}`])
 describe('behind a restore', () => {
   test('kafkajs reads across the gap, waits in it, and gets the first record behind', async () => {
     const kafka = new Kafka({ brokers: [address()], logLevel: logLevel.NOTHING })
-    const consumer = kafka.consumer({ groupId: nameOf('g'), maxWaitTimeInMs: 200 })
+    const consumer = kafka.consumer({ groupId: uniqueName('g'), maxWaitTimeInMs: 200 })
     const got: [number, string][] = []
     let fetches = 0
     consumer.on(consumer.events.FETCH, () => {
@@ -132,7 +132,7 @@ describe('behind a restore', () => {
       const consumer = new Consumer({
         clientId: 'interop',
         bootstrapBrokers: [address()],
-        groupId: nameOf('g'),
+        groupId: uniqueName('g'),
         maxWaitTime: 100,
       })
       const stream = await consumer.consume({

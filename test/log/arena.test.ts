@@ -23,7 +23,7 @@ function flushed(arena: Arena, owner: Owner): Chunk | null {
   owner.chunks.push(chunk)
   chunk.fill = chunk.flushed = chunk.bytes.length
   arena.retire(chunk)
-  arena.handOver(chunk)
+  arena.markEvictable(chunk)
   return chunk
 }
 
@@ -87,11 +87,11 @@ describe('Arena', () => {
   it('takeOverflow() allocates memory that release() frees', () => {
     const arena = new Arena(MiB)
     const owner = new Owner()
-    const chunk = arena.takeBeyond(LARGEST, owner)
+    const chunk = arena.takeOverflow(LARGEST, owner)
     owner.chunks.push(chunk)
     chunk.fill = chunk.flushed = chunk.bytes.length
     arena.retire(chunk)
-    arena.handOver(chunk)
+    arena.markEvictable(chunk)
     expect(arena.usedBytes).toBe(MiB)
     arena.release(chunk)
     expect([arena.usedBytes, chunk.bytes.length]).toEqual([0, 0])

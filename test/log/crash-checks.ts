@@ -12,7 +12,7 @@ import { Harness, MODES, Model, TINY, settings } from './store-harness.ts'
 const KIB = 1024
 
 /** The size and fault options of a scenario. */
-export interface LifeShape {
+export interface ScenarioShape {
   /** Number of power cuts. */
   readonly lives: number
   /** Operations between two power cuts. */
@@ -26,7 +26,7 @@ export interface LifeShape {
 }
 
 /** Event counts, which show that a run exercised the code. */
-export interface LifeCounts {
+export interface ScenarioCounts {
   images: number
   batches: number
   acked: number
@@ -40,10 +40,10 @@ export interface LifeCounts {
 }
 
 /** The scenario size shared by the test and the lane, so that seeds replay in both. */
-export const SHAPE: LifeShape = { lives: 3, acts: 120, images: 24 }
+export const SHAPE: ScenarioShape = { lives: 3, acts: 120, images: 24 }
 
 /** Returns zeroed counts. */
-export const noCounts = (): LifeCounts => ({
+export const noCounts = (): ScenarioCounts => ({
   images: 0,
   batches: 0,
   acked: 0,
@@ -55,7 +55,11 @@ export const noCounts = (): LifeCounts => ({
 })
 
 /** Runs one scenario. Throws at the first violated invariant. */
-export async function live(prng: Prng, shape: LifeShape, counts: LifeCounts): Promise<void> {
+export async function runScenario(
+  prng: Prng,
+  shape: ScenarioShape,
+  counts: ScenarioCounts,
+): Promise<void> {
   const scheduler = new Scheduler()
   const options: LogStoreOptions = {
     ...TINY,
@@ -119,8 +123,8 @@ export async function live(prng: Prng, shape: LifeShape, counts: LifeCounts): Pr
 async function act(
   harness: Harness,
   prng: Prng,
-  shape: LifeShape,
-  counts: LifeCounts,
+  shape: ScenarioShape,
+  counts: ScenarioCounts,
 ): Promise<void> {
   for (const model of harness.models) harness.startEpoch(model.index)
   const { models } = harness
@@ -173,7 +177,7 @@ async function act(
 }
 
 /** Drops sealed, acknowledged segments except the newest, as if they were archived. */
-function dropArchived(model: Model, log: PartitionLog, counts: LifeCounts): void {
+function dropArchived(model: Model, log: PartitionLog, counts: ScenarioCounts): void {
   const acked = log.segments.filter(({ sealed, end }) => sealed !== null && end <= model.acked)
   const to = acked.at(-1)?.base ?? 0
   if (to <= log.localStart) return
@@ -190,7 +194,7 @@ function dropArchived(model: Model, log: PartitionLog, counts: LifeCounts): void
 interface CheckOptions {
   /** Whether the image lost no writes, as after a process kill without a power cut. */
   readonly keptAll: boolean
-  readonly counts: LifeCounts
+  readonly counts: ScenarioCounts
 }
 
 async function checkImage(

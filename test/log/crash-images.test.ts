@@ -3,7 +3,7 @@
 // The `crash-images` lane runs many more.
 import { expect, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
-import { SHAPE, live, noCounts } from './crash-checks.ts'
+import { SHAPE, runScenario, noCounts } from './crash-checks.ts'
 
 const wanted = Number(process.env['STRATALOG_CRASH_IMAGES'] ?? 600)
 const first = Number(process.env['STRATALOG_SEED'] ?? 1)
@@ -11,7 +11,7 @@ const first = Number(process.env['STRATALOG_SEED'] ?? 1)
 // Regression seeds: partly restored deleted segments, and frames that outlived their file header.
 test.each([42, 233, 321, 326, 409, 966])('LogStore survives crash scenario %i', async (seed) => {
   const counts = noCounts()
-  await live(new Prng(seed), SHAPE, counts)
+  await runScenario(new Prng(seed), SHAPE, counts)
   expect(counts.images).toBeGreaterThan(50)
 })
 
@@ -19,7 +19,7 @@ test.each([1, 2, 3, 4, 5, 6])(
   'LogStore survives crash scenario %i on a full disk',
   async (seed) => {
     const counts = noCounts()
-    await live(new Prng(seed), { ...SHAPE, writeEnospc: 0.05 }, counts)
+    await runScenario(new Prng(seed), { ...SHAPE, writeEnospc: 0.05 }, counts)
     expect(counts.full).toBeGreaterThan(3)
     expect(counts.acked).toBeGreaterThan(0)
   },
@@ -29,7 +29,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   'LogStore survives crash scenario %i while archived segments are dropped',
   async (seed) => {
     const counts = noCounts()
-    await live(new Prng(seed), { ...SHAPE, acts: 200, archives: true }, counts)
+    await runScenario(new Prng(seed), { ...SHAPE, acts: 200, archives: true }, counts)
     expect(counts.dropped).toBeGreaterThan(0)
     expect(counts.acked).toBeGreaterThan(0)
   },
@@ -39,7 +39,7 @@ test('LogStore recovers everything acknowledged from every legal crash state', a
   const counts = noCounts()
   for (let seed = first; counts.images < wanted; seed++) {
     try {
-      await live(new Prng(seed), SHAPE, counts)
+      await runScenario(new Prng(seed), SHAPE, counts)
     } catch (error) {
       const replay = `STRATALOG_SEED=${seed} npx vitest run test/log/crash-images.test.ts`
       throw new Error(`seed ${seed}: ${String(error)}; replay: ${replay}`, { cause: error })

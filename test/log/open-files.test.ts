@@ -128,7 +128,7 @@ describe('OpenFiles', () => {
       const file = await disk.open('a', { mode: 'create' })
       return { ...file, close: () => Promise.reject(new Error('the device failed')) }
     }
-    const lending = openFiles.lend(open, () => Promise.resolve())
+    const lending = openFiles.withFile(open, () => Promise.resolve())
     await expect(lending).rejects.toThrow('the device failed')
     expect(openFiles.count).toBe(0)
   })

@@ -13,7 +13,7 @@ import {
   SegmentTail,
   type TailOptions,
 } from '../../src/log/segment/segment-tail.ts'
-import type { TailParts } from '../../src/log/segment/tail-block.ts'
+import type { TailState } from '../../src/log/segment/tail-block.ts'
 import { crypto, flipped, joined, MemoryFile } from './batches.ts'
 import { LIMITS, emptyParts, grow } from './segments.ts'
 
@@ -26,7 +26,7 @@ const OPTIONS: TailOptions = {
 }
 
 /** Converts a segment's state to a comparable value. */
-function snapshotOf(parts: TailParts): unknown {
+function snapshotOf(parts: TailState): unknown {
   const producers = new Writer()
   encodeProducers(parts.producers, producers)
   const { builder } = parts
@@ -44,7 +44,7 @@ function snapshotOf(parts: TailParts): unknown {
 interface Written {
   readonly file: MemoryFile
   readonly data: Uint8Array
-  readonly parts: TailParts
+  readonly parts: TailState
   /** The file size and the segment state after each block. */
   readonly blocks: readonly { readonly size: number; readonly snapshot: unknown }[]
 }

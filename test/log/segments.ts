@@ -6,18 +6,18 @@ import { Producers } from '../../src/log/state/producers.ts'
 import { sealTrailer } from '../../src/log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../src/log/segment/segment-builder.ts'
 import type { SegmentHashes } from '../../src/log/segment/segment-hash.ts'
-import type { TailParts } from '../../src/log/segment/tail-block.ts'
+import type { TailState } from '../../src/log/segment/tail-block.ts'
 import { crypto, joined, makeBatch, makeMarker } from './batches.ts'
 
 export const LIMITS = { producersMax: 1_000, expirationMs: 86_400_000 }
 
-export interface Built extends TailParts {
+export interface Built extends TailState {
   readonly data: Uint8Array
   readonly batches: readonly Uint8Array[]
 }
 
 /** Fresh, empty parts of a segment. */
-export function emptyParts(base: number, interval?: number): TailParts {
+export function emptyParts(base: number, interval?: number): TailState {
   return {
     builder: new SegmentBuilder(offset(base), crypto, interval),
     aborted: new AbortedList(),
@@ -31,7 +31,7 @@ export function emptyParts(base: number, interval?: number): TailParts {
  * every third of them aborted, the epoch rising with every tenth.
  */
 export function grow(
-  parts: TailParts,
+  parts: TailState,
   from: number,
   count: number,
   size: number,

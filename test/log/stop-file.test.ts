@@ -55,7 +55,7 @@ const even = odd.map((index) => index - 1)
 
 async function verifyAll(harness: SimHarness): Promise<void> {
   for (const model of harness.models) {
-    expect(harness.at(model.index).state.producers.knows(model.index)).toBe(true)
+    expect(harness.at(model.index).state.producers.has(model.index)).toBe(true)
     await harness.verify(model.index)
   }
 }

@@ -15,7 +15,7 @@ const check = (holds: boolean, text: string): void => {
 }
 
 /** The observable state of a node. */
-export interface Seen {
+export interface ObservedNode {
   readonly id: number
   readonly raft: Raft
   readonly disk: DiskModel
@@ -48,7 +48,7 @@ export function hasDisjointMajorities(a: Membership, b: Membership): boolean {
   return fromShared <= shared
 }
 
-export class Judge {
+export class InvariantChecker {
   readonly #leaders = new Map<number, number>()
   readonly #entries = new Map<string, string>()
   readonly #memberships = new Map<string, Membership>()
@@ -126,14 +126,14 @@ export class Judge {
   }
 
   /** Checks a node's invariants after an event. */
-  look(node: Seen): void {
+  checkNode(node: ObservedNode): void {
     if (node.raft.role === 'leader') this.#lookAtLeader(node)
     const before = this.#seenCommit.get(node.raft) ?? node.raft.baseIndex
     if (node.raft.committed > before) this.#commit(node, before)
     this.#seenCommit.set(node.raft, node.raft.committed)
   }
 
-  #lookAtLeader({ id, raft, disk }: Seen): void {
+  #lookAtLeader({ id, raft, disk }: ObservedNode): void {
     const known = this.#leaders.get(raft.term)
     check(known === undefined || known === id, 'INV-01 two leaders in one term')
     if (known !== undefined) return
@@ -150,7 +150,7 @@ export class Judge {
     check(granted >= needed(raft.members), 'INV-07 INV-12 a leader without a majority of voters')
   }
 
-  #commit({ raft }: Seen, before: number): void {
+  #commit({ raft }: ObservedNode, before: number): void {
     const top = raft.committed
     if (raft.role === 'leader') {
       check(raft.termAt(top) === raft.term, 'INV-09 an old entry was committed by counting')

@@ -43,8 +43,8 @@ describe('A simulated quorum', () => {
     let commits = 0
     for (let seed = first; seed < first + seeds; seed++) {
       const run = simulate(seed)
-      elections += run.judge.elections
-      commits += run.judge.commits
+      elections += run.checker.elections
+      commits += run.checker.commits
       for (const [name, count] of Object.entries(run.counters) as [keyof Counters, number][]) {
         sum[name] = (sum[name] ?? 0) + count
       }

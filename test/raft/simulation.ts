@@ -9,7 +9,7 @@ import type { Entry, HardState, Message, Snapshot } from '../../src/raft/message
 import { Raft } from '../../src/raft/raft.ts'
 import type { Ready } from '../../src/raft/ready.ts'
 import type { DiskModel } from './invariants.ts'
-import { Judge, Violation } from './invariants.ts'
+import { InvariantChecker, Violation } from './invariants.ts'
 import { options } from './support.ts'
 
 /** Deliberate bugs in the simulated driver. Bugs in the core are in test/mutants/raft.ts. */
@@ -52,7 +52,7 @@ export interface Counters {
 }
 
 export class Simulation {
-  readonly judge: Judge
+  readonly checker: InvariantChecker
   readonly counters: Counters = {
     steps: 0,
     crashes: 0,
@@ -89,7 +89,7 @@ export class Simulation {
       ids.slice(0, voters).map((id) => ({ id, disk: id })),
       ids.slice(voters),
     )
-    this.judge = new Judge(this.#first)
+    this.checker = new InvariantChecker(this.#first)
     this.#chance = {
       loss: this.#nextRandom() * 0.3,
       repeat: this.#nextRandom() * 0.3,
@@ -164,8 +164,8 @@ export class Simulation {
     node.persisted = false
     node.applied = disk.snapshot.index
     node.hash = hashOf(disk.snapshot.data)
-    this.judge.restored(node.applied, node.hash)
-    this.judge.recovered(disk.id, node.raft)
+    this.checker.restored(node.applied, node.hash)
+    this.checker.recovered(disk.id, node.raft)
     node.heard = new Map()
     node.known = null
     node.reads = new Map()
@@ -190,7 +190,7 @@ export class Simulation {
     else this.#operate(node)
     for (const other of this.#nodes) if (other !== moved && other.ready === null) this.#work(other)
     if (moved === null || moved.raft === null) return
-    this.judge.look({ id: moved.id, raft: moved.raft, disk: moved.disk })
+    this.checker.checkNode({ id: moved.id, raft: moved.raft, disk: moved.disk })
     if (!this.#faulty || !this.#flip(lazy)) while (this.#work(moved)) continue
     else this.#work(moved)
   }
@@ -212,7 +212,7 @@ export class Simulation {
     silence.sort((a, b) => a - b)
     const majority = Math.floor(silence.length / 2)
     // Votes can be two timeouts old at election, and stepping down takes two quorum checks.
-    this.judge.silent(silence[majority] ?? 0, 4 * ELECTION_TICKS + 1)
+    this.checker.silent(silence[majority] ?? 0, 4 * ELECTION_TICKS + 1)
   }
 
   #deliver(): Node | null {
@@ -244,7 +244,7 @@ export class Simulation {
       if (node.ready === null) return false
       const first = node.ready.entries[0]
       if (first !== undefined) {
-        this.judge.appended(node.ready.entries, raft.termAt(first.index - 1))
+        this.checker.appended(node.ready.entries, raft.termAt(first.index - 1))
       }
       node.persisted = false
       if (this.#bugs.has('send-before-persist')) this.#send(node, node.ready)
@@ -269,7 +269,7 @@ export class Simulation {
       for (const read of ready.reads) this.#served(node, read)
       if (this.#flip(0.08) && node.applied > node.disk.snapshot.index) this.#compact(node, raft)
     }
-    this.judge.look({ id: node.id, raft, disk: node.disk })
+    this.checker.checkNode({ id: node.id, raft, disk: node.disk })
     return true
   }
 
@@ -290,7 +290,7 @@ export class Simulation {
       if (phases > (early ? 2 : 1)) {
         disk.snapshot = snapshot
         disk.snapshotIndex = snapshot.index
-        this.judge.persisted(disk.id, [], snapshot.index)
+        this.checker.persisted(disk.id, [], snapshot.index)
       }
       if (phases > (early ? 1 : 2)) {
         disk.entries = []
@@ -303,12 +303,12 @@ export class Simulation {
     disk.entries = disk.entries.filter((entry) => entry.index < first.index)
     disk.entries.push(...entries)
     disk.last = entries.at(-1)?.index ?? disk.last
-    this.judge.persisted(disk.id, entries, 0)
+    this.checker.persisted(disk.id, entries, 0)
   }
 
   #send(node: Node, ready: Ready): void {
     for (const message of ready.messages) {
-      this.judge.sent(node.disk, message)
+      this.checker.sent(node.disk, message)
       this.#network.push(message)
     }
     while (this.#network.length > NETWORK_MAX) {
@@ -321,11 +321,11 @@ export class Simulation {
     if (ready.snapshot !== null) {
       node.applied = ready.snapshot.index
       node.hash = hashOf(ready.snapshot.data)
-      this.judge.restored(node.applied, node.hash)
+      this.checker.restored(node.applied, node.hash)
       this.counters.snapshotsInstalled += 1
     }
     for (const entry of ready.committed) {
-      this.judge.applied(node.applied, entry)
+      this.checker.applied(node.applied, entry)
       node.applied = entry.index
       this.#addToTrace(3, node.id, entry.index, entry.term)
     }
@@ -336,16 +336,16 @@ export class Simulation {
     node.reads.delete(read.id)
     if (asked === undefined || read.index < 0) return
     this.counters.reads += 1
-    this.judge.readServed(read.index, asked)
+    this.checker.readServed(read.index, asked)
   }
 
   #compact(node: Node, raft: Raft): void {
     if (raft.termAt(node.applied) === null) return
-    const data = hashBytes(this.judge.hashUpTo(node.applied))
+    const data = hashBytes(this.checker.hashUpTo(node.applied))
     const snapshot = raft.snapshotAt(node.applied, data)
     node.disk.snapshot = snapshot
     node.disk.snapshotIndex = snapshot.index
-    this.judge.persisted(node.disk.id, [], snapshot.index)
+    this.checker.persisted(node.disk.id, [], snapshot.index)
     raft.compact(snapshot, this.#below(4))
   }
 
@@ -360,7 +360,7 @@ export class Simulation {
 
   #read(node: Node): void {
     const id = this.counters.steps
-    if (node.raft?.read(id) === true) node.reads.set(id, this.judge.maxCommitted)
+    if (node.raft?.read(id) === true) node.reads.set(id, this.checker.maxCommitted)
   }
 
   /** Performs a random operator action: campaign, leadership transfer or membership change. */
@@ -395,7 +395,7 @@ export class Simulation {
     }
     if (next === null || typeof raft.proposeMembership(next) === 'string') return
     this.counters.changes += 1
-    this.judge.changed(raft, next)
+    this.checker.changed(raft, next)
   }
 
   #crashOrStart(node: Node): void {

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'
 import { recompress } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
-import { NOW, anyRecords, build, judge, plainRecords, readAll, tools, utf8 } from './support.ts'
+import { NOW, anyRecords, build, verdictOf, plainRecords, readAll, tools, utf8 } from './support.ts'
 
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
@@ -101,7 +101,7 @@ describe('recompress()', () => {
       const made = recompress(batch, to, tools, 1 << 20)
       if (from === to) expect(made).toBe(batch)
       expect(header.codec(made, 0)).toBe(to)
-      expect(judge(made)).toMatchObject({
+      expect(verdictOf(made)).toMatchObject({
         code: 0,
         producerId: 9,
         baseSequence: 5,

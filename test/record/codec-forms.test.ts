@@ -6,7 +6,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { readBatch } from '../../src/record/reader.ts'
 import { CODEC_FORMS } from './codec-forms.ts'
-import { judge, plainRecords } from './support.ts'
+import { verdictOf, plainRecords } from './support.ts'
 
 /** Kafka ignores a truncated second zstd frame. Stratalog rejects it. */
 const STRICTER = new Set(['zstd: a cut frame behind'])
@@ -21,7 +21,7 @@ describe('a produced batch in', () => {
 
   test.each(forms)('%s', (name, { batch, kafka }) => {
     const accepted = kafka && !STRICTER.has(name)
-    expect(judge(batch).code).toBe(accepted ? ErrorCode.NONE : ErrorCode.INVALID_RECORD)
+    expect(verdictOf(batch).code).toBe(accepted ? ErrorCode.NONE : ErrorCode.INVALID_RECORD)
     if (!accepted) return
     for (const [runtime, compression] of compressions) {
       const source = { compression, decompressedMax: 1 << 20 }

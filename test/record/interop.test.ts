@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
-import { NOW, anyRecords, build, judge, readAll, utf8 } from './support.ts'
+import { NOW, anyRecords, build, verdictOf, readAll, utf8 } from './support.ts'
 
 const require = createRequire(import.meta.url)
 
@@ -78,7 +78,7 @@ describe('kafkajs', () => {
           ),
         })
         const bytes = Uint8Array.from(made.buffer)
-        expect(judge(bytes)).toMatchObject({ code: 0, maxTimestampDiffers: false })
+        expect(verdictOf(bytes)).toMatchObject({ code: 0, maxTimestampDiffers: false })
         expect(comparable(readAll(bytes))).toEqual(comparable(records))
         if (codec === 'none') {
           const ours = build(records, { leaderEpoch: 0, producerEpoch: 0, baseSequence: 0 })
@@ -125,7 +125,11 @@ describe('@platformatic/kafka', () => {
           { compression: codec, producerId: 5n, producerEpoch: 2 },
         )
         const bytes = Uint8Array.from(made.dynamicBuffer.buffer)
-        expect(judge(bytes)).toMatchObject({ code: 0, producerId: 5, maxTimestampDiffers: false })
+        expect(verdictOf(bytes)).toMatchObject({
+          code: 0,
+          producerId: 5,
+          maxTimestampDiffers: false,
+        })
         expect(comparable(readAll(bytes))).toEqual(comparable(records))
       }),
       { numRuns: 40 },

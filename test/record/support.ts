@@ -39,7 +39,7 @@ export const plainRecords = (count: number): NewRecord[] =>
   }))
 
 /** Validates `bytes` under RULES with the given overrides. */
-export function judge(bytes: Uint8Array, changes: Partial<BatchRules> = {}): BatchVerdict {
+export function verdictOf(bytes: Uint8Array, changes: Partial<BatchRules> = {}): BatchVerdict {
   const verdict = new BatchVerdict()
   const accepted = validateBatch(bytes, { ...RULES, ...changes }, tools, verdict)
   if (accepted !== (verdict.code === 0)) throw new Error('Verdict and answer disagree')

@@ -12,7 +12,7 @@ import {
   altered,
   anyRecords,
   build,
-  judge,
+  verdictOf,
   plainRecords,
   tools,
   utf8,
@@ -21,7 +21,7 @@ import {
 const { CORRUPT_MESSAGE, INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE } = ErrorCode
 const { UNSUPPORTED_COMPRESSION_TYPE } = ErrorCode
 const good = build(plainRecords(5))
-const refusal = (bytes: Uint8Array): number => judge(bytes).code
+const refusal = (bytes: Uint8Array): number => verdictOf(bytes).code
 
 describe('validateBatch() accepts', () => {
   test.each(CODECS)('a batch in codec %s and reports its fields', (codec) => {
@@ -32,7 +32,7 @@ describe('validateBatch() accepts', () => {
       baseSequence: 40,
       transactional: true,
     }
-    expect(judge(build(plainRecords(5), options))).toMatchObject({
+    expect(verdictOf(build(plainRecords(5), options))).toMatchObject({
       code: 0,
       message: null,
       badIndexes: [],
@@ -51,7 +51,7 @@ describe('validateBatch() accepts', () => {
   test('every batch from the builder', () => {
     fc.assert(
       fc.property(anyRecords, fc.constantFrom(...CODECS), (records, codec) => {
-        const verdict = judge(build(records, { codec }))
+        const verdict = verdictOf(build(records, { codec }))
         expect(verdict.message).toBeNull()
         const times = records.map((record) => record.timestampMs)
         expect(verdict.maxTimestamp).toBe(Math.max(...times))
@@ -94,8 +94,8 @@ describe('validateBatch() wants one batch of magic 2 [P1]', () => {
 
   test('and zstd only from produce version 7', () => {
     const zstd = build(plainRecords(2), { codec: 'zstd' })
-    expect(judge(zstd, { produceVersion: 6 }).code).toBe(UNSUPPORTED_COMPRESSION_TYPE)
-    expect(judge(zstd, { produceVersion: 7 }).code).toBe(0)
+    expect(verdictOf(zstd, { produceVersion: 6 }).code).toBe(UNSUPPORTED_COMPRESSION_TYPE)
+    expect(verdictOf(zstd, { produceVersion: 7 }).code).toBe(0)
   })
 
   test.each([5, 6, 7])('and no codec %i', (codec) => {
@@ -114,7 +114,7 @@ describe('validateBatch()', () => {
     for (let at = Field.crc; at < good.length; at++) {
       const wrong = Uint8Array.from(good)
       wrong[at] = (wrong[at] as number) ^ 0x40
-      const { code } = judge(wrong)
+      const { code } = verdictOf(wrong)
       // A flipped attribute bit may select an unknown codec, which is checked before the CRC.
       if (at === Field.attributes + 1) expect(code).not.toBe(0)
       else expect(code).toBe(CORRUPT_MESSAGE)
@@ -154,10 +154,10 @@ describe('validateBatch()', () => {
   })
 
   test('refuses a batch one byte above max.message.bytes, before its checksum [P6]', () => {
-    expect(judge(good, { maxBytes: good.length }).code).toBe(0)
+    expect(verdictOf(good, { maxBytes: good.length }).code).toBe(0)
     const wrong = Uint8Array.from(good)
     wrong[good.length - 1] = 99
-    expect(judge(wrong, { maxBytes: good.length - 1 }).code).toBe(MESSAGE_TOO_LARGE)
+    expect(verdictOf(wrong, { maxBytes: good.length - 1 }).code).toBe(MESSAGE_TOO_LARGE)
   })
 })
 
@@ -190,13 +190,13 @@ describe('validateBatch() looks at every record [P7]', () => {
       view.setInt32(Field.recordCount, 6)
       view.setInt32(Field.lastOffsetDelta, 5)
     })
-    expect(judge(wrong)).toMatchObject({ code: INVALID_RECORD, badIndexes: [5] })
+    expect(verdictOf(wrong)).toMatchObject({ code: INVALID_RECORD, badIndexes: [5] })
   })
 
   test('offset deltas out of order', () => {
     const records = plainRecords(3).map((record, i) => ({ ...record, offsetDelta: i * 2 }))
     const wrong = altered(build(records), (view) => view.setInt32(Field.lastOffsetDelta, 2))
-    expect(judge(wrong)).toMatchObject({ code: INVALID_RECORD, badIndexes: [1] })
+    expect(verdictOf(wrong)).toMatchObject({ code: INVALID_RECORD, badIndexes: [1] })
   })
 
   test('records that do not decompress', () => {
@@ -208,7 +208,7 @@ describe('validateBatch() looks at every record [P7]', () => {
     const value = new Uint8Array(32 * 1024 * 1024)
     const bomb = build([{ timestampMs: NOW, key: null, value }], { codec })
     const start = performance.now()
-    const verdict = judge(bomb, { maxBytes: 1 << 26, decompressedMax: 1 << 20 })
+    const verdict = verdictOf(bomb, { maxBytes: 1 << 26, decompressedMax: 1 << 20 })
     expect(verdict.code).toBe(INVALID_RECORD)
     expect(performance.now() - start).toBeLessThan(200)
   })
@@ -231,15 +231,15 @@ describe('validateBatch() on compacted topics [P8]', () => {
     )
 
   test('refuses records without key, and names them', () => {
-    const verdict = judge(keyed(['a', null, '', null]), { compacted: true })
+    const verdict = verdictOf(keyed(['a', null, '', null]), { compacted: true })
     expect(verdict).toMatchObject({ code: INVALID_RECORD, badIndexes: [1, 3] })
     expect(verdict.message).toContain('without key')
-    expect(judge(keyed(['a', null])).code).toBe(0)
-    expect(judge(keyed(['a', '']), { compacted: true }).code).toBe(0)
+    expect(verdictOf(keyed(['a', null])).code).toBe(0)
+    expect(verdictOf(keyed(['a', '']), { compacted: true }).code).toBe(0)
   })
 
   test('lists at most BAD_INDEXES_MAX records', () => {
-    const verdict = judge(keyed(Array<null>(1000).fill(null)), { compacted: true })
+    const verdict = verdictOf(keyed(Array<null>(1000).fill(null)), { compacted: true })
     expect(verdict.badIndexes).toEqual(Array.from({ length: BAD_INDEXES_MAX }, (_, i) => i))
   })
 })
@@ -250,29 +250,29 @@ describe('validateBatch() on timestamps [P9]', () => {
   const bounds = { beforeMaxMs: 1000, afterMaxMs: 500 }
 
   test('takes both bounds, and refuses a millisecond beyond', () => {
-    expect(judge(timed(NOW - 1000, NOW, NOW + 500), bounds).code).toBe(0)
-    const verdict = judge(timed(NOW - 1001, NOW, NOW + 501), bounds)
+    expect(verdictOf(timed(NOW - 1000, NOW, NOW + 500), bounds).code).toBe(0)
+    const verdict = verdictOf(timed(NOW - 1001, NOW, NOW + 501), bounds)
     expect(verdict).toMatchObject({ code: INVALID_TIMESTAMP, badIndexes: [0, 2] })
   })
 
   test('allows -1', () => {
-    expect(judge(timed(-1, NOW, -1), bounds)).toMatchObject({ code: 0, maxTimestamp: NOW })
-    expect(judge(timed(-1), bounds)).toMatchObject({ code: 0, maxTimestamp: -1 })
+    expect(verdictOf(timed(-1, NOW, -1), bounds)).toMatchObject({ code: 0, maxTimestamp: NOW })
+    expect(verdictOf(timed(-1), bounds)).toMatchObject({ code: 0, maxTimestamp: -1 })
   })
 
   test('are not checked on LogAppendTime topics', () => {
     const rules = { ...bounds, timestampType: 'append' as const }
-    expect(judge(timed(5, NOW * 2), rules).code).toBe(0)
+    expect(verdictOf(timed(5, NOW * 2), rules).code).toBe(0)
   })
 
   test('reports the timestamp error if keys are also missing', () => {
-    const verdict = judge(timed(NOW, 5), { ...bounds, compacted: true })
+    const verdict = verdictOf(timed(NOW, 5), { ...bounds, compacted: true })
     expect(verdict).toMatchObject({ code: INVALID_RECORD, badIndexes: [0, 1] })
     const mixed = build([
       { timestampMs: NOW, key: null, value: null },
       { timestampMs: 5, key: utf8('k'), value: null },
     ])
-    const both = judge(mixed, { ...bounds, compacted: true })
+    const both = verdictOf(mixed, { ...bounds, compacted: true })
     expect(both).toMatchObject({ code: INVALID_TIMESTAMP, badIndexes: [0, 1] })
   })
 
@@ -287,6 +287,10 @@ describe('validateBatch() on timestamps [P9]', () => {
 describe('validateBatch() finds the true maximum [P11]', () => {
   test.each([0n, -1n, BigInt(NOW) + 1n, 2n ** 62n])('when the header says %i', (claimed) => {
     const lying = altered(good, (view) => view.setBigInt64(Field.maxTimestamp, claimed))
-    expect(judge(lying)).toMatchObject({ code: 0, maxTimestamp: NOW, maxTimestampDiffers: true })
+    expect(verdictOf(lying)).toMatchObject({
+      code: 0,
+      maxTimestamp: NOW,
+      maxTimestampDiffers: true,
+    })
   })
 })

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
-import type { AppendPlace, PromiseState } from '../../src/replication/epoch.ts'
+import type { AppendPosition, PromiseState } from '../../src/replication/epoch.ts'
 import {
   EMPTY_REPLICA,
   SealTally,
@@ -14,7 +14,7 @@ import {
   promise,
 } from '../../src/replication/epoch.ts'
 
-const place = (epoch: number, previousEpoch: number, from: number, to: number): AppendPlace => ({
+const place = (epoch: number, previousEpoch: number, from: number, to: number): AppendPosition => ({
   epoch: leaderEpoch(epoch),
   previousEpoch: leaderEpoch(previousEpoch),
   from: offset(from),

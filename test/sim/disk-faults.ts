@@ -63,7 +63,7 @@ export class DiskFaults {
   }
 
   /** Returns the fault to inject into `call`, or null. */
-  strike(call: DiskCall): DiskFault | null {
+  faultFor(call: DiskCall): DiskFault | null {
     const fault = this.#planned(call) ?? this.#drawn(call)
     if (fault !== null) this.counts[fault]++
     return fault

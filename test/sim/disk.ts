@@ -228,7 +228,7 @@ export class SimDisk implements Disk, FileHost {
 
   /** Throws if a fault is injected. Returns whether the call is misdirected. */
   strike(call: DiskCall, action: string): boolean {
-    const fault = this.faults.strike(call)
+    const fault = this.faults.faultFor(call)
     const kind = call.kind === 'read' ? 'corrupt' : 'broken'
     if (fault === 'EIO') throw failure(kind, action, call.path, 'EIO')
     if (fault === 'ENOSPC') throw failure('full', action, call.path, 'ENOSPC')

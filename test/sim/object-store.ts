@@ -21,7 +21,7 @@ import type {
 import { BucketState } from './bucket.ts'
 import type { Scheduler } from './clock.ts'
 import { StoreFaults } from './store-faults.ts'
-import type { StoreFate, StoreOperation, StoreRequest } from './store-faults.ts'
+import type { FaultDecision, StoreOperation, StoreRequest } from './store-faults.ts'
 
 /** Options of a SimBucket. */
 export interface SimBucketOptions {
@@ -325,7 +325,7 @@ export class SimObjectStore implements ObjectStore {
     key: string,
     bytes: number,
     call: StoreCall & { readonly conditional?: boolean },
-    effect: (fate: StoreFate) => T,
+    effect: (fate: FaultDecision) => T,
   ): Promise<T> {
     const { signal, conditional = false } = call
     const bucket = this.#bucket
@@ -421,7 +421,7 @@ const readAll = async (
 }
 
 /** Whether a request does what it asks for, whatever is answered. */
-const happens = (operation: StoreOperation, { fault, window }: StoreFate): boolean => {
+const happens = (operation: StoreOperation, { fault, window }: FaultDecision): boolean => {
   if (window !== null || (fault === 'drop' && operation === 'put')) return false
   return fault !== 'before' && fault !== 'throttle' && fault !== 'mute'
 }

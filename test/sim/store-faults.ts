@@ -42,7 +42,7 @@ export type StoreRates = Readonly<Partial<Record<StoreFault, number>>> & {
 export type StoreWindow = 'outage' | 'silence' | 'refusal'
 
 /** The faults chosen for a request. */
-export interface StoreFate {
+export interface FaultDecision {
   readonly fault: StoreFault | null
   readonly window: StoreWindow | null
   readonly slow: boolean
@@ -119,7 +119,7 @@ export class StoreFaults {
   }
 
   /** Chooses the faults of `request`. Delayed faults are counted when they occur. */
-  decide(request: StoreRequest): StoreFate {
+  decide(request: StoreRequest): FaultDecision {
     const planned = this.#planned(request)
     const drawn = this.#drawn(request)
     const slow = this.#prng.float() < (this.rates.slow ?? 0)

@@ -1,6 +1,6 @@
 // Rules for file sizes, line lengths, opening comments, doc comments and banned words.
 import ts from 'typescript'
-import { isProduction } from './floors.ts'
+import { isProduction } from './layers.ts'
 import { lineOf, problemAt, type Parsed, type SourceFile } from './tree.ts'
 
 const FILE_LINES_MAX = 700

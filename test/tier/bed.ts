@@ -6,10 +6,10 @@ import { KiB, MiB, leaderEpoch, offset } from '../../src/base/units.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
 import type { LogSettings } from '../../src/log/store/log-host.ts'
 import { PartitionTier } from '../../src/tier/partition-tier.ts'
-import { Blocks } from '../../src/tier/read/blocks.ts'
-import { PageCache } from '../../src/tier/read/pages.ts'
+import { BlockReader } from '../../src/tier/read/block-reader.ts'
+import { PageCache } from '../../src/tier/read/page-cache.ts'
 import { PartMemory } from '../../src/tier/upload/part-memory.ts'
-import { ownStore } from '../../src/tier/tier-store.ts'
+import { preclaimedStore } from '../../src/tier/tier-store.ts'
 import type { Uploaded } from '../../src/tier/upload/uploader.ts'
 import { crypto, joined, makeBatch, makeMarker, type BatchShape } from '../log/batches.ts'
 import { Harness, type Model, TINY, partition, settings } from '../log/store-harness.ts'
@@ -136,7 +136,7 @@ export class Bed {
   /** Archives below `limit` and cleans up. */
   async step(limit: number = this.harness.at(0).nextOffset): Promise<Uploaded> {
     const uploaded = await this.run(this.tier.step(offset(limit)))
-    await this.run(this.tier.tidy())
+    await this.run(this.tier.cleanUp())
     return uploaded
   }
 
@@ -144,9 +144,9 @@ export class Bed {
   async round(): Promise<ReadonlyMap<string, unknown>> {
     const failures = new Map<string, unknown>()
     const limit = this.harness.at(0).nextOffset
-    for (const chore of this.tier.chores()) {
+    for (const chore of this.tier.tasks()) {
       if (!chore.hasWork(limit)) continue
-      const { name: store } = chore.at
+      const { name: store } = chore.tierStore
       await this.run(chore.step(limit)).catch((error: unknown) => failures.set(store, error))
     }
     return failures
@@ -157,7 +157,7 @@ export class Bed {
     for (let quiet = 0, turns = 0; quiet < 3; turns++) {
       expect(turns).toBeLessThan(200)
       const limit = this.harness.at(0).nextOffset
-      const busy = this.tier.chores().some((chore) => chore.hasWork(limit))
+      const busy = this.tier.tasks().some((chore) => chore.hasWork(limit))
       quiet = busy ? 0 : quiet + 1
       for (const error of (await this.round()).values()) throw error
       await this.pass(GRACE_MS)
@@ -208,14 +208,14 @@ async function openTier(
     // A distinct seed per process keeps nonces unique.
     crypto: seeded(epoch * 1_000 + starts),
     pages: new PageCache(crypto, MiB),
-    blocks: new Blocks(
-      { crypto, memory: new SpoiledMemory(16 * MiB), cache: new AllCache(), lane },
+    blocks: new BlockReader(
+      { crypto, memory: new SpoiledMemory(16 * MiB), cache: new AllCache(), inFlightBytes: lane },
       { aheadBytesMax: 64 * MiB },
     ),
     slots: new Semaphore({ unitsMax: 4, waitersMax: 100 }),
     memory: new PartMemory(0),
     graceMs: GRACE_MS,
-    stores: Array.from(buckets, ([name, bucket]) => ownStore(name, bucket.connect())),
+    stores: Array.from(buckets, ([name, bucket]) => preclaimedStore(name, bucket.connect())),
     generation: () => 0,
     log: () => undefined,
     mirrored: uncounted(),

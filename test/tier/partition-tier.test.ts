@@ -5,7 +5,7 @@ import { asError } from '../../src/base/errors.ts'
 import { offset } from '../../src/base/units.ts'
 import { HEADER_BYTES } from '../../src/record/header.ts'
 import { verifySegment } from '../../src/log/segment/segment-verify.ts'
-import { saveCopy } from '../../src/tier/bucket/manifest-copy.ts'
+import { saveLocalManifest } from '../../src/tier/bucket/local-manifest.ts'
 import { parseKey } from '../../src/tier/keys.ts'
 import { crypto, MemoryFile } from '../log/batches.ts'
 import { build, plainRecords, tools } from '../record/support.ts'
@@ -154,7 +154,7 @@ describe('PartitionTier', () => {
     await bed.run(bed.harness.at(0).dropArchivedBelow(offset(20)))
     bed = await bed.restarted(2)
     // The cached manifest is not synced, so a power cut can leave an old version.
-    await bed.run(saveCopy({ disk: bed.harness.disk, crypto }, old))
+    await bed.run(saveLocalManifest({ disk: bed.harness.disk, crypto }, old))
     const forget = async (): Promise<Bed['tier']> => {
       await bed.reopen(2)
       expect(bed.tier.manifest?.entries.length).toBe(3)

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
-import type { Chore, PartitionTier } from '../../src/tier/partition-tier.ts'
+import type { TierTask, PartitionTier } from '../../src/tier/partition-tier.ts'
 import { Tier, type TieredPartition } from '../../src/tier/tier.ts'
 import { Harness } from '../log/store-harness.ts'
 import { SimBucket } from '../sim/object-store.ts'
@@ -36,7 +36,7 @@ it('merges every partition in turn without blocking other stores', async () => {
   const merges = new Map<string, number>()
   const uploads = new Map<string, number>()
   const log = harness.at(0)
-  const partitionIn = (at: Chore['at'], i: number): TieredPartition => {
+  const partitionIn = (at: TierTask['tierStore'], i: number): TieredPartition => {
     const name = `${at.name} ${i}`
     const step = async (counts: Map<string, number>): Promise<{ segments: 0; bytes: 0 }> => {
       counts.set(name, (counts.get(name) ?? 0) + 1)
@@ -44,12 +44,12 @@ it('merges every partition in turn without blocking other stores', async () => {
       await new Promise<void>((resolve) => void clock.after(CHECK_MS / 2, resolve))
       return { segments: 0, bytes: 0 }
     }
-    const task = (isSerial: boolean): Chore => ({
-      ...{ tier: fake as PartitionTier, at, isSerial },
-      ...{ isGone: false, isUnwritten: false, isOriginal: true, hasWork: () => true },
+    const task = (isSerial: boolean): TierTask => ({
+      ...{ tier: fake as PartitionTier, tierStore: at, isSerial },
+      ...{ isGone: false, isUnwritten: false, isPrimary: true, hasWork: () => true },
       step: () => step(isSerial ? merges : uploads),
     })
-    const fake: Partial<PartitionTier> = { log, chores: () => tasks }
+    const fake: Partial<PartitionTier> = { log, tasks: () => tasks }
     const tasks = [task(false), task(true)]
     return { tier: fake as PartitionTier, limit: () => offset(0) }
   }

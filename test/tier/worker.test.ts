@@ -23,7 +23,7 @@ const closureOf = (path: string): Set<string> => {
 it.each([
   'src/tier/store/retrying.ts',
   'src/tier/store/metered.ts',
-  'src/tier/cache/memory-blocks.ts',
+  'src/tier/cache/memory-cache.ts',
   'src/tier/cost/cost.ts',
 ])('%s runs in a Worker: it needs nothing of a broker, of Node or of a package', (path) => {
   const closure = [...closureOf(path)]

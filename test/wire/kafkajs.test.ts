@@ -15,7 +15,7 @@ import type { Api } from '../../src/wire/registry.ts'
 import { apiOf } from '../../src/wire/registry.ts'
 import type { Overrides } from './arbitrary.ts'
 import { messageOf } from './arbitrary.ts'
-import { anyLeaves, asTheirs, leaves } from './second-opinion.ts'
+import { anyLeaves, asTheirs, leaves } from './compare-codecs.ts'
 import { apis, encodeBytes } from './support.ts'
 
 type Bag = Record<string, unknown>

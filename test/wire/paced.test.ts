@@ -1,7 +1,7 @@
 // Tests that paced encoding and list reuse produce the same bytes as plain encoding.
 import { expect, test } from 'vitest'
 import { Writer } from '../../src/base/writer.ts'
-import { encodePaced, isLong } from '../../src/wire/codec.ts'
+import { encodePaced, hasLongList } from '../../src/wire/codec.ts'
 import { createTopicsResponse } from '../../src/wire/messages/19-create-topics.ts'
 import { metadataResponse } from '../../src/wire/messages/03-metadata.ts'
 import { encodeBytes } from './support.ts'
@@ -25,7 +25,7 @@ test.each([
 ] as const)('encodePaced() writes %s as encode() does, with pauses', async (_, schema, make) => {
   for (const count of [0, 1, 500, 501, 2600]) {
     const value = make(count)
-    expect(isLong(value)).toBe(count > 500)
+    expect(hasLongList(value)).toBe(count > 500)
     for (let version = schema.min; version <= schema.max; version++) {
       const writer = new Writer()
       let pauses = 0

@@ -12,7 +12,7 @@ import type { Api } from '../../src/wire/registry.ts'
 import { ZERO_UUID } from '../../src/wire/schema.ts'
 import type { Overrides } from './arbitrary.ts'
 import { messageOf } from './arbitrary.ts'
-import { asTheirs, differences } from './second-opinion.ts'
+import { asTheirs, differences } from './compare-codecs.ts'
 import { apis, encodeBytes } from './support.ts'
 
 type Bag = Record<string, unknown>

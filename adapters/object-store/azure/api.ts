@@ -1,7 +1,7 @@
 // The Azure Blob Storage requests that store.ts needs. ../azure.ts implements them with the SDK,
 // and rest.ts with fetch. ETags are unquoted. An error response throws a ResponseError with the
 // service's error code.
-import type { Into } from '../shared/http.ts'
+import type { ReadTarget } from '../shared/http.ts'
 
 /** HTTP preconditions for Put Blob and Put Block List. */
 export interface AzureConditions {
@@ -51,7 +51,7 @@ export interface AzureApi {
     key: string,
     range: { readonly from: number; readonly to: number } | undefined,
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<{ readonly bytes: Uint8Array; readonly etag: string }>
   head(key: string, signal: AbortSignal): Promise<AzureBlob>
   list(

@@ -7,7 +7,7 @@ import {
   generateBlobSASQueryParameters,
   type UserDelegationKey,
 } from '@azure/storage-blob'
-import { askedInTime } from './tokens.ts'
+import { withSdkTimeout } from './tokens.ts'
 
 const KEY_TTL_MS = 7 * 86_400_000
 /** A key younger than this is not renewed, even if a URL would outlive it. */
@@ -74,7 +74,7 @@ export class Delegation {
     // The service counts the seven days from the requested start, in whole seconds.
     const startMs = Math.floor((nowMs - CLOCK_SKEW_MS) / 1000) * 1000
     const expiresMs = startMs + KEY_TTL_MS
-    const value = askedInTime((signal) =>
+    const value = withSdkTimeout((signal) =>
       this.#requestKey(new Date(startMs), new Date(expiresMs), signal),
     )
     const entry = { value, requestedMs: nowMs, expiresMs }

@@ -5,16 +5,16 @@
 import { readFile } from 'node:fs/promises'
 import type { DefaultAzureCredential } from '@azure/identity'
 import { UsageError } from '../../../src/base/errors.ts'
-import { AnswerError, bareCause } from '../shared/failure.ts'
+import { ResponseError, redactedCause } from '../shared/failure.ts'
 import { queryOf, type Http } from '../shared/http.ts'
 import type { AzureCredentials } from './auth.ts'
 import {
   NO_TOKEN,
   SCOPE,
-  askedInTime,
-  keptToken,
+  withSdkTimeout,
+  cachedToken,
   resourceFor,
-  tokenFrom,
+  requestToken,
   tokenSource,
   type Environment,
   type Token,
@@ -78,7 +78,7 @@ export function credentialsOf(
     ? sdkTokenSource()
     : (tokenSource(environment, http, (file) => readFile(file, 'utf8')) ??
       imdsTokenSource(environment, http))
-  return { kind: 'token', token: keptToken(singleFlight(fetchToken)) }
+  return { kind: 'token', token: cachedToken(singleFlight(fetchToken)) }
 }
 
 /** Whether `environment` selects the same identity as `process.env`, which the SDK reads. */
@@ -93,7 +93,7 @@ function singleFlight(
 ): (signal: AbortSignal) => Promise<Token> {
   let inFlight: Promise<Token> | null = null
   return () =>
-    (inFlight ??= askedInTime(fetchToken).finally(() => {
+    (inFlight ??= withSdkTimeout(fetchToken).finally(() => {
       inFlight = null
     }))
 }
@@ -118,7 +118,7 @@ function sdkTokenSource(): (signal: AbortSignal) => Promise<Token> {
       const failure = isRefusal
         ? { status: 401, code: 'CannotAuthenticate' }
         : { status: 503, code: NO_TOKEN }
-      throw new AnswerError(failure, bareCause(error))
+      throw new ResponseError(failure, redactedCause(error))
     }
   }
 }
@@ -153,7 +153,7 @@ function imdsTokenSource(
 ): (signal: AbortSignal) => Promise<Token> {
   const query = queryOf({ 'api-version': '2018-02-01', ...resourceFor(environment) })
   return (signal) =>
-    tokenFrom(http, AbortSignal.any([signal, AbortSignal.timeout(IMDS_TIMEOUT_MS)]), {
+    requestToken(http, AbortSignal.any([signal, AbortSignal.timeout(IMDS_TIMEOUT_MS)]), {
       method: 'GET',
       url: `http://169.254.169.254/metadata/identity/oauth2/token?${query}`,
       headers: { metadata: 'true' },

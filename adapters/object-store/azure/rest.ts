@@ -6,17 +6,17 @@ import {
   pathOf,
   queryOf,
   rangeHeader,
-  textOfAnswer,
+  responseText,
   utf8,
 } from '../shared/http.ts'
-import { base64, type Http, type HttpAnswer, type HttpRequest } from '../shared/http.ts'
-import { AnswerError } from '../shared/failure.ts'
+import { base64, type Http, type HttpResponse, type HttpRequest } from '../shared/http.ts'
+import { ResponseError } from '../shared/failure.ts'
 import { childrenOf, parseXml, textOf } from '../shared/xml.ts'
 import type { AzureApi, AzureBlob, AzureConditions } from './api.ts'
 import { authorize, signedUrl, type AzureCredentials } from './auth.ts'
 
 /** Location and credentials of a container. */
-export interface AzurePlace {
+export interface AzureLocation {
   readonly account: string
   readonly container: string
   /** The blob service URL. Defaults to `https://account.blob.core.windows.net`. */
@@ -25,22 +25,22 @@ export interface AzurePlace {
 }
 
 /** Dependencies of the REST client. */
-export interface AzureParts {
+export interface AzureRestDeps {
   readonly http: Http
   /** Computes an MD5, or returns null if the runtime lacks MD5. */
   md5(bytes: Uint8Array): Promise<Uint8Array | null>
 }
 
 /** Creates an AzureApi that sends its requests through `http`. */
-export function restApi({ http, md5 }: AzureParts, location: AzurePlace): AzureApi {
+export function restApi({ http, md5 }: AzureRestDeps, location: AzureLocation): AzureApi {
   const { account, container, credentials } = location
   const endpoint = location.endpoint ?? `https://${account}.blob.core.windows.net`
   const base = `${endpoint.replace(/\/$/, '')}/${container}`
   const urlOf = (key: string): string => `${base}/${pathOf(key)}`
-  const send = async (request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> => {
+  const send = async (request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> => {
     const response = await http.send(await authorize(credentials, request, signal), signal)
     if (response.status >= 200 && response.status < 300) return response
-    throw new AnswerError({
+    throw new ResponseError({
       status: response.status,
       code: response.header('x-ms-error-code') ?? '',
     })
@@ -107,8 +107,8 @@ export function restApi({ http, md5 }: AzureParts, location: AzurePlace): AzureA
   }
 }
 
-function pageOf(response: HttpAnswer): Awaited<ReturnType<AzureApi['list']>> {
-  const root = parseXml(textOfAnswer(response))
+function pageOf(response: HttpResponse): Awaited<ReturnType<AzureApi['list']>> {
+  const root = parseXml(responseText(response))
   const blobs = childrenOf(root, 'Blobs').flatMap((blobs) => childrenOf(blobs, 'Blob'))
   const objects = blobs.map((blob): AzureBlob & { readonly key: string } => {
     const [properties = blob] = childrenOf(blob, 'Properties')
@@ -123,7 +123,7 @@ function pageOf(response: HttpAnswer): Awaited<ReturnType<AzureApi['list']>> {
   return { objects, next: next === '' ? null : next }
 }
 
-const etagOf = (response: HttpAnswer): string => bareEtag(response.header('etag'))
+const etagOf = (response: HttpResponse): string => bareEtag(response.header('etag'))
 
 const md5Header = (md5: Uint8Array | null): Readonly<Record<string, string>> =>
   md5 === null ? {} : { 'content-md5': base64(md5) }

@@ -25,8 +25,8 @@ import {
   type PutTarget,
   type StoreDriver,
 } from '../shared/driver.ts'
-import { AnswerError, means, type StoreWords } from '../shared/failure.ts'
-import { base64, utf8, type Into } from '../shared/http.ts'
+import { ResponseError, hasErrorClass, type ErrorHints } from '../shared/failure.ts'
+import { base64, utf8, type ReadTarget } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { AzureApi, AzureConditions } from './api.ts'
 
@@ -51,7 +51,7 @@ export function azureStore(
 
 class AzureDriver implements StoreDriver {
   readonly traits: StoreTraits
-  readonly hints: StoreWords
+  readonly hints: ErrorHints
   readonly sign?: (key: string, ttlMs: number) => Promise<string>
   readonly #api: AzureApi
   readonly #limits: PartLimits
@@ -94,7 +94,7 @@ class AzureDriver implements StoreDriver {
   }
 
   isConditionFailure(error: unknown, condition: PutCondition): boolean {
-    if (means(error, 'lost')) return true
+    if (hasErrorClass(error, 'lost')) return true
     return condition.kind === 'match' ? isMissing(error) : isNoOverwrite(error)
   }
 
@@ -102,7 +102,7 @@ class AzureDriver implements StoreDriver {
     key: string,
     range: GetOptions['range'],
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<ObjectBytes> {
     const { bytes, etag } = await this.#api.get(key, range, signal, into)
     return { bytes, token: etag }
@@ -168,11 +168,11 @@ class AzureDriver implements StoreDriver {
     error: unknown,
     signal: AbortSignal,
   ): Promise<never> {
-    if (!(error instanceof AnswerError && error.code === 'InvalidBlockList')) throw error
+    if (!(error instanceof ResponseError && error.code === 'InvalidBlockList')) throw error
     const found = await this.head(key, signal)
     const isMet = condition?.kind === 'absent' ? found === null : found?.token === condition?.token
     if (condition !== undefined && !isMet) {
-      throw new AnswerError({ status: 412, code: 'ConditionNotMet' }, error)
+      throw new ResponseError({ status: 412, code: 'ConditionNotMet' }, error)
     }
     throw error
   }
@@ -186,4 +186,4 @@ function conditionsOf(condition: PutCondition | undefined): AzureConditions {
 
 /** Azure returns this error if the blob exists and the SAS allows Create but not Write. */
 const isNoOverwrite = (error: unknown): boolean =>
-  error instanceof AnswerError && error.code === 'UnauthorizedBlobOverwrite'
+  error instanceof ResponseError && error.code === 'UnauthorizedBlobOverwrite'

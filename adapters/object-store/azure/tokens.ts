@@ -4,8 +4,8 @@
 //
 // The cache holds values, never promises. A Worker cancels I/O when the request that started it
 // ends, so another request that awaited the promise would hang.
-import { AnswerError } from '../shared/failure.ts'
-import { queryOf, textOfAnswer, utf8, type Http, type HttpRequest } from '../shared/http.ts'
+import { ResponseError } from '../shared/failure.ts'
+import { queryOf, responseText, utf8, type Http, type HttpRequest } from '../shared/http.ts'
 
 /** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -28,7 +28,7 @@ const SDK_TIMEOUT_MS = 30_000
  * Caches a token and refreshes it shortly before it expires. If the refresh fails, the old token
  * stays in use until its expiry.
  */
-export function keptToken(
+export function cachedToken(
   request: (signal: AbortSignal) => Promise<Token>,
 ): (signal: AbortSignal) => Promise<string> {
   let cached: Token | null = null
@@ -57,7 +57,7 @@ export function tokenSource(
     const host = environment['AZURE_AUTHORITY_HOST'] ?? 'https://login.microsoftonline.com'
     const send = (signal: AbortSignal, proof: Readonly<Record<string, string>>): Promise<Token> => {
       const form = { grant_type: 'client_credentials', client_id: client, scope: SCOPE, ...proof }
-      return tokenFrom(http, signal, {
+      return requestToken(http, signal, {
         method: 'POST',
         url: `${host.replace(/\/$/, '')}/${tenant}/oauth2/v2.0/token`,
         headers: { 'content-type': 'application/x-www-form-urlencoded' },
@@ -78,7 +78,7 @@ export function tokenSource(
   if (endpoint === undefined || header === undefined) return null
   const query = { 'api-version': '2019-08-01', ...resourceFor(environment) }
   return (signal) =>
-    tokenFrom(http, signal, {
+    requestToken(http, signal, {
       method: 'GET',
       url: `${endpoint}?${queryOf(query)}`,
       headers: { 'x-identity-header': header },
@@ -95,23 +95,23 @@ export const resourceFor = (environment: Environment): Readonly<Record<string, s
  * Sends a token request. Token services return 404 or 410 during updates and do not respond during
  * startup, so those failures are retriable.
  */
-export async function tokenFrom(
+export async function requestToken(
   http: Http,
   signal: AbortSignal,
   request: HttpRequest,
 ): Promise<Token> {
   const timed = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)])
   const response = await http.send(request, timed).catch((error: unknown) => {
-    throw signal.aborted ? error : new AnswerError({ status: 503, code: NO_TOKEN }, error)
+    throw signal.aborted ? error : new ResponseError({ status: 503, code: NO_TOKEN }, error)
   })
   const { status } = response
   if (status !== 200) {
     const isRefusal = status >= 400 && status < 500 && !TRANSIENT.includes(status)
-    if (isRefusal) throw new AnswerError({ status: 401, code: 'CannotAuthenticate' })
-    throw new AnswerError({ status: status >= 500 ? status : 503, code: NO_TOKEN })
+    if (isRefusal) throw new ResponseError({ status: 401, code: 'CannotAuthenticate' })
+    throw new ResponseError({ status: status >= 500 ? status : 503, code: NO_TOKEN })
   }
-  const token = readToken(textOfAnswer(response))
-  if (token === null) throw new AnswerError({ status: 503, code: NO_TOKEN })
+  const token = readToken(responseText(response))
+  if (token === null) throw new ResponseError({ status: 503, code: NO_TOKEN })
   return token
 }
 
@@ -119,11 +119,11 @@ export async function tokenFrom(
  * Runs a request that many callers share. Fails after 30 s even if the request ignores its signal,
  * so that the next caller can start a new one.
  */
-export function askedInTime<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+export function withSdkTimeout<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const signal = AbortSignal.timeout(SDK_TIMEOUT_MS)
   const timeout = Promise.withResolvers<never>()
   signal.addEventListener('abort', () =>
-    timeout.reject(new AnswerError({ status: 503, code: NO_TOKEN }, signal.reason)),
+    timeout.reject(new ResponseError({ status: 503, code: NO_TOKEN }, signal.reason)),
   )
   return Promise.race([request(signal), timeout.promise])
 }

@@ -5,10 +5,11 @@ import * as fs from 'node:fs/promises'
 import * as path from 'node:path'
 
 /** Prefix of the store's internal files. No key segment may start with it. */
-export const OWN = '~'
+export const INTERNAL_PREFIX = '~'
 
 /** Returns a unique name for an upload's temporary file, which is created next to its target. */
-export const uploadName = (name: string): string => `${OWN}${crypto.randomUUID()}~${name}`
+export const uploadName = (name: string): string =>
+  `${INTERNAL_PREFIX}${crypto.randomUUID()}~${name}`
 
 /** Extracts the object name from an `uploadName`. Returns null for other names. */
 export const uploadedName = (name: string): string | null =>
@@ -79,7 +80,7 @@ export async function* walk(
       if (found.slice(0, length) !== prefix.slice(0, length)) continue
       if (found < after.slice(0, found.length)) continue
       yield* walk(root, { prefix, after, own }, found)
-    } else if (name.startsWith(OWN) === own && (own || found.startsWith(prefix))) {
+    } else if (name.startsWith(INTERNAL_PREFIX) === own && (own || found.startsWith(prefix))) {
       if (found > after) yield found
     }
   }

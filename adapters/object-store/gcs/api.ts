@@ -1,8 +1,8 @@
 // The Google Cloud Storage requests that store.ts needs. ../gcs.ts implements them with the SDK,
 // and rest.ts with fetch. An error response throws the ResponseError built by `gcsFailure`.
 import type { ObjectSource } from '../../../src/ports/object-store.ts'
-import { AnswerError } from '../shared/failure.ts'
-import type { Into } from '../shared/http.ts'
+import { ResponseError } from '../shared/failure.ts'
+import type { ReadTarget } from '../shared/http.ts'
 
 /** The fields of the JSON API's object resource that the store requests. */
 export interface GcsObject {
@@ -47,7 +47,7 @@ export interface GcsApi {
     key: string,
     range: { readonly from: number; readonly to: number } | undefined,
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<{ readonly bytes: Uint8Array; readonly generation: string }>
   head(key: string, signal: AbortSignal): Promise<GcsObject>
   list(
@@ -68,10 +68,10 @@ export interface GcsApi {
 export function gcsFailure(
   response: { readonly status: number; readonly reason: string; readonly message: string },
   cause?: unknown,
-): AnswerError {
+): ResponseError {
   const { status, reason, message } = response
   const isBucket = status === 404 && /bucket (\S+ )?(does not exist|not found)/i.test(message)
   const isAltered = status === 400 && /crc32c\b.*match/is.test(message)
   const code = isBucket ? 'NoSuchBucket' : isAltered ? 'ChecksumMismatch' : reason
-  return new AnswerError({ status, code }, cause)
+  return new ResponseError({ status, code }, cause)
 }

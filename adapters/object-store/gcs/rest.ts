@@ -1,20 +1,20 @@
 // Implements GcsApi over the JSON API for Workers, where Google's SDK does not run. The caller
 // supplies the HTTP client and the access tokens.
-import { encodeStrictly, pathOf, queryOf, rangeHeader, textOfAnswer } from '../shared/http.ts'
-import type { Http, HttpAnswer, HttpRequest } from '../shared/http.ts'
+import { encodeStrictly, pathOf, queryOf, rangeHeader, responseText } from '../shared/http.ts'
+import type { Http, HttpResponse, HttpRequest } from '../shared/http.ts'
 import { gcsFailure, type GcsApi, type GcsObject } from './api.ts'
 import { signedUrl, type GcsSigner } from './sign.ts'
 import { putResumably, putWhole, type GcsUpload } from './upload.ts'
 
 /** Location of a bucket. */
-export interface GcsPlace {
+export interface GcsLocation {
   readonly bucket: string
   /** Defaults to `https://storage.googleapis.com`. */
   readonly endpoint?: string
 }
 
 /** Dependencies of the REST client. */
-export interface GcsParts {
+export interface GcsRestDeps {
   readonly http: Http
   /** Returns a valid access token, or null for anonymous access. */
   token(signal: AbortSignal): Promise<string | null>
@@ -26,13 +26,13 @@ export interface GcsParts {
 const FIELDS = 'name,size,generation,updated'
 
 /** Creates a GcsApi that sends its requests through `deps.http`. */
-export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
+export function restApi(deps: GcsRestDeps, location: GcsLocation): GcsApi {
   const { http, signer } = deps
   const { bucket } = location
   const endpoint = (location.endpoint ?? 'https://storage.googleapis.com').replace(/\/$/, '')
   const objects = `${endpoint}/storage/v1/b/${bucket}/o`
   const urlOf = (key: string): string => `${objects}/${encodeStrictly(key)}`
-  const send = async (request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> => {
+  const send = async (request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> => {
     const token = await deps.token(signal)
     const authHeaders = token === null ? {} : { authorization: `Bearer ${token}` }
     const headers = { ...request.headers, ...authHeaders }
@@ -40,7 +40,7 @@ export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
     // 308 asks for the next part of a resumable upload.
     if ((response.status >= 200 && response.status < 300) || response.status === 308)
       return response
-    throw answerFailure(response)
+    throw responseFailure(response)
   }
   const uploadTo = (
     key: string,
@@ -67,7 +67,7 @@ export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
     head: async (key, signal) => {
       const url = `${urlOf(key)}?fields=${FIELDS}`
       const response = await send({ method: 'GET', url, headers: {} }, signal)
-      return JSON.parse(textOfAnswer(response)) as GcsObject
+      return JSON.parse(responseText(response)) as GcsObject
     },
     list: async ({ prefix, cursor, limit }, signal) => {
       const query = queryOf({
@@ -76,7 +76,7 @@ export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
       })
       const url = `${objects}?${query}`
       const response = await send({ method: 'GET', url, headers: {} }, signal)
-      const page = JSON.parse(textOfAnswer(response)) as {
+      const page = JSON.parse(responseText(response)) as {
         readonly items?: readonly GcsObject[]
         readonly nextPageToken?: string
       }
@@ -96,8 +96,8 @@ export function restApi(deps: GcsParts, location: GcsPlace): GcsApi {
 }
 
 /** Converts an error response to a ResponseError. */
-export function answerFailure(response: HttpAnswer): Error {
-  const message = textOfAnswer(response)
+export function responseFailure(response: HttpResponse): Error {
+  const message = responseText(response)
   let reason = ''
   try {
     const json = JSON.parse(message) as { error?: { errors?: readonly { reason?: unknown }[] } }

@@ -24,8 +24,13 @@ import {
   type PutTarget,
   type StoreDriver,
 } from '../shared/driver.ts'
-import { AnswerError, means, type StoreAction, type StoreWords } from '../shared/failure.ts'
-import { crcBase64, millisOf, type Into } from '../shared/http.ts'
+import {
+  ResponseError,
+  hasErrorClass,
+  type StoreAction,
+  type ErrorHints,
+} from '../shared/failure.ts'
+import { crcBase64, millisOf, type ReadTarget } from '../shared/http.ts'
 import { sendBody } from '../shared/parts.ts'
 import type { GcsApi, GcsObject } from './api.ts'
 
@@ -45,7 +50,7 @@ export function gcsStore(api: GcsApi, bucket: string, options: GcsStoreOptions):
 
 class GcsDriver implements StoreDriver {
   readonly traits: StoreTraits
-  readonly hints: StoreWords
+  readonly hints: ErrorHints
   readonly sign?: (key: string, ttlMs: number) => Promise<string>
   readonly #api: GcsApi
   readonly #partBytes: number
@@ -88,22 +93,22 @@ class GcsDriver implements StoreDriver {
   }
 
   isConditionFailure(error: unknown): boolean {
-    return means(error, 'lost')
+    return hasErrorClass(error, 'lost')
   }
 
   /** Maps a 404 from a put or a listing to NoSuchBucket, since neither needs an existing object. */
   refineError(action: StoreAction, error: unknown): unknown {
     const isBucket =
-      error instanceof AnswerError && error.status === 404 && error.code === 'notFound'
+      error instanceof ResponseError && error.status === 404 && error.code === 'notFound'
     if (!isBucket || action === 'read' || action === 'delete') return error
-    return new AnswerError({ status: 404, code: 'NoSuchBucket' }, error)
+    return new ResponseError({ status: 404, code: 'NoSuchBucket' }, error)
   }
 
   async get(
     key: string,
     range: GetOptions['range'],
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<ObjectBytes> {
     const { bytes, generation } = await this.#api.get(key, range, signal, into)
     return { bytes, token: generation }
@@ -152,7 +157,7 @@ class GcsDriver implements StoreDriver {
     const generation = String(object.generation)
     if (object.crc32c === crc32c) return generation
     await this.#api.delete(key, generation, AbortSignal.timeout(10_000)).catch(() => {})
-    throw new AnswerError({ status: 0, code: 'ChecksumMismatch' })
+    throw new ResponseError({ status: 0, code: 'ChecksumMismatch' })
   }
 }
 

@@ -1,9 +1,9 @@
 // Uploads to Google Cloud Storage over REST. A small body is sent with its metadata in one request.
 // A large body uses a resumable upload, which continues from the offset that the server confirms.
 import type { ObjectSource } from '../../../src/ports/object-store.ts'
-import { AnswerError } from '../shared/failure.ts'
-import { queryOf, textOfAnswer, utf8 } from '../shared/http.ts'
-import type { HttpAnswer, HttpRequest } from '../shared/http.ts'
+import { ResponseError } from '../shared/failure.ts'
+import { queryOf, responseText, utf8 } from '../shared/http.ts'
+import type { HttpResponse, HttpRequest } from '../shared/http.ts'
 import { eachPart } from '../shared/parts.ts'
 import type { GcsObject } from './api.ts'
 
@@ -14,7 +14,7 @@ export interface GcsUpload {
   /** Precondition query parameters. */
   readonly condition: Readonly<Record<string, string>>
   /** Sends a request. Pass `signal` for a request that must survive the upload's abort. */
-  send(request: HttpRequest, signal?: AbortSignal): Promise<HttpAnswer>
+  send(request: HttpRequest, signal?: AbortSignal): Promise<HttpResponse>
 }
 
 const TYPE = 'application/octet-stream'
@@ -38,7 +38,7 @@ export async function putWhole(
     headers: { 'content-type': `multipart/related; boundary=${boundary}` },
     body: [utf8(head), bytes, utf8(`\r\n--${boundary}--\r\n`)],
   })
-  return JSON.parse(textOfAnswer(response)) as GcsObject
+  return JSON.parse(responseText(response)) as GcsObject
 }
 
 /** Uploads parts sequentially and reads one part ahead. */
@@ -56,7 +56,7 @@ export async function putResumably(
     body: [],
   })
   const session = started.header('location') ?? ''
-  let last: HttpAnswer | null = null
+  let last: HttpResponse | null = null
   const limits = { partBytes: options.partBytes, atOnce: 2, partsMax: Infinity, inOrder: true }
   try {
     await eachPart(source, limits, signal, async ({ from, bytes }) => {
@@ -70,8 +70,8 @@ export async function putResumably(
     await upload.send(cancel, AbortSignal.timeout(CANCEL_TIMEOUT_MS)).catch(() => {})
     throw error
   }
-  if (last === null) throw new AnswerError({ status: 0, code: 'NoParts' })
-  return JSON.parse(textOfAnswer(last)) as GcsObject
+  if (last === null) throw new ResponseError({ status: 0, code: 'NoParts' })
+  return JSON.parse(responseText(last)) as GcsObject
 }
 
 /** Sends one part. If the server accepts only a prefix, resends the rest. */
@@ -80,7 +80,7 @@ async function sendPart(
   session: string,
   bytes: Uint8Array,
   { from, size }: { readonly from: number; readonly size: number },
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const end = from + bytes.length
   for (let at = from; ;) {
     const request = {
@@ -93,14 +93,17 @@ async function sendPart(
       body: [bytes.subarray(at - from)],
     } as const
     const response = await upload.send(request).catch((error: unknown) => {
-      const isGone = error instanceof AnswerError && (error.status === 404 || error.status === 410)
-      throw isGone ? new AnswerError({ status: error.status, code: 'NoSuchUpload' }, error) : error
+      const isGone =
+        error instanceof ResponseError && (error.status === 404 || error.status === 410)
+      throw isGone
+        ? new ResponseError({ status: error.status, code: 'NoSuchUpload' }, error)
+        : error
     })
     if (response.status !== 308) return response
     const lastByte = /^bytes=0-(\d+)$/.exec(response.header('range') ?? '')?.[1]
     const next = lastByte === undefined ? 0 : Number(lastByte) + 1
     if (next === end && end < size) return response
-    if (next <= at || next > end) throw new AnswerError({ status: 503, code: 'UploadStalled' })
+    if (next <= at || next > end) throw new ResponseError({ status: 503, code: 'UploadStalled' })
     at = next
   }
 }

@@ -2,7 +2,7 @@
 // keys never expire. Sessions of roles, web identities and instances usually last an hour.
 // Providers cache a session until its last minutes, so this module forces a refresh when a URL
 // would outlive it.
-import { AnswerError } from '../shared/failure.ts'
+import { ResponseError } from '../shared/failure.ts'
 
 /** The credential fields that determine expiry. */
 export interface Lifetime {
@@ -35,7 +35,7 @@ export class Session {
     const known = secondsOf(await this.#credentials(false), limit)
     const left = known < limit ? secondsOf(await this.#refresh(), limit) : known
     if (left >= 1) return left
-    throw new AnswerError({ status: 400, code: 'ExpiredToken' })
+    throw new ResponseError({ status: 400, code: 'ExpiredToken' })
   }
 
   async #refresh(): Promise<Lifetime> {

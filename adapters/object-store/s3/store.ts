@@ -26,11 +26,11 @@ import {
   type PutTarget,
   type StoreDriver,
 } from '../shared/driver.ts'
-import { AnswerError, means, type StoreWords } from '../shared/failure.ts'
-import { rangeHeader, type Into } from '../shared/http.ts'
+import { ResponseError, hasErrorClass, type ErrorHints } from '../shared/failure.ts'
+import { rangeHeader, type ReadTarget } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { S3Api, S3Conditions, S3Part, S3UploadId } from './api.ts'
-import { UPLOAD_UNFIT } from './part-sums.ts'
+import { UPLOAD_UNFIT } from './part-checksums.ts'
 
 /** Upload options of an S3 store. */
 export interface S3StoreOptions {
@@ -56,7 +56,7 @@ export function s3Store(
 
 class S3Driver implements StoreDriver {
   readonly traits: StoreTraits
-  readonly hints: StoreWords
+  readonly hints: ErrorHints
   readonly #api: S3Api
   readonly #limits: PartLimits
   readonly #checked: boolean
@@ -109,14 +109,14 @@ class S3Driver implements StoreDriver {
    * may have failed, so the put must be retried.
    */
   isConditionFailure(error: unknown, condition: PutCondition): boolean {
-    return means(error, 'lost') || (condition.kind === 'match' && isMissing(error))
+    return hasErrorClass(error, 'lost') || (condition.kind === 'match' && isMissing(error))
   }
 
   async get(
     key: string,
     range: GetOptions['range'],
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<ObjectBytes> {
     const { bytes, etag } = await this.#api.get(key, range && rangeHeader(range), signal, into)
     return { bytes, token: etag }
@@ -189,7 +189,7 @@ class S3Driver implements StoreDriver {
     try {
       return await this.#putUpload(source, target)
     } catch (error) {
-      if (!(error instanceof AnswerError && error.code === UPLOAD_UNFIT)) throw error
+      if (!(error instanceof ResponseError && error.code === UPLOAD_UNFIT)) throw error
       return this.#putUpload(source, target)
     }
   }
@@ -222,7 +222,7 @@ class S3Driver implements StoreDriver {
     if (condition !== undefined) {
       const found = await this.head(key, signal)
       const holds = condition.kind === 'absent' ? found === null : found?.token === condition.token
-      if (!holds) throw new AnswerError({ status: 412, code: 'PreconditionFailed' })
+      if (!holds) throw new ResponseError({ status: 412, code: 'PreconditionFailed' })
     }
     const etag = await this.#conditionally(key, condition, signal, (conditions) =>
       this.#api.completeUpload(upload, parts, conditions, signal),
@@ -237,7 +237,7 @@ class S3Driver implements StoreDriver {
         await this.#api.deleteMany(keys, signal)
         return
       } catch (error) {
-        if (!(error instanceof AnswerError && isUnknownRequest(error))) throw error
+        if (!(error instanceof ResponseError && isUnknownRequest(error))) throw error
         this.#deletesMany = false
       }
     }
@@ -246,9 +246,9 @@ class S3Driver implements StoreDriver {
 }
 
 /** Whether the server lacks support for DeleteObjects. */
-const isUnknownRequest = ({ status, code }: AnswerError): boolean =>
+const isUnknownRequest = ({ status, code }: ResponseError): boolean =>
   status === 501 || status === 405 || code === 'NotImplemented' || code === 'MissingContentMD5'
 
 const ignoreNotFound = (error: unknown): void => {
-  if (!(error instanceof AnswerError && error.status === 404)) throw error
+  if (!(error instanceof ResponseError && error.status === 404)) throw error
 }

@@ -1,8 +1,8 @@
 // Reads a Node stream into one array. If the length is known, each chunk is copied exactly once,
 // straight into the destination buffer.
 import type { Readable } from 'node:stream'
-import { AnswerError } from './failure.ts'
-import type { Into } from './http.ts'
+import { ResponseError } from './failure.ts'
+import type { ReadTarget } from './http.ts'
 
 /**
  * Reads all of `stream`. Uses memory from `into` if `length` is known and fits. Throws
@@ -12,7 +12,7 @@ export async function collect(
   stream: Readable,
   length: number | undefined,
   signal: AbortSignal,
-  into?: Into,
+  into?: ReadTarget,
 ): Promise<Uint8Array> {
   const onAbort = (): unknown => stream.destroy(signal.reason as Error)
   signal.addEventListener('abort', onAbort)
@@ -41,7 +41,7 @@ function readAll(
     stream.on('data', (chunk: Uint8Array) => {
       if (filled + chunk.length > into.length) {
         if (length !== undefined) {
-          stream.destroy(new AnswerError({ status: 0, code: 'TooManyBytes' }))
+          stream.destroy(new ResponseError({ status: 0, code: 'TooManyBytes' }))
           return
         }
         const larger = new Uint8Array(Math.max(filled + chunk.length, 2 * into.length))
@@ -52,11 +52,11 @@ function readAll(
       filled += chunk.length
     })
     stream.once('error', reject)
-    stream.once('close', () => reject(new AnswerError({ status: 0, code: 'ECONNRESET' })))
+    stream.once('close', () => reject(new ResponseError({ status: 0, code: 'ECONNRESET' })))
     stream.once('end', () => {
       if (length === undefined) resolve(into.subarray(0, filled))
       else if (filled === length) resolve(into)
-      else reject(new AnswerError({ status: 0, code: 'TooFewBytes' }))
+      else reject(new ResponseError({ status: 0, code: 'TooFewBytes' }))
     })
   })
 }

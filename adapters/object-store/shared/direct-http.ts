@@ -8,17 +8,17 @@
 //   connecting ──▶ head ──length known──▶ body ──complete──▶ idle ──next GET──▶ head
 import * as net from 'node:net'
 import * as tls from 'node:tls'
-import { AnswerError } from './failure.ts'
-import type { Into } from './http.ts'
+import { ResponseError } from './failure.ts'
+import type { ReadTarget } from './http.ts'
 
 /** A GET request. Header names are lower case, and `host` defaults to the URL's host. */
-export interface DirectRequest extends Into {
+export interface DirectRequest extends ReadTarget {
   readonly url: string
   readonly headers: Readonly<Record<string, string>>
 }
 
 /** A response with any status. */
-export interface DirectAnswer {
+export interface DirectResponse {
   readonly status: number
   /** Keyed by lower-case name. Repeated headers are joined with commas. */
   readonly headers: ReadonlyMap<string, string>
@@ -49,7 +49,7 @@ export class DirectHttp {
    * Sends a GET and reads the body into `request.memory`. Returns null if the response is
    * unsupported or too large. Throws network errors, and ResponseError for a truncated response.
    */
-  async get(request: DirectRequest, signal: AbortSignal): Promise<DirectAnswer | null> {
+  async get(request: DirectRequest, signal: AbortSignal): Promise<DirectResponse | null> {
     const url = new URL(request.url)
     const text = requestText(url, request.headers)
     for (;;) {
@@ -95,13 +95,13 @@ export class DirectHttp {
 }
 
 /** The state of the response being read. */
-interface Reading extends Into {
+interface Reading extends ReadTarget {
   status: number
   headers: ReadonlyMap<string, string>
   /** Null until the headers are parsed. */
   body: Uint8Array | null
   filled: number
-  readonly resolve: (response: DirectAnswer | null) => void
+  readonly resolve: (response: DirectResponse | null) => void
   readonly reject: (error: Error) => void
 }
 
@@ -152,7 +152,7 @@ class Connection {
     text: string,
     { memory, bytesMax }: DirectRequest,
     signal: AbortSignal,
-  ): Promise<DirectAnswer | null> {
+  ): Promise<DirectResponse | null> {
     const onAbort = (): void => this.#fail(signal.reason as Error)
     signal.addEventListener('abort', onAbort)
     try {
@@ -257,7 +257,7 @@ class Connection {
   }
 }
 
-const transportError = (code: string): AnswerError => new AnswerError({ status: 0, code })
+const transportError = (code: string): ResponseError => new ResponseError({ status: 0, code })
 
 /** Parses a status line and headers, or returns null if invalid. `length` is null if unknown. */
 function parseHead(text: string): {

@@ -16,20 +16,20 @@ import type {
 } from '../../../src/ports/object-store.ts'
 import { Calls } from './calls.ts'
 import {
-  AnswerError,
-  doing,
-  means,
+  ResponseError,
+  describeOperation,
+  hasErrorClass,
   storeError,
   type StoreAction,
-  type StoreWords,
+  type ErrorHints,
 } from './failure.ts'
-import { intoOf, type Into } from './http.ts'
+import { readTargetOf, type ReadTarget } from './http.ts'
 import { assertKey, assertListing, isEmptyRange } from './keys.ts'
 
 /** The provider-specific part of an object store. Arguments are already validated. */
 export interface StoreDriver {
   readonly traits: StoreTraits
-  readonly hints: StoreWords
+  readonly hints: ErrorHints
   put(body: Uint8Array | ObjectSource, target: PutTarget): Promise<PutResult>
   /** Whether an error from `put` means that its condition failed. */
   isConditionFailure(error: unknown, condition: PutCondition): boolean
@@ -38,7 +38,7 @@ export interface StoreDriver {
     key: string,
     range: GetOptions['range'],
     signal: AbortSignal,
-    into?: Into,
+    into?: ReadTarget,
   ): Promise<ObjectBytes>
   /** Returns null if the object is missing. */
   head(key: string, signal: AbortSignal): Promise<ObjectInfo | null>
@@ -73,7 +73,7 @@ export function storeFromDriver(driver: StoreDriver): ObjectStore {
     call: StoreCall | undefined,
     task: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> =>
-    calls.run(doing(hints, action, key), call, (signal) =>
+    calls.run(describeOperation(hints, action, key), call, (signal) =>
       task(signal).catch((error: unknown) => {
         throw storeError(hints, action, key, driver.refineError?.(action, error) ?? error)
       }),
@@ -140,10 +140,10 @@ async function get(
 ): Promise<ObjectBytes | null> {
   const { range } = options
   try {
-    if (!isEmptyRange(range)) return await driver.get(key, range, signal, intoOf(options))
+    if (!isEmptyRange(range)) return await driver.get(key, range, signal, readTargetOf(options))
   } catch (error) {
     if (isMissing(error)) return null
-    if (!(error instanceof AnswerError && error.status === 416)) throw error
+    if (!(error instanceof ResponseError && error.status === 416)) throw error
   }
   // The range is empty or starts past the end. HTTP cannot serve either, so fetch only the token.
   const info = await driver.head(key, signal)
@@ -151,7 +151,7 @@ async function get(
 }
 
 /** Whether the error reports a missing object. A missing bucket does not count. */
-export const isMissing = (error: unknown): boolean => means(error, 'missing')
+export const isMissing = (error: unknown): boolean => hasErrorClass(error, 'missing')
 
 /** A rejection handler that returns null for a missing object and rethrows other errors. */
 export function nullIfMissing(error: unknown): null {

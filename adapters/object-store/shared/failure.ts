@@ -3,14 +3,14 @@
 // and the error code, never a secret or a signed URL.
 import { AssertionError } from '../../../src/base/assert.ts'
 import { OperatingError, type OperatingErrorKind } from '../../../src/base/errors.ts'
-import { meaningOf, type Meaning } from './meaning.ts'
+import { classifyError, type ErrorClass } from './error-classes.ts'
 import { SourceError, unwrapSource } from './parts.ts'
 
 /** The kind of store operation, for error messages. */
 export type StoreAction = 'write' | 'read' | 'list' | 'delete' | 'sign'
 
 /** An error response from a store, or a failure to get any response. */
-export class AnswerError extends Error {
+export class ResponseError extends Error {
   override name = 'ResponseError'
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number
@@ -26,20 +26,20 @@ export class AnswerError extends Error {
   }
 
   /** The provider-independent class of this error. */
-  get meaning(): Meaning {
-    return meaningOf(this.status, this.code)
+  get errorClass(): ErrorClass {
+    return classifyError(this.status, this.code)
   }
 }
 
 /** Whether `error` is a ResponseError of the given class. */
-export const means = (error: unknown, errorClass: Meaning): boolean =>
-  error instanceof AnswerError && error.meaning === errorClass
+export const hasErrorClass = (error: unknown, errorClass: ErrorClass): boolean =>
+  error instanceof ResponseError && error.errorClass === errorClass
 
 /**
  * Copies only the name and message of an SDK error, with query strings removed. The original's
  * request and URLs can contain credentials.
  */
-export function bareCause(error: unknown): Error {
+export function redactedCause(error: unknown): Error {
   const { name, message } = (error ?? {}) as { readonly name?: unknown; readonly message?: unknown }
   const text = typeof message === 'string' ? message : ''
   const cause = new Error(text.replace(/\?[^\s"']*/g, ''))
@@ -48,7 +48,7 @@ export function bareCause(error: unknown): Error {
 }
 
 /** Provider-specific wording for error messages. */
-export interface StoreWords {
+export interface ErrorHints {
   /** Scheme and bucket. */
   readonly url: string
   readonly bucket: 'bucket' | 'container'
@@ -59,12 +59,12 @@ export interface StoreWords {
 }
 
 /** Describes an operation for messages, for example `write s3://bucket/key`. */
-export const doing = (hints: StoreWords, action: StoreAction, key: string): string =>
+export const describeOperation = (hints: ErrorHints, action: StoreAction, key: string): string =>
   `${action} ${hints.url}/${key}`
 
 /** Converts an error from `action` on `key` to the error that the port specifies. */
 export function storeError(
-  hints: StoreWords,
+  hints: ErrorHints,
   action: StoreAction,
   key: string,
   error: unknown,
@@ -72,19 +72,24 @@ export function storeError(
   if (error instanceof SourceError) return unwrapSource(error)
   if (error instanceof OperatingError || error instanceof AssertionError) return error
   const response =
-    error instanceof AnswerError ? error : new AnswerError(transportFailure(error), error)
+    error instanceof ResponseError ? error : new ResponseError(transportFailure(error), error)
   const [kind, reason] = explain(hints, action, response)
-  return new OperatingError(kind, `Cannot ${doing(hints, action, key)}: ${reason}`, error, reason)
+  return new OperatingError(
+    kind,
+    `Cannot ${describeOperation(hints, action, key)}: ${reason}`,
+    error,
+    reason,
+  )
 }
 
 function explain(
-  hints: StoreWords,
+  hints: ErrorHints,
   action: StoreAction,
-  response: AnswerError,
+  response: ResponseError,
 ): readonly [OperatingErrorKind, string] {
   const { status, code } = response
   const detail = code === '' ? `status ${String(status)}` : code
-  switch (response.meaning) {
+  switch (response.errorClass) {
     case 'noBucket':
       return ['refused', `there is no such ${hints.bucket} (${detail}); create it or name another`]
     case 'unknownCaller':

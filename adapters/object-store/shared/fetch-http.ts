@@ -1,7 +1,7 @@
 // The Http client for Workers and other runtimes without Node APIs. It sets no timeout, because
 // edge runtimes enforce their own.
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { AnswerError } from './failure.ts'
+import { ResponseError } from './failure.ts'
 import type { Http } from './http.ts'
 
 /** Creates a client on the global `fetch`. */
@@ -22,7 +22,7 @@ export function fetchHttp(): Http {
         method !== 'HEAD' &&
         Number(contentLength) !== bytes.length
       ) {
-        throw new AnswerError({ status: 0, code: 'TooFewBytes' })
+        throw new ResponseError({ status: 0, code: 'TooFewBytes' })
       }
       return { status: response.status, header: (name) => response.headers.get(name), bytes }
     },

@@ -11,17 +11,17 @@ export interface HttpRequest {
   readonly headers: Readonly<Record<string, string>>
   readonly body?: readonly Uint8Array[]
   /** Destination for the response body of a GET. */
-  readonly into?: Into
+  readonly into?: ReadTarget
 }
 
 /** Caller-provided memory for a response body of at most `bytesMax` bytes. */
-export interface Into {
+export interface ReadTarget {
   readonly memory: ObjectMemory
   readonly bytesMax: number
 }
 
 /** A response with any status. The caller owns its bytes. */
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number
   header(name: string): string | null
   readonly bytes: Uint8Array
@@ -29,12 +29,12 @@ export interface HttpAnswer {
 
 /** An HTTP client. Throws network errors, and ResponseError for a truncated response. */
 export interface Http {
-  send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer>
+  send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse>
   close(): void
 }
 
 /** Returns the destination for a range read, if the caller provided memory. */
-export const intoOf = ({ memory, range }: GetOptions): Into | undefined =>
+export const readTargetOf = ({ memory, range }: GetOptions): ReadTarget | undefined =>
   memory === undefined || range === undefined
     ? undefined
     : { memory, bytesMax: range.to - range.from }
@@ -46,7 +46,7 @@ const decoder = new TextDecoder()
 export const utf8 = (text: string): Uint8Array<ArrayBuffer> => encoder.encode(text)
 
 /** Decodes a response body as UTF-8. */
-export const textOfAnswer = (response: HttpAnswer): string => decoder.decode(response.bytes)
+export const responseText = (response: HttpResponse): string => decoder.decode(response.bytes)
 
 /** Returns the total length of the chunks. */
 export const bodyLength = (body: readonly Uint8Array[]): number =>

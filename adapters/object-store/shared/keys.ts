@@ -30,7 +30,7 @@ export function isEmptyRange(range: GetOptions['range']): boolean {
 }
 
 /** Clamps a range to `[0, size)`. */
-export function cutRange(
+export function clampRange(
   range: GetOptions['range'],
   size: number,
 ): { readonly from: number; readonly to: number } {

@@ -5,8 +5,8 @@ import * as http from 'node:http'
 import * as https from 'node:https'
 import { collect } from './collect.ts'
 import { DirectHttp, readsDirectly } from './direct-http.ts'
-import { AnswerError } from './failure.ts'
-import { bodyLength, type Http, type HttpAnswer, type HttpRequest } from './http.ts'
+import { ResponseError } from './failure.ts'
+import { bodyLength, type Http, type HttpResponse, type HttpRequest } from './http.ts'
 
 const SOCKETS_MAX = 128
 const SOCKET_TIMEOUT_MS = 30_000
@@ -37,7 +37,7 @@ function send(
   agents: { readonly 'http:': http.Agent; readonly 'https:': https.Agent },
   request: HttpRequest,
   signal: AbortSignal,
-): Promise<HttpAnswer> {
+): Promise<HttpResponse> {
   const url = new URL(request.url)
   const isPlain = url.protocol === 'http:'
   const body = request.body ?? []
@@ -52,7 +52,7 @@ function send(
       signal,
     })
     outgoing.once('timeout', () =>
-      outgoing.destroy(new AnswerError({ status: 0, code: 'ETIMEDOUT' })),
+      outgoing.destroy(new ResponseError({ status: 0, code: 'ETIMEDOUT' })),
     )
     outgoing.once('error', reject)
     outgoing.once('response', (response) => {

@@ -7,7 +7,7 @@
 import { OperatingError, UsageError, asError } from '../../../src/base/errors.ts'
 import type { OperatingErrorKind } from '../../../src/base/errors.ts'
 import type { PutCondition, StoreTraits } from '../../../src/ports/object-store.ts'
-import type { SharedPlace, ToldBytes } from './pieces.ts'
+import type { SharedRange, MessageBytes } from './shared-buffers.ts'
 
 /** A store operation in a form that `postMessage` can clone. */
 export type StoreRequest =
@@ -15,7 +15,7 @@ export type StoreRequest =
       readonly op: 'put'
       readonly key: string
       /** The body, or the size of a source to fetch with `read` messages. */
-      readonly body: ToldBytes | number
+      readonly body: MessageBytes | number
       readonly condition: PutCondition | undefined
     }
   | {
@@ -23,7 +23,7 @@ export type StoreRequest =
       readonly key: string
       readonly range: { readonly from: number; readonly to: number } | undefined
       /** Shared memory to read the object into. */
-      readonly into: SharedPlace | null
+      readonly into: SharedRange | null
     }
   | { readonly op: 'head'; readonly key: string }
   | {
@@ -45,10 +45,10 @@ export type ToThread = { readonly call: number } & (
       readonly environment: Readonly<Record<string, string | undefined>>
     }
   | { readonly kind: 'call'; readonly store: number; readonly request: StoreRequest }
-  | { readonly kind: 'digest'; readonly bytes: ToldBytes }
+  | { readonly kind: 'digest'; readonly bytes: MessageBytes }
   | { readonly kind: 'abort' }
   /** The reply to `read`. `bytes` is null if the source failed. */
-  | { readonly kind: 'bytes'; readonly read: number; readonly bytes: ToldBytes | null }
+  | { readonly kind: 'bytes'; readonly read: number; readonly bytes: MessageBytes | null }
   /** Releases a shared buffer. It belongs to no call. */
   | { readonly kind: 'forget'; readonly piece: number }
 )
@@ -56,7 +56,7 @@ export type ToThread = { readonly call: number } & (
 /** A message from the store thread. */
 export type FromThread = { readonly call: number } & (
   | { readonly kind: 'done'; readonly value: unknown }
-  | { readonly kind: 'failed'; readonly error: ToldError }
+  | { readonly kind: 'failed'; readonly error: SerializedError }
   /** Requests part of a body. The id `read` is unique within the thread. */
   | { readonly kind: 'read'; readonly read: number; readonly from: number; readonly to: number }
   /** Releases a read's bytes. Sent once per read, even after the call has ended. */
@@ -64,20 +64,20 @@ export type FromThread = { readonly call: number } & (
 )
 
 /** The reply to `open`: the store's traits and optional methods. */
-export interface Opened {
+export interface OpenReply {
   readonly traits: StoreTraits
   readonly dropsUploads: boolean
   readonly signs: boolean
 }
 
 /** The reply to a get: the bytes, or their count if they were written to `into`. */
-export interface Got {
+export interface GetReply {
   readonly bytes: Uint8Array | number
   readonly token: string
 }
 
 /** An error in a form that `postMessage` can clone. */
-export interface ToldError {
+export interface SerializedError {
   /** Null unless the error is an OperatingError or a UsageError. */
   readonly kind: OperatingErrorKind | 'usage' | null
   readonly message: string
@@ -86,7 +86,7 @@ export interface ToldError {
 }
 
 /** Serializes an error for the other thread. */
-export function toldError(caught: unknown): ToldError {
+export function serializeError(caught: unknown): SerializedError {
   const error = asError(caught)
   const { message } = error
   const cause = error.cause === undefined ? null : asError(error.cause).message
@@ -95,7 +95,7 @@ export function toldError(caught: unknown): ToldError {
 }
 
 /** Rebuilds an error received from the other thread. */
-export function heardError({ kind, message, gist, cause }: ToldError): Error {
+export function deserializeError({ kind, message, gist, cause }: SerializedError): Error {
   if (kind === 'usage') return new UsageError(message)
   const reason = cause === null ? undefined : new Error(cause)
   if (kind === null) return new Error(message, { cause: reason })

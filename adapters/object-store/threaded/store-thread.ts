@@ -17,14 +17,14 @@ import type {
 } from '../../../src/ports/object-store.ts'
 import { Calls } from '../shared/calls.ts'
 import {
-  heardError,
+  deserializeError,
   type FromThread,
-  type Got,
-  type Opened,
+  type GetReply,
+  type OpenReply,
   type StoreRequest,
   type ToThread,
 } from './messages.ts'
-import { ToldPieces, isShared, type SharedPlace } from './pieces.ts'
+import { SentBuffers, isShared, type SharedRange } from './shared-buffers.ts'
 
 /** A call that awaits its reply. */
 interface Pending {
@@ -52,7 +52,7 @@ type WithoutCall<T> = T extends unknown ? Omit<T, 'call'> : never
 /** The running worker and the shared buffers sent to it. */
 interface ActiveThread {
   readonly worker: Worker
-  readonly pieces: ToldPieces
+  readonly pieces: SentBuffers
 }
 
 /** Owns the worker thread that runs a broker's object stores. */
@@ -78,7 +78,7 @@ export class StoreThread {
     this.#stores++
     const { call, answer: reply } = this.#request({ kind: 'open', url, environment })
     try {
-      const opened = (await reply) as Opened
+      const opened = (await reply) as OpenReply
       return this.#createProxy(call, opened)
     } catch (error) {
       await this.#release()
@@ -92,7 +92,7 @@ export class StoreThread {
       if (this.#thread === null || !isShared(bytes)) return crypto.digest(bytes)
       const { answer: reply } = this.#request({
         kind: 'digest',
-        bytes: this.#thread.pieces.tell(bytes),
+        bytes: this.#thread.pieces.encode(bytes),
       })
       return (await reply) as Uint8Array
     }
@@ -107,7 +107,7 @@ export class StoreThread {
     worker.on('message', (message: FromThread) => this.#onMessage(message))
     // The thread alone must not keep the process alive.
     worker.unref()
-    const pieces = new ToldPieces((piece) => {
+    const pieces = new SentBuffers((piece) => {
       if (this.#thread?.worker === worker) worker.postMessage({ kind: 'forget', call: -1, piece })
     })
     return { worker, pieces }
@@ -164,7 +164,7 @@ export class StoreThread {
         return
       case 'failed':
         this.#pending.delete(call)
-        pending.reject(pending.failure ?? heardError(message.error))
+        pending.reject(pending.failure ?? deserializeError(message.error))
     }
   }
 
@@ -186,7 +186,7 @@ export class StoreThread {
       return
     }
     if (bytes !== null) this.#borrowed.set(read, { source, bytes })
-    const encoded = bytes && this.#running.pieces.tell(bytes)
+    const encoded = bytes && this.#running.pieces.encode(bytes)
     this.#post({ call, kind: 'bytes', read, bytes: encoded })
   }
 
@@ -196,7 +196,10 @@ export class StoreThread {
     borrowed?.source.recycle?.(borrowed.bytes)
   }
 
-  #createProxy(store: number, { traits: remoteTraits, dropsUploads, signs }: Opened): ObjectStore {
+  #createProxy(
+    store: number,
+    { traits: remoteTraits, dropsUploads, signs }: OpenReply,
+  ): ObjectStore {
     const traits = { ...remoteTraits, wantsShared: true }
     const calls = new Calls()
     const send = async <T>(
@@ -224,14 +227,14 @@ export class StoreThread {
           if (!(body instanceof Uint8Array)) {
             return send(signal, { op: 'put', key, body: body.size, condition }, body)
           }
-          const encoded = this.#running.pieces.tell(body)
+          const encoded = this.#running.pieces.encode(body)
           return send(signal, { op: 'put', key, body: encoded, condition })
         })
       },
       get: (key, options = {}) =>
         calls.run(`read ${traits.url}/${key}`, options, (signal) =>
           readIntoShared(options, (borrowed) => {
-            const into = borrowed && (this.#running.pieces.tell(borrowed) as SharedPlace)
+            const into = borrowed && (this.#running.pieces.encode(borrowed) as SharedRange)
             return send(signal, { op: 'get', key, range: options.range, into })
           }),
         ),
@@ -264,7 +267,7 @@ export class StoreThread {
  */
 async function readIntoShared(
   { range, memory }: GetOptions,
-  get: (into: Uint8Array | null) => Promise<Got | null>,
+  get: (into: Uint8Array | null) => Promise<GetReply | null>,
 ): Promise<ObjectBytes | null> {
   const length = range === undefined ? 0 : range.to - range.from
   const borrowed = memory === undefined || length < SHARED_BYTES_MIN ? null : memory.take(length)

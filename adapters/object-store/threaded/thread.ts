@@ -14,14 +14,14 @@ import type {
 } from '../../../src/ports/object-store.ts'
 import { openObjectStore } from '../open.ts'
 import {
-  toldError,
+  serializeError,
   type FromThread,
-  type Got,
-  type Opened,
+  type GetReply,
+  type OpenReply,
   type StoreRequest,
   type ToThread,
 } from './messages.ts'
-import { HeardPieces } from './pieces.ts'
+import { ReceivedBuffers } from './shared-buffers.ts'
 
 /** At this niceness the thread gets about a tenth of a contended core. */
 const NICENESS = 10
@@ -29,7 +29,7 @@ const NICENESS = 10
 const port: MessagePort = must(parentPort, 'This is a thread of a broker')
 const stores = new Map<number, ObjectStore>()
 const running = new Map<number, Running>()
-const pieces = new HeardPieces()
+const pieces = new ReceivedBuffers()
 let nextReadId = 0
 
 /** A call in flight. */
@@ -50,14 +50,14 @@ port.on('message', (message: ToThread) => {
       return runCall(call, (state) => perform(store, message.request, call, state))
     }
     case 'digest':
-      return post({ call, kind: 'done', value: sha256(pieces.hear(message.bytes)) })
+      return post({ call, kind: 'done', value: sha256(pieces.decode(message.bytes)) })
     case 'abort':
       return running.get(call)?.abort.abort()
     case 'bytes': {
       const read = running.get(call)?.reads.get(message.read)
       if (message.bytes === null) return read?.reject(new Error('The source has failed'))
       // Always decode, because this message may be the only one that carries the shared buffer.
-      const bytes = pieces.hear(message.bytes)
+      const bytes = pieces.decode(message.bytes)
       // The call has already ended.
       if (read === undefined) return post({ call, kind: 'recycle', read: message.read })
       return read.resolve(bytes)
@@ -93,7 +93,7 @@ function runCall(call: number, work: (state: Running) => Promise<unknown>): void
   }
   work(state).then(
     (value) => end({ call, kind: 'done', value }, transferables(value)),
-    (error: unknown) => end({ call, kind: 'failed', error: toldError(error) }),
+    (error: unknown) => end({ call, kind: 'failed', error: serializeError(error) }),
   )
 }
 
@@ -108,7 +108,7 @@ function transferables(value: unknown): readonly Uint8Array[] {
 async function open(
   call: number,
   { url, environment }: Extract<ToThread, { kind: 'open' }>,
-): Promise<Opened> {
+): Promise<OpenReply> {
   const store = await openObjectStore(url, environment)
   stores.set(call, store)
   const { traits } = store
@@ -125,7 +125,7 @@ function perform(
   switch (request.op) {
     case 'put': {
       const { key, body, condition } = request
-      const source = typeof body === 'number' ? sourceOf(call, state, body) : pieces.hear(body)
+      const source = typeof body === 'number' ? sourceOf(call, state, body) : pieces.decode(body)
       return store.put(key, source, { signal, ...(condition && { condition }) })
     }
     case 'get':
@@ -153,8 +153,8 @@ async function get(
   store: ObjectStore,
   { key, range, into: shared }: Extract<StoreRequest, { op: 'get' }>,
   signal: AbortSignal,
-): Promise<Got | null> {
-  const into = shared && pieces.hear(shared)
+): Promise<GetReply | null> {
+  const into = shared && pieces.decode(shared)
   const options: GetOptions = {
     signal,
     ...(range && { range }),

@@ -28,7 +28,7 @@ export interface Piece {
 }
 
 /** The fork parameters of a PUT. They are stored to recognise a retry. */
-export interface ForkWish {
+export interface ForkRequest {
   readonly path: string
   readonly at: number
   readonly sub: number
@@ -43,7 +43,7 @@ export interface Created {
   readonly ttl: number | null
   /** Expiry time in RFC 3339 as the client sent it, or null. */
   readonly expires: string | null
-  readonly fork: ForkWish | null
+  readonly fork: ForkRequest | null
   /** Topic of the source stream, on which this fork holds a reference. */
   readonly source: string | null
   /** Position of the record at offset 0 of the stream's own topic. */

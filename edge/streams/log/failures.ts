@@ -8,7 +8,7 @@ export const hasCode = (error: unknown, ...codes: readonly number[]): boolean =>
   error instanceof KafkaError && codes.includes(error.code)
 
 /** Whether the topic no longer exists. */
-export const isMissing = (error: unknown): boolean =>
+export const isTopicMissing = (error: unknown): boolean =>
   hasCode(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 /** Whether the log rejected a batch because another gateway appended first. */
@@ -16,5 +16,5 @@ export const isOvertaken = (error: unknown): boolean =>
   hasCode(error, ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.DUPLICATE_SEQUENCE_NUMBER)
 
 /** Whether an append may have happened although it failed. */
-export const isUnknown = (error: unknown): boolean =>
+export const isOutcomeUnknown = (error: unknown): boolean =>
   error instanceof OperatingError && error.kind === 'fenced'

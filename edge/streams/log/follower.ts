@@ -95,7 +95,7 @@ export class Follower {
   }
 
   /** Resolves with true once the log extends past `next`, or with false on timeout or abort. */
-  async more(next: number, waitMs: number, signal?: AbortSignal): Promise<boolean> {
+  async waitPast(next: number, waitMs: number, signal?: AbortSignal): Promise<boolean> {
     if (this.#state.next > next) return true
     if (waitMs <= 0 || signal?.aborted === true) return false
     return new Promise((resolve, reject) => {

@@ -3,10 +3,10 @@
 // writer asks again if the log has grown. This file knows no HTTP statuses.
 import type { Data, Note, ProducerMark } from './entries.ts'
 import { plainType } from '../content.ts'
-import { standingOf, type StreamState } from './state.ts'
+import { statusOf, type StreamState } from './state.ts'
 
 /** A client's append. An empty one only closes the stream. */
-export interface AppendWish {
+export interface AppendRequest {
   readonly type: string
   readonly isEmpty: boolean
   readonly producer: ProducerMark | null
@@ -39,8 +39,8 @@ function producerFault(state: StreamState, [id, epoch, seq]: ProducerMark): Verd
 }
 
 /** Decides on `request` at `nowMs`. */
-export function judge(state: StreamState, request: AppendWish, nowMs: number): Verdict {
-  const status = standingOf(state, nowMs)
+export function decideAppend(state: StreamState, request: AppendRequest, nowMs: number): Verdict {
+  const status = statusOf(state, nowMs)
   if (status !== 'live') return { is: status }
   const { producer, seq, closes, isEmpty } = request
   if (state.closed !== null) {

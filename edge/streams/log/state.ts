@@ -47,7 +47,7 @@ export interface StreamState {
 export const PRODUCERS_MAX = 4096
 
 /** The stream of an empty topic. */
-export const NOTHING: StreamState = {
+export const EMPTY_STATE: StreamState = {
   next: 0,
   sequence: 0,
   created: null,
@@ -124,7 +124,7 @@ function withProducer(
 }
 
 /** The status that clients see. A `gone` stream is deleted or expired but still has forks. */
-export type Standing = 'live' | 'gone' | 'absent'
+export type StreamStatus = 'live' | 'gone' | 'absent'
 
 /** Renewal interval in ms per second of TTL. */
 const RENEWAL_MS_PER_SECOND = 125
@@ -140,19 +140,19 @@ function expiryMs({ created, touchedMs }: StreamState): number {
 }
 
 /** The status of the stream at `nowMs`. */
-export function standingOf(state: StreamState, nowMs: number): Standing {
+export function statusOf(state: StreamState, nowMs: number): StreamStatus {
   if (state.created === null) return 'absent'
   if (state.deletedMs === null && nowMs < expiryMs(state)) return 'live'
   return state.forks.size > 0 ? 'gone' : 'absent'
 }
 
 /** Interval in ms between TTL renewals. Infinity without a TTL. */
-export const useMs = ({ created }: StreamState): number =>
+export const renewalIntervalMs = ({ created }: StreamState): number =>
   created === null || created.ttl === null ? Infinity : created.ttl * RENEWAL_MS_PER_SECOND
 
 /** Whether a read at `nowMs` must renew the TTL. */
-export const isUseToTell = (state: StreamState, nowMs: number): boolean =>
-  nowMs - state.touchedMs >= useMs(state)
+export const isRenewalDue = (state: StreamState, nowMs: number): boolean =>
+  nowMs - state.touchedMs >= renewalIntervalMs(state)
 
 /** The position after the last message. */
 export const tailOf = ({ created, tail }: StreamState): number => (created?.base ?? 0) + tail
@@ -185,10 +185,10 @@ export function summaryOf(state: StreamState): unknown {
 export function fromSummary(entry: Entry): StreamState {
   assert(entry.note.is === 'summary', 'A state is read from a summary')
   const { producers, forks, ...rest } = entry.note.of as Summary
-  const marks = NOTHING.producers.draft()
+  const marks = EMPTY_STATE.producers.draft()
   for (const [id, epoch, seq, offset] of producers) marks.set(id, { epoch, seq, offset })
-  const ids = NOTHING.forks.draft()
+  const ids = EMPTY_STATE.forks.draft()
   for (const [id, createdMs] of forks) ids.set(id, createdMs)
   const maps = { producers: marks.freeze(), forks: ids.freeze() }
-  return { ...NOTHING, ...rest, ...maps, next: entry.end, summary: entry.offset }
+  return { ...EMPTY_STATE, ...rest, ...maps, next: entry.end, summary: entry.offset }
 }

@@ -8,11 +8,11 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import type { TopicInfo } from '../../../src/ports/upstream.ts'
 import type { NewEntry } from './entries.ts'
-import { AnswerMemory } from '../../answer-memory.ts'
+import { ResponseMemory } from '../../response-memory.ts'
 import type { GatewayDeps } from '../../deps.ts'
-import { hasCode, isMissing } from './failures.ts'
+import { hasCode, isTopicMissing } from './failures.ts'
 import { isStreamTopic, topicOfStream } from '../names.ts'
-import { standingOf, type Standing, type StreamState } from './state.ts'
+import { statusOf, type StreamStatus, type StreamState } from './state.ts'
 import { StreamLog } from './writer.ts'
 
 /** Size of the LRU cache of stream states. */
@@ -36,7 +36,7 @@ export class Streams {
 
   /** Count of open event streams, shared with the parent. */
   readonly tails: { open: number }
-  readonly answers: AnswerMemory
+  readonly answers: ResponseMemory
 
   /** Shares cached state with `parent`, but no I/O in flight. */
   constructor(deps: GatewayDeps, parent: Streams | null = null) {
@@ -44,14 +44,14 @@ export class Streams {
     this.#cache = parent === null ? new Map<string, StreamLog>() : parent.#cache
     this.#own = parent === null ? null : new Set()
     this.tails = parent === null ? { open: 0 } : parent.tails
-    this.answers = parent?.answers ?? new AnswerMemory()
+    this.answers = parent?.answers ?? new ResponseMemory()
   }
 
   /**
    * Returns a view for one request. It starts from the cached state and never awaits another
    * request's I/O.
    */
-  alone(): Streams {
+  forRequest(): Streams {
     return new Streams(this.deps, this)
   }
 
@@ -76,13 +76,13 @@ export class Streams {
       return log
     } catch (error) {
       this.#cache.delete(name)
-      if (isMissing(error)) return null
+      if (isTopicMissing(error)) return null
       throw error
     }
   }
 
   /** Opens or creates the topic for `path`. It may already hold a stream. */
-  async make(path: string): Promise<StreamLog> {
+  async openOrCreate(path: string): Promise<StreamLog> {
     const name = topicOfStream(path, this.deps.crypto)
     for (let poll = 0; poll < GONE_POLLS_MAX; poll++) {
       const log = (await this.openTopic(name)) ?? (await this.#create(name))
@@ -98,11 +98,11 @@ export class Streams {
    * Deletes the stream, and its topic if it has no forks. Returns false if its status is not
    * `expected` or it was already deleted.
    */
-  async delete(log: StreamLog, expected: Standing): Promise<boolean> {
+  async delete(log: StreamLog, expected: StreamStatus): Promise<boolean> {
     let didAppend = false
     const deleted: NewEntry = { note: { is: 'deleted' }, messages: [] }
     const state = await log.write((before) => {
-      const status = standingOf(before, this.deps.clock.wallMs())
+      const status = statusOf(before, this.deps.clock.wallMs())
       didAppend = before.created !== null && before.deletedMs === null && status === expected
       return didAppend ? [deleted] : []
     })
@@ -153,7 +153,7 @@ export class Streams {
 
   /** Whether the stream is deleted or expired and has no forks. */
   #isDead({ follower: { state } }: StreamLog): boolean {
-    return state.created !== null && standingOf(state, this.deps.clock.wallMs()) === 'absent'
+    return state.created !== null && statusOf(state, this.deps.clock.wallMs()) === 'absent'
   }
 
   /** Removes a dead stream, unless the deleting gateway is still within its grace period. */
@@ -172,7 +172,7 @@ export class Streams {
   async #deleteTopic({ follower }: StreamLog): Promise<void> {
     this.#cache.delete(follower.topic.name)
     await this.deps.upstream.deleteTopic(follower.topic.name).catch((error: unknown) => {
-      if (!isMissing(error)) throw error
+      if (!isTopicMissing(error)) throw error
     })
   }
 

@@ -9,8 +9,8 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import { buildBatch, type NewRecord } from '../../../src/record/builder.ts'
 import { recordsOf, type BatchNote, type Entry, type NewEntry } from './entries.ts'
 import { Follower, PARTITION, sequenceAfter } from './follower.ts'
-import { isMissing, isOvertaken, isUnknown } from './failures.ts'
-import { apply, NOTHING, summaryOf, type StreamState } from './state.ts'
+import { isTopicMissing, isOvertaken, isOutcomeUnknown } from './failures.ts'
+import { apply, EMPTY_STATE, summaryOf, type StreamState } from './state.ts'
 import type { TopicInfo } from '../../../src/ports/upstream.ts'
 
 /** Returns the entries to append, or none. It may be called again with a newer state. */
@@ -75,7 +75,7 @@ export class StreamLog {
   #summaryBytes = 0
 
   /** `state` must belong to the same topic and may be stale. */
-  constructor(deps: GatewayDeps, topic: TopicInfo, state: StreamState = NOTHING) {
+  constructor(deps: GatewayDeps, topic: TopicInfo, state: StreamState = EMPTY_STATE) {
     this.#deps = deps
     this.#writerId = deps.crypto.uuid()
     this.follower = new Follower(deps, topic, state, ({ nonce }, offset) => {
@@ -208,17 +208,17 @@ export class StreamLog {
       } catch (error) {
         if (isOvertaken(error)) break
         // A failed retry does not show that the earlier send failed.
-        if (!isUnknown(error)) throw lost ?? error
+        if (!isOutcomeUnknown(error)) throw lost ?? error
         if (sends === SENDS_MAX) throw error
         lost = error
       }
     }
     try {
       // The nonce in the log shows whether the winning batch is this one.
-      await this.follower.more(from.next, CONFLICT_WAIT_MS)
+      await this.follower.waitPast(from.next, CONFLICT_WAIT_MS)
       await this.follower.refresh()
     } catch (error) {
-      if (isMissing(error)) throw error
+      if (isTopicMissing(error)) throw error
       throw new OperatingError(
         'fenced',
         'The append may have succeeded: read the stream to check',

@@ -3,7 +3,7 @@
 // predates its special timestamp [L4], or if the request lists it twice.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { repeated } from '../../cluster/decision.ts'
+import { findDuplicates } from '../../cluster/decision.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type {
   ListOffsetsPartition,
@@ -45,7 +45,7 @@ const listOffsets =
   }): Handler<ListOffsetsRequest, Input<ListOffsetsResponse>> =>
   async ({ topics, isolationLevel }, { version }) => {
     // Duplicates can span several entries for the same topic.
-    const duplicates = repeated(
+    const duplicates = findDuplicates(
       topics.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex }) => `${name}/${partitionIndex}`),
       ),

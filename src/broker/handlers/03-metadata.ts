@@ -4,7 +4,7 @@
 // · v11 no cluster operations · v12 lookup by id · v13 top-level error.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS, topicNameFault } from '../../cluster/topic-name.ts'
+import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type {
   MetadataRequest,
   MetadataRequestTopic,
@@ -124,7 +124,7 @@ export const metadata =
       if (topic !== undefined) return describeTopic(view, topic, version, operations)
       if (isById) return topicError(ErrorCode.UNKNOWN_TOPIC_ID, null, topicId)
       const topicName = name ?? ''
-      const isValid = topicNameFault(topicName) === null
+      const isValid = validateTopicName(topicName) === null
       if (isValid && mayCreate) toCreate.push(topicName)
       const code = isValid
         ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

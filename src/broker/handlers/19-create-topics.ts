@@ -17,7 +17,7 @@ import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import { describedSetting } from '../metadata/config-view.ts'
 import type { Handler } from './shared/handler.ts'
-import { orRefusal } from './shared/request-error.ts'
+import { orKafkaError } from './shared/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -88,7 +88,7 @@ export const createTopics =
   }: CreateTopicsDeps): Handler<CreateTopicsRequest, Input<CreateTopicsResponse>> =>
   async (request) => {
     const { validateOnly } = request
-    const created = await orRefusal(
+    const created = await orKafkaError(
       controller.createTopics(request.topics.map(newTopic), validateOnly),
     )
     if (created instanceof KafkaError) {

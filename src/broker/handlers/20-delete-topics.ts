@@ -14,7 +14,7 @@ import { deleteTopicsRequest, deleteTopicsResponse } from '../../wire/messages/2
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { orRefusal } from './shared/request-error.ts'
+import { orKafkaError } from './shared/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -65,7 +65,7 @@ export const deleteTopics =
     }
     const faults = topics.map(referenceError)
     const valid = topics.filter((_, at) => faults[at] === null)
-    const deleted = await orRefusal(deps.controller.deleteTopics(valid))
+    const deleted = await orKafkaError(deps.controller.deleteTopics(valid))
     const results =
       deleted instanceof KafkaError
         ? valid.map((topic) => failed(topic, deleted.code, deleted.message))

@@ -17,7 +17,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { ProducerIds } from '../metadata/producer-ids.ts'
-import { orRefusal } from './shared/request-error.ts'
+import { orKafkaError } from './shared/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -36,7 +36,7 @@ export const initProducerId =
     if ((producerId === -1) !== (producerEpoch === -1)) return refused(ErrorCode.INVALID_REQUEST)
     if (transactionalId === '') return refused(ErrorCode.INVALID_REQUEST)
     if (transactionalId !== null) return refused(ErrorCode.UNSUPPORTED_VERSION)
-    const next = await orRefusal(deps.producerIds.next())
+    const next = await orKafkaError(deps.producerIds.next())
     if (!(next instanceof KafkaError)) return { producerId: next, producerEpoch: 0 }
     // Producers retry COORDINATOR_LOAD_IN_PROGRESS but do not handle NOT_CONTROLLER.
     const isNotController = next.code === ErrorCode.NOT_CONTROLLER

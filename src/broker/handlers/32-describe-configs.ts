@@ -7,7 +7,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { ResourceType } from '../../cluster/decide-configs.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { NO_CONFIGS } from '../../cluster/image.ts'
-import { topicNameFault } from '../../cluster/topic-name.ts'
+import { validateTopicName } from '../../cluster/topic-name.ts'
 import { SettingTypeCode } from '../../config/setting.ts'
 import { ConfigSource, type ResolvedSetting, type Settings } from '../../config/settings.ts'
 import type {
@@ -45,7 +45,7 @@ const topicRows = (
   { image, settings }: DescribeConfigsDeps,
   name: string,
 ): readonly ResolvedSetting[] | Refusal => {
-  const fault = topicNameFault(name)
+  const fault = validateTopicName(name)
   if (fault !== null) return { code: ErrorCode.INVALID_TOPIC_EXCEPTION, message: fault }
   const topic = image().topicByName(name)
   if (topic !== undefined) return settings.describeTopic(topic.configs).map(topicView)

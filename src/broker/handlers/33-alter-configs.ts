@@ -12,7 +12,7 @@ import type {
 import { alterConfigsRequest, alterConfigsResponse } from '../../wire/messages/33-alter-configs.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { orRefusal } from './shared/request-error.ts'
+import { orKafkaError } from './shared/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -27,7 +27,7 @@ export const alter = async (
   changes: readonly ConfigChange[],
   validateOnly: boolean,
 ): Promise<readonly AlterConfigsResourceResponse[]> => {
-  const outcome = await orRefusal(controller.alterConfigs(changes, validateOnly))
+  const outcome = await orKafkaError(controller.alterConfigs(changes, validateOnly))
   const results =
     outcome instanceof KafkaError
       ? changes.map((change) => ({ ...change, code: outcome.code, message: outcome.message }))

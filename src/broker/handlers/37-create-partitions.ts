@@ -12,7 +12,7 @@ import {
 } from '../../wire/messages/37-create-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { orRefusal } from './shared/request-error.ts'
+import { orKafkaError } from './shared/request-error.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -27,7 +27,7 @@ export const createPartitions =
       count,
       assignments: assignments?.map(({ brokerIds }) => brokerIds) ?? null,
     }))
-    const outcome = await orRefusal(deps.controller.createPartitions(changes, validateOnly))
+    const outcome = await orKafkaError(deps.controller.createPartitions(changes, validateOnly))
     if (outcome instanceof KafkaError) {
       const { code: errorCode, message: errorMessage } = outcome
       const names = [...new Set(topics.map(({ name }) => name))]

@@ -3,8 +3,8 @@
 // v1 can forbid a change of replication factor.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
-import { OK, refuse } from '../../cluster/decision.ts'
-import { assignmentFault } from '../../cluster/decide-topics.ts'
+import { OK, errorOutcome } from '../../cluster/decision.ts'
+import { validateAssignment } from '../../cluster/decide-topics.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   AlterPartitionReassignmentsRequest,
@@ -27,18 +27,21 @@ const outcomeOf = (
 ): Outcome => {
   const partition = image.topicByName(name)?.partitions.get(index)
   if (partition === undefined) {
-    return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no partition ${name}-${index}.`)
+    return errorOutcome(
+      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      `There is no partition ${name}-${index}.`,
+    )
   }
   if (replicas === null) {
-    return refuse(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'The partition is not being moved.')
+    return errorOutcome(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, 'The partition is not being moved.')
   }
-  const fault = assignmentFault(image, replicas)
-  if (fault !== null) return refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
+  const fault = validateAssignment(image, replicas)
+  if (fault !== null) return errorOutcome(ErrorCode.INVALID_REPLICA_ASSIGNMENT, fault)
   const isUnchanged =
     replicas.length === partition.replicas.length &&
     replicas.every((id, at) => id === partition.replicas[at])
   const text = 'Partitions cannot be moved between brokers.'
-  return isUnchanged ? OK : refuse(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text)
+  return isUnchanged ? OK : errorOutcome(ErrorCode.INVALID_REPLICA_ASSIGNMENT, text)
 }
 
 /** Handles AlterPartitionReassignments. */

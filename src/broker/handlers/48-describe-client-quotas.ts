@@ -3,7 +3,7 @@
 // v1 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
-import { OK, refuse } from '../../cluster/decision.ts'
+import { OK, errorOutcome } from '../../cluster/decision.ts'
 import type {
   ComponentData,
   DescribeClientQuotasRequest,
@@ -26,16 +26,16 @@ const ANY = 2
 export const QUOTA_ENTITIES: readonly string[] = ['user', 'client-id', 'ip']
 
 const componentFault = ({ entityType, matchType, match }: ComponentData): Outcome => {
-  if (entityType === '') return refuse(ErrorCode.INVALID_REQUEST, 'An entity type is empty.')
+  if (entityType === '') return errorOutcome(ErrorCode.INVALID_REQUEST, 'An entity type is empty.')
   if (!QUOTA_ENTITIES.includes(entityType)) {
-    return refuse(ErrorCode.UNSUPPORTED_VERSION, `Unknown entity type ${entityType}.`)
+    return errorOutcome(ErrorCode.UNSUPPORTED_VERSION, `Unknown entity type ${entityType}.`)
   }
   if (matchType !== EXACT && matchType !== DEFAULT && matchType !== ANY) {
-    return refuse(ErrorCode.INVALID_REQUEST, `Unknown match type ${matchType}.`)
+    return errorOutcome(ErrorCode.INVALID_REQUEST, `Unknown match type ${matchType}.`)
   }
   if ((matchType === EXACT) === (match !== null)) return OK
   const text = `Match type ${matchType} ${matchType === EXACT ? 'needs a' : 'takes no'} name.`
-  return refuse(ErrorCode.INVALID_REQUEST, text)
+  return errorOutcome(ErrorCode.INVALID_REQUEST, text)
 }
 
 const filterFault = (components: readonly ComponentData[]): Outcome => {
@@ -43,10 +43,10 @@ const filterFault = (components: readonly ComponentData[]): Outcome => {
   if (fault !== undefined) return fault
   const types = new Set(components.map(({ entityType }) => entityType))
   if (types.size < components.length) {
-    return refuse(ErrorCode.INVALID_REQUEST, 'An entity type appears in the filter twice.')
+    return errorOutcome(ErrorCode.INVALID_REQUEST, 'An entity type appears in the filter twice.')
   }
   return types.has('ip') && types.size > 1
-    ? refuse(ErrorCode.INVALID_REQUEST, 'Entity type ip cannot be combined with another.')
+    ? errorOutcome(ErrorCode.INVALID_REQUEST, 'Entity type ip cannot be combined with another.')
     : OK
 }
 

@@ -3,7 +3,7 @@
 // v1 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
-import { OK, refuse, repeated } from '../../cluster/decision.ts'
+import { OK, errorOutcome, findDuplicates } from '../../cluster/decision.ts'
 import type {
   AlterClientQuotasRequest,
   AlterClientQuotasResponse,
@@ -32,10 +32,10 @@ const entityFault = (entity: readonly EntityData[]): string | null => {
 
 const outcomeOf = ({ entity, ops }: EntryData): Outcome => {
   const fault = entityFault(entity)
-  if (fault !== null) return refuse(ErrorCode.INVALID_REQUEST, fault)
+  if (fault !== null) return errorOutcome(ErrorCode.INVALID_REQUEST, fault)
   return ops.every(({ remove }) => remove)
     ? OK
-    : refuse(ErrorCode.UNSUPPORTED_VERSION, 'This broker does not enforce client quotas.')
+    : errorOutcome(ErrorCode.UNSUPPORTED_VERSION, 'This broker does not enforce client quotas.')
 }
 
 /** Returns a key for the entity that ignores the order of its components. */
@@ -49,12 +49,12 @@ const keyOf = ({ entity }: EntryData): string =>
 const alterClientQuotas: Handler<AlterClientQuotasRequest, Input<AlterClientQuotasResponse>> = ({
   entries,
 }) => {
-  const duplicates = repeated(entries.map(keyOf))
+  const duplicates = findDuplicates(entries.map(keyOf))
   const distinct = new Map(entries.map((entry) => [keyOf(entry), entry]))
   return {
     entries: [...distinct].map(([key, entry]) => {
       const { code, message } = duplicates.has(key)
-        ? refuse(ErrorCode.INVALID_REQUEST, 'An entity is named twice.')
+        ? errorOutcome(ErrorCode.INVALID_REQUEST, 'An entity is named twice.')
         : outcomeOf(entry)
       return { errorCode: code, errorMessage: message, entity: entry.entity }
     }),

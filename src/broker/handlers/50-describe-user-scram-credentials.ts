@@ -1,7 +1,7 @@
 // DescribeUserScramCredentials (KIP-554) finds no credentials because the Kafka listener has no
 // authentication.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { repeated } from '../../cluster/decision.ts'
+import { findDuplicates } from '../../cluster/decision.ts'
 import type {
   DescribeUserScramCredentialsRequest,
   DescribeUserScramCredentialsResponse,
@@ -21,7 +21,7 @@ const describeUserScramCredentials: Handler<
   Input<DescribeUserScramCredentialsResponse>
 > = ({ users }) => {
   const names = (users ?? []).map(({ name }) => name)
-  const duplicates = repeated(names)
+  const duplicates = findDuplicates(names)
   return {
     results: [...new Set(names)].map((user) =>
       duplicates.has(user)

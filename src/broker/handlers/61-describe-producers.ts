@@ -1,6 +1,6 @@
 // DescribeProducers returns the idempotent producer state of partitions (KIP-664).
 import { ErrorCode } from '../../base/error-codes.ts'
-import { topicNameFault } from '../../cluster/topic-name.ts'
+import { validateTopicName } from '../../cluster/topic-name.ts'
 import type {
   DescribeProducersRequest,
   DescribeProducersResponse,
@@ -26,7 +26,7 @@ const describeProducers =
       name: string,
       partitionIndex: number,
     ): Promise<Input<PartitionResponse>> => {
-      const errorMessage = topicNameFault(name)
+      const errorMessage = validateTopicName(name)
       if (errorMessage !== null) {
         return { partitionIndex, errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage }
       }

@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS, topicNameFault } from '../../cluster/topic-name.ts'
+import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type {
   DescribeTopicPartitionsRequest,
   DescribeTopicPartitionsResponse,
@@ -71,7 +71,7 @@ const firstAtLeast = (names: readonly string[], from: string): number => {
 
 const topicError = (name: string): Input<DescribeTopicPartitionsResponseTopic> => ({
   errorCode:
-    topicNameFault(name) === null
+    validateTopicName(name) === null
       ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       : ErrorCode.INVALID_TOPIC_EXCEPTION,
   name,

@@ -4,7 +4,7 @@
 import { Hono } from 'hono'
 import type { Context, MiddlewareHandler } from 'hono'
 import { accepts } from 'hono/accepts'
-import { jsonError } from './answers.ts'
+import { jsonError } from './json-error.ts'
 import { metricsFormat, METRICS_TYPES } from './metrics-format.ts'
 import type { MetricsFormat } from './metrics-format.ts'
 

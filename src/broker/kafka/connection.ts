@@ -113,7 +113,7 @@ export class KafkaConnection implements ConnectionHandler {
     // Time under log backpressure does not count against the peer.
     const isExempt = !this.#input.gathering || this.#host.log.pressed
     if (isExempt || this.lastRequestMs > this.#frameMs) this.#frameMs = nowMs
-    if (responseMemory.crowded && nowMs - this.#sentMs > STALLED_MS) return true
+    if (responseMemory.underPressure && nowMs - this.#sentMs > STALLED_MS) return true
     if (frames.starving && nowMs - this.#frameMs > FRAME_MS) return true
     if (idleMaxMs <= 0) return false
     if (nowMs - this.#sentMs > idleMaxMs) return true
@@ -218,7 +218,7 @@ export class KafkaConnection implements ConnectionHandler {
       const queued = this.#connection.queuedBytes
       if (queued + this.#unsentBytes > limits.queuedBytesMax) return false
       if (this.#unsentBytes > TURN_BYTES_MAX) return false
-      if (queued > PRESSURE_QUEUED_BYTES_MAX && responseMemory.crowded) return false
+      if (queued > PRESSURE_QUEUED_BYTES_MAX && responseMemory.underPressure) return false
     }
     return !this.#isProducer || this.#logAccepts()
   }

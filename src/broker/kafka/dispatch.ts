@@ -7,7 +7,7 @@ import { Writer } from '../../base/writer.ts'
 import type { Histogram, Telemetry } from '../../ports/telemetry.ts'
 import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { decode, isLong } from '../../wire/codec.ts'
+import { decode, hasLongList } from '../../wire/codec.ts'
 import { writeLongResponseFrame, writeResponseFrame } from '../../wire/frame.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
 import type { Input, Schema } from '../../wire/schema.ts'
@@ -54,7 +54,7 @@ export function serve<Request, Response>(
         const writer = new Writer(256)
         const { apiVersion, correlationId } = header
         const result = { schema: response, apiVersion, correlationId, body }
-        if (isLong(body as object)) {
+        if (hasLongList(body as object)) {
           const written = writeLongResponseFrame(writer, header.api, result, pause)
           return written.then(() => writer.bytes())
         }

@@ -14,7 +14,7 @@ import type { SessionFetch } from './fetch-session.ts'
 import type { FetchSessions } from './fetch-session.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 import { LateReads } from './late-reads.ts'
-import { FIRST_TOPIC_ID, FetchTask, type FetchTaskDeps, type Part } from './fetch-task.ts'
+import { FIRST_TOPIC_ID, FetchTask, type FetchTaskDeps, type PartitionFetch } from './fetch-task.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import type { ApiRange } from './dispatch.ts'
 
@@ -89,7 +89,7 @@ export class FetchPath {
     source: RequestSource,
     slot: ResponseSlot,
     session: SessionFetch,
-    parts: readonly Part[],
+    parts: readonly PartitionFetch[],
     reservedBytes: number,
     context: RequestContext,
   ): void {
@@ -104,17 +104,17 @@ export class FetchPath {
         releases.push(part.read.release)
         bytes += part.read.bytes
       }
-      if (!session.tells(part, result)) continue
+      if (!session.shouldInclude(part, result)) continue
       if (current === null || current.topicId !== part.topicId || current.topic !== part.topic) {
         current = { topic: part.topic, topicId: part.topicId, partitions: [] }
         topics.push(current)
       }
       current.partitions.push(result)
     }
-    memory.give(reservedBytes - bytes)
+    memory.release(reservedBytes - bytes)
     const release = (): void => {
       for (const releaseRead of releases) releaseRead()
-      memory.give(bytes)
+      memory.release(bytes)
     }
     if (source.closed) {
       release()
@@ -135,7 +135,7 @@ export class FetchPath {
   }
 
   /** Returns the distinct endpoints of the leaders that `parts` redirect to. */
-  #endpoints(parts: readonly Part[], { advertised }: RequestContext): NodeEndpoint[] {
+  #endpoints(parts: readonly PartitionFetch[], { advertised }: RequestContext): NodeEndpoint[] {
     const endpoints: NodeEndpoint[] = []
     for (const { currentLeader } of parts) {
       if (currentLeader === null) continue
@@ -150,7 +150,7 @@ export class FetchPath {
 }
 
 /** Builds the response for one partition. */
-function toResponse(part: Part, version: number): FetchedPartition {
+function toResponse(part: PartitionFetch, version: number): FetchedPartition {
   const { leader, read } = part
   let code = part.code !== 0 ? part.code : (read?.code ?? 0)
   if (code === ErrorCode.KAFKA_STORAGE_ERROR && version <= LAST_WITHOUT_STORAGE_ERROR) {

@@ -25,7 +25,7 @@ export interface SessionFetch {
   /** Partitions to read, in the client's order. */
   readonly targets: readonly FetchTarget[]
   /** Returns false if an incremental response should omit this unchanged partition. */
-  tells(
+  shouldInclude(
     key: { readonly topic: string; readonly topicId: string; readonly index: number },
     result: FetchedPartition,
   ): boolean
@@ -74,7 +74,7 @@ export class FetchSessions {
       this.#sessions.delete(sessionId)
       const targets = targetsOf(request)
       if (sessionEpoch === FINAL_EPOCH || targets.length === 0) {
-        return { code: 0, id: 0, targets, tells: always }
+        return { code: 0, id: 0, targets, shouldInclude: always }
       }
       return this.#create(targets, usesIds)
     }
@@ -89,7 +89,7 @@ export class FetchSessions {
   }
 
   #create(targets: readonly FetchTarget[], usesIds: boolean): SessionFetch {
-    if (this.#sessionsMax <= 0) return { code: 0, id: 0, targets, tells: always }
+    if (this.#sessionsMax <= 0) return { code: 0, id: 0, targets, shouldInclude: always }
     for (const oldest of this.#sessions.keys()) {
       if (this.#sessions.size < this.#sessionsMax) break
       this.#sessions.delete(oldest)
@@ -106,7 +106,7 @@ export class FetchSessions {
       code: 0,
       id: session.id,
       targets,
-      tells: (key, result) => {
+      shouldInclude: (key, result) => {
         recordResult(session, key, result)
         return true
       },
@@ -125,7 +125,7 @@ export class FetchSessions {
       code: 0,
       id: session.partitions.size === 0 ? 0 : session.id,
       targets: [...session.partitions.values()].map(({ target }) => target),
-      tells: (key, result) => recordResult(session, key, result),
+      shouldInclude: (key, result) => recordResult(session, key, result),
     }
   }
 
@@ -139,7 +139,7 @@ export class FetchSessions {
   }
 }
 
-const failed = (code: number): SessionFetch => ({ code, id: 0, targets: [], tells: always })
+const failed = (code: number): SessionFetch => ({ code, id: 0, targets: [], shouldInclude: always })
 
 /** Returns the request's distinct partitions. The last duplicate wins. */
 function targetsOf(request: FetchRequest): FetchTarget[] {

@@ -54,7 +54,7 @@ interface Budget {
 }
 
 /** The state of one partition during a fetch. */
-export interface Part {
+export interface PartitionFetch {
   readonly topic: string
   readonly topicId: string
   readonly index: number
@@ -78,7 +78,7 @@ export class FetchTask {
   /** Partitions that existed when the request arrived. */
   #targets: readonly FetchTarget[]
   /** Results for unknown partitions. They come last in the response. */
-  #absent: readonly Part[] = []
+  #absent: readonly PartitionFetch[] = []
   /** Bytes reserved in ResponseMemory. The caller of `run` must release them. */
   reservedBytes = 0
 
@@ -96,7 +96,7 @@ export class FetchTask {
     this.#limits = limits
   }
 
-  run(): readonly Part[] | Promise<readonly Part[]> {
+  run(): readonly PartitionFetch[] | Promise<readonly PartitionFetch[]> {
     const opening = this.#open()
     const absent = this.#absent
     if (absent.length > 0 && this.#targets.length === 0) return absent
@@ -121,7 +121,7 @@ export class FetchTask {
   #open(): Promise<unknown> | null {
     const { partitions } = this.#deps
     let opening: Promise<unknown>[] | null = null
-    let absent: Map<FetchTarget, Part> | null = null
+    let absent: Map<FetchTarget, PartitionFetch> | null = null
     for (const target of this.#targets) {
       const topic = this.#topic(target)
       if (topic?.leaders[target.partition] !== undefined) continue
@@ -156,7 +156,7 @@ export class FetchTask {
   }
 
   /** Reads if enough data is available. Otherwise waits for a change and tries again. */
-  #tryComplete(deadlineMs: number): readonly Part[] | Promise<readonly Part[]> {
+  #tryComplete(deadlineMs: number): readonly PartitionFetch[] | Promise<readonly PartitionFetch[]> {
     const parts = this.#targets.map((target) => this.#part(target))
     const { clock, memory } = this.#deps
     const nowMs = clock.monotonicMs()
@@ -201,7 +201,7 @@ export class FetchTask {
     })
   }
 
-  #primeCursor(part: Part): void {
+  #primeCursor(part: PartitionFetch): void {
     if (part.leader === null) return
     const at = offset(part.offset)
     if (at !== part.leader.offsets.highWatermark) return
@@ -209,12 +209,12 @@ export class FetchTask {
     if (!(read instanceof Promise)) read.release()
   }
 
-  #part(target: FetchTarget): Part {
+  #part(target: FetchTarget): PartitionFetch {
     const { partitions } = this.#deps
     const topic = this.#topic(target)
     // The topic was deleted during the fetch. Kafka uses this code in all versions.
     if (topic === null) return partOf(target, null, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    const refuse = (code: number): Part =>
+    const refuse = (code: number): PartitionFetch =>
       partOf(target, null, code, null, this.#leaderFor(code, topic, target.partition))
     const leader = topic.leaders[target.partition]
     if (leader === undefined) {
@@ -244,7 +244,7 @@ export class FetchTask {
   }
 
   /** Returns the current leader if `code` indicates stale metadata and the version supports it. */
-  #leaderFor(code: number, topic: TopicEntry, index: number): Part['currentLeader'] {
+  #leaderFor(code: number, topic: TopicEntry, index: number): PartitionFetch['currentLeader'] {
     if (this.#limits.version < FIRST_LEADER) return null
     if (code !== ErrorCode.NOT_LEADER_OR_FOLLOWER && code !== ErrorCode.FENCED_LEADER_EPOCH) {
       return null
@@ -258,7 +258,7 @@ export class FetchTask {
    * Returns true if the fetch can complete: it has an error or enough bytes, it does not ask to
    * wait, or the consumer is at least one segment behind.
    */
-  #canComplete(parts: readonly Part[]): boolean {
+  #canComplete(parts: readonly PartitionFetch[]): boolean {
     const { minBytes, maxBytes, maxWaitMs, isolation } = this.#limits
     const wanted = Math.min(minBytes, maxBytes)
     if (maxWaitMs <= 0 || parts.length === 0 || wanted <= 0) return true
@@ -275,17 +275,20 @@ export class FetchTask {
   }
 
   /** Returns true if an earlier fetch left an archive read in flight at this offset. */
-  #isLate(part: Part): boolean {
+  #isLate(part: PartitionFetch): boolean {
     return isArchived(part) && part.leader !== null && this.#deps.late.has(part.leader, part.offset)
   }
 
   /** Reads partitions in order until the response is full. */
-  #read(parts: Part[], deadlineMs: number): readonly Part[] | Promise<readonly Part[]> {
+  #read(
+    parts: PartitionFetch[],
+    deadlineMs: number,
+  ): readonly PartitionFetch[] | Promise<readonly PartitionFetch[]> {
     if (parts.some(isArchived)) return this.#readArchived(parts, deadlineMs)
     let left = Math.min(this.#limits.maxBytes, this.reservedBytes)
     let empty = this.reservedBytes > 0
     for (let i = 0; i < parts.length; i++) {
-      const part = parts[i] as Part
+      const part = parts[i] as PartitionFetch
       const outcome = this.#readOne(part, { left, empty })
       if (outcome instanceof Promise) return this.#readRest(parts, i, { left, empty }, outcome)
       part.read = outcome
@@ -299,14 +302,14 @@ export class FetchTask {
 
   /** Continues reading at index `from`. `pending` is that part's read, if already started. */
   async #readRest(
-    parts: Part[],
+    parts: PartitionFetch[],
     from: number,
     budget: Budget,
     pending: Promise<ReadOutcome> | null = null,
-  ): Promise<readonly Part[]> {
+  ): Promise<readonly PartitionFetch[]> {
     let { left, empty } = budget
     for (let i = from; i < parts.length; i++) {
-      const part = parts[i] as Part
+      const part = parts[i] as PartitionFetch
       const started = i === from ? pending : null
       const outcome = await (started ?? this.#readOne(part, { left, empty }))
       part.read = outcome
@@ -323,7 +326,10 @@ export class FetchTask {
    * deadline. A read that misses it continues and fills the cache for a later fetch. A disconnect
    * during the wait aborts the reads.
    */
-  async #readArchived(parts: Part[], deadlineMs: number): Promise<readonly Part[]> {
+  async #readArchived(
+    parts: PartitionFetch[],
+    deadlineMs: number,
+  ): Promise<readonly PartitionFetch[]> {
     const { clock, memory, late } = this.#deps
     const disconnect = new AbortController()
     this.#slot.release = () => disconnect.abort()
@@ -355,13 +361,13 @@ export class FetchTask {
       if (fits) left -= read.bytes
     }
     this.#slot.release = null
-    const hasResult = ({ code, diverging, read }: Part): boolean =>
+    const hasResult = ({ code, diverging, read }: PartitionFetch): boolean =>
       code !== 0 || diverging !== null || (read !== null && (read.code !== 0 || read.bytes > 0))
     const isExpired = clock.monotonicMs() >= deadlineMs
     if (!isNewlyLate || isExpired || parts.some(hasResult)) return parts
     // Wait again, because other partitions may get records before the archive responds.
     for (const { read } of parts) read?.release()
-    memory.give(this.reservedBytes)
+    memory.release(this.reservedBytes)
     this.reservedBytes = 0
     return this.#tryComplete(deadlineMs)
   }
@@ -383,7 +389,7 @@ export class FetchTask {
   }
 
   #readOne(
-    part: Part,
+    part: PartitionFetch,
     { left, empty }: Budget,
     signal?: AbortSignal,
   ): ReadOutcome | Promise<ReadOutcome> | null {
@@ -402,9 +408,9 @@ const partOf = (
   target: FetchTarget,
   leader: Leader | null,
   code: number,
-  diverging: Part['diverging'] = null,
-  currentLeader: Part['currentLeader'] = null,
-): Part => ({
+  diverging: PartitionFetch['diverging'] = null,
+  currentLeader: PartitionFetch['currentLeader'] = null,
+): PartitionFetch => ({
   topic: target.topic,
   topicId: target.topicId,
   index: target.partition,
@@ -428,5 +434,5 @@ const isSegmentBehind = (leader: Leader, from: number, isolation: Isolation): bo
 }
 
 /** Returns true if the fetch offset exists only in the archive. */
-const isArchived = ({ leader, offset: at, code, diverging }: Part): boolean =>
+const isArchived = ({ leader, offset: at, code, diverging }: PartitionFetch): boolean =>
   leader !== null && code === 0 && diverging === null && at < leader.log.localStart

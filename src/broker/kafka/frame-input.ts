@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { KiB } from '../../base/units.ts'
-import { FRAME_ROOM_MIN } from './frame-memory.ts'
+import { FRAME_BUFFER_MIN } from './frame-memory.ts'
 import type { FrameMemory } from './frame-memory.ts'
 
 const PREFIX_BYTES = 4
@@ -23,13 +23,17 @@ const smallReceiveBuffer = new Uint8Array(8 * KiB)
  * Receives a frame. Returns `more` to continue, `stop` to pause after this frame, or `later` to
  * have `resume` deliver the same frame again.
  */
-export type FrameTaker = (bytes: Uint8Array, at: number, end: number) => 'more' | 'stop' | 'later'
+export type FrameCallback = (
+  bytes: Uint8Array,
+  at: number,
+  end: number,
+) => 'more' | 'stop' | 'later'
 
 /** Assembles the frames of one connection. */
 export class FrameInput {
   readonly #memory: FrameMemory
   readonly #bytesMax: number
-  readonly #onFrame: FrameTaker
+  readonly #onFrame: FrameCallback
   #buffer: Uint8Array | null = null
   #received = 0
   /** Size of prefix plus frame. It is 4 while the prefix is incomplete and 0 between frames. */
@@ -43,7 +47,7 @@ export class FrameInput {
   /** True while waiting for frame memory. The transport should pause. */
   starved = false
 
-  constructor(memory: FrameMemory, bytesMax: number, onFrame: FrameTaker) {
+  constructor(memory: FrameMemory, bytesMax: number, onFrame: FrameCallback) {
     this.#memory = memory
     this.#bytesMax = bytesMax
     this.#onFrame = onFrame
@@ -57,7 +61,7 @@ export class FrameInput {
   /** True while a partial frame holds or waits for shared memory. */
   get gathering(): boolean {
     if (this.starved) return true
-    return !this.#stopped && this.#buffer !== null && this.#buffer.length > FRAME_ROOM_MIN
+    return !this.#stopped && this.#buffer !== null && this.#buffer.length > FRAME_BUFFER_MIN
   }
 
   /** Returns the buffer for the next socket read, or null to use the transport's own. */
@@ -67,7 +71,7 @@ export class FrameInput {
       const end = Math.min(buffer.length, this.#expected)
       if (end - this.#received >= DIRECT_BYTES_MIN) return buffer.subarray(this.#received, end)
     }
-    return this.#memory.short ? smallReceiveBuffer : null
+    return this.#memory.isLow ? smallReceiveBuffer : null
   }
 
   /** Consumes received bytes. `view` may point into the buffer from `target`. */
@@ -102,7 +106,7 @@ export class FrameInput {
     const backlog = this.#backlog
     if (backlog === null) return
     this.#backlog = null
-    this.#memory.takeUp(backlog.length)
+    this.#memory.releaseBacklog(backlog.length)
     this.#draining = backlog
     this.#run(backlog, 0)
     this.#draining = null
@@ -110,8 +114,8 @@ export class FrameInput {
 
   /** Releases all memory. */
   close(): void {
-    if (this.#buffer !== null) this.#memory.give(this.#buffer)
-    if (this.#backlog !== null) this.#memory.takeUp(this.#backlog.length)
+    if (this.#buffer !== null) this.#memory.release(this.#buffer)
+    if (this.#backlog !== null) this.#memory.releaseBacklog(this.#backlog.length)
     this.#buffer = null
     this.#backlog = null
     this.#stopped = true
@@ -142,7 +146,7 @@ export class FrameInput {
     }
     this.#received = 0
     this.#expected = PREFIX_BYTES
-    this.#buffer = this.#memory.take(0)
+    this.#buffer = this.#memory.allocate(0)
     return this.#gather(bytes, at)
   }
 
@@ -183,14 +187,14 @@ export class FrameInput {
     const size = trusted
       ? this.#expected
       : Math.min(this.#expected, Math.max(buffer.length, this.#received) * GROWTH)
-    const larger = this.#memory.take(size)
+    const larger = this.#memory.allocate(size)
     if (larger === null) {
       if (this.#received < buffer.length) return true
       this.starved = true
       return false
     }
     larger.set(buffer.subarray(0, this.#received))
-    this.#memory.give(buffer)
+    this.#memory.release(buffer)
     this.#buffer = larger
     return true
   }
@@ -203,12 +207,12 @@ export class FrameInput {
     this.#expected = 0
     this.#received = 0
     if (end > this.#largest) this.#largest = end
-    let verdict: ReturnType<FrameTaker> = 'stop'
+    let verdict: ReturnType<FrameCallback> = 'stop'
     try {
       verdict = this.#onFrame(buffer, PREFIX_BYTES, end)
       if (verdict !== 'more') this.#stopped = true
     } finally {
-      if (verdict !== 'later') this.#memory.give(buffer)
+      if (verdict !== 'later') this.#memory.release(buffer)
     }
     if (verdict !== 'later') return
     this.#buffer = buffer
@@ -219,7 +223,7 @@ export class FrameInput {
   #addToBacklog(bytes: Uint8Array, at: number): void {
     const left = bytes.subarray(at)
     if (left.length === 0) return
-    if (!this.#memory.setAside(left.length)) {
+    if (!this.#memory.reserveBacklog(left.length)) {
       throw new OperatingError('closed', 'Cannot buffer more requests: the shared backlog is full')
     }
     if (this.#backlog === null) {

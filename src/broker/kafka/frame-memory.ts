@@ -9,7 +9,7 @@ import { assert } from '../../base/assert.ts'
 import { KiB, MiB } from '../../base/units.ts'
 
 /** Initial buffer size of a partial frame. It does not count against the budget. */
-export const FRAME_ROOM_MIN = 4 * KiB
+export const FRAME_BUFFER_MIN = 4 * KiB
 /** Maximum total size of the pool, and maximum size of a pooled buffer. */
 const POOL_BYTES_MAX = 16 * MiB
 const POOLED_SIZE_MAX = 4 * MiB
@@ -39,12 +39,12 @@ export class FrameMemory {
   }
 
   /** Total backlog of paused connections. */
-  get asideBytes(): number {
+  get backlogBytes(): number {
     return this.#backlogBytes
   }
 
   /** True if most of the budget is in use. */
-  get short(): boolean {
+  get isLow(): boolean {
     return this.#usedBytes > this.#budgetBytes * LOW_MEMORY_RATIO
   }
 
@@ -54,21 +54,21 @@ export class FrameMemory {
   }
 
   /** Reserves backlog space. Returns false if that would exceed the limit. */
-  setAside(bytes: number): boolean {
+  reserveBacklog(bytes: number): boolean {
     if (this.#backlogBytes + bytes > this.#budgetBytes * BACKLOG_FACTOR) return false
     this.#backlogBytes += bytes
     return true
   }
 
   /** Releases backlog space. */
-  takeUp(bytes: number): void {
+  releaseBacklog(bytes: number): void {
     this.#backlogBytes -= bytes
     assert(this.#backlogBytes >= 0, 'The backlog size is not negative')
   }
 
   /** Returns a buffer of at least `size` bytes, not zeroed, or null if over budget. */
-  take(size: number): Uint8Array | null {
-    if (size <= FRAME_ROOM_MIN) return new Uint8Array(FRAME_ROOM_MIN)
+  allocate(size: number): Uint8Array | null {
+    if (size <= FRAME_BUFFER_MIN) return new Uint8Array(FRAME_BUFFER_MIN)
     const rounded = roundUp(size)
     if (this.#usedBytes + rounded > this.#budgetBytes) {
       if (this.#overdrawn) return null
@@ -82,9 +82,9 @@ export class FrameMemory {
   }
 
   /** Releases a buffer. It may be reused immediately. */
-  give(buffer: Uint8Array): void {
+  release(buffer: Uint8Array): void {
     const size = buffer.length
-    if (size <= FRAME_ROOM_MIN) return
+    if (size <= FRAME_BUFFER_MIN) return
     this.#usedBytes -= size
     assert(this.#usedBytes >= 0, 'Used frame memory is not negative')
     if (size <= POOLED_SIZE_MAX && this.#pooledBytes + size <= POOL_BYTES_MAX) {

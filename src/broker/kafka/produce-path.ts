@@ -25,7 +25,7 @@ export const FIRST_PRODUCE_VERSION = 3
 
 const FIRST_TOPIC_ID = 13
 /** Maximum topics plus partitions per request. Even unknown ones need a response entry. */
-export const NAMED_MAX = 100_000
+export const PRODUCE_ENTRIES_MAX = 100_000
 const ADMIN_CLIENT = '__admin_client'
 const decoder = new TextDecoder()
 
@@ -66,7 +66,7 @@ export class ProducePath {
     const cursor = this.#cursor
     // Trailing bytes are ignored, as in Kafka.
     cursor.reset(frame.bytes, frame.body, frame.end, frame.version)
-    if (cursor.topicCount + cursor.partitionCount > NAMED_MAX) {
+    if (cursor.topicCount + cursor.partitionCount > PRODUCE_ENTRIES_MAX) {
       throw new FormatError('A produce request names too many partitions')
     }
     const opening = this.#openAll(frame)

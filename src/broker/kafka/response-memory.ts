@@ -40,7 +40,7 @@ export class ResponseMemory {
   }
 
   /** True under memory pressure, when slow clients delay others. */
-  get crowded(): boolean {
+  get underPressure(): boolean {
     return this.#grantMax() < GRANT_MIN || this.#queuedBytes > this.budgetBytes
   }
 
@@ -59,7 +59,7 @@ export class ResponseMemory {
   }
 
   /** Releases reserved bytes. A negative value charges for a batch that exceeded its grant. */
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#usedBytes -= bytes
     assert(this.#usedBytes >= 0, 'Used response memory is not negative')
     if (bytes <= 0 || this.#waiting.size === 0) return

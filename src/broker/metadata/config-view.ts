@@ -47,7 +47,7 @@ const WARNINGS_MAX = 20
  * Warns about stored settings that an earlier version accepted and this one rejects. The broker
  * uses the nearest valid value.
  */
-export const tellOldSettings = (
+export const warnInvalidSettings = (
   image: ClusterImage,
   settings: Settings,
   telemetry: Pick<Telemetry, 'log'>,
@@ -79,8 +79,8 @@ export const controllerPolicy = (
     partitions: settings.broker.defaultPartitions,
     replicas: settings.broker.defaultReplicas,
   }),
-  topicConfigFault: (configs, _, before) => settings.topicFault(configs, before),
-  brokerConfigFault: (_, configs, before) => brokerConfigFault(configs, before),
+  validateTopicConfig: (configs, _, before) => settings.topicFault(configs, before),
+  validateBrokerConfig: (_, configs, before) => brokerConfigFault(configs, before),
   listDefault,
   quorum: (configs, replicas) => settings.quorum(configs, replicas),
 })

@@ -15,7 +15,7 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Partitions } from './partitions.ts'
 
 /** Dependencies of Maintenance. */
-export interface UpkeepPorts {
+export interface MaintenanceDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly tools: CleanerTools
@@ -26,14 +26,14 @@ const OPENED_MAX = 16
 const PAUSE_MS = 5
 
 /** Background work of one broker. */
-export class Upkeep {
+export class Maintenance {
   readonly #partitions: Partitions
-  readonly #ports: UpkeepPorts
+  readonly #ports: MaintenanceDeps
   readonly #image: () => ClusterImage
   #sweepers: readonly { close(): Promise<void> }[] = []
   #closed = false
 
-  constructor(partitions: Partitions, ports: UpkeepPorts, image: () => ClusterImage) {
+  constructor(partitions: Partitions, ports: MaintenanceDeps, image: () => ClusterImage) {
     this.#partitions = partitions
     this.#ports = ports
     this.#image = image

@@ -260,7 +260,7 @@ export class Partitions {
   }
 
   /** Removes topic directories left behind by an interrupted deletion. */
-  async removeStrangers(): Promise<void> {
+  async removeOrphanedTopics(): Promise<void> {
     const { store } = this.#deps
     for (const name of await store.disk.list('topics')) {
       const id = name.replace(/\/$/, '')

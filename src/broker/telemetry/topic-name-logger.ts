@@ -9,7 +9,7 @@ const KEY =
   /\b[0-9a-f]{2}\/([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})\/(\d+)\/(?:seg\/0*(\d+)-)?/
 
 /** Wraps `telemetry` so that log lines include the topic names that `nameOf` resolves. */
-export const namingTopics = (
+export const withTopicNames = (
   telemetry: Telemetry,
   nameOf: (topicId: string) => string | undefined,
 ): Telemetry => ({

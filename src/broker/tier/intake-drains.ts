@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import type { Complaints } from '../../flow/complaints.ts'
+import type { FailureLog } from '../../flow/failure-log.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -21,7 +21,7 @@ export interface IntakeDrainsDeps {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly telemetry: Telemetry
-  readonly complaints: Complaints
+  readonly complaints: FailureLog
   readonly upstream: Pick<BrokerUpstream, 'append'>
   image(): ClusterImage
   background(name: string, work: Promise<void>): void
@@ -109,12 +109,12 @@ export class IntakeDrains {
         madeProgress = committed + rejected > 0
         if (clock.wallMs() - prunedMs > receiptsMs / 24) {
           prunedMs = clock.wallMs()
-          await drain.forget(prunedMs - receiptsMs)
+          await drain.expireReceipts(prunedMs - receiptsMs)
         }
-        complaints.over(drain)
+        complaints.clear(drain)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
-        if (error.kind !== 'closed') complaints.of(drain, error, { intake: bucket.name })
+        if (error.kind !== 'closed') complaints.report(drain, error, { intake: bucket.name })
       }
       return madeProgress
     }
@@ -126,6 +126,6 @@ export class IntakeDrains {
       const text = 'The topic has been deleted: send the records to another'
       return Promise.reject(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, text))
     }
-    return this.#deps.upstream.append({ topic, partition }, bytes, { isTakenIn: true })
+    return this.#deps.upstream.append({ topic, partition }, bytes, { isFromIntake: true })
   }
 }

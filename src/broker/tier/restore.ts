@@ -13,7 +13,7 @@ import { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, type MetadataRecord } from '../../cluster/records.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import type { Settings } from '../../config/settings.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import { packBatch } from '../../group/batches.ts'
 import { partitionFor } from '../../group/hash.ts'
 import { decodeRecord, encodeRecord, type KeyValue } from '../../group/records.ts'
@@ -36,7 +36,7 @@ import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot
 import { DataDirectory } from '../data-directory.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { Partitions } from '../partitions/partitions.ts'
-import { saveLife } from './tiering.ts'
+import { saveIncarnation } from './tiering.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 
 /** The ports that a restore needs. */
@@ -95,7 +95,7 @@ export async function restoreCluster(
   })
   let isComplete = false
   try {
-    await saveLife(disk, { life, generation })
+    await saveIncarnation(disk, { life, generation })
     const found = await restorePartitions({ ...ports, generation }, image)
     const node = await MetadataNode.open({
       ...ports,
@@ -169,7 +169,7 @@ async function restorePartitions(
     partition: partition.index,
     epoch: leaderEpoch(partition.leaderEpoch),
   })
-  await eachAtOnce(wanted, RESTORE_CONCURRENCY, async (entry) => {
+  await forEachConcurrent(wanted, RESTORE_CONCURRENCY, async (entry) => {
     const restored = await restorePartition(ports, ownerOf(entry))
     if (restored !== null) found.set(keyOf(entry.topic.id, entry.partition.index), restored)
   })
@@ -182,7 +182,7 @@ async function restorePartitions(
   const missing = wanted.filter(
     ({ topic, partition }) => kept.has(topic.id) && !found.has(keyOf(topic.id, partition.index)),
   )
-  await eachAtOnce(missing, RESTORE_CONCURRENCY, async (entry) => {
+  await forEachConcurrent(missing, RESTORE_CONCURRENCY, async (entry) => {
     found.set(
       keyOf(entry.topic.id, entry.partition.index),
       await beginPartition(ports, ownerOf(entry)),

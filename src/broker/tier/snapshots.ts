@@ -20,7 +20,7 @@ import {
   type ClusterSnapshot,
   type GroupState,
 } from '../../tier/bucket/snapshot.ts'
-import type { Complaints } from '../../flow/complaints.ts'
+import type { FailureLog } from '../../flow/failure-log.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 
 /** Delay between a topic change and the write. Changes in this window share one snapshot. */
@@ -42,7 +42,7 @@ export interface SnapshotsDeps {
   readonly crypto: Crypto
   readonly clusterId: string
   readonly stores: readonly ClaimedStore[]
-  readonly complaints: Complaints
+  readonly complaints: FailureLog
   background(name: string, work: Promise<void>): void
 }
 
@@ -71,16 +71,16 @@ export class Snapshots {
   /** Schedules an early first snapshot, since the previous run may have missed its final one. */
   start(sources: SnapshotSources): void {
     this.#sources = sources
-    this.soon()
+    this.scheduleSoon()
   }
 
   /** Schedules a snapshot if committed metadata records change a topic or setting. */
   applied(records: readonly MetadataRecord[]): void {
-    if (records.some(({ kind }) => TOPIC_RECORDS.has(kind))) this.soon()
+    if (records.some(({ kind }) => TOPIC_RECORDS.has(kind))) this.scheduleSoon()
   }
 
   /** Schedules a snapshot within SOON_MS. */
-  soon(): void {
+  scheduleSoon(): void {
     this.#isDirty = true
     // Do not cut a backoff short.
     if (this.#running === null && this.#failures === 0) this.#schedule(SOON_MS)
@@ -136,12 +136,12 @@ export class Snapshots {
     try {
       await this.#writeAll()
       this.#failures = 0
-      complaints.over(this)
+      complaints.clear(this)
     } catch (error) {
       this.#failures++
       if (!(error instanceof OperatingError)) throw error
       // Partitions hit the same store failure. The shared failure log reports it once.
-      if (error.kind !== 'closed') complaints.of(this, error, { snapshot: true })
+      if (error.kind !== 'closed') complaints.report(this, error, { snapshot: true })
     }
   }
 

@@ -16,14 +16,14 @@ import {
   claimBucket,
   readOwner,
   type BucketOwner,
-  type OwnLife,
+  type LocalIncarnation,
 } from '../../tier/bucket/claim.ts'
 import { Supervisor } from '../../flow/supervisor.ts'
-import type { BlockCache } from '../../tier/cache/blocks.ts'
+import type { BlockCache } from '../../tier/cache/block-cache.ts'
 import { CacheMetrics } from '../../tier/cache/cache-metrics.ts'
-import { openDiskBlocks } from '../../tier/cache/disk-blocks.ts'
-import { LayeredBlocks } from '../../tier/cache/layered-blocks.ts'
-import { MemoryBlocks } from '../../tier/cache/memory-blocks.ts'
+import { openDiskCache } from '../../tier/cache/disk-cache.ts'
+import { LayeredCache } from '../../tier/cache/layered-cache.ts'
+import { MemoryCache } from '../../tier/cache/memory-cache.ts'
 import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -152,7 +152,7 @@ export class Tiering {
         clock,
         telemetry,
         background,
-        isKnown: (error) => this.tier.complaints.isTold(error),
+        isKnown: (error) => this.tier.complaints.wasLogged(error),
         archives: () =>
           Array.from(tieredPartitions(partitions)).flatMap(({ tier }) => tier.scrubbed),
       },
@@ -187,7 +187,7 @@ export class Tiering {
     const errors: string[] = []
     for (const { tier } of tieredPartitions(partitions)) {
       if (tier.owner.topicName !== topicName) continue
-      const error = this.tier.troubleOf(tier)
+      const error = this.tier.errorOf(tier)
       if (error !== null) errors.push(error)
     }
     const [first = null] = errors
@@ -233,8 +233,8 @@ export class Tiering {
     const owner = await claimBucket(store, crypto, this.#own)
     const isNew = owner.life !== this.#incarnation?.life
     this.#incarnation = { life: owner.life, generation: owner.generation }
-    if (isNew) await saveLife(disk, this.#incarnation)
-    this.#snapshots.soon()
+    if (isNew) await saveIncarnation(disk, this.#incarnation)
+    this.#snapshots.scheduleSoon()
     if (this.#removing.has(name)) return
     this.#removing.add(name)
     this.#removed.get(name)?.start(this.#settings.broker.tierCheckMs)
@@ -253,7 +253,7 @@ export class Tiering {
     checkOwner(url, owner, this.#own)
   }
 
-  get #own(): OwnLife {
+  get #own(): LocalIncarnation {
     const { life = null, generation = 0 } = this.#incarnation ?? {}
     return { clusterId: this.#clusterId, life, generation }
   }
@@ -264,9 +264,9 @@ async function openCache(ports: TieringPorts, settings: Settings): Promise<Block
   const { disk, crypto, telemetry } = ports
   const { tierCacheBytes, tierCacheMemoryBytes, diskReserveBytes } = settings.broker
   const metrics = new CacheMetrics(telemetry)
-  const memory = new MemoryBlocks({ bytesMax: tierCacheMemoryBytes, metrics, name: 'memory' })
+  const memory = new MemoryCache({ bytesMax: tierCacheMemoryBytes, metrics, name: 'memory' })
   if (tierCacheBytes === 0) return memory
-  const diskCache = await openDiskBlocks({
+  const diskCache = await openDiskCache({
     disk,
     directory: 'cache',
     bytesMax: tierCacheBytes,
@@ -281,7 +281,7 @@ async function openCache(ports: TieringPorts, settings: Settings): Promise<Block
       telemetry.log('error', 'background work failed', { name: task, error: String(error) })
     }),
   })
-  return new LayeredBlocks(memory, diskCache)
+  return new LayeredCache(memory, diskCache)
 }
 
 /** Yields the open partitions that have archiving enabled. */
@@ -301,7 +301,7 @@ function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
 function* knownManifests(
   partitions: Partitions,
 ): Generator<{ readonly store: string; readonly manifest: Manifest }> {
-  for (const { tier } of partitions.open()) if (tier !== null) yield* tier.named()
+  for (const { tier } of partitions.open()) if (tier !== null) yield* tier.manifests()
 }
 
 /** Returns a function that reports whether producers were active within PRODUCING_MS. */
@@ -334,7 +334,10 @@ async function readIncarnation(disk: Disk): Promise<Incarnation | null> {
 }
 
 /** Durably records the data directory's incarnation. */
-export async function saveLife(disk: Disk, { life, generation }: Incarnation): Promise<void> {
+export async function saveIncarnation(
+  disk: Disk,
+  { life, generation }: Incarnation,
+): Promise<void> {
   const bytes = new TextEncoder().encode(`${life} ${generation}`)
   await replaceFile(disk, INCARNATION_FILE, bytes, { durable: true })
 }

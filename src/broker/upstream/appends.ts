@@ -7,11 +7,11 @@ import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { Appended, Call } from '../../ports/upstream.ts'
 import { HEADER_BYTES, producerId } from '../../record/header.ts'
-import { hasNamedBefore } from '../../record/named-producers.ts'
+import { continuesNamedProducer } from '../../record/named-producers.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { AppendOutcome } from '../../replication/partition.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
-import { leaderOf } from './places.ts'
+import { leaderOf } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
 /** Time limit for an append, including backpressure and the write quorum's acknowledgement. */
@@ -38,7 +38,7 @@ export interface AppendsDeps {
 /** Options of one append. */
 export interface AppendOptions extends Call {
   /** Set by the intake drain, which already delivers batches in order. */
-  readonly isTakenIn?: boolean
+  readonly isFromIntake?: boolean
 }
 
 /** Fallback messages for errors that the leader does not explain. */
@@ -68,7 +68,7 @@ export class Appends {
     topic: TopicEntry,
     index: number,
     batch: Uint8Array,
-    { signal, isTakenIn = false }: AppendOptions,
+    { signal, isFromIntake = false }: AppendOptions,
   ): Promise<Appended> {
     const { partitions, clock, waits, metrics } = this.#deps
     const deadlineMs = clock.monotonicMs() + APPEND_MAX_MS
@@ -77,7 +77,7 @@ export class Appends {
     // Check again after each wait. Other waiters may have refilled the write cache.
     while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
     waits.check(signal)
-    if (!isTakenIn && hasNamedBefore(batch)) this.#checkIntakeOrder(leader, batch)
+    if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
     metrics.requests.value++
     metrics.bytes.value += batch.length
     const outcome = this.#append(leader, batch)
@@ -97,7 +97,7 @@ export class Appends {
    * accept this batch as the producer's first and then reject the earlier ones.
    */
   #checkIntakeOrder({ log }: Leader, batch: Uint8Array): void {
-    if (log.state.producers.knows(producerId(batch, 0)) || !this.#deps.mayBeBehind()) return
+    if (log.state.producers.has(producerId(batch, 0)) || !this.#deps.mayBeBehind()) return
     const text = 'Earlier records of this producer may still be in the intake: retry later'
     throw new OperatingError('retry', text)
   }

@@ -6,7 +6,7 @@ import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import type { Controller } from '../../cluster/controller.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS, topicNameFault } from '../../cluster/topic-name.ts'
+import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 import type {
   Appended,
@@ -26,8 +26,8 @@ import { Appends } from './appends.ts'
 import type { AppendOptions, AppendsDeps } from './appends.ts'
 import { Groups } from './groups.ts'
 import type { GroupsDeps } from './groups.ts'
-import { leaderOf, topicNamed, unknownTopic } from './places.ts'
-import { Reads, boundsOf, inTime } from './reads.ts'
+import { leaderOf, topicNamed, unknownTopic } from './partition-lookup.ts'
+import { Reads, boundsOf, withArchiveDeadline } from './reads.ts'
 import type { ReadsDeps } from './reads.ts'
 import { Waits } from './waits.ts'
 
@@ -99,7 +99,7 @@ export class BrokerUpstream implements Upstream {
     const existing = await this.topic(name, call)
     const { creator, settings } = this.#deps
     if (existing !== null || !settings().autoCreatesTopics) return existing
-    if (topicNameFault(name) !== null) {
+    if (validateTopicName(name) !== null) {
       const text = 'A topic is named with 1 to 249 of the characters a-z, A-Z, 0-9, ".", "_", "-"'
       throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
     }
@@ -153,7 +153,9 @@ export class BrokerUpstream implements Upstream {
     const leader = await leaderOf(partitions, topicNamed(partitions, of.topic), of.partition)
     await leader.readable()
     try {
-      const found = await inTime(clock, leader, call, () => leader.findTimestamp(timestampMs, 0))
+      const found = await withArchiveDeadline(clock, leader, call, () =>
+        leader.findTimestamp(timestampMs, 0),
+      )
       return found?.offset ?? leader.offsets.highWatermark
     } catch (error) {
       if (!(error instanceof OperatingError) || isClosed(error)) throw error

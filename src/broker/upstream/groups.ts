@@ -13,7 +13,7 @@ import type { GroupOffset, GroupPosition, Place } from '../../ports/upstream.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
-import { leaderOf, topicNamed, unknownPartition, unknownTopic } from './places.ts'
+import { leaderOf, topicNamed, unknownPartition, unknownTopic } from './partition-lookup.ts'
 import { boundsOf } from './reads.ts'
 import type { Waits } from './waits.ts'
 

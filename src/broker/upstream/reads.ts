@@ -8,7 +8,7 @@ import type { Offset } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import {
-  ANSWER_MS,
+  QUERY_TIMEOUT_MS,
   type Batches,
   type Bounds,
   type Call,
@@ -19,7 +19,7 @@ import type { FetchLimits, ReadOutcome } from '../../replication/partition.ts'
 import { attemptWithin } from '../../tier/store/attempt.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
-import { leaderOf } from './places.ts'
+import { leaderOf } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 import { wholeBatches } from '../../record/whole-batches.ts'
 
@@ -103,11 +103,11 @@ export class Reads {
           : leader.read(from, { ...limits, ...(signal === undefined ? {} : { signal }) })
       read = reading instanceof Promise ? await reading : reading
     } catch (error) {
-      memory.give(reserved)
+      memory.release(reserved)
       throw error
     }
     const { code, why, bytes, parts, nextOffset } = read
-    memory.give(reserved - bytes)
+    memory.release(reserved - bytes)
     if (code !== 0 || bytes === 0) {
       read.release()
       if (code === 0) return null
@@ -117,14 +117,14 @@ export class Reads {
     metrics.bytes.value += bytes
     const release = (): void => {
       read.release()
-      memory.give(bytes)
+      memory.release(bytes)
     }
     return { ...boundsOf(leader), parts: wholeBatches(parts), nextOffset, release }
   }
 
   /** Reads from the archive within the caller's deadline. */
   #archived(leader: Leader, from: Offset, limits: FetchLimits, call: Call): Promise<ReadOutcome> {
-    return inTime(this.#deps.clock, leader, call, async (signal) => {
+    return withArchiveDeadline(this.#deps.clock, leader, call, async (signal) => {
       const read = await leader.read(from, { ...limits, signal })
       if (signal.aborted) read.release()
       return read
@@ -172,13 +172,13 @@ const unreadable = (code: number, why = 'the log of the broker says why'): Kafka
  * Runs an archive operation within the caller's deadline. On timeout, throws `retry` with the
  * archive's name.
  */
-export function inTime<T>(
+export function withArchiveDeadline<T>(
   clock: Clock,
   { tier }: Leader,
   { signal, deadlineMs = Infinity }: Call,
   operation: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const who = `The archive of ${tier?.name ?? 'this partition'}`
-  const untilMs = Math.min(deadlineMs, clock.monotonicMs() + ANSWER_MS)
+  const untilMs = Math.min(deadlineMs, clock.monotonicMs() + QUERY_TIMEOUT_MS)
   return attemptWithin({ clock, who, untilMs, signal }, operation)
 }

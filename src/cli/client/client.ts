@@ -94,7 +94,7 @@ export class Client {
   }
 
   /** Drops the cached leaders of a topic. */
-  forget(name: string): void {
+  invalidate(name: string): void {
     this.#topics.delete(name)
   }
 
@@ -109,10 +109,10 @@ export class Client {
     try {
       if (leader >= 0) return await this.node(leader)
     } catch (error) {
-      this.forget(topic)
+      this.invalidate(topic)
       throw error
     }
-    this.forget(topic)
+    this.invalidate(topic)
     throw new OperatingError('retry', `Partition ${topic}-${String(partition)} has no leader now`)
   }
 

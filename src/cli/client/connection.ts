@@ -86,7 +86,7 @@ export class BrokerConnection {
   }
 
   /** Sends a request that has no response (Produce with acks=0). Resolves once the OS has it. */
-  tell<Request, Response>(
+  sendOneWay<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
   ): Promise<void> {

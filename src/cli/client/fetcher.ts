@@ -79,7 +79,7 @@ export async function* fetchRecords(
       const now = performance.now()
       failingSince ??= now
       if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
-      client.forget(options.topic)
+      client.invalidate(options.topic)
       await pause(BACKOFF_MS, client.stopped)
     }
   }

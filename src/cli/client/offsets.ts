@@ -5,7 +5,7 @@ import { KafkaError } from '../../base/errors.ts'
 import type { Position } from '../values.ts'
 import { offsetCommit, offsetFetch } from './apis.ts'
 import type { Client } from './client.ts'
-import { askOffsetOf } from './offset-asks.ts'
+import { queryOffset } from './offset-batcher.ts'
 import { check, isRetriableCode, retrying } from './retry.ts'
 
 const LATEST = -1
@@ -13,13 +13,13 @@ const EARLIEST = -2
 const EARLIEST_LOCAL = -4
 
 /** One partition. */
-export interface Place {
+export interface TopicPartition {
   readonly topic: string
   readonly partition: number
 }
 
 /** A partition and a position in it. */
-export interface PlaceOffset extends Place {
+export interface PartitionOffset extends TopicPartition {
   readonly offset: number
 }
 
@@ -32,7 +32,7 @@ export const isolationLevel = (name: IsolationName): 0 | 1 => (name === 'committ
 /** Turns a position into an offset: a time becomes the first record at or after it, or the end. */
 export async function resolvePosition(
   client: Client,
-  target: Place,
+  target: TopicPartition,
   position: Position,
   isolation: IsolationName = 'uncommitted',
 ): Promise<number> {
@@ -51,27 +51,27 @@ export async function resolvePosition(
 }
 
 /** First offset that the partition's leader has on its disk. */
-export const localStart = (client: Client, target: Place): Promise<number> =>
+export const localStart = (client: Client, target: TopicPartition): Promise<number> =>
   lookUpOffset(client, target, EARLIEST_LOCAL, 'uncommitted')
 
 function lookUpOffset(
   client: Client,
-  { topic, partition }: Place,
+  { topic, partition }: TopicPartition,
   timestamp: number,
   isolation: IsolationName,
 ): Promise<number> {
   return retrying(client.stopped, async () => {
     const leader = await client.leaderOf(topic, partition)
     const query = { topic, partition, timestamp, isolationLevel: isolationLevel(isolation) }
-    const { errorCode, offset } = await askOffsetOf(leader, query)
-    if (isRetriableCode(errorCode)) client.forget(topic)
+    const { errorCode, offset } = await queryOffset(leader, query)
+    if (isRetriableCode(errorCode)) client.invalidate(topic)
     check(errorCode, `Cannot find an offset of ${topic}-${String(partition)}`)
     return offset
   })
 }
 
 /** Returns a group's committed offsets, sorted by topic and partition. */
-export async function committedOffsets(client: Client, group: string): Promise<PlaceOffset[]> {
+export async function committedOffsets(client: Client, group: string): Promise<PartitionOffset[]> {
   return retrying(client.stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
     const response = await coordinator.call(offsetFetch, {
@@ -83,7 +83,7 @@ export async function committedOffsets(client: Client, group: string): Promise<P
     const action = `Cannot read the offsets of group ${group}`
     const result = response.groups[0] ?? response
     check(result.errorCode, action)
-    const found: PlaceOffset[] = []
+    const found: PartitionOffset[] = []
     for (const { name, partitions } of result.topics) {
       for (const { partitionIndex, committedOffset, errorCode } of partitions) {
         check(errorCode, action)
@@ -95,7 +95,7 @@ export async function committedOffsets(client: Client, group: string): Promise<P
   })
 }
 
-function compareByPartition(a: PlaceOffset, b: PlaceOffset): number {
+function compareByPartition(a: PartitionOffset, b: PartitionOffset): number {
   if (a.topic !== b.topic) return a.topic < b.topic ? -1 : 1
   return a.partition - b.partition
 }
@@ -104,7 +104,7 @@ function compareByPartition(a: PlaceOffset, b: PlaceOffset): number {
 export async function commitOffsets(
   client: Client,
   group: string,
-  offsets: readonly PlaceOffset[],
+  offsets: readonly PartitionOffset[],
 ): Promise<void> {
   if (offsets.length === 0) return
   const topics = Map.groupBy(offsets, ({ topic }) => topic)

@@ -10,7 +10,7 @@ import type { Input } from '../../wire/schema.ts'
 import { produce } from './apis.ts'
 import type { Client } from './client.ts'
 import type { BrokerConnection } from './connection.ts'
-import type { Place } from './offsets.ts'
+import type { TopicPartition } from './offsets.ts'
 import { RETRY_MS, isRetriable, pause } from './retry.ts'
 
 /** Brokers deduplicate only the last five batches of an idempotent producer. */
@@ -50,7 +50,7 @@ interface InFlight {
 /** The queue of one partition. */
 export class PartitionSender {
   readonly #client: Client
-  readonly #target: Place
+  readonly #target: TopicPartition
   readonly #acks: Acks
   readonly #windowMax: number
   readonly #events: SenderEvents
@@ -59,7 +59,7 @@ export class PartitionSender {
 
   constructor(
     client: Client,
-    target: Place,
+    target: TopicPartition,
     options: { readonly acks: Acks; readonly idempotent: boolean },
     events: SenderEvents,
   ) {
@@ -92,7 +92,7 @@ export class PartitionSender {
         const now = performance.now()
         if (failingSince === null || this.#queue.length < queuedBefore) failingSince = now
         if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
-        this.#client.forget(this.#target.topic)
+        this.#client.invalidate(this.#target.topic)
         await pause(BACKOFF_MS, this.#client.stopped)
       }
     }
@@ -101,7 +101,7 @@ export class PartitionSender {
   async #sendWithoutAcks(leader: BrokerConnection): Promise<void> {
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       const sentAt = performance.now()
-      await leader.tell(produce, this.#request(batch))
+      await leader.sendOneWay(produce, this.#request(batch))
       this.#queue.shift()
       this.#events.onSent(batch, -1, performance.now() - sentAt)
     }

@@ -162,7 +162,7 @@ export class Producer {
     state.total.records += records.length
     state.total.bytes += batch.length
     this.#unackedBytes += batch.length
-    this.#partitioner.moveOn(state.total.partition)
+    this.#partitioner.onBatchFull(state.total.partition)
     state.sender.send({ bytes: batch, records: records.length })
   }
 

@@ -119,7 +119,7 @@ export async function addPartitions(client: Client, name: string, count: number)
   const [result] = response.results
   const action = `Cannot give topic ${name} ${String(count)} partitions`
   check(result?.errorCode ?? 0, action, result?.errorMessage)
-  client.forget(name)
+  client.invalidate(name)
 }
 
 /** Deletes a topic with all its records. */
@@ -132,5 +132,5 @@ export async function deleteTopic(client: Client, name: string): Promise<void> {
   const code = result?.errorCode ?? 0
   if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) check(code, `There is no topic ${name}`)
   check(code, `Cannot delete topic ${name}`, result?.errorMessage)
-  client.forget(name)
+  client.invalidate(name)
 }

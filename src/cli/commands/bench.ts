@@ -10,7 +10,7 @@ import { Producer } from '../client/producer.ts'
 import { createTopic, deleteTopic } from '../client/topics.ts'
 import type { RecordTools } from '../../record/section.ts'
 import type { Io } from '../io.ts'
-import { megabytes, printFacts, startProgress } from '../output.ts'
+import { megabytes, printFields, startProgress } from '../output.ts'
 import type { Services } from '../services.ts'
 import { oneOf, wholeNumber } from '../values.ts'
 import { withClient, withListing } from './common.ts'
@@ -57,7 +57,7 @@ export function benchCommand(io: Io, recordTools: NonNullable<Services['recordTo
         await createTopic(client, { name: plan.topic, partitions: plan.partitions, settings: [] })
         try {
           const results = await measure(io, client, tools, plan)
-          await printFacts(io, results, flags.json === true)
+          await printFields(io, results, flags.json === true)
         } finally {
           await deleteTopic(client, plan.topic)
         }

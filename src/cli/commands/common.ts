@@ -58,7 +58,7 @@ export async function withClient<Result>(
 }
 
 /** Resolves when the user asks the program to stop. */
-export function stopAsked(stopped: AbortSignal): Promise<null> {
+export function waitForStop(stopped: AbortSignal): Promise<null> {
   return new Promise((resolve) => {
     if (stopped.aborted) resolve(null)
     else stopped.addEventListener('abort', () => resolve(null), { once: true })

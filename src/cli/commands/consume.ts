@@ -13,7 +13,7 @@ import { FORMATS, RecordPrinter } from '../record-printer.ts'
 import type { Services } from '../services.ts'
 import { hostPort, oneOf, position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
-import { WaitingNotice } from '../waiting.ts'
+import { StallMonitor } from '../stall-monitor.ts'
 import { withBootstrap, withClient } from './common.ts'
 import type { ClientFlags } from './common.ts'
 
@@ -63,7 +63,7 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
       const services = await recordTools()
       const positions = new Map<number, number>()
       const bootstrap = hostPort(flags.bootstrap, '--bootstrap')
-      const notice = new WaitingNotice(io, { bootstrap, topic, positions: () => positions })
+      const notice = new StallMonitor(io, { bootstrap, topic, positions: () => positions })
       const reading = withClient(
         flags,
         io,
@@ -78,14 +78,14 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
           try {
             const onFetched = ({ partition, next }: Fetched): void => {
               positions.set(partition, next)
-              notice.came()
+              notice.onFetched()
             }
             const output = {
               printer,
               progress,
               reached,
               onFetched,
-              onWritten: () => notice.waits(),
+              onWritten: () => notice.onWritten(),
             }
             if (plan.count > 0) await print(parts, plan.count, output)
           } finally {

@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
 import type { Services } from '../services.ts'
 import { hostPort, hostPortText } from '../values.ts'
-import { collect, stopAsked } from './common.ts'
+import { collect, waitForStop } from './common.ts'
 
 interface Flags {
   readonly http: string
@@ -55,7 +55,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         cache: flags.cache ?? null,
       })
       await io.out.write(`ready http=${hostPortText(server)}\n`)
-      await stopAsked(io.stopped)
+      await waitForStop(io.stopped)
       await server.close()
     })
   return command.addCommand(

@@ -4,9 +4,9 @@ import { Command } from 'commander'
 import type { Client } from '../client/client.ts'
 import { allGroups, deleteGroup, describeGroup, groupPartitions } from '../client/groups.ts'
 import { committedOffsets, commitOffsets, resolvePosition } from '../client/offsets.ts'
-import type { PlaceOffset } from '../client/offsets.ts'
+import type { PartitionOffset } from '../client/offsets.ts'
 import type { Io } from '../io.ts'
-import { printFacts, printRows, say } from '../output.ts'
+import { printFields, printRows, printStatus } from '../output.ts'
 import type { Row } from '../output.ts'
 import { position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
@@ -58,7 +58,7 @@ function describeCommand(io: Io): Command {
           await io.out.write(`${JSON.stringify({ ...summary, partitions }, null, 2)}\n`)
           return
         }
-        await printFacts(io, summary, false)
+        await printFields(io, summary, false)
         await io.out.write('\n')
         const rows = partitions.map((row): Row => ({ ...row }))
         await printRows(io, rows, { json: false, empty: 'the group has committed nothing' })
@@ -111,7 +111,7 @@ async function newOffsets(
   client: Client,
   scope: { readonly topic: string; readonly only: number | null },
   to: Position,
-): Promise<PlaceOffset[]> {
+): Promise<PartitionOffset[]> {
   const { topic, only } = scope
   const { leaders } = await client.layout(topic)
   const partitions = only === null ? leaders.map((_, partition) => partition) : [only]
@@ -136,7 +136,7 @@ function deleteCommand(io: Io): Command {
       await withClient(flags, io, async (client) => {
         for (const group of groups) {
           await deleteGroup(client, group)
-          await say(io, false, `deleted group ${group}`)
+          await printStatus(io, false, `deleted group ${group}`)
         }
       })
     })

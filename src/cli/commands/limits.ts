@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
-import { printFacts } from '../output.ts'
+import { printFields } from '../output.ts'
 import { hostPort, hostPortText, oneOf, wholeNumber } from '../values.ts'
-import { stopAsked } from './common.ts'
+import { waitForStop } from './common.ts'
 
 const LEVELS = ['memory', 'write', 'fsync'] as const
 
@@ -50,7 +50,7 @@ export function limitsCommand(io: Io): Command {
 async function measure(io: Io, directory: string, flags: Flags): Promise<void> {
   const { measureLimits } = await import('../limits/device.ts')
   const mib = wholeNumber(flags.mib, '--mib', { min: 16, max: 65536 })
-  await printFacts(io, { ...(await measureLimits(directory, mib)) }, flags.json === true)
+  await printFields(io, { ...(await measureLimits(directory, mib)) }, flags.json === true)
 }
 
 async function serve(io: Io, directory: string, listen: string, flags: Flags): Promise<void> {
@@ -62,7 +62,7 @@ async function serve(io: Io, directory: string, listen: string, flags: Flags): P
   })
   const segments = server.direct ? 'direct' : 'buffered'
   await io.out.write(`ready kafka=${hostPortText(server.address)} segments=${segments}\n`)
-  const failure = await Promise.race([server.failed, stopAsked(io.stopped)])
+  const failure = await Promise.race([server.failed, waitForStop(io.stopped)])
   await server.close()
   if (failure !== null) throw failure
 }

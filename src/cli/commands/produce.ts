@@ -128,7 +128,7 @@ async function appendInput(io: Io, producer: Producer, flags: Flags): Promise<vo
       )
       return
     }
-    const idle = { ms: LINGER_MS, act: () => producer.seal() }
+    const idle = { ms: LINGER_MS, onIdle: () => producer.seal() }
     const lines = lineInput(io.input, oneOf(LINE_KINDS, flags.lines, '--lines'))
     await forEachLine(lines.input, idle, io.stopped, (raw) => {
       const line = lines.record(raw)

@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
 import type { PeerAddress, Services, StartOptions } from '../services.ts'
 import { hostPort, hostPortText, keyValue, wholeNumber } from '../values.ts'
-import { collect, stopAsked } from './common.ts'
+import { collect, waitForStop } from './common.ts'
 
 interface Flags {
   readonly dataDir?: string
@@ -47,7 +47,7 @@ export function startCommand(io: Io, startBroker: NonNullable<Services['startBro
         const kafka = hostPortText(broker.kafka)
         await io.out.write(`ready kafka=${kafka} http=${hostPortText(broker.http)}\n`)
         const failure = await Promise.race([
-          stopAsked(io.stopped),
+          waitForStop(io.stopped),
           ...(broker.failed === undefined ? [] : [broker.failed]),
         ])
         await broker.close()

@@ -14,7 +14,7 @@ import {
 } from '../client/topics.ts'
 import type { Client } from '../client/client.ts'
 import type { Io } from '../io.ts'
-import { printRows, say } from '../output.ts'
+import { printRows, printStatus } from '../output.ts'
 import type { Row } from '../output.ts'
 import { keyValue, wholeNumber } from '../values.ts'
 import { collect, withBootstrap, withClient, withListing } from './common.ts'
@@ -60,7 +60,7 @@ function createCommand(io: Io): Command {
           : { replicas: wholeNumber(replicas, '--replicas', { min: 1, max: REPLICAS_MAX }) }),
       }
       await withClient(flags, io, (client) => createTopic(client, topic))
-      await say(io, false, `created topic ${name}`)
+      await printStatus(io, false, `created topic ${name}`)
     })
 }
 
@@ -154,7 +154,7 @@ function alterCommand(io: Io): Command {
         if (settings > 0) await alterTopicSettings(client, name, { set, unset: flags.unset })
         if (count !== null) await addPartitions(client, name, count)
       })
-      await say(io, false, `altered topic ${name}`)
+      await printStatus(io, false, `altered topic ${name}`)
     })
 }
 
@@ -166,7 +166,7 @@ function deleteCommand(io: Io): Command {
       await withClient(flags, io, async (client) => {
         for (const name of names) {
           await deleteTopic(client, name)
-          await say(io, false, `deleted topic ${name}`)
+          await printStatus(io, false, `deleted topic ${name}`)
         }
       })
     })

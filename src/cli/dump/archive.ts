@@ -14,7 +14,7 @@ import { decodeHead } from '../../tier/manifest/head.ts'
 import { Page } from '../../tier/manifest/page.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow, timeOf } from './rows.ts'
-import { FileWindow, attempt, isDamage } from './window.ts'
+import { FileWindow, tryDecode, isDamage } from './window.ts'
 
 const FILE_BYTES_MAX = 256 * 1024 * 1024
 const MAGIC_HEAD = 0x53544844
@@ -77,7 +77,7 @@ async function* dumpFile(
       bytesMax === 0
         ? new Uint8Array(0)
         : Uint8Array.from(await window.view(0, Math.min(window.size, bytesMax)))
-    const rows = await attempt(() => decode(bytes, window.size))
+    const rows = await tryDecode(() => decode(bytes, window.size))
     if (isDamage(rows)) yield damageRow(0, window.size, rows.message)
     else yield* rows
   } finally {

@@ -17,7 +17,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import { Field, HEADER_BYTES, batchLength, crc, int32At } from '../../record/header.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
-import { FileWindow, WINDOW_BYTES, attempt, isDamage } from './window.ts'
+import { FileWindow, WINDOW_BYTES, tryDecode, isDamage } from './window.ts'
 
 const kindNames = new Map<number, string>(
   Object.entries(FrameKind).map(([name, kind]) => [kind, name]),
@@ -41,7 +41,7 @@ async function* dumpJournal(crypto: Crypto, path: string): AsyncGenerator<DumpRo
   const window = await FileWindow.open(path)
   try {
     const head = await window.view(0, FILE_HEADER_BYTES)
-    const header = await attempt(() => decodeFileHeader(head))
+    const header = await tryDecode(() => decodeFileHeader(head))
     if (isDamage(header)) {
       yield damageRow(0, FILE_HEADER_BYTES, header.message)
     } else if (header !== null) {

@@ -16,7 +16,7 @@ import type { Entry } from '../../raft/messages.ts'
 import { int32At } from '../../record/header.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
-import { FileWindow, WINDOW_BYTES, attempt, isDamage } from './window.ts'
+import { FileWindow, WINDOW_BYTES, tryDecode, isDamage } from './window.ts'
 
 /** Reads the log files of the metadata quorum. */
 export const raftLogDecoder = ({ crc32c }: Crypto): FileDecoder => ({
@@ -32,7 +32,7 @@ async function* dumpLog(crc: Crypto['crc32c'], path: string): AsyncGenerator<Dum
   const window = await FileWindow.open(path)
   try {
     const head = await window.view(0, LOG_HEADER_BYTES)
-    const header = await attempt(() => decodeLogHeader(crc, path, head))
+    const header = await tryDecode(() => decodeLogHeader(crc, path, head))
     if (isDamage(header)) {
       yield damageRow(0, window.size, header.message)
       return
@@ -83,7 +83,7 @@ async function batchAt(
   const header = decodeBatchHeader(crc, front, { nonce, at: 0 })
   if (header === null) return null
   const bytes = await window.view(at, BATCH_HEADER_BYTES + header.length)
-  const entries = await attempt(() => decodeBatch(crc, path, bytes, { nonce, at: 0, header }))
+  const entries = await tryDecode(() => decodeBatch(crc, path, bytes, { nonce, at: 0, header }))
   return entries === null || isDamage(entries) ? null : { header, entries }
 }
 
@@ -119,7 +119,7 @@ async function entryRow(entry: Entry): Promise<DumpRow> {
   const { index, term, kind, data } = entry
   const row = { what: 'entry', index, term, kind, bytes: data.length }
   if (kind === 'empty') return row
-  const content = await attempt((): object =>
+  const content = await tryDecode((): object =>
     kind === 'data' ? { records: decodeEntry(data) } : { members: decodeMembership(data) },
   )
   // The checksum matched, so an undecodable entry comes from a newer version.

@@ -13,7 +13,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import { int32At } from '../../record/header.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
-import { FileWindow, attempt, isDamage } from './window.ts'
+import { FileWindow, tryDecode, isDamage } from './window.ts'
 
 /** Decodes the Raft identity, term and vote. */
 export const raftStateDecoder = ({ crc32c }: Crypto): FileDecoder => ({
@@ -27,7 +27,7 @@ async function* dumpState(crc: Crypto['crc32c'], path: string): AsyncGenerator<D
   const window = await FileWindow.open(path)
   try {
     const block = await window.view(0, STATE_BLOCK)
-    const identity = await attempt(() => decodeStateHeader(crc, path, block))
+    const identity = await tryDecode(() => decodeStateHeader(crc, path, block))
     if (isDamage(identity)) yield damageRow(0, STATE_BLOCK, identity.message)
     else yield { what: 'identity', ...identity }
     for (const [i, copy] of ['a', 'b'].entries()) {
@@ -60,7 +60,7 @@ async function* dumpSnapshot(crc: Crypto['crc32c'], path: string): AsyncGenerato
       return
     }
     const bytes = await window.view(0, window.size)
-    const snapshot = await attempt(() => decodeSnapshot(crc, path, bytes))
+    const snapshot = await tryDecode(() => decodeSnapshot(crc, path, bytes))
     if (isDamage(snapshot)) {
       yield damageRow(0, window.size, snapshot.message)
       return
@@ -68,7 +68,7 @@ async function* dumpSnapshot(crc: Crypto['crc32c'], path: string): AsyncGenerato
     const { index, term, membership, data } = snapshot
     yield { what: 'snapshot', index, term, members: membership, bytes: data.length }
     if (data.length === 0) return // a new cluster has no metadata
-    const image = await attempt(() => decodeImage(data))
+    const image = await tryDecode(() => decodeImage(data))
     if (isDamage(image)) {
       yield damageRow(window.size - data.length, window.size, image.message)
       return

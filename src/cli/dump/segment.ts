@@ -12,7 +12,7 @@ import { Lineage } from '../../log/state/lineage.ts'
 import { decodeProducers } from '../../log/state/producer-snapshot.ts'
 import { readFooter } from '../../log/segment/sealed-segment.ts'
 import { SectionKind, looksSealed } from '../../log/segment/segment-format.ts'
-import type { SectionPlace, SegmentFooter } from '../../log/segment/segment-format.ts'
+import type { SectionLocation, SegmentFooter } from '../../log/segment/segment-format.ts'
 import { verifySegment } from '../../log/segment/segment-verify.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { HEADER_BYTES, baseOffset, batchLength, magic } from '../../record/header.ts'
@@ -26,7 +26,7 @@ import {
   producerRows,
   timeOf,
 } from './rows.ts'
-import { FileWindow, attempt, isDamage } from './window.ts'
+import { FileWindow, tryDecode, isDamage } from './window.ts'
 
 const NAME = /^(\d{20})\.seg$/
 const TAIL_BYTES = 128
@@ -54,7 +54,7 @@ async function* dumpSegment(
   const window = await FileWindow.open(path)
   try {
     const hasFooter = looksSealed(await window.view(window.size - TAIL_BYTES, TAIL_BYTES))
-    const read = hasFooter ? await attempt(() => readFooter(crypto, window.file)) : null
+    const read = hasFooter ? await tryDecode(() => readFooter(crypto, window.file)) : null
     const footer = read === null || isDamage(read) ? null : read
     const base = footer?.baseOffset ?? (await findBaseOffset(window, path))
     const range = {
@@ -85,7 +85,7 @@ async function findBaseOffset(window: FileWindow, path: string): Promise<number>
   if (named?.[1] !== undefined) return Number(named[1])
   const head = await window.view(0, HEADER_BYTES)
   if (head.length < HEADER_BYTES) return 0
-  const first = await attempt(() => baseOffset(head, 0))
+  const first = await tryDecode(() => baseOffset(head, 0))
   return isDamage(first) ? 0 : Math.max(first, 0)
 }
 
@@ -132,7 +132,7 @@ async function* trailerRows(
     yield { what: 'section', kind: kindNames.get(kind) ?? kind, at: position, bytes: length }
     if (!options.verbose || length > SECTION_BYTES_MAX) continue
     const bytes = await window.view(position, length)
-    const rows = await attempt(() => [...sectionRows(section, bytes, footer)])
+    const rows = await tryDecode(() => [...sectionRows(section, bytes, footer)])
     if (!isDamage(rows)) yield* rows // damage is listed by the verification
   }
   const { minTimestamp, maxTimestamp, sections, trailerCrc, ...rest } = footer
@@ -149,7 +149,7 @@ async function* trailerRows(
 
 /** Yields the contents of a trailer section. Throws FormatError if it is corrupt. */
 function* sectionRows(
-  section: SectionPlace,
+  section: SectionLocation,
   bytes: Uint8Array,
   footer: SegmentFooter,
 ): Generator<DumpRow> {

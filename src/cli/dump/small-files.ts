@@ -6,7 +6,7 @@ import { decodeLogStart } from '../../log/partition/log-start.ts'
 import { int32At } from '../../record/header.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
-import { FileWindow, attempt, isDamage } from './window.ts'
+import { FileWindow, tryDecode, isDamage } from './window.ts'
 
 const META_BYTES_MAX = 65536
 const LOG_START_BYTES_MAX = 64
@@ -44,7 +44,7 @@ async function* dumpWhole(
   const window = await FileWindow.open(path)
   try {
     const bytes = await window.view(0, bytesMax)
-    const row = await attempt(() => decode(bytes))
+    const row = await tryDecode(() => decode(bytes))
     yield isDamage(row) ? damageRow(0, window.size, row.message) : row
   } finally {
     await window.close()

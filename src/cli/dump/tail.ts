@@ -10,7 +10,7 @@ import type { TailBlock } from '../../log/segment/tail-block.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
 import { abortedRows, damageRow, indexRows, lineageRows, producerRows, timeOf } from './rows.ts'
-import { FileWindow, attempt, isDamage } from './window.ts'
+import { FileWindow, tryDecode, isDamage } from './window.ts'
 
 const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
@@ -33,7 +33,7 @@ async function* dumpTail(
       const length = tailBlockBytes(await window.view(at, TAIL_HEADER_BYTES))
       const bytes = length === 0 ? length : await window.view(at, length)
       const start = at
-      const rows = await attempt(() => {
+      const rows = await tryDecode(() => {
         if (bytes === 0 || bytes.length < length) return null
         const block = decodeTailBlock(crypto, bytes, start)
         return block === null ? null : blockRows(block, start, options)

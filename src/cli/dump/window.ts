@@ -55,7 +55,7 @@ export class FileWindow {
 const DAMAGE_KINDS: readonly string[] = ['corrupt', 'refused']
 
 /** Returns the result of `run`, or its decoding error. Rethrows all other errors. */
-export async function attempt<T>(
+export async function tryDecode<T>(
   run: () => T | Promise<T>,
 ): Promise<T | FormatError | OperatingError> {
   try {

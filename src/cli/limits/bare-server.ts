@@ -12,8 +12,8 @@ import type { Connection, ConnectionHandler } from '../../ports/network.ts'
 import type { HostPort } from '../values.ts'
 import { BareStore } from './bare-store.ts'
 import type { AckAfter } from './bare-store.ts'
-import { ANSWER_CORRELATION_AT, answerTo, shapeOf } from './produce-frame.ts'
-import type { AnswerTemplate, ProduceShape } from './produce-frame.ts'
+import { RESPONSE_CORRELATION_AT, responseTemplate, parseLayout } from './produce-frame.ts'
+import type { ResponseTemplate, ProduceLayout } from './produce-frame.ts'
 
 const PREFIX_BYTES = 4
 const FRAME_BYTES_MAX = 8 * MiB
@@ -85,8 +85,8 @@ class BareConnection implements ConnectionHandler {
   #buffer = new Uint8Array(64 * 1024)
   #received = 0
   #expected = 0
-  #shape: ProduceShape | null = null
-  #response: AnswerTemplate | null = null
+  #shape: ProduceLayout | null = null
+  #response: ResponseTemplate | null = null
   #frameLength = 0
   /** Pairs of correlation id and partition for the uncommitted requests, in arrival order. */
   #ids: number[] = []
@@ -163,8 +163,8 @@ class BareConnection implements ConnectionHandler {
     const frame = bytes.subarray(from, end)
     // A load generator sends uniform requests, so parse the layout only when the length changes.
     if (this.#shape === null || this.#frameLength !== frame.length) {
-      this.#shape = shapeOf(new DataView(frame.buffer, frame.byteOffset, frame.length))
-      this.#response = answerTo(frame, this.#shape)
+      this.#shape = parseLayout(new DataView(frame.buffer, frame.byteOffset, frame.length))
+      this.#response = responseTemplate(frame, this.#shape)
       this.#frameLength = frame.length
     }
     const batch = frame.subarray(this.#shape.batchAt)
@@ -180,7 +180,7 @@ class BareConnection implements ConnectionHandler {
     const ids = this.#ids
     this.#ids = []
     this.#shared.store.commit(this.#shared.ackAfter, () => this.#acknowledge(ids))
-    if (this.#shared.store.pressed) {
+    if (this.#shared.store.isNearlyFull) {
       this.#connection.pause()
       this.#shared.paused.add(this.#connection)
     }
@@ -193,7 +193,7 @@ class BareConnection implements ConnectionHandler {
     const out = new Uint8Array((ids.length / 2) * length)
     for (let i = 0, at = 0; i < ids.length; i += 2, at += length) {
       out.set(template.bytes, at)
-      putUint32(out, at + ANSWER_CORRELATION_AT, ids[i] as number)
+      putUint32(out, at + RESPONSE_CORRELATION_AT, ids[i] as number)
       putUint32(out, at + template.partitionAt, ids[i + 1] as number)
     }
     this.#connection.write([out])

@@ -77,7 +77,7 @@ export class BareStore {
   }
 
   /** Whether the ring is so full that producers must pause until `onRoom`. */
-  get pressed(): boolean {
+  get isNearlyFull(): boolean {
     return this.#head - this.#flushed > RING_BYTES * 0.75
   }
 

@@ -12,7 +12,7 @@ const VERSION = 7
 const BATCH_BYTES_MIN = 61
 
 /** Field positions in a request, relative to the end of the length prefix. */
-export interface ProduceShape {
+export interface ProduceLayout {
   readonly acksAt: number
   readonly topicAt: number
   readonly topicEnd: number
@@ -21,7 +21,7 @@ export interface ProduceShape {
 }
 
 /** Reads a frame of one topic, one partition, one batch; throws FormatError for any other. */
-export function shapeOf(frame: DataView): ProduceShape {
+export function parseLayout(frame: DataView): ProduceLayout {
   try {
     if (frame.getInt16(0) !== PRODUCE || frame.getInt16(2) !== VERSION) {
       throw new FormatError('The bare server takes Produce v7 only')
@@ -53,16 +53,16 @@ function stringBytes(frame: DataView, at: number): number {
 }
 
 /** An encoded response. The caller fills in the correlation id and the partition. */
-export interface AnswerTemplate {
+export interface ResponseTemplate {
   readonly bytes: Uint8Array
   readonly partitionAt: number
 }
 
 /** The position of the correlation id in a response, after the length prefix. */
-export const ANSWER_CORRELATION_AT = 4
+export const RESPONSE_CORRELATION_AT = 4
 
 /** Builds a success response with base offset 0, including the length prefix. */
-export function answerTo(frame: Uint8Array, shape: ProduceShape): AnswerTemplate {
+export function responseTemplate(frame: Uint8Array, shape: ProduceLayout): ResponseTemplate {
   const topic = frame.subarray(shape.topicAt, shape.topicEnd)
   const partitionAt = 4 + 4 + 4 + topic.length + 4
   const bytes = new Uint8Array(partitionAt + 4 + 2 + 8 + 8 + 8 + 4)

@@ -40,7 +40,7 @@ export interface Recovery extends RaftIdentity {
   readonly lastTerm: Term
   readonly batch: number
   /** Whether the log must restart after the snapshot, because it is behind or conflicts. */
-  readonly startOver: boolean
+  readonly needsLogReset: boolean
 }
 
 interface RecoveryOptions {
@@ -64,7 +64,7 @@ export async function recover(options: RecoveryOptions): Promise<Recovery | null
   const { disk, directory } = options
   const names = await disk.list(directory)
   if (!names.includes('state')) {
-    await refuseOrphans(options, names)
+    await rejectOrphanedLog(options, names)
     return null
   }
   for (const name of names) {
@@ -105,12 +105,12 @@ export async function recover(options: RecoveryOptions): Promise<Recovery | null
     lastIndex,
     lastTerm,
     batch: log.batch,
-    startOver,
+    needsLogReset: startOver,
   }
 }
 
 /** Checks a directory without a state file. Throws `corrupt` if its log was ever written to. */
-export async function refuseOrphans(
+export async function rejectOrphanedLog(
   options: RecoveryOptions,
   names: readonly string[],
 ): Promise<void> {

@@ -25,7 +25,7 @@ import { LOG_HEADER_BYTES, STATE_BLOCK } from './raft-format.ts'
 import { encodeBatch, encodeLogHeader, encodeSlot, encodeSnapshot } from './raft-format.ts'
 import { encodeStateHeader } from './raft-format.ts'
 import type { LogFile, Recovery } from './raft-recovery.ts'
-import { logName, recover, refuseOrphans, snapshotName } from './raft-recovery.ts'
+import { logName, recover, rejectOrphanedLog, snapshotName } from './raft-recovery.ts'
 
 /** Options of the Raft storage. */
 export interface RaftStorageOptions {
@@ -97,7 +97,7 @@ export class RaftStorage {
     if (names.includes('state')) {
       throw new OperatingError('refused', `Cannot format ${directory}: it holds a node already`)
     }
-    await refuseOrphans(options, names)
+    await rejectOrphanedLog(options, names)
     await disk.makeDirectory(directory)
     for (const name of names) await disk.remove(`${directory}/${name}`)
     const snapshot = { index: 0, term: term(0), membership: first.members, data: new Uint8Array(0) }
@@ -139,7 +139,7 @@ export class RaftStorage {
     const storage = new RaftStorage(options, recovery, files)
     if (recovery.repairSlots) await storage.#guard(() => storage.#writeSlot(recovery.slot))
     // The node crashed after it saved the leader's snapshot and before it reset the log.
-    if (recovery.startOver) await storage.#guard(() => storage.#resetLog(recovery.snapshot))
+    if (recovery.needsLogReset) await storage.#guard(() => storage.#resetLog(recovery.snapshot))
     const { nodeId, diskId, hardState, snapshot, entries } = recovery
     return { storage, recovered: { nodeId, diskId, hardState, snapshot, entries } }
   }

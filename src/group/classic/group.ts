@@ -92,15 +92,15 @@ export class ClassicGroup {
     if (!this.#hasRoom(event)) this.#rejectGroupFull(event)
     else if (event.memberId === '') this.#joinNew(event)
     else this.#joinKnown(event)
-    return this.#core.take()
+    return this.#core.takeEffects()
   }
 
   /** Handles a SyncGroup. The response may be delayed until the assignment is durable. */
   sync(event: SyncEvent): Effects {
     const code = this.#checkSync(event)
     if (code === ErrorCode.NONE) this.#acceptSync(event)
-    else this.#core.synced(event.ticket, syncFailed(code))
-    return this.#core.take()
+    else this.#core.emitSyncReply(event.ticket, syncFailed(code))
+    return this.#core.takeEffects()
   }
 
   /** Handles a Heartbeat and returns its error code. Renews a valid member's session [G10]. */
@@ -125,7 +125,7 @@ export class ClassicGroup {
       if (this.state === 'Stable' || this.state === 'CompletingRebalance') this.#core.prepare(at)
       else this.#core.completeIfAllJoined(at)
     }
-    return { codes, effects: this.#core.take() }
+    return { codes, effects: this.#core.takeEffects() }
   }
 
   /** Validates an offset commit and returns its error code. Renews the session [G15, O2, O3]. */
@@ -152,39 +152,39 @@ export class ClassicGroup {
   /** Processes the deadlines that have passed. Calling it early is harmless. */
   expire(at: Instant): Effects {
     this.#core.expire(at)
-    return this.#core.take()
+    return this.#core.takeEffects()
   }
 
   /** Extends all deadlines after a coordinator stall, so that the stall expires no member. */
-  forgive(byMs: number, at: Instant): void {
-    this.#core.forgive(byMs, at)
+  extendDeadlines(byMs: number, at: Instant): void {
+    this.#core.extendDeadlines(byMs, at)
   }
 
   /** Reports that the store effect with this token is durable. */
-  stored(token: number, at: Instant): Effects {
+  onStored(token: number, at: Instant): Effects {
     const replacement = this.#replacements.get(token)
-    if (replacement === undefined) this.#core.assigned(token, at)
+    if (replacement === undefined) this.#core.onAssignmentStored(token, at)
     else {
       this.#replacements.delete(token)
       this.#finishReplacement(replacement, at)
     }
-    return this.#core.take()
+    return this.#core.takeEffects()
   }
 
   /** Reports that a store effect failed permanently, for example because it is too large. */
-  storeRefused(token: number, code: number, at: Instant): Effects {
+  onStoreRejected(token: number, code: number, at: Instant): Effects {
     const replacement = this.#replacements.get(token)
     this.#replacements.delete(token)
-    if (replacement === undefined) this.#core.refused(token, code, at)
+    if (replacement === undefined) this.#core.onAssignmentRejected(token, code, at)
     else if (this.state === 'Stable') this.#core.prepare(at)
-    return this.#core.take()
+    return this.#core.takeEffects()
   }
 
   /** Marks the group Dead and fails all pending requests with `code`. */
   end(code: number, at: Instant): Effects {
     this.#core.end(code, at)
     this.#replacements.clear()
-    return this.#core.take()
+    return this.#core.takeEffects()
   }
 
   /** Returns the current state in its stored form. */
@@ -214,15 +214,15 @@ export class ClassicGroup {
     const member = this.#core.roster.get(event.memberId)
     const code = ErrorCode.GROUP_MAX_SIZE_REACHED
     if (member === undefined) this.#core.roster.remove(event.memberId)
-    else this.#core.expel(member, code, event.at)
-    this.#core.joined(event.ticket, joinFailed(code, ''))
+    else this.#core.removeMember(member, code, event.at)
+    this.#core.emitJoinReply(event.ticket, joinFailed(code, ''))
     this.#core.completeIfAllJoined(event.at)
   }
 
   #joinNew(event: JoinEvent): void {
     const core = this.#core
     const code = this.#checkProtocols(event)
-    if (code !== ErrorCode.NONE) return core.joined(event.ticket, joinFailed(code, ''))
+    if (code !== ErrorCode.NONE) return core.emitJoinReply(event.ticket, joinFailed(code, ''))
     const owner = event.instanceId === null ? undefined : core.roster.ownerOf(event.instanceId)
     if (owner !== undefined) return this.#replaceStaticMember(owner, event)
     if (event.instanceId !== null || !event.memberIdRequired) {
@@ -230,22 +230,23 @@ export class ClassicGroup {
     }
     if (core.roster.pending.size >= this.#limits.pendingJoinsMax) {
       const full = joinFailed(ErrorCode.COORDINATOR_NOT_AVAILABLE, '')
-      return core.joined(event.ticket, full)
+      return core.emitJoinReply(event.ticket, full)
     }
-    core.expect(event.freshMemberId, event.at.monotonicMs + event.sessionTimeoutMs)
-    core.joined(event.ticket, joinFailed(ErrorCode.MEMBER_ID_REQUIRED, event.freshMemberId))
+    core.addPendingMember(event.freshMemberId, event.at.monotonicMs + event.sessionTimeoutMs)
+    core.emitJoinReply(event.ticket, joinFailed(ErrorCode.MEMBER_ID_REQUIRED, event.freshMemberId))
   }
 
   #joinKnown(event: JoinEvent): void {
     const core = this.#core
     const code = this.#checkProtocols(event)
-    if (code !== ErrorCode.NONE) return core.joined(event.ticket, joinFailed(code, event.memberId))
+    if (code !== ErrorCode.NONE)
+      return core.emitJoinReply(event.ticket, joinFailed(code, event.memberId))
     if (core.roster.pending.has(event.memberId) && event.instanceId === null) {
       return this.#addMember(event.memberId, event)
     }
     const memberCode = core.roster.check(event)
     if (memberCode !== ErrorCode.NONE)
-      return core.joined(event.ticket, joinFailed(memberCode, event.memberId))
+      return core.emitJoinReply(event.ticket, joinFailed(memberCode, event.memberId))
     const member = must(core.roster.get(event.memberId), 'Validated member is missing')
     const isSame = sameProtocols(member.protocols, event.protocols)
     const isLeader = core.roster.leader === member.id
@@ -253,8 +254,8 @@ export class ClassicGroup {
     const keepsGeneration =
       isSame && (core.state === 'CompletingRebalance' || (core.state === 'Stable' && !isLeader))
     if (keepsGeneration && member.joinTicket === null) {
-      core.touch(member, event.at)
-      return core.joined(event.ticket, joinReplyOf(core, member))
+      core.renewSession(member, event.at)
+      return core.emitJoinReply(event.ticket, joinReplyOf(core, member))
     }
     core.roster.update(member, event)
     this.#park(member, event.ticket)
@@ -274,10 +275,10 @@ export class ClassicGroup {
       joinTicket: event.ticket,
       syncTicket: null,
       isNew: true,
-      owesSync: false,
+      needsSync: false,
       deadlineMs: 0,
     }
-    this.#core.admit(member, event.protocolType, event.at)
+    this.#core.addMember(member, event.protocolType, event.at)
   }
 
   /** Gives a restarted static member a new member id and fences the old one [G12]. */
@@ -289,7 +290,7 @@ export class ClassicGroup {
     core.replySync(old, syncFailed(ErrorCode.FENCED_INSTANCE_ID), event.at)
     const member = core.roster.replace(oldId, event.freshMemberId)
     core.roster.update(member, event)
-    core.touch(member, event.at)
+    core.renewSession(member, event.at)
     this.#park(member, event.ticket)
     if (core.state === 'Stable' && core.roster.selectProtocol() === core.protocol) {
       const { canSkipAssignment, ticket } = event
@@ -321,7 +322,7 @@ export class ClassicGroup {
     const displaced = this.#core.roster.park(member, ticket)
     // Fail the member's earlier JoinGroup, which was probably sent on a broken connection.
     const code = ErrorCode.REBALANCE_IN_PROGRESS
-    if (displaced !== null) this.#core.joined(displaced, joinFailed(code, member.id))
+    if (displaced !== null) this.#core.emitJoinReply(displaced, joinFailed(code, member.id))
   }
 
   #checkProtocols(event: JoinEvent): number {
@@ -350,14 +351,14 @@ export class ClassicGroup {
   #acceptSync(event: SyncEvent): void {
     const core = this.#core
     const member = must(core.roster.get(event.memberId), 'Validated member is missing')
-    core.hasSynced(member)
+    core.markSynced(member)
     if (core.state === 'Stable') {
-      core.touch(member, event.at)
-      return core.synced(event.ticket, syncReplyOf(core, member))
+      core.renewSession(member, event.at)
+      return core.emitSyncReply(event.ticket, syncReplyOf(core, member))
     }
     assert(core.state === 'CompletingRebalance', 'SyncGroup accepted in an invalid state')
     if (member.syncTicket !== null) {
-      core.synced(member.syncTicket, syncFailed(ErrorCode.REBALANCE_IN_PROGRESS))
+      core.emitSyncReply(member.syncTicket, syncFailed(ErrorCode.REBALANCE_IN_PROGRESS))
     }
     member.syncTicket = event.ticket
     // If the leader retries, keep its first assignment. The second one could differ.
@@ -373,7 +374,7 @@ export class ClassicGroup {
         identity.instanceId === null ? undefined : core.roster.ownerOf(identity.instanceId)
       const member = owner === undefined ? undefined : core.roster.get(owner)
       if (member === undefined) return ErrorCode.UNKNOWN_MEMBER_ID
-      core.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
+      core.removeMember(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
       return ErrorCode.NONE
     }
     if (core.roster.pending.has(identity.memberId)) {
@@ -383,13 +384,13 @@ export class ClassicGroup {
     const code = core.roster.check(identity)
     const member = core.roster.get(identity.memberId)
     if (code === ErrorCode.NONE && member !== undefined) {
-      core.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
+      core.removeMember(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
     }
     return code
   }
 
   #renewSession(memberId: string, at: Instant): void {
     const member = this.#core.roster.get(memberId)
-    if (member !== undefined) this.#core.touch(member, at)
+    if (member !== undefined) this.#core.renewSession(member, at)
   }
 }

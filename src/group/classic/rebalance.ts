@@ -105,7 +105,7 @@ export class Rebalance {
   }
 
   /** Returns and clears the accumulated effects. */
-  take(): readonly GroupEffect[] {
+  takeEffects(): readonly GroupEffect[] {
     const effects = this.#effects
     if (effects.length > 0) this.#effects = []
     return effects
@@ -122,7 +122,7 @@ export class Rebalance {
     this.#stateTimestampMs = stored.stateTimestampMs
     for (const member of members) {
       this.roster.add(member)
-      this.touch(member, at)
+      this.renewSession(member, at)
     }
     if (stored.leader !== null && this.roster.get(stored.leader)) this.roster.leader = stored.leader
     this.#topics = this.#subscriptions()
@@ -134,7 +134,7 @@ export class Rebalance {
   }
 
   /** Adds a member with a pending JoinGroup, then starts or advances the rebalance. */
-  admit(member: Member, protocolType: string, at: Instant): void {
+  addMember(member: Member, protocolType: string, at: Instant): void {
     assert(member.joinTicket !== null, 'New member has no pending JoinGroup')
     if (this.roster.size === 0) this.#protocolType = protocolType
     assert(this.#protocolType === protocolType, 'New member has a different protocol type')
@@ -156,7 +156,7 @@ export class Rebalance {
     this.#syncDeadlineMs = NEVER
     this.#unsyncedCount = 0
     for (const member of this.roster.values()) {
-      member.owesSync = false
+      member.needsSync = false
       if (this.#state !== 'CompletingRebalance') continue
       member.assignment = noBytes
       this.replySync(member, syncFailed(ErrorCode.REBALANCE_IN_PROGRESS), at)
@@ -181,10 +181,10 @@ export class Rebalance {
   }
 
   /** Fails a member's pending requests and removes it. The caller advances the rebalance. */
-  expel(member: Member, code: number, at: Instant): void {
+  removeMember(member: Member, code: number, at: Instant): void {
     this.replyJoin(member, joinFailed(code, ''), at)
     this.replySync(member, syncFailed(code), at)
-    if (member.owesSync) this.#unsyncedCount--
+    if (member.needsSync) this.#unsyncedCount--
     this.roster.remove(member.id)
   }
 
@@ -195,18 +195,18 @@ export class Rebalance {
   }
 
   /** Restarts the member's session timeout. */
-  touch(member: Member, at: Instant): void {
+  renewSession(member: Member, at: Instant): void {
     this.setDeadline(member, at.monotonicMs + member.sessionTimeoutMs)
   }
 
   /** Reserves a newly issued member id until `deadlineMs`. */
-  expect(memberId: string, deadlineMs: number): void {
+  addPendingMember(memberId: string, deadlineMs: number): void {
     this.roster.pending.set(memberId, deadlineMs)
     if (deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs
   }
 
   /** Extends all deadlines by `byMs` after a stall. Each member gets at least a full session. */
-  forgive(byMs: number, at: Instant): void {
+  extendDeadlines(byMs: number, at: Instant): void {
     assert(byMs >= 0, 'Deadline extension must not be negative')
     for (const [id, dueMs] of this.roster.pending) this.roster.pending.set(id, dueMs + byMs)
     for (const member of this.roster.values()) {
@@ -242,7 +242,7 @@ export class Rebalance {
   }
 
   /** Sends the now durable assignment to the members. Ignores a stale `token`. */
-  assigned(token: number, at: Instant): void {
+  onAssignmentStored(token: number, at: Instant): void {
     const assigning = this.#assigning
     if (assigning === null || assigning.token !== token) return
     assert(this.#state === 'CompletingRebalance', 'Assignment stored in an invalid state')
@@ -255,16 +255,16 @@ export class Rebalance {
   }
 
   /** Fails pending SyncGroup requests and rebalances, because the log rejected the assignment. */
-  refused(token: number, code: number, at: Instant): void {
+  onAssignmentRejected(token: number, code: number, at: Instant): void {
     if (this.#assigning === null || this.#assigning.token !== token) return
     for (const member of this.roster.values()) this.replySync(member, syncFailed(code), at)
     this.prepare(at)
   }
 
   /** Records that the member has sent its SyncGroup. */
-  hasSynced(member: Member): void {
-    if (!member.owesSync) return
-    member.owesSync = false
+  markSynced(member: Member): void {
+    if (!member.needsSync) return
+    member.needsSync = false
     if (--this.#unsyncedCount === 0) this.#syncDeadlineMs = NEVER
   }
 
@@ -284,24 +284,24 @@ export class Rebalance {
   replyJoin(member: Member, reply: JoinReply, at: Instant): boolean {
     const ticket = this.roster.unpark(member)
     if (ticket === null) return false
-    this.joined(ticket, reply)
-    this.touch(member, at)
+    this.emitJoinReply(ticket, reply)
+    this.renewSession(member, at)
     return true
   }
 
   /** Completes the member's pending SyncGroup, if any, and renews its session. */
   replySync(member: Member, reply: SyncReply, at: Instant): void {
     if (member.syncTicket === null) return
-    this.synced(member.syncTicket, reply)
+    this.emitSyncReply(member.syncTicket, reply)
     member.syncTicket = null
-    this.touch(member, at)
+    this.renewSession(member, at)
   }
 
-  joined(ticket: number, reply: JoinReply): void {
+  emitJoinReply(ticket: number, reply: JoinReply): void {
     this.#effects.push({ kind: 'joined', ticket, reply })
   }
 
-  synced(ticket: number, reply: SyncReply): void {
+  emitSyncReply(ticket: number, reply: SyncReply): void {
     this.#effects.push({ kind: 'synced', ticket, reply })
   }
 
@@ -342,8 +342,8 @@ export class Rebalance {
     this.#transition('CompletingRebalance', at)
     for (const member of this.roster.values()) {
       member.isNew = false
-      member.owesSync = this.replyJoin(member, joinReplyOf(this, member), at)
-      if (member.owesSync) this.#unsyncedCount++
+      member.needsSync = this.replyJoin(member, joinReplyOf(this, member), at)
+      if (member.needsSync) this.#unsyncedCount++
     }
     this.#syncDeadlineMs = at.monotonicMs + this.roster.rebalanceTimeoutMs()
     this.#earliestMs = Math.min(this.#earliestMs, this.#syncDeadlineMs)
@@ -360,7 +360,7 @@ export class Rebalance {
     const expired = Array.from(this.roster.values()).filter(
       (member) => member.deadlineMs <= now && !isWaiting(member),
     )
-    for (const member of expired) this.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
+    for (const member of expired) this.removeMember(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
     if (expired.length > 0) this.prepareOrComplete(at)
     else if (isChanged) this.completeIfAllJoined(at)
   }
@@ -380,9 +380,9 @@ export class Rebalance {
 
   #onSyncTimeout(at: Instant): void {
     this.#syncDeadlineMs = NEVER
-    const missing = Array.from(this.roster.values()).filter((member) => member.owesSync)
+    const missing = Array.from(this.roster.values()).filter((member) => member.needsSync)
     assert(missing.length === this.#unsyncedCount, 'Count of unsynced members is wrong')
-    for (const member of missing) this.expel(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
+    for (const member of missing) this.removeMember(member, ErrorCode.UNKNOWN_MEMBER_ID, at)
     this.prepare(at)
   }
 

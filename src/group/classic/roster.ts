@@ -24,7 +24,7 @@ export interface Member {
   /** True until the first JoinGroup response. A new member cannot heartbeat yet. */
   isNew: boolean
   /** True between the member's JoinGroup response and its SyncGroup request. */
-  owesSync: boolean
+  needsSync: boolean
   /** Monotonic session deadline. Ignored while `isWaiting` is true. */
   deadlineMs: number
 }
@@ -62,7 +62,7 @@ export const restoredMember = (stored: StoredMember, protocol: string | null): M
   joinTicket: null,
   syncTicket: null,
   isNew: false,
-  owesSync: false,
+  needsSync: false,
   deadlineMs: 0,
 })
 

@@ -144,7 +144,7 @@ export class Arena {
   }
 
   /** Allocates a chunk outside the budget, for admitted data when `take` returns null. */
-  takeBeyond(sizeClass: number, owner: ChunkOwner): Chunk {
+  takeOverflow(sizeClass: number, owner: ChunkOwner): Chunk {
     const size = must(CHUNK_SIZES[sizeClass], 'class')
     this.#overflowBytes += size
     return this.#newChunk(pageAlignedPiece(size), -1, sizeClass, owner)
@@ -162,7 +162,7 @@ export class Arena {
   }
 
   /** Returns a scratch block to the pool. */
-  giveBlock(block: Uint8Array): void {
+  releaseBlock(block: Uint8Array): void {
     this.#blocks.push(block)
   }
 
@@ -174,7 +174,7 @@ export class Arena {
   }
 
   /** Makes a retired, flushed chunk evictable. Owners must mark their chunks oldest first. */
-  handOver(chunk: Chunk): void {
+  markEvictable(chunk: Chunk): void {
     assert(chunk.retired, 'An open chunk is not evictable')
     assert(!chunk.evictable, 'A chunk is marked evictable once')
     chunk.evictable = true

@@ -17,16 +17,16 @@ const OPENINGS_MIN = 16
 const OPENINGS_MAX = 1024
 
 /** A file whose handle may be closed while it is idle. */
-export interface RestingFile {
+export interface SuspendableFile {
   /** Closes the handle, syncing first if needed. The file reopens on use. Never throws. */
-  rest(): Promise<void>
+  suspend(): Promise<void>
 }
 
 /** The open segment files of one broker. */
 export class OpenFiles {
   readonly #filesMax: number
   /** Open idle files, least recently used first. */
-  readonly #idle = new Set<RestingFile>()
+  readonly #idle = new Set<SuspendableFile>()
   readonly #openings: Semaphore
   readonly #waiting: (() => void)[] = []
   #slotsUsed = 0
@@ -58,7 +58,10 @@ export class OpenFiles {
   }
 
   /** Opens a file, hands it to `use` and closes it. */
-  async lend<T>(open: () => Promise<DiskFile>, use: (file: DiskFile) => Promise<T>): Promise<T> {
+  async withFile<T>(
+    open: () => Promise<DiskFile>,
+    use: (file: DiskFile) => Promise<T>,
+  ): Promise<T> {
     const file = await this.open(open)
     try {
       return await use(file)
@@ -68,12 +71,12 @@ export class OpenFiles {
   }
 
   /** Marks a file as in use, which protects it from eviction. */
-  used(file: RestingFile): void {
+  used(file: SuspendableFile): void {
     this.#idle.delete(file)
   }
 
   /** Marks a file as idle, which makes it evictable. */
-  unused(file: RestingFile): void {
+  unused(file: SuspendableFile): void {
     this.#idle.add(file)
     if (this.#waiting.length > this.#closing) this.#closeOldest()
   }
@@ -107,7 +110,7 @@ export class OpenFiles {
     if (oldest === undefined) return
     this.#idle.delete(oldest)
     this.#closing++
-    void oldest.rest().then(() => {
+    void oldest.suspend().then(() => {
       this.#closing--
       this.closed()
     })

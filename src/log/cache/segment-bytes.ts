@@ -14,7 +14,7 @@ import { DIRECT_ALIGNMENT, pageAlignedPiece } from '../../ports/disk.ts'
 import type { Arena, Chunk, ChunkOwner } from './arena.ts'
 import { SegmentFile } from '../segment/segment-file.ts'
 import type { SmallWrites } from './small-writes.ts'
-import type { SegmentFileHost, SegmentPlace } from '../segment/segment-file.ts'
+import type { SegmentFileHost, SegmentFileLocation } from '../segment/segment-file.ts'
 
 /** Maximum number of concurrent writes per segment. */
 const WRITES_IN_FLIGHT_MAX = 4
@@ -61,7 +61,7 @@ export class SegmentBytes implements ChunkOwner {
 
   constructor(
     host: SegmentHost,
-    location: SegmentPlace,
+    location: SegmentFileLocation,
     state: {
       readonly length: number
       readonly synced: number
@@ -134,7 +134,7 @@ export class SegmentBytes implements ChunkOwner {
   #newChunk(first: boolean, bytes: number): Chunk {
     const { arena } = this.host
     const sizeClass = this.host.chunkClass(this, bytes)
-    const chunk = arena.take(sizeClass, this) ?? arena.takeBeyond(sizeClass, this)
+    const chunk = arena.take(sizeClass, this) ?? arena.takeOverflow(sizeClass, this)
     const stub = first ? this.#partialBlock : null
     if (stub !== null) {
       chunk.bytes.set(stub)
@@ -317,7 +317,7 @@ export class SegmentBytes implements ChunkOwner {
       const chunk = this.chunks[this.#evictableCount]
       if (chunk === undefined || !chunk.retired || chunk.flushed < chunk.fill) return
       this.#evictableCount++
-      this.host.arena.handOver(chunk)
+      this.host.arena.markEvictable(chunk)
     }
   }
 
@@ -385,7 +385,7 @@ export class SegmentBytes implements ChunkOwner {
       // Write from a copy, because appends may modify this block during the write.
       const block = arena.takeBlock()
       block.fill(0).set(chunk.bytes.subarray(alignedEnd, target))
-      const release = (): void => arena.giveBlock(block)
+      const release = (): void => arena.releaseBlock(block)
       work.push(this.#file.write(chunk.position + alignedEnd, block).finally(release))
     }
     const outcomes = await Promise.allSettled(work)

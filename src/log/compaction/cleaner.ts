@@ -19,7 +19,7 @@ import type { KeepRules } from './filter.ts'
 import { OffsetMap } from './offset-map.ts'
 import { groupSegments } from './plan.ts'
 import type { CompactionPlan, CompactionSegment } from './plan.ts'
-import { holdsAll, replaceSegments } from './replace.ts'
+import { containsSegments, replaceSegments } from './replace.ts'
 import { SegmentWalk, WINDOW_BYTES, WalkMemory } from './segment-walk.ts'
 
 /** Dependencies of a Cleaner. */
@@ -52,7 +52,7 @@ export interface CleanStats {
 }
 
 /** Returns zeroed statistics. */
-export const noStats = (): CleanStats => ({
+export const emptyStats = (): CleanStats => ({
   bytesRead: 0,
   bytesWritten: 0,
   recordsRemoved: 0,
@@ -73,7 +73,7 @@ export const viewOf = (segment: Segment): CompactionSegment & { readonly segment
 
 /** Compacts one partition once. */
 export class Cleaner {
-  readonly stats: CleanStats = noStats()
+  readonly stats: CleanStats = emptyStats()
   readonly #log: PartitionLog
   readonly #plan: CompactionPlan
   readonly #tools: CleanerTools
@@ -196,7 +196,7 @@ export class Cleaner {
   ): AsyncGenerator<void, boolean, void> {
     const { host, identity } = this.#log
     const { stats } = this
-    if (!holdsAll(this.#log, sources)) return false
+    if (!containsSegments(this.#log, sources)) return false
     const file = new CleanedFile(host, identity, sources)
     let isReplaced = false
     let removed = 0

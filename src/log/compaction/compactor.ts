@@ -15,7 +15,7 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import type { CompactionSettings } from '../store/log-host.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import { Rounds } from '../retention/rounds.ts'
-import { evidenceOf } from '../retention/sweeper.ts'
+import { sampleTime } from '../retention/sweeper.ts'
 import { TrustedTime } from '../retention/trusted-time.ts'
 import type { CleanerTools } from './cleaner.ts'
 import { Cleaner, viewOf } from './cleaner.ts'
@@ -122,7 +122,7 @@ export class Compactor {
   }
 
   #sampleTime(partitions: readonly CompactedPartition[]): void {
-    this.#time.look(evidenceOf(partitions, this.#deps.clock))
+    this.#time.observe(sampleTime(partitions, this.#deps.clock))
   }
 
   /** Runs one slice. Returns the pause before the next in ms, or false at the end of the round. */
@@ -219,7 +219,7 @@ export class Compactor {
       this.#failed(job, error)
     }
     const bytes = job.bytesMoved - from
-    this.#metrics.moved(job)
+    this.#metrics.recordProgress(job)
     return Math.max(PAUSE_MS, (bytes / this.#options.bytesPerSecondMax) * 1000)
   }
 

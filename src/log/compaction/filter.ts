@@ -139,7 +139,7 @@ function rebuildBatch(bytes: Uint8Array, at: number, kept: Kept, tools: RecordTo
   batch.set(compressed, header.HEADER_BYTES)
   const view = new DataView(batch.buffer)
   const bits = horizonMs === null ? 0 : header.Attribute.deleteHorizon
-  view.setInt32(header.Field.length, batch.length - header.PREFIX_BYTES)
+  view.setInt32(header.Field.length, batch.length - header.LOG_OVERHEAD_BYTES)
   view.setInt16(header.Field.attributes, header.attributes(bytes, at) | bits)
   putInt64(view, header.Field.baseTimestamp, base ?? header.NONE)
   putInt64(view, header.Field.maxTimestamp, appendMs ?? maxTimestamp)
@@ -182,7 +182,7 @@ function putInt64(view: DataView, at: number, value: number): void {
 /** Writes length and checksum of a complete batch. */
 function finishBatch(batch: Uint8Array, tools: RecordTools): Uint8Array {
   const view = new DataView(batch.buffer, batch.byteOffset)
-  view.setInt32(header.Field.length, batch.length - header.PREFIX_BYTES)
+  view.setInt32(header.Field.length, batch.length - header.LOG_OVERHEAD_BYTES)
   view.setUint32(header.Field.crc, tools.crypto.crc32c(batch.subarray(header.Field.attributes)))
   return batch
 }

@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Cleaner } from './cleaner.ts'
 import type { CleanStats } from './cleaner.ts'
-import { noStats } from './cleaner.ts'
+import { emptyStats } from './cleaner.ts'
 
 /** Drives a Cleaner and makes it abortable. */
 export class CompactionJob {
@@ -13,7 +13,7 @@ export class CompactionJob {
   readonly #steps: AsyncGenerator<void, void, void>
   #running: Promise<unknown> = Promise.resolve()
   #aborted = false
-  #reported: CleanStats = noStats()
+  #reported: CleanStats = emptyStats()
 
   /** Registers the job with `log`. */
   constructor(log: PartitionLog, cleaner: Cleaner) {

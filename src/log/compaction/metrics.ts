@@ -1,6 +1,6 @@
 // Telemetry for compaction: counters, gauges, and log lines for partitions that were compacted or
 // failed to compact.
-import { Complaints } from '../../flow/complaints.ts'
+import { FailureLog } from '../../flow/failure-log.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { CompactionJob } from './job.ts'
@@ -9,7 +9,7 @@ import type { CompactionJob } from './job.ts'
 export class CompactionMetrics {
   readonly #telemetry: Telemetry
   readonly #clock: Clock
-  readonly #failures: Complaints
+  readonly #failures: FailureLog
   readonly #rounds: Counter
   readonly #partitions: Counter
   readonly #read: Counter
@@ -21,9 +21,9 @@ export class CompactionMetrics {
   constructor(telemetry: Telemetry, clock: Clock, gauges: { uncleanable(): number }) {
     this.#telemetry = telemetry
     this.#clock = clock
-    this.#failures = new Complaints(telemetry, clock, {
+    this.#failures = new FailureLog(telemetry, clock, {
       failing: 'partition cannot be compacted',
-      over: 'partitions can be compacted again',
+      recovered: 'partitions can be compacted again',
     })
     this.#endedMs = clock.monotonicMs()
     const counter = (name: string, help: string): Counter => telemetry.counter(name, help)
@@ -74,7 +74,7 @@ export class CompactionMetrics {
   }
 
   /** Adds the job's progress since the previous call to the counters. */
-  moved(job: CompactionJob): void {
+  recordProgress(job: CompactionJob): void {
     const { bytesRead, bytesWritten, recordsRemoved } = job.takeCounts()
     this.#read.value += bytesRead
     this.#written.value += bytesWritten
@@ -84,7 +84,7 @@ export class CompactionMetrics {
   /** Counts and logs a successful compaction. */
   compacted(job: CompactionJob): void {
     this.#partitions.value++
-    this.#failures.over(job.log)
+    this.#failures.clear(job.log)
     const { cleanedTo, recordsRemoved, bytesBefore, bytesAfter } = job.stats
     this.#telemetry.log('info', 'partition compacted', {
       ...this.#logFields(job),
@@ -97,7 +97,7 @@ export class CompactionMetrics {
 
   /** Logs a failed compaction. */
   failed(job: CompactionJob, error: unknown): void {
-    this.#failures.of(job.log, error, this.#logFields(job))
+    this.#failures.report(job.log, error, this.#logFields(job))
   }
 
   #logFields({ log }: CompactionJob): { readonly topicId: string; readonly partition: number } {

@@ -24,7 +24,7 @@ export interface CompactionSegment {
 }
 
 /** The current time and bounds for a compaction decision. */
-export interface CompactionMoment {
+export interface CompactionContext {
   /** Trusted time in milliseconds since 1970. */
   readonly nowMs: number
   /** The high watermark. Only offsets below it may be compacted. */
@@ -58,7 +58,7 @@ export function firstDirtyOf(segments: readonly CompactionSegment[]): Offset {
 export function planCompaction(
   segments: readonly CompactionSegment[],
   settings: CompactionSettings,
-  context: CompactionMoment,
+  context: CompactionContext,
 ): CompactionPlan {
   assert(segments.length > 0, 'A partition has an active segment')
   const firstDirty = firstDirtyOf(segments)

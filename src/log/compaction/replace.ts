@@ -24,8 +24,8 @@ export async function replaceSegments(
   replacement: Segment,
 ): Promise<boolean> {
   let isReplaced = false
-  await log.alone(async () => {
-    if (!holdsAll(log, sources)) return
+  await log.withSegmentLock(async () => {
+    if (!containsSegments(log, sources)) return
     const { disk } = log.host
     const first = must(sources[0], 'A group has a segment')
     const others = sources.slice(1)
@@ -45,7 +45,7 @@ export async function replaceSegments(
 }
 
 /** Whether the log is open and still contains `sources` as adjacent segments. */
-export function holdsAll(log: PartitionLog, sources: readonly Segment[]): boolean {
+export function containsSegments(log: PartitionLog, sources: readonly Segment[]): boolean {
   const at = log.segments.indexOf(must(sources[0], 'A group has a segment'))
   return !log.closed && at >= 0 && sources.every((segment, i) => log.segments[at + i] === segment)
 }

@@ -3,7 +3,7 @@
 //
 // A checkpoint costs one sync per partition, however little data it covers. With few partitions it
 // runs early, which keeps the journal small and hot. With many it waits for more data per sync.
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Journal, JournalFile, JournalOptions, JournalOwner } from './journal.ts'
 import { MiB } from '../../base/units.ts'
@@ -64,7 +64,7 @@ export class Checkpointer {
       const file = journal.full[0]
       if (file === undefined || this.#stopped || !isDue(journal, file, options)) return
       const owners = [...file.owners].filter(([owner, end]) => owner.persistedEnd < end)
-      await eachAtOnce(owners, SYNC_CONCURRENCY, async ([owner, end]) => {
+      await forEachConcurrent(owners, SYNC_CONCURRENCY, async ([owner, end]) => {
         if (this.#stopped) return
         if (file.owners.has(owner) && owner.persistedEnd < end) await owner.persist()
       })
@@ -77,7 +77,7 @@ export class Checkpointer {
 /** Whether the oldest file should be checkpointed now. */
 function isDue(journal: Journal, oldest: JournalFile, options: JournalOptions): boolean {
   const waiting = journal.full.length
-  if (journal.cramped) return true
+  if (journal.needsFreeFile) return true
   if (
     waiting + 1 >= options.filesTarget &&
     waiting * options.fileBytes >= JOURNAL_BYTES_PER_SYNC * oldest.owners.size

@@ -90,7 +90,7 @@ function uuidText(bytes: Uint8Array, at: number): string {
 }
 
 /** The location of a frame, which seeds its checksum. */
-export interface FramePlace {
+export interface FrameLocation {
   /** Salt of the broker run that activated the file, as a uint32. */
   readonly salt: number
   /** Sequence number of the file. It changes each time the file is reused. */
@@ -99,7 +99,7 @@ export interface FramePlace {
   readonly filePosition: number
 }
 
-const seedOf = ({ salt, fileSequence, filePosition }: FramePlace): number =>
+const seedOf = ({ salt, fileSequence, filePosition }: FrameLocation): number =>
   (salt ^ Math.imul(fileSequence, 0x9e3779b1) ^ Math.imul(filePosition, 0x85ebca6b)) >>> 0
 
 /** Writes a frame header at `bytes[at]`. The header is valid only at `location`. */
@@ -108,7 +108,7 @@ export function writeFrameHeader(
   view: DataView,
   at: number,
   frame: Omit<Frame, 'topicId'> & { readonly topicIdBytes: Uint8Array },
-  location: FramePlace,
+  location: FrameLocation,
 ): void {
   assert(frame.length >= 0, 'A frame has no negative payload')
   assert(frame.topicIdBytes.length === 16, 'A frame names its topic by 16 bytes')
@@ -137,7 +137,7 @@ export function readFrameHeader(
   bytes: Uint8Array,
   view: DataView,
   at: number,
-  location: FramePlace,
+  location: FrameLocation,
 ): Frame | null {
   if (at + FRAME_HEADER_BYTES > bytes.length) return null
   if (view.getUint16(at + 4) !== FRAME_MAGIC) return null

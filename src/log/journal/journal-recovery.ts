@@ -45,7 +45,7 @@ export interface ValidFrame {
 }
 
 /** Receives the frames of one journal file in order. They are borrowed until it resolves. */
-export type FramesTaker = (frames: readonly ValidFrame[]) => Promise<void>
+export type FramesHandler = (frames: readonly ValidFrame[]) => Promise<void>
 
 /**
  * Passes every valid frame to `onFrames`, one file at a time. Set `skip` after a clean shutdown,
@@ -55,7 +55,7 @@ export async function replayJournal(
   disk: Disk,
   crypto: Crypto,
   options: { readonly fileBytes: number; readonly skip: boolean },
-  onFrames: FramesTaker,
+  onFrames: FramesHandler,
 ): Promise<ReplayResult> {
   const found = await findFiles(disk)
   const replay = new Replay(crypto, onFrames)
@@ -99,7 +99,7 @@ export async function replayJournal(
 export async function rereadJournal(
   disk: Disk,
   crypto: Crypto,
-  onFrames: FramesTaker,
+  onFrames: FramesHandler,
 ): Promise<number> {
   const replay = new Replay(crypto, onFrames)
   for (const file of liveFiles(await findFiles(disk))) await replay.file(disk, file)
@@ -148,7 +148,7 @@ export async function findFiles(disk: Disk): Promise<FoundFile[]> {
 /** The state of one pass over all files. */
 class Replay {
   readonly #crypto: Crypto
-  readonly #onFrames: FramesTaker
+  readonly #onFrames: FramesHandler
   frames = 0
   bytes = 0
   torn = false
@@ -163,7 +163,7 @@ class Replay {
   /** The highest durable position recorded in any frame. */
   #durable = 0
 
-  constructor(crypto: Crypto, onFrames: FramesTaker) {
+  constructor(crypto: Crypto, onFrames: FramesHandler) {
     this.#crypto = crypto
     this.#onFrames = onFrames
   }

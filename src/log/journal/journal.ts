@@ -43,14 +43,14 @@ export class JournalFile {
   readonly slot: number
   readonly file: DiskFile
   /** Whether the file is preallocated, so that writes do not extend it. */
-  filled: boolean
+  preallocated: boolean
   sequence = 0
   /** Checksum salt of the broker run that activated the file. */
   salt = 0
   /** Whether the header marks the file as needed for recovery. */
   live = false
   /** Whether the header is durable. The journal must not rotate to the next file before that. */
-  anchored = false
+  headerSynced = false
   /** Journal position of the file's byte 0. */
   basePosition = 0
   /** File position of the next frame. */
@@ -61,7 +61,7 @@ export class JournalFile {
   constructor(slot: number, file: DiskFile, filled: boolean) {
     this.slot = slot
     this.file = file
-    this.filled = filled
+    this.preallocated = filled
   }
 }
 
@@ -84,7 +84,7 @@ export interface JournalEvents {
   /** The journal has failed permanently. */
   onFailure(error: unknown): void
   /** Preallocation failed or the disk is full. Call `unstall` when space may be available. */
-  onTrouble(error: unknown): void
+  onWriteError(error: unknown): void
   /** The current file was completed, or a file became free. */
   onRotate(): void
 }
@@ -201,12 +201,12 @@ export class Journal {
   }
 
   /** Whether so many files wait for a checkpoint that producers must pause. */
-  get pressed(): boolean {
+  get backlogged(): boolean {
     return this.#full.length >= this.#options.filesMax
   }
 
   /** Whether there is no spare file and preallocation failed. A checkpoint should free one. */
-  get cramped(): boolean {
+  get needsFreeFile(): boolean {
     return this.#preallocationFailed && this.#spare.length === 0
   }
 
@@ -231,11 +231,11 @@ export class Journal {
     if (this.#current.at + this.#staged.bytes + size > this.#options.fileBytes) {
       this.#rotateIfPossible()
     }
-    if (this.#staged.crowded) this.commit()
+    if (this.#staged.isFull) this.commit()
     const { salt, sequence: fileSequence, at, owners } = this.#current
     const location = { salt, fileSequence, filePosition: at + this.#staged.bytes }
     this.#staged.add({ ...frame, length, durable: this.#durable }, location, parts)
-    if (this.#stalled) this.#staged.own()
+    if (this.#stalled) this.#staged.detach()
     owners.set(owner, ownerEnd)
   }
 
@@ -279,8 +279,8 @@ export class Journal {
     this.bytesWritten += staged.bytes
     this.#unsynced.add(current)
     staged.clear()
-    if (!current.filled) this.#rotateIfReady()
-    if (!current.anchored) this.#syncHeader(current)
+    if (!current.preallocated) this.#rotateIfReady()
+    if (!current.headerSynced) this.#syncHeader(current)
     return this.position
   }
 
@@ -291,8 +291,8 @@ export class Journal {
    */
   #stall(error: unknown): void {
     this.#stalled = true
-    this.#staged.own()
-    this.#events.onTrouble(error)
+    this.#staged.detach()
+    this.#events.onWriteError(error)
   }
 
   /** Whether staged frames are waiting for disk space. `unstall` and `commit` retry them. */
@@ -340,7 +340,7 @@ export class Journal {
     this.#full.shift()
     file.owners.clear()
     this.#preallocationFailed = false
-    const surplus = !file.filled || this.#spare.length >= this.#options.filesTarget
+    const surplus = !file.preallocated || this.#spare.length >= this.#options.filesTarget
     if (surplus) {
       await file.file.close()
       await this.#disk.remove(journalPath(file.slot))
@@ -379,7 +379,7 @@ export class Journal {
     file.basePosition = position
     file.at = FILE_HEADER_BYTES
     file.owners.clear()
-    file.anchored = false
+    file.headerSynced = false
     this.#needsHeader = true
   }
 
@@ -390,12 +390,12 @@ export class Journal {
   #syncHeader(file: JournalFile): void {
     this.#headerSync ??= file.file.writeThrough(0, this.#header).then(
       () => {
-        file.anchored = true
+        file.headerSynced = true
         this.#headerSync = null
       },
       (error: unknown) => {
         this.#headerSync = null
-        if (isFull(error)) this.#events.onTrouble(error)
+        if (isFull(error)) this.#events.onWriteError(error)
         else this.#fail(error)
       },
     )
@@ -423,7 +423,7 @@ export class Journal {
 
   #rotateIfReady(): void {
     if (this.#stalled) return
-    if (this.#spare.length > 0 && this.#current.anchored) this.#rotate()
+    if (this.#spare.length > 0 && this.#current.headerSynced) this.#rotate()
   }
 
   #prepareSpare(): void {
@@ -438,7 +438,7 @@ export class Journal {
         // The current file keeps growing, and the store's disk-full handling takes over.
         this.#preparing = null
         this.#preallocationFailed = true
-        this.#events.onTrouble(error)
+        this.#events.onWriteError(error)
         this.#events.onRotate()
       },
     )
@@ -475,7 +475,7 @@ export class Journal {
     try {
       for (const file of files) {
         await file.file.sync()
-        file.anchored = true
+        file.headerSynced = true
       }
     } catch (error) {
       this.#fail(error)

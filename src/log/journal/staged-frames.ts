@@ -1,7 +1,7 @@
 // Collects the frames of one turn for a single vectored write. Headers and small payloads are
 // copied into a buffer that every turn reuses. Larger payloads are borrowed. Frames that must
 // outlive the turn are copied by `detach`.
-import type { Frame, FramePlace } from './journal-format.ts'
+import type { Frame, FrameLocation } from './journal-format.ts'
 import { FRAME_HEADER_BYTES, writeFrameHeader } from './journal-format.ts'
 import { KiB } from '../../base/units.ts'
 
@@ -26,14 +26,14 @@ export class StagedFrames {
   }
 
   /** Whether the buffer cannot hold another frame header until `clear` or `detach`. */
-  get crowded(): boolean {
+  get isFull(): boolean {
     return this.#at + FRAME_HEADER_BYTES > MEMORY_BYTES
   }
 
   /** Adds a frame for `location`. `parts` must not change until `clear` or `detach`. */
   add(
     frame: Omit<Frame, 'topicId'> & { readonly topicIdBytes: Uint8Array },
-    location: FramePlace,
+    location: FrameLocation,
     parts: readonly Uint8Array[],
   ): void {
     writeFrameHeader(this.#memory, this.#view, this.#at, frame, location)
@@ -58,7 +58,7 @@ export class StagedFrames {
   }
 
   /** Copies all borrowed parts, so that their owners can reuse the memory. */
-  own(): void {
+  detach(): void {
     this.#closeRun()
     const parts = this.#parts
     for (let i = this.#owned; i < parts.length; i++) {

@@ -13,12 +13,12 @@
 import { must } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
 import type { DiskFile } from '../../ports/disk.ts'
-import type { LeftFrames, PartitionIdentity } from '../store/log-host.ts'
+import type { StopFrames, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { JOURNAL_DIRECTORY } from './journal.ts'
 import type { Frame } from './journal-format.ts'
 import { FrameKind } from './journal-format.ts'
-import { SetAsideWriter, readSetAside, type FrameFileDeps } from './set-aside.ts'
+import { FrameFileWriter, readFrameFile, type FrameFileDeps } from './frame-file.ts'
 
 /** Name of the file in the journal's directory. */
 const STOP_FILE_NAME = 'stop.wal'
@@ -30,7 +30,7 @@ const CURRENT = 1
 const MEMORY_BYTES_MAX = 16 * MiB
 
 /** A frame and its payload, which is borrowed. */
-export interface LeftFrame {
+export interface StopFrame {
   readonly frame: Frame
   readonly payload: Uint8Array
 }
@@ -51,7 +51,7 @@ interface PartitionFrames {
 }
 
 /** Serves the frames of the previous shutdown and writes those of the next. */
-export class StopFile implements LeftFrames {
+export class StopFile implements StopFrames {
   readonly #deps: FrameFileDeps
   /** Null when there is no file. */
   #file: DiskFile | null
@@ -79,7 +79,7 @@ export class StopFile implements LeftFrames {
     const names = await deps.disk.list(JOURNAL_DIRECTORY)
     if (!names.includes(STOP_FILE_NAME)) return new StopFile(deps, null, pending)
     let memoryBytes = 0
-    await readSetAside(deps, JOURNAL_DIRECTORY, STOP_FILE_NAME, (frame, payload, at) => {
+    await readFrameFile(deps, JOURNAL_DIRECTORY, STOP_FILE_NAME, (frame, payload, at) => {
       const identity = { topicId: frame.topicId, index: frame.partition }
       const key = partitionDirectory(identity)
       let entry = pending.get(key)
@@ -119,11 +119,11 @@ export class StopFile implements LeftFrames {
     return found?.frame.position ?? null
   }
 
-  keeps(identity: PartitionIdentity): boolean {
+  covers(identity: PartitionIdentity): boolean {
     return this.#pending.get(partitionDirectory(identity))?.isCurrent === true
   }
 
-  taken(identity: PartitionIdentity): void {
+  markOpened(identity: PartitionIdentity): void {
     this.#pending.delete(partitionDirectory(identity))
   }
 
@@ -132,13 +132,13 @@ export class StopFile implements LeftFrames {
    * unopened partitions for which `isKnown` returns true.
    */
   async replace(
-    logs: AsyncIterable<readonly LeftFrame[]>,
+    logs: AsyncIterable<readonly StopFrame[]>,
     isKnown: (identity: PartitionIdentity) => boolean,
   ): Promise<void> {
-    const writers: SetAsideWriter[] = []
+    const writers: FrameFileWriter[] = []
     const add = async (frame: Frame, payload: Uint8Array, isCurrent: boolean): Promise<void> => {
       const writer =
-        writers[0] ?? (await SetAsideWriter.begin(this.#deps, JOURNAL_DIRECTORY, STOP_FILE_NAME))
+        writers[0] ?? (await FrameFileWriter.begin(this.#deps, JOURNAL_DIRECTORY, STOP_FILE_NAME))
       writers[0] = writer
       writer.add({ ...frame, durable: isCurrent ? CURRENT : 0 }, payload)
     }

@@ -13,7 +13,7 @@ import type { Journal, JournalOwner } from '../journal/journal.ts'
 import { FrameKind, uuidBytes } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
-import type { LeftFrame } from '../journal/stop-file.ts'
+import type { StopFrame } from '../journal/stop-file.ts'
 import { Segment } from '../segment/segment.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
@@ -244,8 +244,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       this.#runDigest = 0
     }
     this.#runDigest = crc32cRange(batch, 0, header.CRC_EXCLUDED_BYTES, this.#runDigest)
-    active.noteBatch(batch, nowMs)
-    this.state.follow(batch, 0, batch.length, nowMs, active.aborted)
+    active.indexBatch(batch, nowMs)
+    this.state.apply(batch, 0, batch.length, nowMs, active.aborted)
     this.#nextOffset = offset(base + header.lastOffsetDelta(batch, 0) + 1)
     this.host.markDirty(this)
     return base
@@ -393,7 +393,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
    * or leave the start offsets as the only record of the next offset.
    */
   async #drop(to: Offset, startsFor: (base: Offset) => LogStarts): Promise<void> {
-    await this.alone(async () => {
+    await this.withSegmentLock(async () => {
       const kept = this.segments.find((_, i) => (this.segments[i + 1]?.base ?? Infinity) > to)
       if (kept === undefined || kept === this.segments[0]) return
       const starts = startsFor(kept.base)
@@ -412,7 +412,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   /** Runs `change` with exclusive access to the list of sealed segments. */
-  alone(change: () => Promise<void>): Promise<void> {
+  withSegmentLock(change: () => Promise<void>): Promise<void> {
     const run = this.#changing.then(change)
     this.#changing = run.catch(() => undefined)
     return run
@@ -421,19 +421,19 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   /**
    * Whether shutdown may use `stopFrames`, which requires that the next open has little to scan.
    */
-  get mayLeave(): boolean {
+  get canUseStopFile(): boolean {
     const othersSealed = this.segments.every(
       (segment) => segment === this.active || segment.sealed !== null,
     )
-    return othersSealed && this.active.uncheckedBytes <= STOP_FILE_BYTES_MAX
+    return othersSealed && this.active.bytesSinceCheckpoint <= STOP_FILE_BYTES_MAX
   }
 
   /**
    * Returns the frames for the stop file: the unsynced end of the active segment, and the epochs
    * that start at its boundaries.
    */
-  async leave(): Promise<readonly LeftFrame[]> {
-    assert(this.mayLeave, 'The log is eligible for the stop file')
+  async stopFrames(): Promise<readonly StopFrame[]> {
+    assert(this.canUseStopFile, 'The log is eligible for the stop file')
     const { bytes, base: segmentBase } = this.active
     const position = bytes.synced
     const payload = await bytes.copyFrom(position)
@@ -445,7 +445,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     }
     const { topicId, index: partition } = this.identity
     const common = { topicId, partition, segmentBase, position, durable: 0 }
-    const epochs = this.state.lineage.entries().map(({ epoch, start }): LeftFrame => {
+    const epochs = this.state.lineage.entries().map(({ epoch, start }): StopFrame => {
       const kind = FrameKind.epochStart
       const frame = { ...common, kind, epoch, baseOffset: start, length: 0, digest: 0 }
       return { frame, payload: new Uint8Array(0) }

@@ -13,7 +13,7 @@ import type { Offset } from '../../base/units.ts'
 import * as header from '../../record/header.ts'
 import type { Frame } from '../journal/journal-format.ts'
 import { FrameKind } from '../journal/journal-format.ts'
-import { SET_ASIDE_NAME, readSetAside, removeSetAside } from '../journal/set-aside.ts'
+import { QUARANTINE_FILE_NAME, readFrameFile, removeQuarantineFile } from '../journal/frame-file.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
@@ -67,7 +67,7 @@ export class PartitionOpening {
     this.#settings = settings
     this.#state = new PartitionState(settings.producerExpirationMs)
     this.#opener = new SegmentOpener(host, identity, this.#state, names)
-    this.#hasQuarantineFile = names.includes(SET_ASIDE_NAME)
+    this.#hasQuarantineFile = names.includes(QUARANTINE_FILE_NAME)
     this.#hasFiles = names.length > 0
   }
 
@@ -87,7 +87,8 @@ export class PartitionOpening {
       })
       const onFrame = (frame: Frame, payload: Uint8Array): Promise<void> =>
         opening.#applyJournaled(frame, payload)
-      if (opening.#hasQuarantineFile) await readSetAside(host, directory, SET_ASIDE_NAME, onFrame)
+      if (opening.#hasQuarantineFile)
+        await readFrameFile(host, directory, QUARANTINE_FILE_NAME, onFrame)
       return opening
     })
   }
@@ -205,7 +206,7 @@ export class PartitionOpening {
       segment = await this.#segmentOf(frame)
     }
     if (frame.segmentBase < segment.base || segment.sealed !== null) return false
-    await this.#opener.settle()
+    await this.#opener.loadProducers()
     const presentBytes = segment.bytes.length - frame.position
     // The segment was deleted after the stop file recorded its first part.
     if (presentBytes < 0 && isDeleted) return false
@@ -218,8 +219,8 @@ export class PartitionOpening {
       if (at >= presentBytes) {
         const batch = payload.subarray(at, at + length)
         segment.bytes.append(batch)
-        segment.noteBatch(batch, nowMs)
-        this.#state.follow(batch, 0, length, nowMs, segment.aborted)
+        segment.indexBatch(batch, nowMs)
+        this.#state.apply(batch, 0, length, nowMs, segment.aborted)
       }
       at += length
     }
@@ -251,7 +252,7 @@ export class PartitionOpening {
   }
 
   async #removeLeftovers(): Promise<void> {
-    await this.#opener.settle()
+    await this.#opener.loadProducers()
     for (const segment of this.#segments) await segment.remove()
     this.#segments.length = 0
     this.#hasExcess = false
@@ -267,7 +268,7 @@ export class PartitionOpening {
     if (!this.#hasExcess || last === undefined) return
     const { disk, openFiles } = this.#host
     const open = (): Promise<DiskFile> => disk.open(last.path, { mode: 'write' })
-    await openFiles.lend(open, async (file) => {
+    await openFiles.withFile(open, async (file) => {
       // Replayed data may not have been flushed yet.
       if ((await file.size()) <= last.bytes.length) return
       await file.truncate(last.bytes.length)
@@ -316,13 +317,13 @@ export class PartitionOpening {
       // Sync data that may be only in the page cache, or a power cut could leave a hole below new
       // journal frames. Sync the directory too, since the previous process may have died before
       // doing so. Neither is needed if the stop file has the data, as it outlasts this run.
-      if (!this.#host.stopFile.keeps(this.identity) || this.#hasQuarantineFile) {
+      if (!this.#host.stopFile.covers(this.identity) || this.#hasQuarantineFile) {
         await log.persist()
         await this.#syncDirectory()
       }
       if (this.#hasQuarantineFile)
-        await removeSetAside(this.#host.disk, partitionDirectory(this.identity))
-      this.#host.stopFile.taken(this.identity)
+        await removeQuarantineFile(this.#host.disk, partitionDirectory(this.identity))
+      this.#host.stopFile.markOpened(this.identity)
       return log
     })
   }
@@ -337,7 +338,7 @@ export class PartitionOpening {
   }
 
   async #toLog(): Promise<PartitionLog> {
-    await this.#opener.settle()
+    await this.#opener.loadProducers()
     const hole = this.#hole
     if (hole !== null && hole.end > this.#end && this.#settings.ackAfter === 'fsync') {
       const path = must(this.#segments.at(-1), 'A hole is in a segment').path

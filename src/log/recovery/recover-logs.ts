@@ -5,13 +5,13 @@
 // A partition with damaged files is quarantined. Its journal frames are copied to its directory,
 // and it stays closed while the other partitions serve requests.
 import { FormatError, OperatingError } from '../../base/errors.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { ValidFrame } from '../journal/journal-recovery.ts'
 import { replayJournal, rereadJournal } from '../journal/journal-recovery.ts'
 import type { JournalStart } from '../journal/journal.ts'
-import { SET_ASIDE_NAME, SetAsideWriter } from '../journal/set-aside.ts'
+import { QUARANTINE_FILE_NAME, FrameFileWriter } from '../journal/frame-file.ts'
 import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 import { PartitionOpening } from './open-partition.ts'
@@ -88,14 +88,14 @@ export async function recoverLogs(
   }
   const options = { fileBytes: journal.fileBytes, skip: recovery.clean }
   const replayed = await replayJournal(host.disk, host.crypto, options, (frames) =>
-    eachAtOnce(byPartition(frames), OPEN_CONCURRENCY, (group) =>
+    forEachConcurrent(byPartition(frames), OPEN_CONCURRENCY, (group) =>
       cacheBudget.with(Math.max(1, group.bytes), () =>
         quarantineOnDamage(group.identity, () => apply(group)),
       ),
     ),
   )
   const begun = [...openings].filter(isBegun)
-  await eachAtOnce(begun, OPEN_CONCURRENCY, ([key, opening]) =>
+  await forEachConcurrent(begun, OPEN_CONCURRENCY, ([key, opening]) =>
     quarantineOnDamage(opening.identity, async () => adopt(key, await opening.finish())),
   )
   if (damaged.size > 0) await quarantineFrames(host, damaged, replayed.frames)
@@ -136,12 +136,12 @@ async function quarantineFrames(
   directories: ReadonlySet<string>,
   expectedFrames: number,
 ): Promise<void> {
-  const writers = new Map<string, SetAsideWriter>()
+  const writers = new Map<string, FrameFileWriter>()
   for (const directory of directories) {
     // Keep an existing file. It has all of this journal's frames for the partition, and possibly
     // more if an earlier startup crashed while freeing the journal.
-    if ((await host.disk.list(directory)).includes(SET_ASIDE_NAME)) continue
-    writers.set(directory, await SetAsideWriter.begin(host, directory))
+    if ((await host.disk.list(directory)).includes(QUARANTINE_FILE_NAME)) continue
+    writers.set(directory, await FrameFileWriter.begin(host, directory))
   }
   if (writers.size === 0) return
   const frames = await rereadJournal(host.disk, host.crypto, (valid) => {

@@ -16,7 +16,7 @@ import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
 import { scanFile } from '../segment/batch-scan.ts'
 import { SealedSegment } from '../segment/sealed-segment.ts'
 import { SegmentBuilder } from '../segment/segment-builder.ts'
-import { readEnd, readStub, soundFooter } from '../segment/segment-ends.ts'
+import { readEnd, readPartialBlock, tryDecodeFooter } from '../segment/segment-ends.ts'
 import type { SegmentFooter } from '../segment/segment-format.ts'
 import { SectionKind, sectionOf } from '../segment/segment-format.ts'
 import { SegmentTail } from '../segment/segment-tail.ts'
@@ -115,15 +115,15 @@ export class SegmentOpener {
     const { disk, crypto, openFiles } = this.#host
     const path = segmentPath(this.#identity, base)
     const open = (): Promise<DiskFile> => disk.open(path, { mode: 'read', direct: true })
-    return openFiles.lend(open, async (file) => {
+    return openFiles.withFile(open, async (file) => {
       const size = await file.size()
       if (size === 0) return { size, footer: null }
-      return { size, footer: soundFooter(crypto, await readEnd(file, size), size) }
+      return { size, footer: tryDecodeFooter(crypto, await readEnd(file, size), size) }
     })
   }
 
   /** Loads the producers from the last sealed segment, unless a later snapshot superseded them. */
-  async settle(): Promise<void> {
+  async loadProducers(): Promise<void> {
     const sealed = this.#snapshot
     if (sealed === null) return
     this.#snapshot = null
@@ -172,7 +172,7 @@ export class SegmentOpener {
     const nowMs = this.#host.clock.wallMs()
     const loaded = await this.#loadTail(base, path, size)
     this.#first = false
-    if (loaded.builder === null) await this.settle()
+    if (loaded.builder === null) await this.loadProducers()
     this.#snapshot = null
     const builder = loaded.builder ?? new SegmentBuilder(base, crypto)
     const aborted = loaded.aborted ?? new AbortedList()
@@ -180,7 +180,7 @@ export class SegmentOpener {
     let hole: Hole | null = null
     let hasExcess = false
     const open = (): Promise<DiskFile> => disk.open(path, { mode: 'write', direct: true })
-    const stub = await openFiles.lend(open, async (file) => {
+    const stub = await openFiles.withFile(open, async (file) => {
       // Scan even after a clean-close checkpoint, because the segment may have grown since.
       const range = {
         from: builder.dataLength,
@@ -193,7 +193,7 @@ export class SegmentOpener {
         afterGap ||= position !== builder.dataLength
         if (afterGap) return
         builder.append(bytes, at, length)
-        this.#state.follow(bytes, at, length, nowMs, aborted)
+        this.#state.apply(bytes, at, length, nowMs, aborted)
       })
       if (result.outcome === 'corrupt') {
         const { fromOffset: from, toOffset: to } = must(
@@ -204,7 +204,7 @@ export class SegmentOpener {
       }
       // Zero padding in the last block need not be truncated.
       hasExcess = result.outcome !== 'clean' || size - builder.dataLength >= DIRECT_ALIGNMENT
-      return readStub(file, builder.dataLength)
+      return readPartialBlock(file, builder.dataLength)
     })
     // A damaged segment is shorter than `synced`. Replaying the stop file detects that gap.
     const length = builder.dataLength
@@ -232,7 +232,7 @@ export class SegmentOpener {
     if (!this.#names.has(name.slice(name.lastIndexOf('/') + 1))) return none
     const options = { crypto, baseOffset: base, producerLimits: this.#limits() }
     const loaded = await openFiles
-      .lend(
+      .withFile(
         () => disk.open(name, { mode: 'write' }),
         (file) => SegmentTail.load(file, size, options),
       )

@@ -62,7 +62,7 @@ export class IdleSweeper {
       }
       const segment = next.value
       if (segment.sealed === null) await segment.bytes.closeIdleFile()
-      else await segment.relax()
+      else await segment.releaseIdle()
     }
     return true
   }

@@ -33,7 +33,7 @@ export interface RetentionPlan {
 }
 
 /** The current time and bounds for a retention decision. */
-export interface RetentionMoment {
+export interface RetentionContext {
   /** Trusted time in milliseconds since 1970. */
   readonly nowMs: number
   readonly logStart: Offset
@@ -51,7 +51,7 @@ export interface RetentionMoment {
 export function planRetention(
   segments: readonly RetentionSegment[],
   settings: Pick<LogSettings, 'deletes' | 'retentionBytes' | 'retentionMs'>,
-  context: RetentionMoment,
+  context: RetentionContext,
 ): RetentionPlan {
   assert(segments.length > 0, 'A partition has an active segment')
   const { logStart, limit } = context

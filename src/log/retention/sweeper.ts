@@ -9,7 +9,7 @@ import type { PartitionLog } from '../partition/partition-log.ts'
 import { planRetention } from './plan.ts'
 import type { RetentionPlan, RetentionReason } from './plan.ts'
 import { Rounds } from './rounds.ts'
-import type { TimeEvidence } from './trusted-time.ts'
+import type { TimeSample } from './trusted-time.ts'
 import { TrustedTime } from './trusted-time.ts'
 
 /** A partition as seen by the retention sweeper. */
@@ -127,7 +127,7 @@ export class RetentionSweeper {
   #beginRound(): void {
     this.#round = [...this.#deps.partitions()]
     this.#next = 0
-    this.#time.look(evidenceOf(this.#round, this.#deps.clock))
+    this.#time.observe(sampleTime(this.#round, this.#deps.clock))
   }
 
   async #slice(): Promise<boolean> {
@@ -243,10 +243,10 @@ export class RetentionSweeper {
 }
 
 /** Samples the clocks and the newest record timestamps for TrustedTime. */
-export function evidenceOf(
+export function sampleTime(
   partitions: Iterable<Pick<SweptPartition, 'log' | 'isStampedHere'>>,
   clock: Clock,
-): TimeEvidence {
+): TimeSample {
   const wallMs = clock.wallMs()
   let newestMs = -1
   let stampedMs = -1

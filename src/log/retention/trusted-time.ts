@@ -25,7 +25,7 @@ const STEP_MS = 1000
 const JUMPS_MAX = 256
 
 /** One sample of the clocks and the newest record timestamps. */
-export interface TimeEvidence {
+export interface TimeSample {
   /** Milliseconds since 1970. */
   readonly wallMs: number
   /** Monotonic time in milliseconds. */
@@ -55,7 +55,7 @@ export class TrustedTime {
   #stampedMs: number | null = null
 
   /** Records a sample. The interval between two samples uses the lower of their offsets. */
-  look(sample: TimeEvidence): void {
+  observe(sample: TimeSample): void {
     const { wallMs, monotonicMs, newestMs, stampedMs = -1 } = sample
     assert(monotonicMs >= this.#monotonicMs, 'Monotonic time does not go back')
     const clockMs = wallMs - monotonicMs
@@ -104,6 +104,6 @@ export class TrustedTime {
 const raiseOffset = (
   known: number | null,
   recordMs: number,
-  { wallMs, monotonicMs }: TimeEvidence,
+  { wallMs, monotonicMs }: TimeSample,
 ): number | null =>
   recordMs < 0 ? known : Math.max(known ?? -Infinity, Math.min(recordMs, wallMs) - monotonicMs)

@@ -20,7 +20,7 @@ import {
   encodeTrailer,
   sectionOf,
   type Section,
-  type SectionPlace,
+  type SectionLocation,
   type SegmentFooter,
 } from './segment-format.ts'
 import { encodeHashes, type SegmentHashes } from './segment-hash.ts'
@@ -55,7 +55,7 @@ export interface CompactedRange {
 }
 
 /** The input of `sealTrailer`. */
-export interface SealParts {
+export interface SealInput {
   readonly builder: SegmentBuilder
   /** Set only for segments written by compaction. */
   readonly compacted?: CompactedRange
@@ -67,7 +67,7 @@ export interface SealParts {
 }
 
 /** Encodes the trailer that seals a segment. The caller writes it at `builder.dataLength`. */
-export function sealTrailer(crypto: Crypto, input: SealParts): Uint8Array {
+export function sealTrailer(crypto: Crypto, input: SealInput): Uint8Array {
   const { builder, aborted, lineage, producers, hashes, compacted } = input
   builder.settle()
   const section = (kind: number, encode: (to: Writer) => void): Section => {
@@ -266,7 +266,7 @@ export class SealedSegment {
     return loaded
   }
 
-  async #section(location: SectionPlace | null): Promise<Uint8Array> {
+  async #section(location: SectionLocation | null): Promise<Uint8Array> {
     if (location === null) {
       throw new OperatingError('corrupt', `Cannot use ${this.#file.path}: a section is missing`)
     }

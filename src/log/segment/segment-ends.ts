@@ -20,7 +20,11 @@ export function endOfBatches(payload: Uint8Array): number {
 }
 
 /** Decodes the footer in a file's last bytes. Returns null if it is missing or torn. */
-export function soundFooter(crypto: Crypto, end: Uint8Array, size: number): SegmentFooter | null {
+export function tryDecodeFooter(
+  crypto: Crypto,
+  end: Uint8Array,
+  size: number,
+): SegmentFooter | null {
   if (!looksSealed(end)) return null
   try {
     return decodeFooter(crypto, end, size)
@@ -40,7 +44,7 @@ export async function readEnd(file: DiskFile, size: number): Promise<Uint8Array>
 }
 
 /** Reads the last partial block of `length` bytes of data. Returns null if `length` is aligned. */
-export async function readStub(file: DiskFile, length: number): Promise<Uint8Array | null> {
+export async function readPartialBlock(file: DiskFile, length: number): Promise<Uint8Array | null> {
   const from = alignDown(length, DIRECT_ALIGNMENT)
   if (from === length) return null
   const memory = pageAlignedPiece(DIRECT_ALIGNMENT)

@@ -10,11 +10,11 @@
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
-import type { OpenFiles, RestingFile } from '../cache/open-files.ts'
+import type { OpenFiles, SuspendableFile } from '../cache/open-files.ts'
 import type { Directories } from '../store/directories.ts'
 
 /** The location of a segment file, relative to the data directory. */
-export interface SegmentPlace {
+export interface SegmentFileLocation {
   readonly directory: string
   readonly path: string
 }
@@ -27,9 +27,9 @@ export interface SegmentFileHost {
 }
 
 /** One segment file and its handle. */
-export class SegmentFile implements RestingFile {
+export class SegmentFile implements SuspendableFile {
   readonly path: string
-  readonly #location: SegmentPlace
+  readonly #location: SegmentFileLocation
   readonly #host: SegmentFileHost
   readonly #onFailure: (error: unknown) => void
   #file: DiskFile | null = null
@@ -51,7 +51,7 @@ export class SegmentFile implements RestingFile {
   /** `onFailure` receives the errors of background syncs and closes. */
   constructor(
     host: SegmentFileHost,
-    location: SegmentPlace,
+    location: SegmentFileLocation,
     exists: boolean,
     onFailure: (error: unknown) => void,
   ) {
@@ -139,11 +139,11 @@ export class SegmentFile implements RestingFile {
     if (!idle || this.#file === null) return
     const { openFiles } = this.#host
     openFiles.used(this)
-    await this.rest()
+    await this.suspend()
     openFiles.closed()
   }
 
-  rest(): Promise<void> {
+  suspend(): Promise<void> {
     assert(this.#users === 0, 'Only an idle file is suspended')
     const file = must(this.#file, 'Only an open file is closed')
     this.#file = null

@@ -49,7 +49,7 @@ export const SectionKind = {
 export type SectionKind = (typeof SectionKind)[keyof typeof SectionKind]
 
 /** The byte range and checksum of a section. */
-export interface SectionPlace {
+export interface SectionLocation {
   readonly kind: number
   readonly position: number
   readonly length: number
@@ -71,7 +71,7 @@ export interface SegmentFooter extends SegmentState {
   readonly trailerLength: number
   /** CRC-32C of everything between data and footer. */
   readonly trailerCrc: number
-  readonly sections: readonly SectionPlace[]
+  readonly sections: readonly SectionLocation[]
 }
 
 /** A section to be written. */
@@ -81,7 +81,7 @@ export interface Section {
 }
 
 /** The input of `encodeTrailer`. */
-export interface TrailerParts {
+export interface TrailerInput {
   readonly state: SegmentState
   readonly compacted: boolean
   readonly cleanedTo: Offset
@@ -90,7 +90,7 @@ export interface TrailerParts {
 }
 
 /** Encodes the trailer, which the caller writes at file position `dataLength`. */
-export function encodeTrailer(crypto: Crypto, input: TrailerParts): Uint8Array {
+export function encodeTrailer(crypto: Crypto, input: TrailerInput): Uint8Array {
   const { state, sections } = input
   assert(sections.length <= SECTIONS_MAX, 'The section count is within its limit')
   const size = sections.reduce((sum, section) => sum + section.bytes.length + SECTION_ROW_BYTES, 0)
@@ -115,7 +115,7 @@ export function encodeTrailer(crypto: Crypto, input: TrailerParts): Uint8Array {
   return to.bytes()
 }
 
-function writeFooter(to: Writer, input: TrailerParts, trailerCrc: number): void {
+function writeFooter(to: Writer, input: TrailerInput, trailerCrc: number): void {
   const { state } = input
   const start = to.at
   to.uint16(SEGMENT_VERSION)
@@ -204,8 +204,13 @@ function checkFooter(footer: Omit<SegmentFooter, 'sections'>, flags: number, siz
   }
 }
 
-function readTable(table: Reader, count: number, dataLength: number, end: number): SectionPlace[] {
-  const sections: SectionPlace[] = []
+function readTable(
+  table: Reader,
+  count: number,
+  dataLength: number,
+  end: number,
+): SectionLocation[] {
+  const sections: SectionLocation[] = []
   let next = dataLength
   for (let i = 0; i < count; i++) {
     const kind = table.uint16()
@@ -225,12 +230,12 @@ function readTable(table: Reader, count: number, dataLength: number, end: number
 }
 
 /** Returns the location of the section of `kind`, or null if there is none. */
-export function sectionOf(footer: SegmentFooter, kind: SectionKind): SectionPlace | null {
+export function sectionOf(footer: SegmentFooter, kind: SectionKind): SectionLocation | null {
   return footer.sections.find((section) => section.kind === kind) ?? null
 }
 
 /** Throws FormatError unless `bytes` match the section's length and CRC. */
-export function checkSection(crypto: Crypto, section: SectionPlace, bytes: Uint8Array): void {
+export function checkSection(crypto: Crypto, section: SectionLocation, bytes: Uint8Array): void {
   if (bytes.length !== section.length) throw new FormatError('A segment section is cut short')
   if (crypto.crc32c(bytes) !== section.crc) throw new FormatError('A segment section fails its CRC')
 }

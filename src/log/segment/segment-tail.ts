@@ -22,13 +22,13 @@ import {
   encodeTailBlock,
   tailBlockBytes,
   type TailBlock,
-  type TailParts,
+  type TailState,
 } from './tail-block.ts'
 
 /** `SegmentTail.due` returns true once this much data follows the last checkpoint. */
 export const CHECKPOINT_BYTES: number = 16 * MiB
 /** The last valid checkpoint of a sidecar. */
-export interface TailCheckpoint extends TailParts {
+export interface TailCheckpoint extends TailState {
   /** Whether a clean close wrote the checkpoint and no bytes follow it. */
   readonly closed: boolean
 }
@@ -130,7 +130,7 @@ export class SegmentTail {
    * Captures a checkpoint of the current state. Write it only after the data it covers is durable,
    * or it could survive a crash without that data. Only one checkpoint may be pending.
    */
-  prepare(parts: TailParts, close: 'closed' | 'open'): PreparedCheckpoint {
+  prepare(parts: TailState, close: 'closed' | 'open'): PreparedCheckpoint {
     const { builder, aborted } = parts
     const last = this.#marks.at(-1)
     assert(builder.baseOffset === this.#options.baseOffset, 'A tail belongs to its segment')
@@ -156,7 +156,7 @@ export class SegmentTail {
   }
 
   /** Prepares and writes a checkpoint for data that is already durable. */
-  append(file: DiskFile, parts: TailParts, close: 'closed' | 'open'): void {
+  append(file: DiskFile, parts: TailState, close: 'closed' | 'open'): void {
     this.write(file, this.prepare(parts, close))
   }
 

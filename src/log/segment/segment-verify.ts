@@ -23,7 +23,7 @@ import {
   FOOTER_BYTES,
   SectionKind,
   checkSection,
-  type SectionPlace,
+  type SectionLocation,
   type SegmentFooter,
 } from './segment-format.ts'
 import { decodeHashes, hashFile, hashRoot } from './segment-hash.ts'
@@ -200,7 +200,7 @@ async function verifyHashes(
 function decodeSection(
   crypto: Crypto,
   footer: SegmentFooter,
-  location: SectionPlace,
+  location: SectionLocation,
   bytes: Uint8Array,
 ): SparseIndex | null {
   checkSection(crypto, location, bytes)

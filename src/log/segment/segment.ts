@@ -111,7 +111,7 @@ export class Segment {
   }
 
   /** Bytes after the last sidecar checkpoint, which recovery must scan. */
-  get uncheckedBytes(): number {
+  get bytesSinceCheckpoint(): number {
     return this.bytes.length - (this.#tail?.dataLength ?? 0)
   }
 
@@ -130,7 +130,7 @@ export class Segment {
   }
 
   /** Indexes a batch that was just appended to `bytes`. */
-  noteBatch(batch: Uint8Array, nowMs: number): void {
+  indexBatch(batch: Uint8Array, nowMs: number): void {
     const builder = must(this.#builder, 'An active segment has its builder')
     if (this.firstAppendMs < 0) this.firstAppendMs = nowMs
     builder.append(batch, 0, batch.length)
@@ -171,7 +171,7 @@ export class Segment {
     const size = this.bytes.length + trailer.length
     // The trailer is not block-aligned, so write it through a separate buffered handle.
     const open = (): Promise<DiskFile> => disk.open(this.bytes.path, { mode: 'write' })
-    await openFiles.lend(open, async (file) => {
+    await openFiles.withFile(open, async (file) => {
       // Write the footer last, after a sync. A valid footer then implies a complete file.
       const footer = trailer.length - FOOTER_BYTES
       await file.writeBehind(this.bytes.length, trailer.subarray(0, footer))
@@ -242,7 +242,7 @@ export class Segment {
       await disk.remove(path)
       return disk.open(path, { mode: 'create' })
     }
-    await openFiles.lend(open, async (file) => {
+    await openFiles.withFile(open, async (file) => {
       tail.write(file, checkpoint)
       if (close === 'closed') await file.sync()
     })
@@ -287,7 +287,7 @@ export class Segment {
   }
 
   /** Releases a sealed segment's index if no bytes are cached, and closes its file if idle. */
-  async relax(): Promise<void> {
+  async releaseIdle(): Promise<void> {
     if (this.#sealed === null) return
     if (this.bytes.chunks.length === 0) this.#builder = null
     await this.bytes.closeIdleFile()

@@ -30,7 +30,7 @@ const LENGTH_AT = 8
 const CRC_AT = 12
 
 /** The state that a checkpoint stores. The objects are borrowed. */
-export interface TailParts {
+export interface TailState {
   readonly builder: SegmentBuilder
   /** Aborted transactions whose markers are in this segment. */
   readonly aborted: AbortedList
@@ -56,7 +56,7 @@ export interface TailBlock {
 /** Encodes a block for file position `options.at`. Call `builder.settle()` first. */
 export function encodeTailBlock(
   crypto: Crypto,
-  parts: TailParts,
+  parts: TailState,
   options: {
     readonly closed: boolean
     readonly at: number

@@ -32,7 +32,7 @@ export class PartitionState {
   }
 
   /** Applies the batch `bytes[at, at + length)`. An abort marker adds an entry to `aborted`. */
-  follow(bytes: Uint8Array, at: number, length: number, nowMs: number, aborted: AbortedList): void {
+  apply(bytes: Uint8Array, at: number, length: number, nowMs: number, aborted: AbortedList): void {
     const base = header.uncheckedBaseOffset(bytes, at)
     const epoch = header.leaderEpoch(bytes, at)
     const latest = this.lineage.latestEpoch

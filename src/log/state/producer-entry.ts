@@ -25,7 +25,7 @@ export class ProducerEntry {
   /** Broker time of the newest batch or marker. */
   touchedMs: number
   /** Whether the producer was active since the last eviction pass (the second-chance bit). */
-  isBack = false
+  referenced = false
   /** First offset of the open transaction; -1 when none is. */
   transactionStart: Offset = NONE
   /** Number of batches in the window. */

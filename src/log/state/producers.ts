@@ -107,7 +107,7 @@ export class Producers {
   }
 
   /** Whether the producer is tracked. */
-  knows(producerId: number): boolean {
+  has(producerId: number): boolean {
     return this.#entries.has(producerId)
   }
 
@@ -265,7 +265,7 @@ export class Producers {
   #entry(producerId: number, nowMs: number): ProducerEntry {
     const known = this.#entries.get(producerId)
     if (known !== undefined) {
-      known.isBack = true
+      known.referenced = true
       return known
     }
     if (this.#entries.size >= this.limits.producersMax) this.#evict()
@@ -284,8 +284,8 @@ export class Producers {
     for (const [id, entry] of this.#entries) {
       if (evictionsLeft === 0 || visitsLeft-- === 0) break
       this.#entries.delete(id)
-      if (entry.isBack || entry.transactionStart !== NONE) {
-        entry.isBack = false
+      if (entry.referenced || entry.transactionStart !== NONE) {
+        entry.referenced = false
         this.#entries.set(id, entry)
       } else evictionsLeft--
     }

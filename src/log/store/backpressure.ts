@@ -6,7 +6,7 @@
 // Memory is reclaimed by flushing and releasing the open chunks of idle partitions. A store that
 // rejects appends (full or failed disk) pauses no producers, so that all of them get the error.
 import { isClosed } from '../../base/errors.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Arena } from '../cache/arena.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
@@ -22,13 +22,13 @@ const RECLAIM_RETRY_MS = 5
 const FLUSH_CONCURRENCY = 16
 
 /** The state and operations of the log store that backpressure depends on. */
-export interface PressureHost {
+export interface BackpressureHost {
   readonly clock: Pick<Clock, 'after'>
-  journalPressed(): boolean
+  journalBacklogged(): boolean
   /** Whether the store has failed or is closing. No flushes start in that case. */
   stopped(): boolean
   /** Whether the store rejects appends because the disk is full or the store has failed. */
-  refusing(): boolean
+  rejecting(): boolean
   /** Starts a checkpoint if none runs. */
   checkpoint(): void
   /** All open logs, whose active segments may hold memory. */
@@ -38,9 +38,9 @@ export interface PressureHost {
 }
 
 /** Decides when producers pause and resume. */
-export class Pressure {
+export class Backpressure {
   readonly #arena: Arena
-  readonly #host: PressureHost
+  readonly #host: BackpressureHost
   readonly #pauseBytes: number
   #paused = false
   /** Callbacks of waiting producers, in arrival order. */
@@ -48,34 +48,34 @@ export class Pressure {
   #resuming = false
   #reclaiming = false
 
-  constructor(arena: Arena, host: PressureHost) {
+  constructor(arena: Arena, host: BackpressureHost) {
     this.#arena = arena
     this.#host = host
     this.#pauseBytes = arena.capacityBytes * PAUSE_AT
   }
 
   /** Whether producers must wait. Accounts for all appends up to this call. */
-  get pressed(): boolean {
+  get paused(): boolean {
     if (!this.#paused && this.#arena.heldBytes > this.#pauseBytes) this.update()
-    return this.#paused && !this.#host.refusing()
+    return this.#paused && !this.#host.rejecting()
   }
 
   /** Calls `run` when backpressure ends, or immediately if there is none. */
   onRelief(run: () => void): void {
-    if (this.pressed) this.#waiters.push(run)
+    if (this.paused) this.#waiters.push(run)
     else run()
   }
 
   /** Calls `update` only if usage is high. The common case costs two comparisons. */
   updateIfHigh(): void {
     const { heldBytes, capacityBytes } = this.#arena
-    if (heldBytes > capacityBytes * RESUME_AT || this.#host.journalPressed()) this.update()
+    if (heldBytes > capacityBytes * RESUME_AT || this.#host.journalBacklogged()) this.update()
   }
 
   /** Re-evaluates cache and journal usage, and resumes producers if possible. */
   update(): void {
     const { heldBytes, capacityBytes } = this.#arena
-    const journalPressed = this.#host.journalPressed()
+    const journalPressed = this.#host.journalBacklogged()
     if (heldBytes > capacityBytes * RESUME_AT) this.#reclaim()
     if (journalPressed) this.#host.checkpoint()
     if (!this.#paused) this.#paused = heldBytes > this.#pauseBytes || journalPressed
@@ -89,7 +89,7 @@ export class Pressure {
     this.#waiters = []
     let next = 0
     try {
-      while (next < waiting.length && !this.pressed) waiting[next++]?.()
+      while (next < waiting.length && !this.paused) waiting[next++]?.()
     } finally {
       // Producers that resumed and paused again go to the back of the queue.
       this.#waiters = [...waiting.slice(next), ...this.#waiters]
@@ -120,7 +120,7 @@ export class Pressure {
     const all = [...this.#host.logs()].map((log) => log.active.bytes)
     const segments = all.filter((bytes) => bytes.chunks.length > 0)
     segments.sort((a, b) => Number(a.chunks.length > 1) - Number(b.chunks.length > 1))
-    await eachAtOnce(segments, FLUSH_CONCURRENCY, async (bytes) => {
+    await forEachConcurrent(segments, FLUSH_CONCURRENCY, async (bytes) => {
       if (this.#hasRoom || this.#host.stopped()) return
       try {
         await bytes.flush()

@@ -11,12 +11,12 @@ import type { Disk } from '../../ports/disk.ts'
 const POLL_INTERVAL_MS = 1000
 
 /** A writer whose writes failed with a transient error. */
-export interface RoomWaiter {
+export interface RetryableWriter {
   retryWrites(): void
 }
 
 /** Whether a write that failed with `error` can be retried without data loss. */
-export const isPassing = (error: unknown): error is OperatingError =>
+export const isTransient = (error: unknown): error is OperatingError =>
   error instanceof OperatingError && (error.kind === 'full' || error.kind === 'retry')
 
 /** Watches the free space of one disk. */
@@ -26,7 +26,7 @@ export class FreeSpace {
   readonly #reserveBytes: number
   readonly #onFailure: (error: unknown) => void
   /** Maps each waiting writer to whether its retry requires free space. */
-  readonly #waiting = new Map<RoomWaiter, boolean>()
+  readonly #waiting = new Map<RetryableWriter, boolean>()
   #full = false
   #stopped = false
   #cancel: Cancel = () => undefined
@@ -55,14 +55,15 @@ export class FreeSpace {
       },
       (error: unknown) => {
         if (this.#stopped) return
-        if (isPassing(error)) this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())
+        if (isTransient(error))
+          this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())
         else this.#onFailure(error)
       },
     )
   }
 
   /** Registers `waiter` for a retry after its write failed with the transient `error`. */
-  ranOut(waiter: RoomWaiter, error: OperatingError): void {
+  retryLater(waiter: RetryableWriter, error: OperatingError): void {
     const needsSpace = error.kind === 'full'
     if (needsSpace) this.#full = true
     this.#waiting.set(waiter, needsSpace || this.#waiting.get(waiter) === true)

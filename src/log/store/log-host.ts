@@ -96,7 +96,7 @@ export interface DirtyLog {
 }
 
 /** The stop file as seen by partition recovery. */
-export interface LeftFrames {
+export interface StopFrames {
   /** Calls `onFrame` for each frame of the partition, in order. */
   replay(
     identity: PartitionIdentity,
@@ -108,9 +108,9 @@ export interface LeftFrames {
    */
   syncedTo(identity: PartitionIdentity, segmentBase: number): number | null
   /** Whether the stop file holds all unsynced data of the partition, so opening needs no sync. */
-  keeps(identity: PartitionIdentity): boolean
+  covers(identity: PartitionIdentity): boolean
   /** Marks the partition as open. Its log is responsible for the frames' data from now on. */
-  taken(identity: PartitionIdentity): void
+  markOpened(identity: PartitionIdentity): void
 }
 
 /** The services that the store provides to a partition log. */
@@ -120,7 +120,7 @@ export interface LogHost extends SegmentHost {
   readonly journal: Journal
   readonly cursor: BatchCursor
   /** The segment data that was unsynced at the last clean shutdown. */
-  readonly stopFile: LeftFrames
+  readonly stopFile: StopFrames
   /** Indexes of sealed segments in memory. */
   readonly indexes: IndexCache
   /** Drops a closed segment from the read cache. */

@@ -11,8 +11,8 @@
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
-import { Complaints } from '../../flow/complaints.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { FailureLog } from '../../flow/failure-log.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -24,7 +24,7 @@ import { DiskReader } from '../cache/disk-reader.ts'
 import { Checkpointer } from '../journal/checkpointer.ts'
 import { Directories } from './directories.ts'
 import { Journal, type JournalOptions } from '../journal/journal.ts'
-import { type LeftFrame, StopFile } from '../journal/stop-file.ts'
+import { type StopFrame, StopFile } from '../journal/stop-file.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from './log-host.ts'
 import { partitionDirectory } from './log-host.ts'
 import { type LogStarts, saveLogStart } from '../partition/log-start.ts'
@@ -33,11 +33,11 @@ import { OpenFiles } from '../cache/open-files.ts'
 import { SmallWrites } from '../cache/small-writes.ts'
 import { openPartition } from '../recovery/open-partition.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
-import { Pressure } from './backpressure.ts'
+import { Backpressure } from './backpressure.ts'
 import type { LogRecovery } from '../recovery/recover-logs.ts'
 import { recoverLogs } from '../recovery/recover-logs.ts'
-import type { RoomWaiter } from './free-space.ts'
-import { FreeSpace, isPassing } from './free-space.ts'
+import type { RetryableWriter } from './free-space.ts'
+import { FreeSpace, isTransient } from './free-space.ts'
 import { IndexCache } from '../segment/sealed-segment.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 import { chunkClassFor } from '../cache/segment-bytes.ts'
@@ -86,7 +86,7 @@ export class LogStore implements LogHost {
   readonly cursor: BatchCursor = new BatchCursor()
   readonly #readErrors: Counter
   readonly #telemetry: Telemetry
-  readonly #readFailures: Complaints
+  readonly #readFailures: FailureLog
   readonly #options: LogStoreOptions
   #journal: Journal | null = null
   #stopFile: StopFile | null = null
@@ -102,12 +102,12 @@ export class LogStore implements LogHost {
   #syncQueue: { readonly log: DirtyLog; readonly end: Offset; readonly position: number }[] = []
   #syncHead = 0
   #syncStartedMs = 0
-  readonly #pressure: Pressure
+  readonly #pressure: Backpressure
   #failure: Error | null = null
   #closed = false
   readonly #space: FreeSpace
   readonly #cancelShortageWatch: Cancel | null
-  readonly #journalRetry: RoomWaiter = { retryWrites: () => this.#retryWrites() }
+  readonly #journalRetry: RetryableWriter = { retryWrites: () => this.#retryWrites() }
   #onFailure: (error: Error) => void
   readonly #background = new Set<Promise<void>>()
   readonly #turns: Counter
@@ -127,9 +127,9 @@ export class LogStore implements LogHost {
     this.clock = deps.clock
     this.crypto = deps.crypto
     this.#telemetry = deps.telemetry
-    this.#readFailures = new Complaints(deps.telemetry, deps.clock, {
+    this.#readFailures = new FailureLog(deps.telemetry, deps.clock, {
       failing: 'cannot read',
-      over: 'reads recovered',
+      recovered: 'reads recovered',
     })
     this.#options = options
     this.#onFailure = onFailure
@@ -147,11 +147,11 @@ export class LogStore implements LogHost {
     this.#space = new FreeSpace(deps.disk, deps.clock, options.diskReserveBytes, (error) =>
       this.#fail('Cannot query free disk space', error),
     )
-    this.#pressure = new Pressure(this.arena, {
+    this.#pressure = new Backpressure(this.arena, {
       clock: deps.clock,
-      journalPressed: () => this.#journal?.pressed ?? false,
+      journalBacklogged: () => this.#journal?.backlogged ?? false,
       stopped: () => this.#closed || this.#failure !== null,
-      refusing: () => this.#failure !== null || this.full,
+      rejecting: () => this.#failure !== null || this.full,
       checkpoint: () => this.#checkpointer.run(this.journal, options.journal),
       logs: () => this.#logs.values(),
       background: (name, work) => this.background(name, work),
@@ -190,7 +190,7 @@ export class LogStore implements LogHost {
       {
         onDurable: (position) => store.#onDurable(position),
         onFailure: (error) => store.#fail('Journal write failed', error),
-        onTrouble: (error) => store.#onWriteError(error),
+        onWriteError: (error) => store.#onWriteError(error),
         onRotate: () => store.#onRotate(),
       },
       start,
@@ -238,12 +238,12 @@ export class LogStore implements LogHost {
   reportReadError(error: unknown, { topicId, index }: PartitionIdentity, offset: number): void {
     this.#readErrors.value++
     const at = { topicId, partition: index, ...(offset >= 0 && { offset }) }
-    this.#readFailures.of(`${topicId}/${index}/${offset}`, error, at)
+    this.#readFailures.report(`${topicId}/${index}/${offset}`, error, at)
   }
 
   /** Records a successful read, which clears an earlier failure at that offset. */
   reportRead({ topicId, index }: PartitionIdentity, offset: number): void {
-    if (this.#readFailures.isAny) this.#readFailures.over(`${topicId}/${index}/${offset}`)
+    if (this.#readFailures.isFailing) this.#readFailures.clear(`${topicId}/${index}/${offset}`)
   }
 
   /** The error that failed the store, or null. A failed store acknowledges nothing. */
@@ -266,7 +266,7 @@ export class LogStore implements LogHost {
    * before appending each request, since a single request can use up the remaining space.
    */
   get pressed(): boolean {
-    return this.#pressure.pressed
+    return this.#pressure.paused
   }
 
   /** Calls `run` when backpressure ends, or immediately if there is none. */
@@ -382,8 +382,8 @@ export class LogStore implements LogHost {
   }
 
   onWriteFailure(segment: SegmentBytes, error: unknown): void {
-    if (isPassing(error)) {
-      this.#space.ranOut(segment, error)
+    if (isTransient(error)) {
+      this.#space.retryLater(segment, error)
       this.#pressure.update()
       return
     }
@@ -391,7 +391,7 @@ export class LogStore implements LogHost {
   }
 
   onFlushed(): void {
-    if (this.#pressure.pressed) this.#pressure.update()
+    if (this.#pressure.paused) this.#pressure.update()
   }
 
   /** Ends the turn. Writes all appends to the journal at once, then acknowledges them or syncs. */
@@ -482,8 +482,8 @@ export class LogStore implements LogHost {
 
   /** Schedules a retry for transient errors (full disk, EMFILE). Other errors fail the store. */
   #onWriteError(error: unknown): void {
-    if (isPassing(error)) {
-      this.#space.ranOut(this.#journalRetry, error)
+    if (isTransient(error)) {
+      this.#space.retryLater(this.#journalRetry, error)
       this.#pressure.update()
       return
     }
@@ -507,16 +507,16 @@ export class LogStore implements LogHost {
   async #closeLogs(): Promise<void> {
     const logs = [...this.#logs.values()]
     const useStopFile = logs.length > (this.#options.stopFileThreshold ?? STOP_FILE_THRESHOLD)
-    const deferred = logs.filter((log) => useStopFile && log.mayLeave)
-    const toSync = logs.filter((log) => !useStopFile || !log.mayLeave)
-    await eachAtOnce(toSync, CLOSE_CONCURRENCY, async (log) => {
+    const deferred = logs.filter((log) => useStopFile && log.canUseStopFile)
+    const toSync = logs.filter((log) => !useStopFile || !log.canUseStopFile)
+    await forEachConcurrent(toSync, CLOSE_CONCURRENCY, async (log) => {
       await log.close().catch((error: unknown) => {
         // Ignore the error if the topic was deleted concurrently.
         if (!log.closed) throw error
       })
     })
-    const frames = async function* (): AsyncGenerator<readonly LeftFrame[]> {
-      for (const log of deferred) if (!log.closed) yield await log.leave()
+    const frames = async function* (): AsyncGenerator<readonly StopFrame[]> {
+      for (const log of deferred) if (!log.closed) yield await log.stopFrames()
     }
     await this.stopFile.replace(frames(), this.#isKnown)
   }
@@ -542,7 +542,7 @@ export class LogStore implements LogHost {
         failure = asError(error)
       })
     }
-    await eachAtOnce(this.#logs.values(), CLOSE_CONCURRENCY, (log) => log.abandon())
+    await forEachConcurrent(this.#logs.values(), CLOSE_CONCURRENCY, (log) => log.abandon())
     await Promise.allSettled(this.#removing.values())
     // Abandoning the logs rejected their waiters, so these cannot hang on a failed store.
     await this.#checkpointer.stop()

@@ -20,7 +20,7 @@ const SEGMENTS_RECOMMENDED = 256
 const LIMIT_MAX = 1_048_576
 
 /** The configured maximums that compete for descriptors. */
-export interface DescriptorWishes {
+export interface DescriptorDemand {
   /** `max.connections`. */
   readonly connectionsMax: number
   /** The HTTP server's connection limit. */
@@ -85,7 +85,7 @@ function reportedLimit(): number | null {
  * least an eighth of the remainder. Connections get the rest up to their configured maximums, with
  * at most a sixth for HTTP.
  */
-export function shareDescriptors(limit: number, demand: DescriptorWishes): DescriptorShares {
+export function shareDescriptors(limit: number, demand: DescriptorDemand): DescriptorShares {
   const { connectionsMax, httpMax, journalFilesMax } = demand
   const fixed = RUNTIME + RESERVED + journalFilesMax + JOURNAL_EXTRA
   const rest = Math.max(Math.min(limit, LIMIT_MAX) - fixed, 0)
@@ -100,7 +100,7 @@ export function shareDescriptors(limit: number, demand: DescriptorWishes): Descr
 export function smallLimitWarning(
   limit: number,
   shares: DescriptorShares,
-  demand: DescriptorWishes,
+  demand: DescriptorDemand,
 ): string | null {
   const isCapped = shares.connections < demand.connectionsMax
   if (!isCapped && shares.segments >= SEGMENTS_RECOMMENDED) return null

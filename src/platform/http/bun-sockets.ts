@@ -1,11 +1,11 @@
 // WebSockets on Bun, where one handler serves all sockets of a server. Bun itself pings clients,
 // closes connections that send oversized messages, and drops pongs for clients that stop reading.
 import { GOING_AWAY, SOCKET_MESSAGE_BYTES_MAX } from '../../ports/web-socket.ts'
-import type { SocketUser } from '../../ports/web-socket.ts'
+import type { SocketHandler } from '../../ports/web-socket.ts'
 
 /** The subset of Bun's ServerWebSocket used here. */
 interface BunSocket {
-  readonly data: SocketUser
+  readonly data: SocketHandler
   /** Returns a positive number if sent, -1 if partly buffered, and 0 if the client is gone. */
   sendText(text: string): number
   getBufferedAmount(): number

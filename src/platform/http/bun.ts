@@ -3,11 +3,11 @@
 // above the guard's, so that the guard can respond with 413.
 import { assert } from '../../base/assert.ts'
 import type { Address } from '../../ports/network.ts'
-import type { SocketUser } from '../../ports/web-socket.ts'
+import type { SocketHandler } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import { BunSockets } from './bun-sockets.ts'
 import type { BunSocketHandler } from './bun-sockets.ts'
-import { within } from './limits.ts'
+import { waitAtMost } from './limits.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 
 /** The subset of the Bun global used here. */
@@ -29,7 +29,7 @@ interface Bun {
 interface BunServer {
   readonly port: number
   requestIP(request: Request): { readonly address: string } | null
-  upgrade(request: Request, options: { readonly data: SocketUser }): boolean
+  upgrade(request: Request, options: { readonly data: SocketHandler }): boolean
   stop(closeConnections: boolean): Promise<void>
 }
 
@@ -43,7 +43,7 @@ export function serveOnBun(fetch: Fetch, address: Address, limits: HttpLimits): 
   const sockets = new BunSockets(limits.idleMs)
   const handle = async (request: Request, bunServer: BunServer): Promise<Response | undefined> => {
     let isUpgraded = false
-    const upgrade = (handler: SocketUser): Response | null => {
+    const upgrade = (handler: SocketHandler): Response | null => {
       isUpgraded = bunServer.upgrade(request, { data: handler })
       return isUpgraded ? new Response() : null
     }
@@ -79,6 +79,6 @@ async function close(
   { graceMs }: HttpLimits,
 ): Promise<void> {
   sockets.close()
-  await within(server.stop(false), graceMs)
+  await waitAtMost(server.stop(false), graceMs)
   await server.stop(true)
 }

@@ -5,7 +5,7 @@
 // - It buffers a whole incoming message before the message can be rejected.
 // - A client that stops reading stays connected until the server shuts down.
 import { GOING_AWAY } from '../../ports/web-socket.ts'
-import type { Socket, SocketUser } from '../../ports/web-socket.ts'
+import type { Socket, SocketHandler } from '../../ports/web-socket.ts'
 
 /** The subset of Deno's WebSocket used here. */
 interface DenoSocket extends EventTarget {
@@ -42,7 +42,7 @@ export class DenoSockets {
   }
 
   /** Upgrades the request's connection. Returns null if the handshake is invalid. */
-  upgrade(request: Request, handler: SocketUser): Response | null {
+  upgrade(request: Request, handler: SocketHandler): Response | null {
     let upgraded: ReturnType<DenoUpgrade>
     try {
       upgraded = this.#upgrade(request)

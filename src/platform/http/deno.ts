@@ -2,11 +2,11 @@
 // Its graceful shutdown cannot be interrupted, so this file drains requests itself.
 import { assert } from '../../base/assert.ts'
 import type { Address } from '../../ports/network.ts'
-import type { SocketUser } from '../../ports/web-socket.ts'
+import type { SocketHandler } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import { DenoSockets } from './deno-sockets.ts'
 import type { DenoUpgrade } from './deno-sockets.ts'
-import { within } from './limits.ts'
+import { waitAtMost } from './limits.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
 
 /** The subset of the Deno global used here. */
@@ -51,7 +51,7 @@ export function serveOnDeno(fetch: Fetch, address: Address, limits: HttpLimits):
     )
     inFlight.add(delivered)
     let upgraded: Response | null = null
-    const upgrade = (handler: SocketUser): Response | null =>
+    const upgrade = (handler: SocketHandler): Response | null =>
       (upgraded = sockets.upgrade(request, handler)) && new Response()
     const remoteAddress = (): string | null => info.remoteAddr.hostname ?? null
     const response = await fetch(request, { remoteAddress, upgrade })
@@ -76,7 +76,7 @@ export function serveOnDeno(fetch: Fetch, address: Address, limits: HttpLimits):
   const { port } = server.addr
   const close = async (): Promise<void> => {
     draining = true
-    await within(Promise.all([sockets.close(), ...inFlight]), limits.graceMs)
+    await waitAtMost(Promise.all([sockets.close(), ...inFlight]), limits.graceMs)
     abort.abort()
     await server.finished
   }

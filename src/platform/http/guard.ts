@@ -4,7 +4,7 @@
 //
 // A client that is still uploading loses the response if the connection closes. The guard therefore
 // discards a bounded amount of an oversized body before it responds.
-import { within, type Fetch, type HttpLimits } from './limits.ts'
+import { waitAtMost, type Fetch, type HttpLimits } from './limits.ts'
 
 /** Wraps `fetch` with `limits`. If `timed` is true, it also enforces `requestMs` on bodies. */
 export function guard(fetch: Fetch, limits: HttpLimits, timed: boolean): Fetch {
@@ -141,7 +141,7 @@ async function discardBody(
       left -= chunk.value.length
     }
   }
-  await within(
+  await waitAtMost(
     read().catch(() => undefined),
     requestMs / 2,
   )

@@ -1,9 +1,9 @@
 // Types and default limits shared by the HTTP servers of all runtimes. Some runtimes cannot enforce
 // every limit. The fields of HttpLimits note the exceptions.
-import type { Upgrading } from '../../ports/web-socket.ts'
+import type { ServerHooks } from '../../ports/web-socket.ts'
 
 /** The client address and server hooks of one request. */
-export interface HttpPeer extends Upgrading {
+export interface HttpPeer extends ServerHooks {
   /** Returns the address of the client or its proxy, or null if unknown. */
   remoteAddress(): string | null
 }
@@ -62,7 +62,7 @@ export const HTTP_LIMITS: HttpLimits = {
 }
 
 /** Resolves when `work` does, or after `ms`. */
-export async function within(work: Promise<unknown>, ms: number): Promise<void> {
+export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined
   const timeout = new Promise<void>((resolve) => {
     timer = setTimeout(resolve, ms)

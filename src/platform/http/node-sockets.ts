@@ -7,18 +7,18 @@ import type { Duplex } from 'node:stream'
 import { WebSocketServer } from 'ws'
 import type { WebSocket } from 'ws'
 import { GOING_AWAY, SOCKET_MESSAGE_BYTES_MAX } from '../../ports/web-socket.ts'
-import type { SocketUser, Upgrading } from '../../ports/web-socket.ts'
+import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import type { HttpLimits } from './limits.ts'
 
 /** Handles a request whose connection can be upgraded. */
 type UpgradeHandler = (
   incoming: IncomingMessage,
   outgoing: ServerResponse,
-  hooks: Upgrading,
+  hooks: ServerHooks,
 ) => void
 
 /** Whether the request is a WebSocket upgrade. Offers to upgrade to HTTP/2 are ignored. */
-export const asksForSocket = ({ method, headers }: IncomingMessage): boolean =>
+export const isWebSocketUpgrade = ({ method, headers }: IncomingMessage): boolean =>
   method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket'
 
 const hasBody = ({ headers }: IncomingMessage): boolean =>
@@ -58,7 +58,7 @@ export class NodeSockets {
       outgoing.assignSocket(incoming.socket)
       outgoing.shouldKeepAlive = false
       outgoing.on('finish', () => incoming.socket.destroySoon())
-      const upgrade = (handler: SocketUser): Response | null => {
+      const upgrade = (handler: SocketHandler): Response | null => {
         let isOpen = false
         this.#sockets.handleUpgrade(incoming, connection, head, (socket) => {
           isOpen = true
@@ -82,7 +82,7 @@ export class NodeSockets {
     for (const connection of this.#connections) connection.destroy()
   }
 
-  #open(socket: WebSocket, handler: SocketUser): void {
+  #open(socket: WebSocket, handler: SocketHandler): void {
     socket.on('message', () => handler.received())
     // ws reports protocol errors to the client and then emits 'close'.
     socket.on('error', () => undefined)

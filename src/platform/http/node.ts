@@ -5,11 +5,11 @@ import { createServer } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Address } from '../../ports/network.ts'
-import type { SocketUser, Upgrading } from '../../ports/web-socket.ts'
+import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
-import { NodeSockets, asksForSocket } from './node-sockets.ts'
-import { tellOn } from './node-telling.ts'
+import { NodeSockets, isWebSocketUpgrade } from './node-sockets.ts'
+import { startStreaming } from './node-streaming.ts'
 
 /** How often sockets are checked for headers and requests that take too long. */
 const CHECK_MS = 1_000
@@ -22,7 +22,7 @@ export async function serveOnNode(
   address: Address,
   limits: HttpLimits,
 ): Promise<HttpServer> {
-  const listener = (hooks: Upgrading): ReturnType<typeof getRequestListener> =>
+  const listener = (hooks: ServerHooks): ReturnType<typeof getRequestListener> =>
     getRequestListener(
       (request, env) => {
         const { incoming, outgoing } = env as {
@@ -30,10 +30,10 @@ export async function serveOnNode(
           outgoing: ServerResponse
         }
         const remoteAddress = (): string | null => incoming.socket.remoteAddress ?? null
-        const stream = (headers: Headers, handler: SocketUser): Response =>
-          tellOn(outgoing, headers, handler)
+        const stream = (headers: Headers, handler: SocketHandler): Response =>
+          startStreaming(outgoing, headers, handler)
         const whenSent = (done: () => void): void => void outgoing.once('close', done)
-        return fetch(request, { ...hooks, tell: stream, whenSent, remoteAddress })
+        return fetch(request, { ...hooks, startStream: stream, whenSent, remoteAddress })
       },
       { overrideGlobalObjects: false, errorHandler: () => new Response(null, { status: 500 }) },
     )
@@ -45,7 +45,7 @@ export async function serveOnNode(
       requestTimeout: limits.requestMs,
       keepAliveTimeout: limits.keepAliveMs,
       connectionsCheckingInterval: Math.min(CHECK_MS, limits.headersMs),
-      shouldUpgradeCallback: asksForSocket,
+      shouldUpgradeCallback: isWebSocketUpgrade,
     },
     (incoming, outgoing) => void plain(incoming, outgoing),
   )

@@ -5,12 +5,12 @@ import { equalBytes } from '../../base/bytes.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
-import { placeKey, type SegmentPlace } from '../read/blocks.ts'
+import { placeKey, type SegmentLocation } from '../read/block-reader.ts'
 import { ObjectFile } from '../read/object-file.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
 
 /** Returns a description of the object's first defect, or null if it is intact. */
-export async function auditObject(crypto: Crypto, place: SegmentPlace): Promise<string | null> {
+export async function auditObject(crypto: Crypto, place: SegmentLocation): Promise<string | null> {
   const { entry } = place
   try {
     const source = new ObjectFile(place.store, placeKey(place))
@@ -23,7 +23,7 @@ export async function auditObject(crypto: Crypto, place: SegmentPlace): Promise<
     const trailer = new Uint8Array(size - entry.dataLength)
     await source.read(entry.dataLength, trailer)
     if (!equalBytes(trailer, object.trailer)) return 'its trailer does not match its batches'
-    return difference(object, entry)
+    return describeMismatch(object, entry)
   } catch (error) {
     if (error instanceof FormatError) return error.message
     if (error instanceof OperatingError && error.kind === 'corrupt') return error.message
@@ -33,7 +33,7 @@ export async function auditObject(crypto: Crypto, place: SegmentPlace): Promise<
 }
 
 /** Describes how a fully read object differs from `entry`. Returns null if they match. */
-export function difference(object: SegmentObject, entry: SegmentEntry): string | null {
+export function describeMismatch(object: SegmentObject, entry: SegmentEntry): string | null {
   const found = object.entry(entry)
   if (!equalBytes(found.root, entry.root)) return 'its hashes do not match the manifest'
   if (!equalBytes(found.blocks.bytes, entry.blocks.bytes)) {

@@ -9,10 +9,10 @@ import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { parseKey } from '../keys.ts'
 import type { Manifest } from '../manifest/manifest.ts'
-import { isNamed, type LoadPage } from '../read/locate.ts'
-import { unlessDamaged } from '../read/pages.ts'
+import { isReferenced, type LoadPage } from '../read/locate.ts'
+import { unlessDamaged } from '../read/page-cache.ts'
 import type { PartitionArchive } from '../upload/partition-archive.ts'
-import { deleteKeys } from './listing.ts'
+import { deleteKeys } from '../bucket/bulk-operations.ts'
 
 /** Dependencies of OrphanCollector. */
 export interface OrphanDeps {
@@ -28,7 +28,7 @@ export interface OrphanDeps {
 const SEEN_MAX = 100_000
 
 /** Tracks and deletes the orphans of one partition. */
-export class Orphans {
+export class OrphanCollector {
   readonly #deps: OrphanDeps
   readonly #graceMs: number
   /** Monotonic time at which each orphan was first seen. */
@@ -44,7 +44,7 @@ export class Orphans {
   /**
    * Records a scan's orphans and deletes those past the grace period. Returns the count deleted.
    */
-  async found(keys: readonly string[]): Promise<number> {
+  async collect(keys: readonly string[]): Promise<number> {
     const { archive, clock, store } = this.#deps
     const candidates = keys.filter((key) => this.#isCandidate(key, archive.owner.epoch))
     if (candidates.length > 0 && !this.#hasFenced) {
@@ -88,6 +88,6 @@ export class Orphans {
 
   /** Returns true if a damaged page prevents the check. */
   #isReferenced(manifest: Manifest, key: string): Promise<boolean> {
-    return unlessDamaged(isNamed(manifest, key, this.#deps.loadPage), true)
+    return unlessDamaged(isReferenced(manifest, key, this.#deps.loadPage), true)
   }
 }

@@ -5,7 +5,8 @@ import { headKey, parseKey } from '../keys.ts'
 import type { AuditFault, AuditFinding } from './audit-partition.ts'
 
 /** Whether records may be lost or damaged. */
-export const isHarm = ({ fault }: { readonly fault: AuditFault }): boolean => fault !== 'orphaned'
+export const isHarmful = ({ fault }: { readonly fault: AuditFault }): boolean =>
+  fault !== 'orphaned'
 
 /** Describes an object, such as `orders-0 from offset 17 on`. Falls back to the key. */
 function describeKey(key: string, topicName: (topicId: string) => string | undefined): string {
@@ -18,12 +19,12 @@ function describeKey(key: string, topicName: (topicId: string) => string | undef
 }
 
 /** Returns one line per harmful finding, followed by a count of orphans. */
-export function reportOf(
+export function formatFindings(
   findings: readonly AuditFinding[],
   topicName: (topicId: string) => string | undefined,
 ): string[] {
   const lines = findings
-    .filter(isHarm)
+    .filter(isHarmful)
     .map(({ fault, key, text }) => `${fault} ${describeKey(key, topicName)}: ${text} (${key})`)
   const harmless = findings.length - lines.length
   if (harmless > 0) lines.push(supersededText(harmless))

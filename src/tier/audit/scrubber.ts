@@ -9,7 +9,7 @@ import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import { parseKey } from '../keys.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import type { AuditFault, AuditFinding } from './audit-partition.ts'
-import { isHarm } from './report.ts'
+import { isHarmful } from './report.ts'
 
 /** The result of verifying one segment's bytes. */
 export interface AuditedBytes {
@@ -30,9 +30,9 @@ export interface ScrubbedArchive {
    */
   auditBytes(at: Offset): Promise<AuditedBytes | null>
   /** Records orphans and deletes those past the grace period. Returns the count deleted. */
-  orphans(keys: readonly string[]): Promise<number>
+  collectOrphans(keys: readonly string[]): Promise<number>
   /** Queues a missing or corrupt object for repair from another store. */
-  damaged?(key: string): void
+  reportDamage?(key: string): void
 }
 
 /** Dependencies of Scrubber. */
@@ -151,7 +151,7 @@ export class Scrubber {
       telemetry.log('info', 'superseded objects wait to be removed', { objects })
     }
     this.#lastOrphanCount = objects
-    const hasDamage = [...faultCounts.keys()].some((fault) => isHarm({ fault }))
+    const hasDamage = [...faultCounts.keys()].some((fault) => isHarmful({ fault }))
     if (hasDamage || this.#logged.size === 0) return
     telemetry.log('info', 'archive damage is resolved', { damagedBefore: this.#logged.size })
     this.#logged.clear()
@@ -175,7 +175,7 @@ export class Scrubber {
       if (finding.fault === 'orphaned') orphans.push(finding.key)
       this.#report(archive, finding, faultCounts)
     }
-    this.#removed.value += await archive.orphans(orphans)
+    this.#removed.value += await archive.collectOrphans(orphans)
     if (first !== null && this.#options.bytesPerSecond > 0) {
       await this.#scrubBytes(archive, first, faultCounts)
     }
@@ -213,9 +213,9 @@ export class Scrubber {
   ): void {
     faultCounts.set(finding.fault, (faultCounts.get(finding.fault) ?? 0) + 1)
     const isDamage = finding.fault === 'missing' || finding.fault === 'mismatched'
-    if (isDamage) archive.damaged?.(finding.key)
+    if (isDamage) archive.reportDamage?.(finding.key)
     const { fault, key, text } = finding
-    if (!isHarm(finding) || this.#logged.has(`${fault} ${key}`)) return
+    if (!isHarmful(finding) || this.#logged.has(`${fault} ${key}`)) return
     if (this.#logged.size >= LOGGED_MAX) this.#logged.clear()
     this.#logged.add(`${fault} ${key}`)
     const parsed = parseKey(key)

@@ -22,7 +22,7 @@ export interface BucketOwner {
 }
 
 /** The local cluster's identity. `life` is null until the incarnation id is created or read. */
-export interface OwnLife {
+export interface LocalIncarnation {
   readonly clusterId: string
   readonly life: string | null
   readonly generation: number
@@ -87,7 +87,7 @@ export async function readOwner(store: ObjectStore): Promise<BucketOwner | null>
 export async function claimBucket(
   store: ObjectStore,
   crypto: Crypto,
-  local: OwnLife,
+  local: LocalIncarnation,
 ): Promise<BucketOwner> {
   const { clusterId, generation } = local
   const fresh = { clusterId, life: local.life ?? newIncarnationId(crypto), generation }
@@ -121,11 +121,11 @@ export async function claimBucket(
 }
 
 /** Whether the bucket belongs to an earlier incarnation of the same cluster. */
-const isEarlier = (owner: BucketOwner, local: OwnLife): boolean =>
+const isEarlier = (owner: BucketOwner, local: LocalIncarnation): boolean =>
   owner.clusterId === local.clusterId && local.life !== null && owner.generation < local.generation
 
 /** Throws `refused` unless `owner` matches the local cluster and incarnation. */
-export function checkOwner(url: string, owner: BucketOwner, local: OwnLife): void {
+export function checkOwner(url: string, owner: BucketOwner, local: LocalIncarnation): void {
   if (owner.clusterId !== local.clusterId) {
     throw new OperatingError(
       'refused',

@@ -5,7 +5,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { deletePrefix, listAll } from '../audit/listing.ts'
+import { deletePrefix, listAll } from './bulk-operations.ts'
 import { GONE_PREFIX, goneKey, topicPrefix } from '../keys.ts'
 
 /** Dependencies of RemovedTopics. */

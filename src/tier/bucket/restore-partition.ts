@@ -27,14 +27,14 @@ import { headKey, segmentKey } from '../keys.ts'
 import { withLineage, withSegments } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, archiveSize, type Manifest } from '../manifest/manifest.ts'
-import { placeKey } from '../read/blocks.ts'
+import { placeKey } from '../read/block-reader.ts'
 import { locateOffset } from '../read/locate.ts'
-import { PageCache } from '../read/pages.ts'
+import { PageCache } from '../read/page-cache.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
 import { PartitionArchive, readHead, type ArchiveOwner } from '../upload/partition-archive.ts'
 import { putSegment } from '../upload/put-object.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
-import { saveCopy } from './manifest-copy.ts'
+import { saveLocalManifest } from './local-manifest.ts'
 import { OffsetGap, type GapTools } from './offset-gap.ts'
 
 /** Dependencies of a partition restore. */
@@ -164,7 +164,7 @@ async function writeLocalFiles(
   }
   // Syncs the directory as well.
   await saveLogStart(disk, directory, { log: manifest.logStart, local: base })
-  await saveCopy({ disk, crypto }, manifest)
+  await saveLocalManifest({ disk, crypto }, manifest)
 }
 
 /** Reads the producer state from the trailer of the last archived segment. */

@@ -10,9 +10,9 @@ import { hex } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { listAll } from '../audit/listing.ts'
+import { listAll } from './bulk-operations.ts'
 import { META_PREFIX } from '../keys.ts'
-import { seal, unseal, type SealedFormat } from '../object-envelope.ts'
+import { encodeEnvelope, decodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
 
 /** A record of the topic that holds the groups' offsets. */
 export interface GroupState {
@@ -30,12 +30,12 @@ export interface ClusterSnapshot {
   readonly groups: readonly GroupState[]
 }
 
-const FORMAT: SealedFormat = { name: 'a snapshot', magic: 0x53544d53, version: 1 } // "STMS"
+const FORMAT: EnvelopeFormat = { name: 'a snapshot', magic: 0x53544d53, version: 1 } // "STMS"
 /** Number of snapshots to retain. */
 const SNAPSHOTS_MAX = 5
 
 function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8Array {
-  return seal(crypto, FORMAT, 4096, (to) => {
+  return encodeEnvelope(crypto, FORMAT, 4096, (to) => {
     const bytes = (value: Uint8Array): void => {
       to.uvarint(value.length)
       to.raw(value)
@@ -56,7 +56,7 @@ function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8
  * Reads a snapshot. Throws FormatError when it is damaged, `refused` when a newer version wrote it.
  */
 export function decodeClusterSnapshot(crypto: Crypto, bytes: Uint8Array): ClusterSnapshot {
-  const from = unseal(crypto, FORMAT, bytes)
+  const from = decodeEnvelope(crypto, FORMAT, bytes)
   const readCopy = (length: number): Uint8Array => Uint8Array.from(from.raw(length))
   const madeMs = from.int64()
   const clusterId = from.text(from.uvarint())

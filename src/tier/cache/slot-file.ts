@@ -7,7 +7,7 @@ import { Semaphore } from '../../flow/semaphore.ts'
 import { parentDirectory } from '../../flow/whole-file.ts'
 import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../ports/disk.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
-import { BLOCK_BYTES_MAX } from './blocks.ts'
+import { BLOCK_BYTES_MAX } from './block-cache.ts'
 
 /** Limits on concurrent and queued reads with direct I/O. */
 const READS_MAX = 4

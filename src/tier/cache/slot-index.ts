@@ -9,7 +9,7 @@ import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import { BLOCK_BYTES_MAX } from './blocks.ts'
+import { BLOCK_BYTES_MAX } from './block-cache.ts'
 
 /** The index entry of one cached block. */
 export interface SlotEntry {

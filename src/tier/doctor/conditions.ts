@@ -3,7 +3,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { PutCondition, PutResult } from '../../ports/object-store.ts'
 import type { Verdict } from './finding.ts'
-import { patiently, timely, type Probed } from './probed-store.ts'
+import { withRetry, withTimeout, type ProbeContext } from './context.ts'
 
 const CALL_MS = 30_000
 const RACERS = 10
@@ -11,14 +11,14 @@ const RACERS = 10
 const ABSENT = { kind: 'absent' } as const
 
 /** Checks that exactly one of many concurrent create-if-absent puts succeeds. */
-export async function checkCreates(context: Probed): Promise<Verdict> {
+export async function checkCreates(context: ProbeContext): Promise<Verdict> {
   const key = `${context.prefix}created`
   const { winners, note } = await race(context, key, ABSENT)
   if (winners.length !== 1) return raceFailure('may only create', winners.length)
   if (!(await isWrittenBy(context, key, winners[0] ?? -1))) {
     return { verdict: 'no', text: 'the stored object is not from the winning create' }
   }
-  const again = await patiently(context, CALL_MS, (call) =>
+  const again = await withRetry(context, CALL_MS, (call) =>
     context.store.put(key, bodyOf(99), { condition: ABSENT, ...call }),
   )
   if (again.outcome === 'ok') return raceFailure('may only create', 2)
@@ -26,10 +26,10 @@ export async function checkCreates(context: Probed): Promise<Verdict> {
 }
 
 /** Checks that exactly one of many concurrent swaps succeeds and that a stale token fails. */
-export async function checkSwaps(context: Probed): Promise<Verdict> {
+export async function checkSwaps(context: ProbeContext): Promise<Verdict> {
   const { store, prefix } = context
   const key = `${prefix}swapped`
-  const first = await patiently(context, CALL_MS, (call) => store.put(key, bodyOf(50), call))
+  const first = await withRetry(context, CALL_MS, (call) => store.put(key, bodyOf(50), call))
   if (first.outcome !== 'ok') return { verdict: 'no', text: 'a put without a condition is refused' }
   const condition = { kind: 'match', token: first.token } as const
   const { winners, note } = await race(context, key, condition)
@@ -37,12 +37,12 @@ export async function checkSwaps(context: Probed): Promise<Verdict> {
   if (!(await isWrittenBy(context, key, winners[0] ?? -1))) {
     return { verdict: 'no', text: 'the stored object is not from the winning swap' }
   }
-  const stale = await patiently(context, CALL_MS, (call) =>
+  const stale = await withRetry(context, CALL_MS, (call) =>
     store.put(key, bodyOf(99), { condition, ...call }),
   )
   if (stale.outcome === 'ok') return raceFailure('have to match a token', 2)
-  const found = await patiently(context, CALL_MS, (call) => store.head(key, call))
-  const second = await patiently(context, CALL_MS, (call) =>
+  const found = await withRetry(context, CALL_MS, (call) => store.head(key, call))
+  const second = await withRetry(context, CALL_MS, (call) =>
     store.put(key, bodyOf(98), {
       condition: { kind: 'match', token: found?.token ?? '' },
       ...call,
@@ -55,15 +55,15 @@ export async function checkSwaps(context: Probed): Promise<Verdict> {
 }
 
 /** Checks that put, head, get and list agree on a token. Reports whether it is content-derived. */
-export async function checkTokens(context: Probed): Promise<Verdict> {
+export async function checkTokens(context: ProbeContext): Promise<Verdict> {
   const { store, prefix } = context
   const key = `${prefix}token`
   const put = (): Promise<PutResult> =>
-    patiently(context, CALL_MS, (call) => store.put(key, bodyOf(1), call))
+    withRetry(context, CALL_MS, (call) => store.put(key, bodyOf(1), call))
   const [first, second] = [await put(), await put()]
-  const head = await patiently(context, CALL_MS, (call) => store.head(key, call))
-  const got = await patiently(context, CALL_MS, (call) => store.get(key, call))
-  const page = await patiently(context, CALL_MS, (call) =>
+  const head = await withRetry(context, CALL_MS, (call) => store.head(key, call))
+  const got = await withRetry(context, CALL_MS, (call) => store.get(key, call))
+  const page = await withRetry(context, CALL_MS, (call) =>
     store.list({ prefix: key, limit: 1, ...call }),
   )
   const [listed] = page.objects
@@ -80,7 +80,7 @@ export async function checkTokens(context: Probed): Promise<Verdict> {
 
 /** Races puts under one condition. Returns the winners and a note on retriable failures. */
 async function race(
-  context: Probed,
+  context: ProbeContext,
   key: string,
   condition: PutCondition,
 ): Promise<{ readonly winners: readonly number[]; readonly note: string }> {
@@ -88,7 +88,7 @@ async function race(
   const winners: number[] = []
   const racers = Array.from({ length: RACERS }, async (_, racer) => {
     try {
-      const put = await timely(context, CALL_MS, (call) =>
+      const put = await withTimeout(context, CALL_MS, (call) =>
         context.store.put(key, bodyOf(racer), { condition, ...call }),
       )
       if (put.outcome === 'ok') winners.push(racer)
@@ -103,8 +103,8 @@ async function race(
   return { winners, note: busy === 0 ? '' : `; ${busy} of the others got a retriable error` }
 }
 
-async function isWrittenBy(context: Probed, key: string, racer: number): Promise<boolean> {
-  const got = await patiently(context, CALL_MS, (call) => context.store.get(key, call))
+async function isWrittenBy(context: ProbeContext, key: string, racer: number): Promise<boolean> {
+  const got = await withRetry(context, CALL_MS, (call) => context.store.get(key, call))
   return got?.bytes[0] === racer
 }
 

@@ -5,20 +5,20 @@
 // Each finding is yielded as soon as it is known. A failed check does not stop the others, unless
 // the bucket cannot be accessed at all.
 import { OperatingError } from '../../base/errors.ts'
-import { checkList, checkRead, checkStamp, checkUrl, checkUploads } from './bytes.ts'
+import { checkList, checkRead, checkClock, checkUrl, checkUploads } from './operations.ts'
 import { checkCreates, checkSwaps, checkTokens } from './conditions.ts'
 import type { Finding, Verdict } from './finding.ts'
-import { keysBelow, patiently, type Probed } from './probed-store.ts'
+import { listKeys, withRetry, type ProbeContext } from './context.ts'
 import { checkLarge, checkLatency } from './speed.ts'
 
 /** Tests one guarantee. A thrown OperatingError becomes a `no` verdict. */
-type Check = (context: Probed) => Promise<Verdict>
+type Check = (context: ProbeContext) => Promise<Verdict>
 
 const CALL_MS = 30_000
 
 const CHECKS: readonly (readonly [string, Check])[] = [
   ['put and read', checkRead],
-  ['clock', checkStamp],
+  ['clock', checkClock],
   ['create once', checkCreates],
   ['swap by token', checkSwaps],
   ['tokens', checkTokens],
@@ -31,7 +31,7 @@ const CHECKS: readonly (readonly [string, Check])[] = [
 ]
 
 /** Runs all checks and deletes the test objects. If aborted, it cleans up and throws `closed`. */
-export async function* probe(context: Probed): AsyncGenerator<Finding, void, undefined> {
+export async function* probe(context: ProbeContext): AsyncGenerator<Finding, void, undefined> {
   const reached = await runCheck('bucket', checkBucket, context)
   yield reached
   if (reached.verdict === 'no') return
@@ -47,7 +47,7 @@ export async function* probe(context: Probed): AsyncGenerator<Finding, void, und
   yield { check: 'cleaning up', verdict: 'warn', text }
 }
 
-async function runCheck(check: string, test: Check, context: Probed): Promise<Finding> {
+async function runCheck(check: string, test: Check, context: ProbeContext): Promise<Finding> {
   try {
     return { check, ...(await test(context)) }
   } catch (error) {
@@ -57,27 +57,27 @@ async function runCheck(check: string, test: Check, context: Probed): Promise<Fi
 }
 
 /** Checks that the bucket exists and accepts the credentials. */
-async function checkBucket(context: Probed): Promise<Verdict> {
+async function checkBucket(context: ProbeContext): Promise<Verdict> {
   const { store, prefix, clock } = context
   const startMs = clock.monotonicMs()
-  await patiently(context, CALL_MS, (call) => store.list({ prefix, limit: 1, ...call }))
+  await withRetry(context, CALL_MS, (call) => store.list({ prefix, limit: 1, ...call }))
   const ms = Math.round(clock.monotonicMs() - startMs)
   return { verdict: 'ok', text: `${store.traits.url} answers, the first time after ${ms} ms` }
 }
 
 /** Checks that a delete removes an object and tolerates missing keys. */
-async function checkDelete(context: Probed): Promise<Verdict> {
+async function checkDelete(context: ProbeContext): Promise<Verdict> {
   const { store, prefix } = context
   const key = `${prefix}deleted`
-  await patiently(context, CALL_MS, (call) => store.put(key, new Uint8Array(16), call))
+  await withRetry(context, CALL_MS, (call) => store.put(key, new Uint8Array(16), call))
   try {
-    await patiently(context, CALL_MS, (call) => store.delete([key, `${key}-never-was`], call))
+    await withRetry(context, CALL_MS, (call) => store.delete([key, `${key}-never-was`], call))
   } catch (error) {
     if (!(error instanceof OperatingError) || context.stopped.aborted) throw error
     const text = `${error.message}; without it retention and topic deletion cannot work`
     return { verdict: 'no', text }
   }
-  if ((await patiently(context, CALL_MS, (call) => store.head(key, call))) !== null) {
+  if ((await withRetry(context, CALL_MS, (call) => store.head(key, call))) !== null) {
     const text = 'a deleted object is still there; look for a retention lock on the bucket'
     return { verdict: 'no', text }
   }
@@ -85,13 +85,13 @@ async function checkDelete(context: Probed): Promise<Verdict> {
 }
 
 /** Deletes the test objects. Returns the number that remain, or -1 if unknown. */
-async function cleanUp({ store, prefix, clock }: Probed): Promise<number> {
+async function cleanUp({ store, prefix, clock }: ProbeContext): Promise<number> {
   // Cleanup must run even after the probe was aborted.
   const unstoppable = { store, clock, stopped: new AbortController().signal }
   try {
-    const keys = await keysBelow(unstoppable, prefix, 1_000)
-    await patiently(unstoppable, CALL_MS, (call) => store.delete(keys, call))
-    return (await keysBelow(unstoppable, prefix, 1_000)).length
+    const keys = await listKeys(unstoppable, prefix, 1_000)
+    await withRetry(unstoppable, CALL_MS, (call) => store.delete(keys, call))
+    return (await listKeys(unstoppable, prefix, 1_000)).length
   } catch {
     return -1
   }

@@ -3,7 +3,7 @@
 import { MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Verdict } from './finding.ts'
-import { patiently, type Probed } from './probed-store.ts'
+import { withRetry, type ProbeContext } from './context.ts'
 
 const LARGE_MS = 300_000
 const CALL_MS = 30_000
@@ -14,7 +14,7 @@ const REQUESTS = 20
 const BYTES_PER_SECOND_MIN = 2 * MiB
 
 /** Checks a multipart upload and its download, and measures their throughput. */
-export async function checkLarge(context: Probed): Promise<Verdict> {
+export async function checkLarge(context: ProbeContext): Promise<Verdict> {
   const { store, prefix, clock } = context
   const key = `${prefix}large`
   const body = largeBody(context.randomBytes(MiB))
@@ -23,12 +23,12 @@ export async function checkLarge(context: Probed): Promise<Verdict> {
     read: (from: number, to: number) => Promise.resolve(Uint8Array.from(body.subarray(from, to))),
   }
   const [, upMs] = await timed(clock, () =>
-    patiently(context, LARGE_MS, (call) => store.put(key, source, call)),
+    withRetry(context, LARGE_MS, (call) => store.put(key, source, call)),
   )
-  const head = await patiently(context, CALL_MS, (call) => store.head(key, call))
+  const head = await withRetry(context, CALL_MS, (call) => store.head(key, call))
   if (head?.size !== SIZE) return { verdict: 'no', text: 'a multipart object is incomplete' }
   const [got, downMs] = await timed(clock, () =>
-    patiently(context, LARGE_MS, (call) => store.get(key, call)),
+    withRetry(context, LARGE_MS, (call) => store.get(key, call)),
   )
   if (got?.bytes.length !== SIZE || got.bytes.some((byte, i) => byte !== body[i])) {
     return { verdict: 'no', text: 'a multipart object was read back corrupted' }
@@ -40,17 +40,17 @@ export async function checkLarge(context: Probed): Promise<Verdict> {
 }
 
 /** Measures the latency of small puts, gets and listings. */
-export async function checkLatency(context: Probed): Promise<Verdict> {
+export async function checkLatency(context: ProbeContext): Promise<Verdict> {
   const { store, prefix, clock } = context
   const body = context.randomBytes(1024)
   const summaries: string[] = []
   const requests: Readonly<Record<string, (i: number) => Promise<unknown>>> = {
     put: (i: number) =>
-      patiently(context, CALL_MS, (call) => store.put(`${prefix}small/${i}`, body, call)),
+      withRetry(context, CALL_MS, (call) => store.put(`${prefix}small/${i}`, body, call)),
     get: (i: number) =>
-      patiently(context, CALL_MS, (call) => store.get(`${prefix}small/${i}`, call)),
+      withRetry(context, CALL_MS, (call) => store.get(`${prefix}small/${i}`, call)),
     list: () =>
-      patiently(context, CALL_MS, (call) =>
+      withRetry(context, CALL_MS, (call) =>
         store.list({ prefix: `${prefix}s`, limit: 50, ...call }),
       ),
   }

@@ -9,13 +9,13 @@
 //   pending ──rejected──▶ quarantined ──▶ receipt written ──▶ deleted
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import * as header from '../../record/header.ts'
-import { listAll } from '../audit/listing.ts'
+import { listAll } from '../bucket/bulk-operations.ts'
 import {
   INTAKE_PREFIX,
   RECEIPTS_PREFIX,
@@ -24,9 +24,9 @@ import {
   rejectedKey,
 } from './intake-keys.ts'
 import type { IntakeBatch, IntakeRequest } from './intake-object.ts'
-import { Removal } from './removal.ts'
+import { DeleteQueue } from './delete-queue.ts'
 import { encodeReceipts, type CommittedRange, type Receipt } from './receipt.ts'
-import { toldOf, wavesOf, type ReadIntake, type Waiting } from './waves.ts'
+import { readReceipts, wavesOf, type ReadIntake, type ListedIntake } from './waves.ts'
 
 /** Dependencies of Drain. */
 export interface DrainDeps {
@@ -109,7 +109,7 @@ export class Drain {
     const total = { committed: 0, rejected: 0, left: 0 }
     if (waiting.length === 0 || !(await this.#deps.isOurs())) return total
     const byTopic = Map.groupBy(waiting, ({ name }) => name.topicId)
-    await eachAtOnce([...byTopic.values()], TOPIC_CONCURRENCY, async (waiting) => {
+    await forEachConcurrent([...byTopic.values()], TOPIC_CONCURRENCY, async (waiting) => {
       const done = await this.#drainTopic(waiting)
       total.committed += done.committed
       total.rejected += done.rejected
@@ -119,7 +119,7 @@ export class Drain {
   }
 
   /** Deletes receipts written before `beforeMs` by the store's clock. Returns their number. */
-  async forget(beforeMs: number): Promise<number> {
+  async expireReceipts(beforeMs: number): Promise<number> {
     const { store } = this.#deps
     let count = 0
     for await (const { key, modifiedMs } of listAll(store, RECEIPTS_PREFIX)) {
@@ -130,8 +130,8 @@ export class Drain {
     return count
   }
 
-  async #listPending(): Promise<Waiting[]> {
-    const waiting: Waiting[] = []
+  async #listPending(): Promise<ListedIntake[]> {
+    const waiting: ListedIntake[] = []
     const first = this.#firstTopicId
     this.#firstTopicId = ''
     for await (const { key, modifiedMs, size } of listAll(this.#deps.store, INTAKE_PREFIX)) {
@@ -148,10 +148,10 @@ export class Drain {
   }
 
   /** Drains one topic wave by wave. Stops early if the topic becomes unavailable. */
-  async #drainTopic(waiting: readonly Waiting[]): Promise<Drained> {
+  async #drainTopic(waiting: readonly ListedIntake[]): Promise<Drained> {
     const done = { committed: 0, rejected: 0, left: waiting.length }
     const deferred: Deferred = new Map()
-    const deleter = new Removal(this.#deps.store)
+    const deleter = new DeleteQueue(this.#deps.store)
     for await (const wave of wavesOf(this.#deps, waiting)) {
       const settled = await Promise.allSettled(
         wave.map((object) => this.#drainObject(object, deferred)),
@@ -169,7 +169,7 @@ export class Drain {
       for (const result of settled) if (result.status === 'rejected') throw result.reason
       if (outcomes.some((result) => result?.next === 'stop')) break
     }
-    await deleter.end()
+    await deleter.flush()
     return done
   }
 
@@ -240,7 +240,7 @@ export class Drain {
     if (errors.some(isTransient)) return 'stopped'
     const [rejection] = errors.filter(isRejection) as [KafkaError]
     // A request appended long before an interruption is rejected now, but already has a receipt.
-    const receipt = (await toldOf(this.#deps.store, name))[index] ?? PENDING
+    const receipt = (await readReceipts(this.#deps.store, name))[index] ?? PENDING
     if (receipt.state !== 'pending') return receipt
     const isEarly = this.#deps.clock.wallMs() - madeMs < SEQUENCE_GAP_TIMEOUT_MS
     if (rejection.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && isEarly) {
@@ -269,7 +269,7 @@ const isTransient = (error: unknown): boolean =>
  * Orders objects by the store's timestamp, because gateway clocks differ. Stores report only whole
  * seconds, so the key breaks ties.
  */
-function byArrival(a: Waiting, b: Waiting): number {
+function byArrival(a: ListedIntake, b: ListedIntake): number {
   const seconds = Math.floor(a.modifiedMs / 1000) - Math.floor(b.modifiedMs / 1000)
   if (seconds !== 0) return seconds
   return a.key < b.key ? -1 : 1

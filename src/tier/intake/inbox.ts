@@ -5,7 +5,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { Gathering } from './gathering.ts'
+import { RequestBatcher } from './request-batcher.ts'
 import {
   INTAKE_PREFIX,
   intakeKey,
@@ -31,14 +31,16 @@ const NONCE_BYTES = 16
 /** Stores records until a broker drains them. */
 export class Inbox {
   readonly #deps: InboxDeps
-  readonly #batcher: Gathering
+  readonly #batcher: RequestBatcher
   /** The last timestamp used. It keeps names ascending if the clock steps back. */
   #lastMs = 0
   #count = 0
 
   constructor(deps: InboxDeps) {
     this.#deps = deps
-    this.#batcher = new Gathering(deps.clock, (topicId, requests) => this.#put(topicId, requests))
+    this.#batcher = new RequestBatcher(deps.clock, (topicId, requests) =>
+      this.#put(topicId, requests),
+    )
   }
 
   /**

@@ -6,7 +6,7 @@
 //   · requests { batches { partition · length · bytes }… }…     Counts and lengths are uvarints.
 import { FormatError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import { seal, unseal, type SealedFormat } from '../object-envelope.ts'
+import { encodeEnvelope, decodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
 
 /** A record batch and the partition that it is for. */
 export interface IntakeBatch {
@@ -27,7 +27,7 @@ export interface Intake {
   readonly requests: readonly IntakeRequest[]
 }
 
-const FORMAT: SealedFormat = { name: 'an intake', magic: 0x53544949, version: 1 } // "STII"
+const FORMAT: EnvelopeFormat = { name: 'an intake', magic: 0x53544949, version: 1 } // "STII"
 const HEAD_BYTES = 64
 /** Maximum framing overhead per request and per batch. */
 const FRAME_BYTES = 10
@@ -36,7 +36,7 @@ const FRAME_BYTES = 10
 export function encodeIntake(crypto: Pick<Crypto, 'crc32c'>, intake: Intake): Uint8Array {
   const { requests } = intake
   const size = requests.reduce((sum, request) => sum + bytesOf(request) + FRAME_BYTES, HEAD_BYTES)
-  return seal(crypto, FORMAT, size, (to) => {
+  return encodeEnvelope(crypto, FORMAT, size, (to) => {
     to.int64(intake.madeMs)
     to.uuid(intake.topicId)
     to.uvarint(requests.length)
@@ -60,7 +60,7 @@ export const bytesOf = (request: IntakeRequest): number =>
  * `refused` when a newer version wrote it.
  */
 export function decodeIntake(crypto: Pick<Crypto, 'crc32c'>, bytes: Uint8Array): Intake {
-  const from = unseal(crypto, FORMAT, bytes)
+  const from = decodeEnvelope(crypto, FORMAT, bytes)
   const madeMs = from.int64()
   const topicId = from.uuid()
   const readList = <T>(bytesMin: number, readItem: () => T): T[] => {

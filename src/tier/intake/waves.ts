@@ -5,14 +5,14 @@ import { MiB } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import * as header from '../../record/header.ts'
-import { isInParts } from './gathering.ts'
+import { repeatsPartition } from './request-batcher.ts'
 import { receiptKey, type IntakeName } from './intake-keys.ts'
 import { decodeIntake, type IntakeBatch, type IntakeRequest } from './intake-object.ts'
 import { ProducerCounts } from './producer-counts.ts'
 import { decodeReceipts, type Receipt } from './receipt.ts'
 
 /** A listed intake object. */
-export interface Waiting {
+export interface ListedIntake {
   readonly key: string
   readonly name: IntakeName
   /** By the store's clock. */
@@ -21,7 +21,7 @@ export interface Waiting {
 }
 
 /** A downloaded intake object. */
-export interface ReadIntake extends Waiting {
+export interface ReadIntake extends ListedIntake {
   /** Null if the object no longer exists. */
   readonly bytes: Uint8Array | null
   readonly madeMs: number
@@ -48,7 +48,7 @@ const AHEAD_BYTES_MAX: number = 16 * MiB
 /** Yields the objects of `waiting` in order, grouped into waves. */
 export async function* wavesOf(
   deps: WavesDeps,
-  waiting: readonly Waiting[],
+  waiting: readonly ListedIntake[],
 ): AsyncGenerator<readonly ReadIntake[], void, undefined> {
   let wave: ReadIntake[] = []
   let producers = new ProducerCounts()
@@ -57,7 +57,7 @@ export async function* wavesOf(
   for await (const object of read(deps, waiting)) {
     const requests = object.requests ?? []
     // A request's batches for one partition are appended sequentially, so it needs its own wave.
-    const needsOwnWave = requests.some(isInParts)
+    const needsOwnWave = requests.some(repeatsPartition)
     isFull ||= needsOwnWave || wave.length === WAVE_MAX || bytes + object.size > WAVE_BYTES_MAX
     isFull ||= !producers.hasRoom(requests)
     if (isFull && wave.length > 0) {
@@ -77,14 +77,14 @@ export async function* wavesOf(
 /** Downloads the objects with prefetching and yields them in order. */
 async function* read(
   deps: WavesDeps,
-  waiting: readonly Waiting[],
+  waiting: readonly ListedIntake[],
 ): AsyncGenerator<ReadIntake, void, undefined> {
   const inFlight: Promise<ReadIntake>[] = []
   let next = 0
   let ahead = 0
   while (inFlight.length > 0 || next < waiting.length) {
     for (; next < waiting.length && inFlight.length < AHEAD_MAX; next++) {
-      const object = waiting[next] as Waiting
+      const object = waiting[next] as ListedIntake
       if (inFlight.length > 0 && ahead + object.size > AHEAD_BYTES_MAX) break
       ahead += object.size
       const read = download(deps, object)
@@ -97,7 +97,7 @@ async function* read(
   }
 }
 
-async function download({ store, crypto }: WavesDeps, object: Waiting): Promise<ReadIntake> {
+async function download({ store, crypto }: WavesDeps, object: ListedIntake): Promise<ReadIntake> {
   const bytes = (await store.get(object.key))?.bytes ?? null
   const empty = { ...object, bytes, madeMs: 0, requests: null, fault: '', storedReceipts: [] }
   if (bytes === null) return empty
@@ -106,7 +106,7 @@ async function download({ store, crypto }: WavesDeps, object: Waiting): Promise<
     if (topicId !== object.name.topicId) throw new FormatError('The intake is for another topic')
     for (const batch of requests.flat()) checkBatch(batch)
     // An earlier round may have completed some requests and deferred others.
-    const storedReceipts = requests.length > 1 ? await toldOf(store, object.name) : []
+    const storedReceipts = requests.length > 1 ? await readReceipts(store, object.name) : []
     return { ...empty, madeMs, requests, storedReceipts }
   } catch (error) {
     if (!(error instanceof FormatError)) throw error
@@ -115,7 +115,7 @@ async function download({ store, crypto }: WavesDeps, object: Waiting): Promise<
 }
 
 /** Reads an object's receipts. Returns an empty list if none were written. */
-export async function toldOf(
+export async function readReceipts(
   store: Pick<ObjectStore, 'get'>,
   name: IntakeName,
 ): Promise<readonly Receipt[]> {

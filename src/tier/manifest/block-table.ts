@@ -71,7 +71,7 @@ export class BlockTable {
   }
 
   /** Whether `sha256` matches the truncated hash of block `i`. */
-  isHash(i: number, sha256: Uint8Array): boolean {
+  matchesHash(i: number, sha256: Uint8Array): boolean {
     return equalBytes(this.hashAt(i), sha256.subarray(0, BLOCK_HASH_BYTES))
   }
 
@@ -124,7 +124,7 @@ export class BlockTable {
   }
 
   /** Position of the first batch that starts after block `i`, or `dataLength` if none does. */
-  startBehind(i: number, dataLength: number): number {
+  startAfter(i: number, dataLength: number): number {
     for (let next = i + 1; next < this.length; next++) {
       const start = this.startAt(next)
       if (start >= 0) return start

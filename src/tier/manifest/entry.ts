@@ -64,7 +64,7 @@ export function keptBytesMin({ base, objectBase, dataLength, blocks }: SegmentEn
   if (base === objectBase || blocks.length === 0) return dataLength
   const block = blocks.floor(base - objectBase)
   const isExact = blocks.deltaAt(block) === base - objectBase
-  const at = isExact ? blocks.startAt(block) : blocks.startBehind(block, dataLength)
+  const at = isExact ? blocks.startAt(block) : blocks.startAfter(block, dataLength)
   return dataLength - Math.max(at, 0)
 }
 

@@ -7,13 +7,13 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Manifest } from '../manifest/manifest.ts'
-import { PageCache } from '../read/pages.ts'
-import { Site } from '../archive-replica.ts'
-import type { MirrorParts } from '../tier-parts.ts'
-import { ownStore } from '../tier-store.ts'
+import { PageCache } from '../read/page-cache.ts'
+import { ArchiveReplica } from '../archive-replica.ts'
+import type { MirrorContext } from '../tier-context.ts'
+import { preclaimedStore } from '../tier-store.ts'
 import { PartMemory } from '../upload/part-memory.ts'
 import { Mirror, type MirrorDeps } from './mirror.ts'
-import { Repair } from './repair.ts'
+import { RepairQueue } from './repair.ts'
 
 /** Dependencies of `copyArchive`. */
 export interface CopyArchivePorts {
@@ -44,7 +44,7 @@ export async function copyArchive(
   onProgress: (copied: CopiedArchive) => void,
 ): Promise<CopiedArchive> {
   const counter = (): { value: number } => ({ value: 0 })
-  const context: MirrorParts = {
+  const context: MirrorContext = {
     crypto,
     clock,
     pages: new PageCache(crypto, PAGES_BYTES),
@@ -58,17 +58,19 @@ export async function copyArchive(
   }
   const { topicId, partition, topicName, writerEpoch } = manifest
   const owner = { topicId, partition, topicName, epoch: leaderEpoch(writerEpoch) }
-  const primary = new Site(context, ownStore('from', from), owner, () => false)
+  const primary = new ArchiveReplica(context, preclaimedStore('from', from), owner, () => false)
   const pending = new Set<string>()
-  const replica = new Site(context, ownStore('to', to), owner, (key) => pending.has(key))
+  const replica = new ArchiveReplica(context, preclaimedStore('to', to), owner, (key) =>
+    pending.has(key),
+  )
   const deps: MirrorDeps = {
-    parts: context,
+    context,
     local: null,
-    original: () => primary,
-    sites: () => [primary, replica],
+    primary: () => primary,
+    replicas: () => [primary, replica],
     loadPage: primary.loadPage,
   }
-  const mirror = new Mirror(deps, replica, pending, new Repair(context, null, replica))
+  const mirror = new Mirror(deps, replica, pending, new RepairQueue(context, null, replica))
   let copied = { segments: 0, bytes: 0 }
   do {
     const { segments, bytes } = await mirror.step()

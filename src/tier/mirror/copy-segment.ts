@@ -7,10 +7,10 @@ import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { SegmentSource } from '../../log/segment/sealed-segment.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { ObjectSource, PutCondition } from '../../ports/object-store.ts'
-import { auditObject, difference } from '../audit/audit-object.ts'
+import { auditObject, describeMismatch } from '../audit/audit-object.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
-import { placeKey, type SegmentPlace } from '../read/blocks.ts'
+import { placeKey, type SegmentLocation } from '../read/block-reader.ts'
 import { ObjectFile } from '../read/object-file.ts'
 import type { PartMemory } from '../upload/part-memory.ts'
 import { putSegment, type PutDeps } from '../upload/put-object.ts'
@@ -29,7 +29,7 @@ export interface LocalSegments {
 }
 
 /** Copies the segment at `from` to `deps.store`. An existing object is replaced if corrupt. */
-export async function copySegment(deps: CopyDeps, from: SegmentPlace): Promise<void> {
+export async function copySegment(deps: CopyDeps, from: SegmentLocation): Promise<void> {
   const key = placeKey(from)
   const existing = await deps.store.head(key)
   if (existing === null) return putFrom(deps, from, { kind: 'absent' })
@@ -38,7 +38,11 @@ export async function copySegment(deps: CopyDeps, from: SegmentPlace): Promise<v
   await putFrom(deps, from, { kind: 'match', token: existing.token })
 }
 
-async function putFrom(deps: CopyDeps, from: SegmentPlace, condition: PutCondition): Promise<void> {
+async function putFrom(
+  deps: CopyDeps,
+  from: SegmentLocation,
+  condition: PutCondition,
+): Promise<void> {
   const file = await localFile(deps, from.entry)
   if (file !== null) {
     try {
@@ -73,7 +77,7 @@ async function localFile({ local }: CopyDeps, entry: SegmentEntry): Promise<Disk
 /** Uploads `file`. Returns false if it does not match the manifest entry of `from`. */
 async function putFile(
   deps: CopyDeps,
-  from: SegmentPlace,
+  from: SegmentLocation,
   file: SegmentSource,
   condition: PutCondition,
 ): Promise<boolean> {
@@ -83,7 +87,7 @@ async function putFile(
     if (object.size !== entry.objectBytes) return false
     const source = new VerifyingSource(object, entry)
     await putSegment(deps, { key: placeKey(from), object, source, condition })
-    const mismatch = difference(object, entry)
+    const mismatch = describeMismatch(object, entry)
     if (mismatch === null) return true
     throw new OperatingError('corrupt', `Cannot copy ${placeKey(from)}: ${mismatch}`)
   } catch (error) {
@@ -109,7 +113,7 @@ class VerifyingSource implements ObjectSource {
     const { blocks, dataLength } = this.#entry
     for (let at = from; at < Math.min(to, dataLength); at += BLOCK_BYTES) {
       const i = at / BLOCK_BYTES
-      if (blocks.isHash(i, this.#object.hashOf(i))) continue
+      if (blocks.matchesHash(i, this.#object.hashOf(i))) continue
       throw new OperatingError('corrupt', `Cannot copy: block ${i} is not what was archived`)
     }
     return bytes

@@ -8,21 +8,21 @@
 //   copy segments ──▶ copy pages ──▶ write the mirror's head ──grace period──▶ delete
 import type { Offset } from '../../base/units.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import { pageKey } from '../keys.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { pageHash, type PageRef } from '../manifest/page.ts'
-import { openPage, unlessDamaged } from '../read/pages.ts'
+import { openPage, unlessDamaged } from '../read/page-cache.ts'
 import type { AuditFinding } from '../audit/audit-partition.ts'
 import type { AuditedBytes, ScrubbedArchive } from '../audit/scrubber.ts'
-import { isNamed, type LoadPage } from '../read/locate.ts'
-import type { Site } from '../archive-replica.ts'
-import type { MirrorParts } from '../tier-parts.ts'
+import { isReferenced, type LoadPage } from '../read/locate.ts'
+import type { ArchiveReplica } from '../archive-replica.ts'
+import type { MirrorContext } from '../tier-context.ts'
 import type { Uploaded } from '../upload/uploader.ts'
-import { allInTurn } from '../troubles.ts'
+import { runAllInOrder } from '../failure-backoff.ts'
 import { copySegment, type LocalSegments } from './copy-segment.ts'
-import type { Repair } from './repair.ts'
+import type { RepairQueue } from './repair.ts'
 
 /** Maximum concurrent copies per partition. */
 const CONCURRENCY = 4
@@ -38,21 +38,21 @@ interface Progress {
 
 /** Dependencies of Mirror. */
 export interface MirrorDeps {
-  readonly parts: MirrorParts
+  readonly context: MirrorContext
   readonly local: LocalSegments | null
   /** The current primary. */
-  original(): Site
+  primary(): ArchiveReplica
   /** All replicas of the partition, as sources for repair. */
-  sites(): readonly Site[]
+  replicas(): readonly ArchiveReplica[]
   /** Loads pages of the primary's manifest from any store that has them. */
   readonly loadPage: LoadPage
 }
 
 /** Keeps one mirror of a partition's archive up to date. */
 export class Mirror implements ScrubbedArchive {
-  readonly site: Site
+  readonly replica: ArchiveReplica
   readonly #deps: MirrorDeps
-  readonly #repair: Repair
+  readonly #repair: RepairQueue
   /** Keys of copies, finished or in flight, that are not yet in the mirror's manifest. */
   readonly #pending: Set<string>
   /** Nonce of the last primary manifest that was fully mirrored. */
@@ -60,27 +60,32 @@ export class Mirror implements ScrubbedArchive {
   #running: Promise<unknown> = Promise.resolve()
 
   /** `pending` must be the set that `replica` consults before it treats an object as an orphan. */
-  constructor(deps: MirrorDeps, replica: Site, pending: Set<string>, repair: Repair) {
+  constructor(
+    deps: MirrorDeps,
+    replica: ArchiveReplica,
+    pending: Set<string>,
+    repair: RepairQueue,
+  ) {
     this.#deps = deps
-    this.site = replica
+    this.replica = replica
     this.#pending = pending
     this.#repair = repair
   }
 
   get name(): string {
-    return this.site.name
+    return this.replica.name
   }
 
   /** Whether the mirror matches the primary's last known manifest. */
   get isCurrent(): boolean {
-    return this.#deps.original().archive.manifest?.nonce === this.#mirroredNonce
+    return this.#deps.primary().archive.manifest?.nonce === this.#mirroredNonce
   }
 
   /** Whether `step` has something to do. */
   hasWork(): boolean {
-    if (this.site.archive.fenced !== null || !this.site.at.claimed) return false
-    const isBehind = this.#deps.original().archive.manifest !== null && !this.isCurrent
-    return isBehind || this.site.garbage.isDue() || this.#repair.isDue
+    if (this.replica.archive.fenced !== null || !this.replica.tierStore.claimed) return false
+    const isBehind = this.#deps.primary().archive.manifest !== null && !this.isCurrent
+    return isBehind || this.replica.garbage.isDue() || this.#repair.isDue
   }
 
   /**
@@ -95,32 +100,32 @@ export class Mirror implements ScrubbedArchive {
 
   /** Checks that every referenced object exists with the right size, and reports orphans. */
   audit(segment: (entry: SegmentEntry) => void): AsyncIterable<AuditFinding> {
-    return this.site.audit(segment)
+    return this.replica.audit(segment)
   }
 
   auditBytes(at: Offset): Promise<AuditedBytes | null> {
-    return this.site.auditBytes(at)
+    return this.replica.auditBytes(at)
   }
 
   /** Collects orphans, except for objects that the primary references and the mirror will need. */
-  async orphans(keys: readonly string[]): Promise<number> {
+  async collectOrphans(keys: readonly string[]): Promise<number> {
     // Catch up first, because the manifest may still belong to an earlier incarnation.
     if (!this.isCurrent) return 0
-    const manifest = await this.#deps.original().archive.confirm()
+    const manifest = await this.#deps.primary().archive.confirm()
     const orphans: string[] = []
     for (const key of keys) {
-      const referenced = isNamed(manifest, key, this.#deps.loadPage)
+      const referenced = isReferenced(manifest, key, this.#deps.loadPage)
       if (!(await unlessDamaged(referenced, true))) orphans.push(key)
     }
-    return this.site.orphans(orphans)
+    return this.replica.collectOrphans(orphans)
   }
 
-  damaged(key: string): void {
+  reportDamage(key: string): void {
     this.#repair.add(key)
   }
 
   #conflictError(): OperatingError {
-    const { owner, store } = this.site
+    const { owner, store } = this.replica
     return new OperatingError(
       'corrupt',
       `Cannot copy ${owner.topicName}-${owner.partition} to ${store.traits.url}: it holds a ` +
@@ -129,18 +134,18 @@ export class Mirror implements ScrubbedArchive {
   }
 
   async #step(): Promise<Uploaded> {
-    const { archive, garbage } = this.site
+    const { archive, garbage } = this.replica
     // A move may have promoted this replica while the step was queued.
-    if (this.#deps.original() === this.site) return NOTHING
-    const from = await this.#deps.original().archive.load()
+    if (this.#deps.primary() === this.replica) return NOTHING
+    const from = await this.#deps.primary().archive.load()
     const before = await archive.load()
     if (isConflictingPrimary(before, from)) throw this.#conflictError()
     let copied = NOTHING
-    await allInTurn([
+    await runAllInOrder([
       async () => {
         copied = await this.#catchUp(from, before)
       },
-      () => this.#repair.run(this.#deps.sites()),
+      () => this.#repair.run(this.#deps.replicas()),
       () => garbage.collect(archive),
     ])
     return copied
@@ -148,7 +153,7 @@ export class Mirror implements ScrubbedArchive {
 
   /** Copies objects that are in `from` but not in `before`, and updates the mirror's manifest. */
   async #catchUp(from: Manifest, before: Manifest): Promise<Uploaded> {
-    const { archive, garbage } = this.site
+    const { archive, garbage } = this.replica
     if (this.isCurrent) return NOTHING
     if (isSame(before, from)) {
       this.#mirroredNonce = from.nonce
@@ -194,7 +199,7 @@ export class Mirror implements ScrubbedArchive {
       }
       pages++
     }
-    const known = new Set(before.entries.map((entry) => entryKey(this.site.owner, entry)))
+    const known = new Set(before.entries.map((entry) => entryKey(this.replica.owner, entry)))
     const { length } = from.entries
     for (let entries = 0; entries < length; entries += CONCURRENCY) {
       const chunk = from.entries.slice(entries, entries + CONCURRENCY)
@@ -209,9 +214,9 @@ export class Mirror implements ScrubbedArchive {
     known: ReadonlySet<string>,
     copied: { segments: number; bytes: number },
   ): Promise<boolean> {
-    const { parts: context, local } = this.#deps
+    const { context, local } = this.#deps
     const missing = missingOf(entries, (entry) => {
-      const key = entryKey(this.site.owner, entry)
+      const key = entryKey(this.replica.owner, entry)
       return known.has(key) || this.#pending.has(key)
     })
     let isComplete = true
@@ -225,10 +230,10 @@ export class Mirror implements ScrubbedArchive {
         yield entry
       }
     })()
-    const primary = this.#deps.original()
-    const deps = { ...context, store: this.site.store, local }
-    await eachAtOnce(bounded, CONCURRENCY, async (entry) => {
-      const key = entryKey(this.site.owner, entry)
+    const primary = this.#deps.primary()
+    const deps = { ...context, store: this.replica.store, local }
+    await forEachConcurrent(bounded, CONCURRENCY, async (entry) => {
+      const key = entryKey(this.replica.owner, entry)
       // Mark the key before checking the store, so that it cannot be deleted as an orphan.
       this.#pending.add(key)
       try {
@@ -245,11 +250,11 @@ export class Mirror implements ScrubbedArchive {
   }
 
   async #copyPage(ref: PageRef): Promise<void> {
-    const { owner, store } = this.site
+    const { owner, store } = this.replica
     const key = pageKey(owner, ref)
     this.#pending.add(key)
-    const found = await this.#deps.original().store.get(key)
-    const { crypto } = this.#deps.parts
+    const found = await this.#deps.primary().store.get(key)
+    const { crypto } = this.#deps.context
     if (found === null) throw new OperatingError('absent', `Cannot copy ${key}: it is gone`)
     // Verify the page first. It will be the mirror's only index of these segments.
     openPage(crypto, key, ref, found.bytes)
@@ -263,12 +268,12 @@ export class Mirror implements ScrubbedArchive {
 
   /** Keys of the segments in the head of `before` and in its pages that overlap `ref`. */
   async #referencedWithin(before: Manifest, ref: PageRef): Promise<Set<string>> {
-    const { owner } = this.site
+    const { owner } = this.replica
     const keys = new Set(before.entries.map((entry) => entryKey(owner, entry)))
     for (const other of before.pages) {
       if (other.end <= ref.base || other.base >= ref.end) continue
       // Segments listed only in a damaged page are treated as not yet copied.
-      const page = await unlessDamaged(this.site.loadPage(other), null)
+      const page = await unlessDamaged(this.replica.loadPage(other), null)
       for (const entry of page?.entries() ?? []) keys.add(entryKey(owner, entry))
     }
     return keys
@@ -276,12 +281,12 @@ export class Mirror implements ScrubbedArchive {
 
   /** Keys that `before` references and `after` does not. */
   async #removedKeys(before: Manifest, after: Manifest): Promise<string[]> {
-    const { owner, loadPage } = this.site
+    const { owner, loadPage } = this.replica
     const keys: string[] = []
     const addUnreferenced = async (entries: Iterable<SegmentEntry>): Promise<void> => {
       for (const entry of entries) {
         const key = entryKey(owner, entry)
-        const referenced = isNamed(after, key, this.#deps.loadPage)
+        const referenced = isReferenced(after, key, this.#deps.loadPage)
         if (!(await unlessDamaged(referenced, true))) keys.push(key)
       }
     }

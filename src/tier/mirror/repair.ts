@@ -5,21 +5,21 @@ import { OperatingError } from '../../base/errors.ts'
 import { pageKey, parseKey } from '../keys.ts'
 import { pageHash, type PageRef } from '../manifest/page.ts'
 import { locateKey } from '../read/locate.ts'
-import type { Site } from '../archive-replica.ts'
-import type { MirrorParts } from '../tier-parts.ts'
+import type { ArchiveReplica } from '../archive-replica.ts'
+import type { MirrorContext } from '../tier-context.ts'
 import { copySegment, type LocalSegments } from './copy-segment.ts'
 
 /** Maximum queue length per replica. Later reads and scrubs report the rest again. */
 const DAMAGED_MAX = 1_000
 
 /** The repair queue of one archive replica. */
-export class Repair {
-  readonly #context: MirrorParts
+export class RepairQueue {
+  readonly #context: MirrorContext
   readonly #local: LocalSegments | null
-  readonly #replica: Site
+  readonly #replica: ArchiveReplica
   readonly #damaged = new Set<string>()
 
-  constructor(context: MirrorParts, local: LocalSegments | null, replica: Site) {
+  constructor(context: MirrorContext, local: LocalSegments | null, replica: ArchiveReplica) {
     this.#context = context
     this.#local = local
     this.#replica = replica
@@ -36,7 +36,7 @@ export class Repair {
   }
 
   /** Repairs the queued objects from `replicas`. Objects without an intact copy are skipped. */
-  async run(replicas: readonly Site[]): Promise<void> {
+  async run(replicas: readonly ArchiveReplica[]): Promise<void> {
     if (!this.isDue) return
     const others = replicas.filter((replica) => replica !== this.#replica)
     for (const key of [...this.#damaged]) {
@@ -46,7 +46,7 @@ export class Repair {
     }
   }
 
-  async #repairSegment(key: string, others: readonly Site[]): Promise<void> {
+  async #repairSegment(key: string, others: readonly ArchiveReplica[]): Promise<void> {
     const { crypto, slots, memory } = this.#context
     const { store, archive, loadPage } = this.#replica
     const entry = await locateKey(await archive.load(), key, loadPage)
@@ -63,7 +63,7 @@ export class Repair {
     }
   }
 
-  async #repairPage(key: string, others: readonly Site[]): Promise<void> {
+  async #repairPage(key: string, others: readonly ArchiveReplica[]): Promise<void> {
     const { crypto } = this.#context
     const { store, archive, owner } = this.#replica
     const { pages } = await archive.load()

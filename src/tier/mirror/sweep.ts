@@ -1,28 +1,28 @@
 // Removes a partition from a store that its topic no longer lists. The manifest is deleted first,
 // so it never references a missing object. The other objects follow after a grace period for
 // current readers. The sweep ends when a listing is empty.
-import { deletePrefix } from '../audit/listing.ts'
+import { deletePrefix } from '../bucket/bulk-operations.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { headKey, partitionPrefix } from '../keys.ts'
-import type { Site } from '../archive-replica.ts'
-import type { SiteParts } from '../tier-parts.ts'
+import type { ArchiveReplica } from '../archive-replica.ts'
+import type { ReplicaContext } from '../tier-context.ts'
 
 /** Deletes one archive replica. */
 export class Sweep {
-  readonly site: Site
-  readonly #context: SiteParts
-  readonly #primary: () => Site
+  readonly replica: ArchiveReplica
+  readonly #context: ReplicaContext
+  readonly #primary: () => ArchiveReplica
   #dueMs = 0
   #isEmpty = false
   /** True until this sweep has deleted the manifest. */
   #hasManifest = true
 
   /** `primary` returns the replica that is being kept. */
-  constructor(context: SiteParts, replica: Site, primary: () => Site) {
+  constructor(context: ReplicaContext, replica: ArchiveReplica, primary: () => ArchiveReplica) {
     this.#context = context
     this.#primary = primary
-    this.site = replica
+    this.replica = replica
   }
 
   /** Whether all of the partition's objects have been deleted. */
@@ -32,13 +32,13 @@ export class Sweep {
 
   /** Whether `step` has something to do. */
   hasWork(): boolean {
-    if (this.#isEmpty || !this.site.at.claimed) return false
+    if (this.#isEmpty || !this.replica.tierStore.claimed) return false
     return this.#dueMs <= this.#context.clock.monotonicMs()
   }
 
   /** Runs the next phase: delete the manifest, delete the rest, or confirm that nothing is left. */
   async step(): Promise<void> {
-    const { store, owner } = this.site
+    const { store, owner } = this.replica
     const { clock, graceMs } = this.#context
     const prefix = partitionPrefix(owner)
     const { objects } = await store.list({ prefix, limit: 1 })
@@ -47,7 +47,7 @@ export class Sweep {
       return
     }
     if (this.#hasManifest) {
-      const last = await this.site.peek()
+      const last = await this.replica.peek()
       if (last !== null) await this.#checkDeletable(last)
       await store.delete([headKey(owner)])
       this.#hasManifest = false
@@ -62,7 +62,7 @@ export class Sweep {
   /** Throws if a newer leader owns this replica, or if deleting it would lose records. */
   async #checkDeletable(last: Manifest): Promise<void> {
     const { writerEpoch, generation, isCopy } = last
-    const { store, owner } = this.site
+    const { store, owner } = this.replica
     const prefix = `Cannot empty ${store.traits.url} of ${owner.topicName}-${owner.partition}`
     if (
       generation > this.#generation ||

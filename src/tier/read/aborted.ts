@@ -12,7 +12,7 @@ import {
 } from '../../log/segment/segment-format.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
-import { placeKey, type SegmentPlace } from './blocks.ts'
+import { placeKey, type SegmentLocation } from './block-reader.ts'
 import type { ColdReader } from './cold-reader.ts'
 import { locateOffset } from './locate.ts'
 
@@ -47,7 +47,7 @@ export class AbortedLists {
     return spans
   }
 
-  async #listOf(place: SegmentPlace): Promise<AbortedList> {
+  async #listOf(place: SegmentLocation): Promise<AbortedList> {
     const key = placeKey(place)
     const cached = this.#lists.get(key)
     if (cached !== undefined) return cached
@@ -64,7 +64,7 @@ export class AbortedLists {
   }
 
   /** Decodes the aborted transactions from a segment's trailer. */
-  #decode(key: string, { entry }: SegmentPlace, trailer: Uint8Array): AbortedList {
+  #decode(key: string, { entry }: SegmentLocation, trailer: Uint8Array): AbortedList {
     const list = new AbortedList()
     try {
       const footer = decodeFooter(this.#crypto, trailer, entry.objectBytes)

@@ -12,16 +12,16 @@ import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import { BatchWalk } from './batch-walk.ts'
-import type { Blocks, SegmentPlace } from './blocks.ts'
+import type { BlockReader, SegmentLocation } from './block-reader.ts'
 import { locateOffset, type LoadPage } from './locate.ts'
-import type { PageCache } from './pages.ts'
+import type { PageCache } from './page-cache.ts'
 import type { Block } from './read-memory.ts'
 import { type ColdBatches, Readahead, WINDOW_MAX } from './readahead.ts'
 
 /** Dependencies of ColdReader. */
 export interface ColdDeps {
   readonly store: ObjectStore
-  readonly blocks: Blocks
+  readonly blocks: BlockReader
   readonly pages: PageCache
   /** Whether sequential reads trigger read-ahead. Defaults to true. */
   readonly readsAhead?: boolean
@@ -79,7 +79,7 @@ export class ColdReader {
 
   /** Reads from one segment. Returns null if its last batch ends at or before `from`. */
   async #readSegment(
-    place: SegmentPlace,
+    place: SegmentLocation,
     from: Offset,
     limits: ColdLimits,
   ): Promise<ColdBatches | null> {
@@ -96,21 +96,21 @@ export class ColdReader {
       const found = await this.#deps.blocks.read(place, first, last + 1, limits.signal)
       const read = collect({ blocks: found, first }, start, from, limits)
       if (read !== null) return read
-      start = blocks.startBehind(first, dataLength)
+      start = blocks.startAfter(first, dataLength)
     }
     return null
   }
 
   /** Records the read and starts read-ahead if it was sequential. */
-  async #readAhead(place: SegmentPlace, from: Offset, read: ColdBatches): Promise<void> {
+  async #readAhead(place: SegmentLocation, from: Offset, read: ColdBatches): Promise<void> {
     const { entry } = place
-    const isNeeded = this.#readahead.knows(from) || read.nextOffset >= entry.end
+    const isNeeded = this.#readahead.hasReaderAt(from) || read.nextOffset >= entry.end
     const following = isNeeded ? await this.#following(entry) : []
-    this.#readahead.after(place, following, from, read)
+    this.#readahead.recordRead(place, following, from, read)
   }
 
   /** Locates the segment that contains `at`. Returns null past the archive's end. */
-  async #locate(at: Offset): Promise<SegmentPlace | null> {
+  async #locate(at: Offset): Promise<SegmentLocation | null> {
     let manifest = await this.#deps.manifest()
     if (at >= archiveEnd(manifest)) manifest = await this.#deps.refresh()
     if (at >= archiveEnd(manifest)) return null
@@ -122,7 +122,7 @@ export class ColdReader {
   }
 
   /** The segments after `entry` that the read-ahead window can reach. Empty if the lookup fails. */
-  async #following(entry: SegmentEntry): Promise<SegmentPlace[]> {
+  async #following(entry: SegmentEntry): Promise<SegmentLocation[]> {
     try {
       return await this.#locateFollowing(entry)
     } catch (error) {
@@ -132,10 +132,10 @@ export class ColdReader {
     }
   }
 
-  async #locateFollowing(entry: SegmentEntry): Promise<SegmentPlace[]> {
+  async #locateFollowing(entry: SegmentEntry): Promise<SegmentLocation[]> {
     const manifest = await this.#deps.manifest()
     const end = archiveEnd(manifest)
-    const places: SegmentPlace[] = []
+    const places: SegmentLocation[] = []
     let blocks = 0
     for (let at = entry.end; at < end && blocks < WINDOW_MAX;) {
       const next = await locateOffset(manifest, at, this.loadPage)
@@ -148,7 +148,7 @@ export class ColdReader {
   }
 
   /** The location of one of this partition's segments. */
-  placeOf(entry: SegmentEntry): SegmentPlace {
+  placeOf(entry: SegmentEntry): SegmentLocation {
     return { store: this.#deps.store, identity: this.#identity, entry }
   }
 
@@ -161,7 +161,7 @@ const delta = (entry: SegmentEntry, at: Offset): number => at - entry.objectBase
 /** The last block to read, so as to cover the whole first batch and about `maxBytes` in total. */
 function lastBlock(entry: SegmentEntry, first: number, start: number, maxBytes: number): number {
   const { blocks, dataLength } = entry
-  const whole = blocks.startBehind(Math.floor(start / BLOCK_BYTES), dataLength)
+  const whole = blocks.startAfter(Math.floor(start / BLOCK_BYTES), dataLength)
   const wanted = Math.min(start + maxBytes, dataLength, (first + BLOCKS_PER_READ) * BLOCK_BYTES)
   return Math.floor((Math.max(whole, wanted) - 1) / BLOCK_BYTES)
 }
@@ -178,7 +178,7 @@ function collect(
   limits: ReadLimits,
 ): ColdBatches | null {
   const release = (): void => {
-    for (const { piece: lease } of blocks) lease.release()
+    for (const { lease } of blocks) lease.release()
   }
   try {
     const bytes = blocks.map((block) => block.bytes)

@@ -54,7 +54,7 @@ export async function locateTime(
 }
 
 /** Whether `manifest` references the page or segment `key`. True for any other kind of key. */
-export async function isNamed(
+export async function isReferenced(
   manifest: Manifest,
   key: string,
   loadPage: LoadPage,

@@ -46,13 +46,13 @@ export class ReadMemory implements ObjectMemory {
 }
 
 /** An allocator without pooling, for callers that never return buffers. */
-export const FRESH_MEMORY: ObjectMemory = {
+export const UNPOOLED_MEMORY: ObjectMemory = {
   take: (bytes) => new Uint8Array(bytes),
   give: () => undefined,
 }
 
 /** A reference-counted buffer that holds one or more blocks. */
-export class Piece {
+export class BufferLease {
   readonly bytes: Uint8Array
   readonly #memory: ObjectMemory | null
   #references: number
@@ -78,8 +78,11 @@ export class Piece {
 /** A block of an archived segment. `bytes` is valid until the lease is released. */
 export interface Block {
   readonly bytes: Uint8Array
-  readonly piece: Piece
+  readonly lease: BufferLease
 }
 
 /** Wraps unpooled memory as a block. */
-export const ownBlock = (bytes: Uint8Array): Block => ({ bytes, piece: new Piece(bytes, null) })
+export const unpooledBlock = (bytes: Uint8Array): Block => ({
+  bytes,
+  lease: new BufferLease(bytes, null),
+})

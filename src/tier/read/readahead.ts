@@ -7,7 +7,7 @@
 import type { Offset } from '../../base/units.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
-import type { Blocks, SegmentPlace } from './blocks.ts'
+import type { BlockReader, SegmentLocation } from './block-reader.ts'
 import type { Block } from './read-memory.ts'
 
 /** Maximum tracked readers per partition. */
@@ -32,7 +32,7 @@ export interface ColdBatches {
 
 /** Blocks `[from, to)` of a segment that were read ahead. */
 interface PrefetchedRange {
-  readonly place: SegmentPlace
+  readonly place: SegmentLocation
   readonly from: number
   readonly to: number
 }
@@ -49,11 +49,11 @@ interface Stream {
 
 /** Reads ahead of one partition's readers. */
 export class Readahead {
-  readonly #blocks: Blocks
+  readonly #blocks: BlockReader
   /** Readers by next offset, most recently active last. */
   readonly #streams = new Map<Offset, Stream>()
 
-  constructor(blocks: Blocks) {
+  constructor(blocks: BlockReader) {
     this.#blocks = blocks
   }
 
@@ -64,14 +64,14 @@ export class Readahead {
   }
 
   /** Whether a reader stopped at `from`. */
-  knows(from: Offset): boolean {
+  hasReaderAt(from: Offset): boolean {
     return this.#streams.has(from)
   }
 
   /** Records a read that started at `from` and prefetches. `following` lists the next segments. */
-  after(
-    place: SegmentPlace,
-    following: readonly SegmentPlace[],
+  recordRead(
+    place: SegmentLocation,
+    following: readonly SegmentLocation[],
     from: Offset,
     read: ColdBatches,
   ): void {
@@ -101,14 +101,14 @@ export class Readahead {
       if (this.#streams.size <= STREAMS_MAX) break
       this.#streams.delete(offset)
       for (const { place: evicted, from: low, to: high } of oldest.ahead) {
-        this.#blocks.forget(evicted, low, high)
+        this.#blocks.dropReadAhead(evicted, low, high)
       }
     }
   }
 
   /** Buffers the blocks of this read that the next read needs. */
   #keep(
-    place: SegmentPlace,
+    place: SegmentLocation,
     ended: boolean,
     { endPosition, rest }: ColdBatches,
   ): PrefetchedRange[] {
@@ -123,7 +123,7 @@ export class Readahead {
    * ranges already requested.
    */
   #prefetch(
-    places: readonly SegmentPlace[],
+    places: readonly SegmentLocation[],
     first: number,
     window: number,
     before: readonly PrefetchedRange[],

@@ -15,7 +15,7 @@ import { SegmentObject } from '../upload/segment-object.ts'
 import type { OffsetRange } from './survey.ts'
 
 /** Dependencies of the archive repair commands. */
-export interface MendPorts extends GapTools {
+export interface RepairPorts extends GapTools {
   readonly store: ObjectStore
 }
 
@@ -26,7 +26,7 @@ const NO_PRODUCERS = { producersMax: 1, expirationMs: 1 }
  * the producer state before the gap.
  */
 export async function putGaps(
-  ports: MendPorts,
+  ports: RepairPorts,
   owner: ArchiveOwner,
   { from, to }: OffsetRange,
   producers: Producers = new Producers(NO_PRODUCERS),

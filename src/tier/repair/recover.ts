@@ -15,23 +15,23 @@ import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import { readFooter } from '../../log/segment/sealed-segment.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
 import type { ObjectBytes } from '../../ports/object-store.ts'
-import { listAll } from '../audit/listing.ts'
+import { listAll } from '../bucket/bulk-operations.ts'
 import { headKey, parseKey, partitionPrefix, type SegmentName } from '../keys.ts'
 import { trimmed, withLineage } from '../manifest/change.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, archiveEnd, emptyManifest, type Manifest } from '../manifest/manifest.ts'
 import { ObjectFile } from '../read/object-file.ts'
-import { PageCache } from '../read/pages.ts'
+import { PageCache } from '../read/page-cache.ts'
 import { PartitionArchive, readHead, type ArchiveOwner } from '../upload/partition-archive.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
-import { putGaps, type MendPorts } from './gaps.ts'
+import { putGaps, type RepairPorts } from './gaps.ts'
 import { readTrailer, type OffsetRange } from './survey.ts'
 
 const PAGES_BYTES = 1 << 24
 const NONE = new Uint8Array(0)
 
 /** The recovery plan for one partition. */
-export interface Recovery {
+export interface RecoveryPlan {
   readonly owner: ArchiveOwner
   /** The existing manifest, or null if it is missing or corrupt. */
   readonly before: Manifest | null
@@ -57,13 +57,13 @@ interface Candidate {
 }
 
 /** Rebuilds manifests from a bucket's segment objects. */
-export class Recoveries {
-  readonly #ports: MendPorts
+export class ManifestRecovery {
+  readonly #ports: RepairPorts
   readonly #pages: PageCache
   /** How often the cluster has been restored. */
   readonly #generation: number
 
-  constructor(ports: MendPorts, generation: number) {
+  constructor(ports: RepairPorts, generation: number) {
     this.#ports = ports
     this.#pages = new PageCache(ports.crypto, PAGES_BYTES)
     this.#generation = generation
@@ -76,7 +76,7 @@ export class Recoveries {
   async plan(
     owner: ArchiveOwner,
     onSegment: (entry: SegmentEntry) => void,
-  ): Promise<Recovery | null> {
+  ): Promise<RecoveryPlan | null> {
     const { store } = this.#ports
     const object = await store.get(headKey(owner))
     const before = object === null ? null : this.#readHead(owner, object.bytes)
@@ -109,7 +109,7 @@ export class Recoveries {
    * end are omitted, so a leader that still has them uploads them again. `nowMs` is wall time.
    * Throws `retry` if the head has changed since `plan`.
    */
-  async write(recovery: Recovery, nowMs: number): Promise<void> {
+  async write(recovery: RecoveryPlan, nowMs: number): Promise<void> {
     const { store, crypto } = this.#ports
     const { owner, before, head } = recovery
     const replaced = new OperatingError(
@@ -253,7 +253,7 @@ export class Recoveries {
   }
 
   /** The old manifest's lineage, extended with the epochs of the adopted segments. */
-  async #lineageOf({ owner, before, adopted }: Recovery): Promise<EpochStart[]> {
+  async #lineageOf({ owner, before, adopted }: RecoveryPlan): Promise<EpochStart[]> {
     const { crypto, store } = this.#ports
     const known: EpochStart[] = [...(before?.lineage ?? [])]
     for (const entry of adopted) {

@@ -11,15 +11,15 @@ import { segmentKey } from '../keys.ts'
 import { withSegments } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../manifest/manifest.ts'
-import type { SegmentPlace } from '../read/blocks.ts'
+import type { SegmentLocation } from '../read/block-reader.ts'
 import { locateOffset, type LoadPage } from '../read/locate.ts'
-import { PageCache } from '../read/pages.ts'
+import { PageCache } from '../read/page-cache.ts'
 import { PartitionArchive } from '../upload/partition-archive.ts'
 import { putSegment } from '../upload/put-object.ts'
 import { SegmentObject } from '../upload/segment-object.ts'
-import { putGaps, type MendPorts } from './gaps.ts'
+import { putGaps, type RepairPorts } from './gaps.ts'
 import { readTrailer, surveySegment, type OffsetRange, type Survey } from './survey.ts'
-import { withoutLost } from './without-lost.ts'
+import { buildReplacementSegment } from './replacement-segment.ts'
 
 const PAGES_BYTES = 1 << 24
 
@@ -31,11 +31,11 @@ export interface DamagedSegment {
 
 /** Finds and skips the lost records of one partition. */
 export class LostRecords {
-  readonly #ports: MendPorts
+  readonly #ports: RepairPorts
   readonly #manifest: Manifest
   readonly #pages: PageCache
 
-  constructor(ports: MendPorts, manifest: Manifest) {
+  constructor(ports: RepairPorts, manifest: Manifest) {
     this.#ports = ports
     this.#manifest = manifest
     this.#pages = new PageCache(ports.crypto, PAGES_BYTES)
@@ -65,7 +65,7 @@ export class LostRecords {
    * Appends a gap for offsets that are neither archived nor on the broker's disk. `range` must
    * start at the archive's end. Throws `retry` if that end has moved.
    */
-  async skipBehind(range: OffsetRange): Promise<void> {
+  async appendGap(range: OffsetRange): Promise<void> {
     const end = archiveEnd(this.#manifest)
     assert(range.from === end, 'The gap starts at the end of the archive')
     const producers = (await this.#producersBefore(end)) ?? undefined
@@ -105,7 +105,7 @@ export class LostRecords {
     const place = this.#placeOf(entry)
     const producersBefore = survey.trailer === null ? await this.#producersBefore(entry.base) : null
     const fallback = { lineage, producersBefore }
-    const file = await withoutLost(this.#ports, place, survey, fallback)
+    const file = await buildReplacementSegment(this.#ports, place, survey, fallback)
     const object = await SegmentObject.open(crypto, file)
     const nonce = hex(crypto.randomBytes(8))
     const key = segmentKey(manifest, { base: object.footer.baseOffset, epoch, nonce })
@@ -124,7 +124,7 @@ export class LostRecords {
     return (await readTrailer(this.#ports.crypto, this.#placeOf(before)))?.producers ?? null
   }
 
-  #placeOf(entry: SegmentEntry): SegmentPlace {
+  #placeOf(entry: SegmentEntry): SegmentLocation {
     return { store: this.#ports.store, identity: this.#manifest, entry }
   }
 
@@ -134,7 +134,10 @@ export class LostRecords {
 const entryRange = ({ base, end }: SegmentEntry): OffsetRange => ({ from: base, to: end })
 
 /** Throws `refused` unless the requested ranges are exactly the lost ones. */
-export function checkAsked(requested: readonly OffsetRange[], lost: readonly OffsetRange[]): void {
+export function checkRequestedRanges(
+  requested: readonly OffsetRange[],
+  lost: readonly OffsetRange[],
+): void {
   const has = (list: readonly OffsetRange[], range: OffsetRange): boolean =>
     list.some(({ from, to }) => from === range.from && to === range.to)
   const omitted = lost.find((range) => !has(requested, range))

@@ -19,9 +19,9 @@ import { UNLIMITED_PRODUCERS, decodeProducers } from '../../log/state/producer-s
 import type { Producers } from '../../log/state/producers.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
-import { placeKey, type SegmentPlace } from '../read/blocks.ts'
+import { placeKey, type SegmentLocation } from '../read/block-reader.ts'
 import { ObjectFile } from '../read/object-file.ts'
-import { isSoundBlock } from '../read/sound.ts'
+import { isValidBlock } from '../read/verify-blocks.ts'
 import { BatchStream } from '../upload/batch-stream.ts'
 
 /** Offsets `[from, to)` whose records are lost. */
@@ -36,7 +36,7 @@ export interface KeptRange extends OffsetRange {
 }
 
 /** A decoded trailer, without the index. */
-export interface TrailerParts {
+export interface DecodedTrailer {
   readonly footer: SegmentFooter
   readonly aborted: AbortedList
   readonly lineage: Lineage
@@ -48,11 +48,11 @@ export interface Survey {
   readonly kept: readonly KeptRange[]
   readonly lost: readonly OffsetRange[]
   /** Null if the trailer is damaged. */
-  readonly trailer: TrailerParts | null
+  readonly trailer: DecodedTrailer | null
 }
 
 /** Reads and verifies the whole segment at `location`. Propagates object store errors. */
-export async function surveySegment(crypto: Crypto, location: SegmentPlace): Promise<Survey> {
+export async function surveySegment(crypto: Crypto, location: SegmentLocation): Promise<Survey> {
   const { entry } = location
   const trailer = await readTrailer(crypto, location)
   const all = { from: entry.objectBase, to: entry.end }
@@ -65,7 +65,7 @@ export async function surveySegment(crypto: Crypto, location: SegmentPlace): Pro
 
 async function surveyData(
   crypto: Crypto,
-  location: SegmentPlace,
+  location: SegmentLocation,
 ): Promise<Pick<Survey, 'kept' | 'lost'>> {
   const { objectBase, end, dataLength, blocks } = location.entry
   const file = new ObjectFile(location.store, placeKey(location))
@@ -88,7 +88,7 @@ async function surveyData(
     const i = Math.floor(at / BLOCK_BYTES)
     const block = new Uint8Array(Math.min(BLOCK_BYTES, dataLength - i * BLOCK_BYTES))
     const filled = await file.read(i * BLOCK_BYTES, block)
-    if (filled === block.length && (await isSoundBlock(crypto, location.entry, i, block))) {
+    if (filled === block.length && (await isValidBlock(crypto, location.entry, i, block))) {
       batches.push(block.subarray(at - i * BLOCK_BYTES))
       at = i * BLOCK_BYTES + block.length
       continue
@@ -96,7 +96,7 @@ async function surveyData(
     endRun()
     const extendsLastGap = lost.length > 0 && next === lost.at(-1)?.to
     const lostFrom = extendsLastGap ? (lost.pop()?.from ?? next) : next
-    at = blocks.startBehind(i, dataLength)
+    at = blocks.startAfter(i, dataLength)
     next =
       at === dataLength ? end : offset(objectBase + blocks.deltaAt(Math.floor(at / BLOCK_BYTES)))
     lost.push({ from: lostFrom, to: next })
@@ -111,8 +111,8 @@ async function surveyData(
 /** Reads the trailer of a segment object. Returns null if it is damaged or missing. */
 export async function readTrailer(
   crypto: Crypto,
-  { store, identity, entry }: SegmentPlace,
-): Promise<TrailerParts | null> {
+  { store, identity, entry }: SegmentLocation,
+): Promise<DecodedTrailer | null> {
   const range = { from: entry.dataLength, to: entry.objectBytes }
   const trailer = (await store.get(placeKey({ store, identity, entry }), { range }))?.bytes
   if (trailer?.length !== range.to - range.from) return null

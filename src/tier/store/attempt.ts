@@ -118,7 +118,7 @@ export class SharedSource implements ObjectSource {
   }
 
   /** Rejects all further reads and waits for those in flight. */
-  async quiet(): Promise<void> {
+  async drain(): Promise<void> {
     this.end()
     if (this.#reading === 0) return
     await new Promise<void>((resolve) => {

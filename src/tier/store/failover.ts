@@ -28,15 +28,15 @@ export class StoreHealth {
   #unhealthyUntilMs = -Infinity
 
   /** Whether the store has failed recently. */
-  isIll(nowMs: number): boolean {
+  isUnhealthy(nowMs: number): boolean {
     return nowMs < this.#unhealthyUntilMs
   }
 
-  failed(nowMs: number): void {
+  recordFailure(nowMs: number): void {
     this.#unhealthyUntilMs = nowMs + UNHEALTHY_MS
   }
 
-  answered(): void {
+  recordSuccess(): void {
     this.#unhealthyUntilMs = -Infinity
   }
 }
@@ -132,7 +132,7 @@ export class FailoverStore implements ObjectStore {
   #healthyFirst(): Replica[] {
     const nowMs = this.#deps.clock.monotonicMs()
     const replicas = this.#deps.replicas()
-    const unhealthy = replicas.filter(({ health }) => health.isIll(nowMs))
+    const unhealthy = replicas.filter(({ health }) => health.isUnhealthy(nowMs))
     return [...replicas.filter((replica) => !unhealthy.includes(replica)), ...unhealthy]
   }
 
@@ -140,7 +140,7 @@ export class FailoverStore implements ObjectStore {
   #shouldFailOver(error: unknown, health: StoreHealth): boolean {
     if (!(error instanceof OperatingError) || error.kind === 'closed') return false
     if (error.kind === 'retry' || error.kind === 'refused') {
-      health.failed(this.#deps.clock.monotonicMs())
+      health.recordFailure(this.#deps.clock.monotonicMs())
     }
     return true
   }
@@ -181,13 +181,13 @@ export class FailoverStore implements ObjectStore {
       store.get(key, { ...options, signal }).then(
         (found) => {
           waiting.delete(health)
-          health.answered()
+          health.recordSuccess()
           finished++
           if (found !== null) {
             // Mark slow stores unhealthy, or they would delay every later read too.
             const nowMs = clock.monotonicMs()
             for (const [slow, startedMs] of waiting) {
-              if (nowMs - startedMs >= HEDGE_MS) slow.failed(nowMs)
+              if (nowMs - startedMs >= HEDGE_MS) slow.recordFailure(nowMs)
             }
             settle(() => resolve(found))
             for (const bad of absent) this.#deps.damaged(bad, key)

@@ -5,13 +5,13 @@
 import type { Clock } from '../../ports/clock.ts'
 import type { Offset } from '../../base/units.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { deleteKeys } from '../audit/listing.ts'
+import { deleteKeys } from '../bucket/bulk-operations.ts'
 import { pageKey, type ArchiveIdentity } from '../keys.ts'
 import { trimmed, type Trimmed } from '../manifest/change.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
 import type { PageRef } from '../manifest/page.ts'
-import { isNamed, type LoadPage } from '../read/locate.ts'
-import { unlessDamaged, type PageCache } from '../read/pages.ts'
+import { isReferenced, type LoadPage } from '../read/locate.ts'
+import { unlessDamaged, type PageCache } from '../read/page-cache.ts'
 import type { PartitionArchive } from './partition-archive.ts'
 
 /** Dependencies of GarbageQueue. */
@@ -25,7 +25,7 @@ export interface GarbageDeps {
 const KEYS_MAX = 100_000
 
 /** The objects of one partition that await deletion. */
-export class Garbage {
+export class GarbageQueue {
   readonly #deps: GarbageDeps
   readonly #identity: ArchiveIdentity
   readonly #graceMs: number
@@ -96,7 +96,7 @@ export class Garbage {
     for (const key of due.flatMap((group) => group.keys)) {
       // A recovered manifest may reference the object again. If a damaged page prevents the check,
       // leave the object to the scrubber.
-      const referenced = isNamed(manifest, key, this.#loadPage)
+      const referenced = isReferenced(manifest, key, this.#loadPage)
       if (!(await unlessDamaged(referenced, true))) keys.push(key)
     }
     await deleteKeys(this.#deps.store, keys)

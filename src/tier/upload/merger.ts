@@ -21,8 +21,8 @@ import { Lineage } from '../../log/state/lineage.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectMemory } from '../../ports/object-store.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
-import { placeKey, type SegmentPlace } from '../read/blocks.ts'
-import { areSoundBlocks } from '../read/sound.ts'
+import { placeKey, type SegmentLocation } from '../read/block-reader.ts'
+import { areValidBlocks } from '../read/verify-blocks.ts'
 import { BatchStream } from './batch-stream.ts'
 import { SplicedFile } from './spliced-file.ts'
 import type { PartMemory } from './part-memory.ts'
@@ -95,7 +95,7 @@ interface Fetched {
  */
 export async function mergeSegments(
   crypto: Crypto,
-  places: readonly SegmentPlace[],
+  places: readonly SegmentLocation[],
   memory: MergeMemory = {},
 ): Promise<Merged> {
   const fetched: Fetched[] = []
@@ -153,7 +153,7 @@ async function mergedParts(crypto: Crypto, fetched: readonly Fetched[]): Promise
 
 async function fetchWhole(
   crypto: Crypto,
-  place: SegmentPlace,
+  place: SegmentLocation,
   memory: ObjectMemory | undefined,
 ): Promise<Fetched> {
   const { store, entry } = place
@@ -164,7 +164,7 @@ async function fetchWhole(
   const { bytes } = found
   try {
     const isValid =
-      bytes.length === entry.objectBytes && (await areSoundBlocks(crypto, entry, 0, bytes))
+      bytes.length === entry.objectBytes && (await areValidBlocks(crypto, entry, 0, bytes))
     if (!isValid) {
       const text = `Cannot merge ${key}: its bytes are not what was archived`
       throw new OperatingError('corrupt', text)

@@ -24,7 +24,7 @@ import { floorEntry, type SegmentEntry } from '../manifest/entry.ts'
 import { HEAD_BYTES_MAX, decodeHead, encodeHead } from '../manifest/head.ts'
 import { emptyManifest, type Manifest } from '../manifest/manifest.ts'
 import { encodePage, pageHash, type PageRef } from '../manifest/page.ts'
-import { unlessDamaged, type PageCache } from '../read/pages.ts'
+import { unlessDamaged, type PageCache } from '../read/page-cache.ts'
 
 /** Dependencies of PartitionArchive. */
 export interface ArchiveDeps {
@@ -79,14 +79,14 @@ export class PartitionArchive {
    * Whether a newer leader or incarnation wrote the last known manifest. If so, the archive may
    * hold different records than this leader's log at the same offsets.
    */
-  get isOvertaken(): boolean {
+  get isSuperseded(): boolean {
     const { writerEpoch = -1, generation = 0 } = this.#last ?? {}
     const known = this.#deps.generation === undefined ? 0 : this.#deps.generation()
     return writerEpoch > this.owner.epoch || (known !== null && generation > known)
   }
 
   /** Sets a cached manifest to serve reads until the head is loaded from the store. */
-  recall(manifest: Manifest): void {
+  seed(manifest: Manifest): void {
     this.#last ??= manifest
   }
 

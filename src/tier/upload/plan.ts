@@ -14,7 +14,7 @@ export interface LocalSegment {
 }
 
 /** The bounds within which uploads are planned. */
-export interface UploadMoment {
+export interface UploadBounds {
   readonly logStart: Offset
   /** Exclusive end offset of the archive, or null if it is empty. */
   readonly archivedEnd: Offset | null
@@ -36,7 +36,7 @@ export interface UploadPlan {
 }
 
 /** Plans the next uploads of a partition. */
-export function planUpload(segments: readonly LocalSegment[], bounds: UploadMoment): UploadPlan {
+export function planUpload(segments: readonly LocalSegment[], bounds: UploadBounds): UploadPlan {
   const { logStart, archivedEnd, limit, countMax } = bounds
   const next = archivedEnd === null ? logStart : offset(Math.max(archivedEnd, logStart))
   const first = segments.findIndex(({ end }) => end > next)

@@ -50,7 +50,7 @@ export async function putSegment(deps: PutDeps, put: PutSegment): Promise<void> 
     const isChecked = result.outcome === 'ok' && result.checked
     if (!isChecked) await readBack(store, crypto, key, object)
   } finally {
-    await source.quiet()
+    await source.drain()
     release()
   }
 }

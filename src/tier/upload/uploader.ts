@@ -5,7 +5,7 @@
 import { must } from '../../base/assert.ts'
 import { hex } from '../../base/bytes.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
-import { eachAtOnce } from '../../flow/each.ts'
+import { forEachConcurrent } from '../../flow/for-each.ts'
 import { type Offset, offset } from '../../base/units.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
@@ -106,7 +106,7 @@ export class Uploader {
   async #uploadAndCommit(segments: readonly Segment[], base: Offset): Promise<Uploaded> {
     const entries: (SegmentEntry | undefined)[] = segments.map(() => undefined)
     const failures: Error[] = []
-    await eachAtOnce(segments.entries(), CONCURRENCY, async ([i, segment]) => {
+    await forEachConcurrent(segments.entries(), CONCURRENCY, async ([i, segment]) => {
       entries[i] = await this.#upload(segment, i === 0 ? base : segment.base)
     }).catch((error: unknown) => {
       failures.push(asError(error))

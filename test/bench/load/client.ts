@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { exists, makeProgramDirectory, run, sleep } from '../process.ts'
-import { loadWords } from './options.ts'
+import { loadArgs } from './options.ts'
 import type { LoadMode, LoadOptions, LoadResult } from './options.ts'
 
 /** A generator that is ready to run. */
@@ -49,7 +49,7 @@ function clientOf(kind: LoadClient['kind'], words: readonly string[]): LoadClien
     run: async (mode, options) => {
       for (let tries = 1; ; tries++) {
         try {
-          return JSON.parse(await run([...words, mode, ...loadWords(options)])) as LoadResult
+          return JSON.parse(await run([...words, mode, ...loadArgs(options)])) as LoadResult
         } catch (error) {
           if (tries === TRIES || !NOT_YET.test(String(error))) throw error
           await sleep(RETRY_MS)

@@ -92,11 +92,11 @@ export function encodeProduce(
 }
 
 /** Bytes of the answer to a Produce v7 request of one partition, without its prefix. */
-export const produceAnswerBytes = (topic: string): number =>
+export const produceResponseBytes = (topic: string): number =>
   4 + 4 + 2 + new TextEncoder().encode(topic).length + 4 + 4 + 2 + 8 + 8 + 8 + 4
 
 /** Checks the answer at [at, at + length); returns its base offset. */
-export function checkAnswer(
+export function checkResponse(
   view: DataView,
   at: number,
   expected: { readonly length: number; readonly correlation: number },

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { runFetch, runTail } from './fetch.ts'
 import type { Read } from './fetch.ts'
 import { Histogram } from './histogram.ts'
-import { parseLoadWords } from './options.ts'
+import { parseLoadArgs } from './options.ts'
 import type { LoadMode, LoadOptions, LoadResult } from './options.ts'
 import { runProduce } from './produce.ts'
 import type { Produced } from './produce.ts'
@@ -31,10 +31,10 @@ const [mode = '', ...words] = process.argv.slice(2)
 const last = words.at(-1) ?? ''
 if (last.startsWith(SHARE)) {
   const share = JSON.parse(last.slice(SHARE.length)) as Share
-  process.send?.(await runShare(mode as LoadMode, parseLoadWords(words.slice(0, -1)), share))
+  process.send?.(await runShare(mode as LoadMode, parseLoadArgs(words.slice(0, -1)), share))
   process.disconnect()
 } else {
-  const result = await runAll(mode as LoadMode, parseLoadWords(words))
+  const result = await runAll(mode as LoadMode, parseLoadArgs(words))
   const rounded = JSON.stringify(result, (_key, value: unknown) =>
     typeof value === 'number' ? Math.round(value * 1000) / 1000 : value,
   )

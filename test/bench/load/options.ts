@@ -75,7 +75,7 @@ const NAMES = Object.keys(LOAD_DEFAULTS) as (keyof LoadOptions)[]
 const flagOf = (name: string): string => name.replace(/[A-Z]/g, (c) => `-${c.toLowerCase()}`)
 
 /** Formats `options` as command-line arguments. */
-export function loadWords(options: Partial<LoadOptions>): string[] {
+export function loadArgs(options: Partial<LoadOptions>): string[] {
   const words: string[] = []
   for (const name of NAMES) {
     const value = options[name]
@@ -87,7 +87,7 @@ export function loadWords(options: Partial<LoadOptions>): string[] {
 }
 
 /** Parses generator arguments. Throws on an unknown flag or an invalid number. */
-export function parseLoadWords(words: readonly string[]): LoadOptions {
+export function parseLoadArgs(words: readonly string[]): LoadOptions {
   const { values } = parseArgs({
     args: [...words],
     options: Object.fromEntries(

@@ -3,8 +3,8 @@
 // spins, because timers have 1 ms resolution. Prefer the native generator for latency figures.
 import { createNetwork } from '../../../src/platform/network.ts'
 import type { Connection, ConnectionHandler } from '../../../src/ports/network.ts'
-import { CORRELATION_AT, checkAnswer, encodeBatch } from './frames.ts'
-import { encodeProduce, produceAnswerBytes } from './frames.ts'
+import { CORRELATION_AT, checkResponse, encodeBatch } from './frames.ts'
+import { encodeProduce, produceResponseBytes } from './frames.ts'
 import type { Histogram } from './histogram.ts'
 import type { LoadOptions } from './options.ts'
 
@@ -49,7 +49,7 @@ export class ProduceConnection implements ConnectionHandler {
     this.#index = index
     this.#frameBytes = request.bytes.length
     this.#partitionAt = request.partitionAt
-    this.#answerBytes = produceAnswerBytes(options.topic)
+    this.#answerBytes = produceResponseBytes(options.topic)
     this.#memory = new Uint8Array(options.depth * request.bytes.length)
     for (let slot = 0; slot < options.depth; slot++) {
       this.#memory.set(request.bytes, slot * request.bytes.length)
@@ -126,7 +126,7 @@ export class ProduceConnection implements ConnectionHandler {
       if (data.getUint32(at) !== this.#answerBytes)
         throw new Error('This is no answer of Produce v7')
       const correlation = this.#done >>> 0
-      const base = checkAnswer(data, at + 4, { length: this.#answerBytes, correlation })
+      const base = checkResponse(data, at + 4, { length: this.#answerBytes, correlation })
       this.#onAnswer({ dueMs: this.#dueOf(this.#done), nowMs }, base)
       this.#done++
       at += size

@@ -15,7 +15,7 @@ import type { Figures } from '../report.ts'
 import { startBroker } from '../targets/gateway.ts'
 import type { HttpTarget } from '../targets/gateway.ts'
 import { ROOT, STRATALOG } from '../targets/target.ts'
-import { bySdkAlone, startStore } from '../tier/store.ts'
+import { measureSdkBaseline, startStore } from '../tier/store.ts'
 import { archive, fill, startTiered } from './tier.ts'
 
 const MiB = 1024 * 1024
@@ -50,7 +50,7 @@ export const coldGateway: Row = {
       const port = Number(match[1])
       all.push(await loadHttp(bench, { method: 'GET', port, path, connections: READERS }))
       await running.stop()
-      alone.push((await bySdkAlone(store, 'read', mib)).mbPerS / 1.048576)
+      alone.push((await measureSdkBaseline(store, 'read', mib)).mbPerS / 1.048576)
     }
     await store.stop()
     const ours = medianFigures(all)

@@ -9,7 +9,7 @@ const IDLE_MIB_MAX = 100
 const LOADED_MIB_MAX = 400
 
 /** The memory row. It uses the reports of earlier rows. */
-export const heaviestMemory: Row = {
+export const peakMemoryRow: Row = {
   name: 'memory',
   title: 'resident memory, idle and in the heaviest row',
   run: async (bench) => {

@@ -9,7 +9,7 @@ import type { Figures } from '../report.ts'
 import { startOurs } from '../targets/ours.ts'
 import { ROOT, STRATALOG } from '../targets/target.ts'
 import type { Target } from '../targets/target.ts'
-import { bySdkAlone, startStore, type BenchStore } from '../tier/store.ts'
+import { measureSdkBaseline, startStore, type BenchStore } from '../tier/store.ts'
 
 const SEGMENT_MIB = 64
 const TOPIC = {
@@ -105,8 +105,8 @@ export const tierThroughput: Row = {
     const { figures } = await measure(bench, again, 'fetch', load)
     await again.stop()
     await target.remove()
-    const written = await bySdkAlone(store, 'write', mib)
-    const read = await bySdkAlone(store, 'read', mib)
+    const written = await measureSdkBaseline(store, 'write', mib)
+    const read = await measureSdkBaseline(store, 'read', mib)
     await store.stop()
     const upMbPerS = up.mb / up.seconds
     const downMbPerS = figures.mibPerS * 1.048576
@@ -128,7 +128,7 @@ export const tierThroughput: Row = {
 const FAR_MS = 60
 
 /** Reading from a store that takes 60 ms for every request. */
-export const tierFar: Row = {
+export const tierHighLatency: Row = {
   name: 'tier-far',
   title: `replay of one partition, ${String(FAR_MS)} ms a request`,
   run: async (bench) => {
@@ -183,7 +183,7 @@ async function besideBurners<T>(seconds: number, work: () => Promise<T>): Promis
  * Measures producers during uploads and 16 cold reads. Any CPU load delays threads, so the baseline
  * runs next to processes that only burn CPU.
  */
-export const tierBeside: Row = {
+export const tierInterference: Row = {
   name: 'tier-beside',
   title: `producing beside uploads and ${String(READERS)} cold readers`,
   run: async (bench) => {

@@ -7,7 +7,7 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3'
-import { eachAtOnce } from '../../../src/flow/each.ts'
+import { forEachConcurrent } from '../../../src/flow/for-each.ts'
 import { KEYS } from './store.ts'
 
 const MiB = 1024 * 1024
@@ -33,7 +33,7 @@ async function write(key: string): Promise<void> {
   const { UploadId } = await client.send(new CreateMultipartUploadCommand(object))
   const parts: { PartNumber: number; ETag: string | undefined }[] = []
   const numbers = Array.from({ length: OBJECT / PART }, (_, i) => i + 1)
-  await eachAtOnce(numbers, AT_ONCE, async (number) => {
+  await forEachConcurrent(numbers, AT_ONCE, async (number) => {
     const part = { ...object, UploadId, PartNumber: number, Body: body }
     const { ETag } = await client.send(new UploadPartCommand(part))
     parts.push({ PartNumber: number, ETag })
@@ -47,7 +47,7 @@ async function read(): Promise<void> {
   const ranges = objects.flatMap((key) =>
     Array.from({ length: OBJECT / PART }, (_, i) => ({ key, from: i * PART })),
   )
-  await eachAtOnce(ranges, AT_ONCE, async ({ key, from }) => {
+  await forEachConcurrent(ranges, AT_ONCE, async ({ key, from }) => {
     const Range = `bytes=${String(from)}-${String(from + PART - 1)}`
     const found = await client.send(new GetObjectCommand({ Bucket: 'bucket', Key: key, Range }))
     await found.Body?.transformToByteArray()

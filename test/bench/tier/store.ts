@@ -36,7 +36,7 @@ export interface SdkFigures {
 }
 
 /** Writes, or reads, `mib` MiB in objects of 64 MiB by the SDK alone, in a process of its own. */
-export async function bySdkAlone(
+export async function measureSdkBaseline(
   store: BenchStore,
   what: 'write' | 'read',
   mib: number,

@@ -6,13 +6,13 @@ import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { startStoreServer, type StoreServer } from '../../stores/server.ts'
 import { bundle } from '../bundle.ts'
 import { WORKER } from '../worker.ts'
-import { AUTH, GUARDED, showing } from './auth.ts'
+import { AUTH, GUARDED, authHeaders } from './auth.ts'
 import { Fleet, RUNTIMES } from './gateways.ts'
 import { EAGER, OUTAGE, PLANS, fillArchive } from './outage.ts'
 import { PRODUCE } from './produce.ts'
 import { READ } from './read.ts'
 import { REFUSALS } from './refusals.ts'
-import { Site, type Cases, type Setup } from './site.ts'
+import { GatewayClient, type Cases, type Setup } from './gateway-client.ts'
 import { STREAMS } from './streams.ts'
 
 const setups = new Map<string, Setup>()
@@ -31,9 +31,12 @@ beforeAll(async () => {
       fleet.add(start, { ...options, auth: null }),
       fleet.add(start, { ...options, auth: AUTH }),
     ])
-    setups.set(runtime, { open: new Site(open), locked: new Site(locked, showing('all')) })
+    setups.set(runtime, {
+      open: new GatewayClient(open),
+      locked: new GatewayClient(locked, authHeaders('all')),
+    })
   })
-  await Promise.all([...starting, fillArchive(new Site(address), store)])
+  await Promise.all([...starting, fillArchive(new GatewayClient(address), store)])
 }, 90_000)
 
 afterAll(async () => {

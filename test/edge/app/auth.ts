@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { SignJWT, exportJWK, generateKeyPair } from 'jose'
 import { expect } from 'vitest'
 import { jsonOf } from '../support.ts'
-import type { Cases } from './site.ts'
+import type { Cases } from './gateway-client.ts'
 
 const ISSUER = 'https://id.example'
 const ORIGIN = 'https://app.example'
@@ -24,7 +24,7 @@ const entry = (name: string, ...grants: string[]): object => {
 }
 
 /** Returns the headers that authenticate with the named API key. */
-export const showing = (name: string): Record<string, string> => {
+export const authHeaders = (name: string): Record<string, string> => {
   return { authorization: `Bearer ${keyOf(name)}` }
 }
 
@@ -50,7 +50,7 @@ export const AUTH = {
 export const GUARDED: Cases = {
   'a key allows what it is granted, and nothing else': async ({ locked }) => {
     const topic = await locked.topic()
-    const reader = locked.with(showing('reader'))
+    const reader = locked.with(authHeaders('reader'))
     const nobody = locked.with({})
     await jsonOf(await locked.post(`${topic}/records`, 'x'))
     const read = `${topic}/partitions/0/records?offset=0&to=1`
@@ -60,7 +60,7 @@ export const GUARDED: Cases = {
     await jsonOf(await reader.post(`${topic}/records`, 'x'), 403)
     await jsonOf(await reader.send('DELETE', topic), 403)
     await jsonOf(await reader.get('/v1/stream/a'), 403)
-    for (const headers of [{}, showing('stranger'), { authorization: 'Basic eDp5' }]) {
+    for (const headers of [{}, authHeaders('stranger'), { authorization: 'Basic eDp5' }]) {
       const refused = await nobody.get(read, headers)
       expect(refused.headers.get('www-authenticate')).toBe('Bearer realm="stratalog"')
       await jsonOf(refused, 401)
@@ -86,7 +86,7 @@ export const GUARDED: Cases = {
     const draw = JSON.stringify({ grants: [`read:${name}`], ttlSeconds: 60 })
     const { token: drawn } = await jsonOf<{ token: string }>(await locked.post('/v1/tokens', draw))
     const page = locked.with({})
-    expect((await page.told(`${topic}?token=${drawn}`)).name).toBe(name)
+    expect((await page.getJson(`${topic}?token=${drawn}`)).name).toBe(name)
     await jsonOf(await page.post(`${topic}/records?token=${drawn}`, 'x'), 401)
   },
 
@@ -98,7 +98,7 @@ export const GUARDED: Cases = {
     )
     const anybody = locked.with({})
     const link = url.replace(locked.url, '')
-    expect((await anybody.told(link)).records).toEqual([])
+    expect((await anybody.getJson(link)).records).toEqual([])
     await jsonOf(await anybody.get(link.replace('offset=0', 'offset=1')), 401)
   },
 
@@ -116,7 +116,7 @@ export const GUARDED: Cases = {
   },
 
   'a client over its quota gets Retry-After': async ({ locked }) => {
-    const busy = locked.with(showing('busy'))
+    const busy = locked.with(authHeaders('busy'))
     const answers = await Promise.all(Array.from({ length: 150 }, () => busy.get('/v1/topics')))
     const refused = answers.filter(({ status }) => status === 429)
     expect(refused.length).toBeGreaterThan(0)

@@ -1,7 +1,7 @@
 // Reads archives from non-S3 stores while the brokers are down. Google Cloud Storage is tested in
 // test/lanes/stores, because its emulator is not on npm.
-import { coldOn } from './cold.ts'
+import { describeOutage } from './cold.ts'
 import { RUNTIMES, workerOnR2 } from './gateways.ts'
 
 const { Node, workerd } = RUNTIMES
-coldOn('azurite', { Node, workerd, 'workerd from an R2 bucket': workerOnR2 })
+describeOutage('azurite', { Node, workerd, 'workerd from an R2 bucket': workerOnR2 })

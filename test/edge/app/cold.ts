@@ -6,10 +6,13 @@ import { startBroker } from '../../../src/main.ts'
 import { startStoreServer, type StoreServer, type StoreServerName } from '../../stores/server.ts'
 import { Fleet, type Start } from './gateways.ts'
 import { EAGER, OUTAGE, fillArchive } from './outage.ts'
-import { Site, type Setup } from './site.ts'
+import { GatewayClient, type Setup } from './gateway-client.ts'
 
 /** Registers the outage cases on one store, for each gateway launcher in `starts`. */
-export function coldOn(storeName: StoreServerName, starts: Readonly<Record<string, Start>>): void {
+export function describeOutage(
+  storeName: StoreServerName,
+  starts: Readonly<Record<string, Start>>,
+): void {
   describe(`an archive on ${storeName}`, () => {
     const fleet = new Fleet()
     let store: StoreServer
@@ -20,10 +23,10 @@ export function coldOn(storeName: StoreServerName, starts: Readonly<Record<strin
       const { url, environment } = store
       const broker = await startBroker({ memory: true, store: url, environment, settings: EAGER })
       const address = `http://${broker.http.host}:${String(broker.http.port)}`
-      await fillArchive(new Site(address), store).finally(() => broker.close())
+      await fillArchive(new GatewayClient(address), store).finally(() => broker.close())
       const starting = Object.entries(starts).map(async ([name, start]) => {
         const given = { store: url, environment, brokers: [address], auth: null }
-        const open = new Site(await fleet.add(start, given))
+        const open = new GatewayClient(await fleet.add(start, given))
         setups.set(name, { open, locked: open })
       })
       await Promise.all(starting)

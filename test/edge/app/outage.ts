@@ -9,7 +9,7 @@ import { CODECS } from '../../../src/ports/compression.ts'
 import { build, plainRecords } from '../../record/support.ts'
 import { ports as platform } from '../streams/support.ts'
 import { jsonOf } from '../support.ts'
-import { BATCH, LINES, type Cases, type Site } from './site.ts'
+import { BATCH, LINES, type Cases, type GatewayClient } from './gateway-client.ts'
 
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 const PER_BATCH = 100
@@ -27,7 +27,7 @@ export const EAGER = {
 
 /** Produces a topic and waits until the broker has archived all of it to `store`. */
 export async function fillArchive(
-  broker: Site,
+  broker: GatewayClient,
   store: { readonly url: string; readonly environment: Readonly<Record<string, string>> },
 ): Promise<void> {
   const settings = JSON.stringify({ partitions: 1, settings: TIERED })
@@ -60,7 +60,9 @@ export const OUTAGE: Cases = {
     const values = records.map(({ value }) => String(value && Buffer.from(value)))
     expect(await open.values(HISTORY)).toEqual(batches.flatMap(() => values))
     const time = records[7]?.timestampMs
-    expect((await open.told(`${HISTORY}/partitions/0/offset?time=${String(time)}`)).offset).toBe(7)
+    expect((await open.getJson(`${HISTORY}/partitions/0/offset?time=${String(time)}`)).offset).toBe(
+      7,
+    )
     const range = `${READ}?offset=250&to=253`
     const closed = await open.get(range)
     const etag = closed.headers.get('etag') ?? ''
@@ -105,7 +107,7 @@ export const OUTAGE: Cases = {
       return taken.headers.get('location') ?? ''
     }
     const [one = ''] = [await take(), await take()]
-    expect(await open.told(one)).toEqual({ state: 'pending' })
+    expect(await open.getJson(one)).toEqual({ state: 'pending' })
   },
 }
 

@@ -4,7 +4,7 @@ import { expect } from 'vitest'
 import { CODECS } from '../../../src/ports/compression.ts'
 import { build, plainRecords, utf8 } from '../../record/support.ts'
 import { jsonOf } from '../support.ts'
-import { BATCH, JSONS, LINES, type Cases } from './site.ts'
+import { BATCH, JSONS, LINES, type Cases } from './gateway-client.ts'
 
 const bodyOf = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => Uint8Array.from(bytes)
 
@@ -17,7 +17,7 @@ export const PRODUCE: Cases = {
     const same = JSON.stringify({ partitions: 3, settings })
     expect((await open.send('PUT', path, {}, same)).status).toBe(200)
     expect((await open.send('PUT', path, {}, '{"partitions": 4}')).status).toBe(409)
-    expect(await open.told(path)).toMatchObject({ name, partitions: 3, settings })
+    expect(await open.getJson(path)).toMatchObject({ name, partitions: 3, settings })
     const all = await jsonOf<{ name: string }[]>(await open.get('/v1/topics'))
     expect(all.map((topic) => topic.name)).toContain(name)
     const gone = await open.send('DELETE', path)
@@ -37,7 +37,7 @@ export const PRODUCE: Cases = {
     const body = JSON.stringify([record, { value: { n: 1.5 } }, { value: null }])
     const placed = await jsonOf(await open.post(`${topic}/records`, body, JSONS))
     expect(placed).toEqual({ partition: 0, baseOffset: 0, endOffset: 3, duplicate: false })
-    const { records } = await open.told(`${topic}/partitions/0/records`)
+    const { records } = await open.getJson(`${topic}/partitions/0/records`)
     expect(records).toMatchObject([record, { value: '{"n":1.5}' }, { value: null }])
   },
 
@@ -110,7 +110,7 @@ export const PRODUCE: Cases = {
     expect(await placed('', { 'stratalog-key': Buffer.from('ü').toString('latin1') })).toBe(
       partition,
     )
-    const { records } = await open.told(`${topic}/partitions/${String(partition)}/records`)
+    const { records } = await open.getJson(`${topic}/partitions/${String(partition)}/records`)
     expect(records.map(({ key }) => key)).toEqual(['ü', 'ü'])
     const odd = { ...LINES, 'stratalog-key': '\u00ff\u00fe' }
     await jsonOf(await open.post(`${topic}/records`, 'x', odd), 400)
@@ -144,7 +144,7 @@ export const PRODUCE: Cases = {
     const at = taken.headers.get('location') ?? ''
     await jsonOf(taken, 202)
     await expect
-      .poll(() => open.told(at), { timeout: 20_000 })
+      .poll(() => open.getJson(at), { timeout: 20_000 })
       .toEqual({
         state: 'committed',
         partitions: [{ partition: 0, baseOffset: 0, endOffset: 2 }],

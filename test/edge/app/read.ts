@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { connect } from '../../../edge/client/client.ts'
 import { jsonOf, type RecordJson } from '../support.ts'
-import { LINES, type Cases } from './site.ts'
+import { LINES, type Cases } from './gateway-client.ts'
 
 /** An event of a stream. */
 interface Event {
@@ -70,11 +70,11 @@ export const READ: Cases = {
       })
     }
     const partition = `${topic}/partitions/0`
-    expect(await open.told(partition)).toEqual({ start: 0, end: 11 })
-    expect((await open.told(`${partition}/offset?time=${at(6) - 1}`)).offset).toBe(6)
+    expect(await open.getJson(partition)).toEqual({ start: 0, end: 11 })
+    expect((await open.getJson(`${partition}/offset?time=${at(6) - 1}`)).offset).toBe(6)
     const date = new Date(at(3)).toISOString()
     const offsets = async (query: string): Promise<number[]> =>
-      (await open.told(`${partition}/records?${query}`)).records.map(({ offset }) => offset)
+      (await open.getJson(`${partition}/records?${query}`)).records.map(({ offset }) => offset)
     expect(await offsets(`from=${date}&limit=2`)).toEqual([3, 4])
     expect(await offsets('offset=8&maxBytes=1')).toEqual([8])
     expect((await open.get(`${partition}/records?offset=10&format=raw`)).status).toBe(204)
@@ -83,11 +83,11 @@ export const READ: Cases = {
   'a long poll returns on new records or on timeout': async ({ open }) => {
     const topic = await open.topic()
     const poll = `${topic}/partitions/0/records?waitMs=`
-    const waiting = open.told(`${poll}30000`)
+    const waiting = open.getJson(`${poll}30000`)
     await jsonOf(await open.post(`${topic}/records`, 'x'))
     expect((await waiting).records).toMatchObject([{ value: 'x' }])
     const began = performance.now()
-    expect((await open.told(`${poll}300&offset=1`)).records).toEqual([])
+    expect((await open.getJson(`${poll}300&offset=1`)).records).toEqual([])
     expect(performance.now() - began).toBeGreaterThan(290)
   },
 

@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib'
 import { expect } from 'vitest'
 import { build, plainRecords } from '../../record/support.ts'
 import { jsonOf } from '../support.ts'
-import { BATCH, JSONS, LINES, type Cases } from './site.ts'
+import { BATCH, JSONS, LINES, type Cases } from './gateway-client.ts'
 
 const MiB = 1 << 20
 

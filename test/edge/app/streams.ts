@@ -1,11 +1,11 @@
 // Durable Streams cases that depend on the runtime: headers, empty responses, long polls and
 // events. The full conformance suite runs separately.
 import { expect } from 'vitest'
-import type { Cases, Site } from './site.ts'
+import type { Cases, GatewayClient } from './gateway-client.ts'
 
 const TEXT = { 'content-type': 'text/plain' }
 
-async function create(open: Site): Promise<string> {
+async function create(open: GatewayClient): Promise<string> {
   const path = `/v1/stream/case/${crypto.randomUUID()}%20é`
   const made = await open.send('PUT', path, TEXT)
   expect([made.status, await made.text()]).toEqual([201, ''])

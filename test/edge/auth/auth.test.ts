@@ -11,7 +11,7 @@ import {
 } from 'jose'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { ApiKeys } from '../../../edge/auth/api-keys.ts'
-import { Auth, type Asking } from '../../../edge/auth/auth.ts'
+import { Auth, type RequestCredentials } from '../../../edge/auth/auth.ts'
 import { JwtIssuers } from '../../../edge/auth/jwt.ts'
 import { Links } from '../../../edge/auth/links.ts'
 import { mayDo, parseGrant, type Grant, type Principal } from '../../../edge/auth/permissions.ts'
@@ -65,11 +65,14 @@ const signed = (
     .sign(options.key ?? ours.privateKey)
 }
 
-const asking = (headers: Record<string, string>, urlToken: string | null = null): Asking => {
+const asking = (
+  headers: Record<string, string>,
+  urlToken: string | null = null,
+): RequestCredentials => {
   return { header: (name) => headers[name] ?? null, urlToken, signedUrl: null }
 }
 
-const bearer = (token: string): Asking => asking({ authorization: `Bearer ${token}` })
+const bearer = (token: string): RequestCredentials => asking({ authorization: `Bearer ${token}` })
 
 const refusal = async (attempt: Promise<Principal>): Promise<number> => {
   try {
@@ -109,41 +112,41 @@ beforeAll(async () => {
         return Promise.resolve(Response.json({ keys: [jwk] }))
       },
     ),
-    drawn: { tokens: streams, links: new Links(secret, createClock()) },
+    signers: { tokens: streams, links: new Links(secret, createClock()) },
   })
 })
 
 describe('Auth accepts', () => {
   it('an API key, in either header, for what it is granted', async () => {
     for (const how of [bearer(KEY), asking({ 'x-api-key': KEY })]) {
-      expect(await auth.allow(how, 'write', 'logs.web')).toMatchObject({ name: 'robot' })
-      expect(await refusal(auth.allow(how, 'read', 'logs.web'))).toBe(403)
-      expect(await refusal(auth.allow(how, 'write', 'orders'))).toBe(403)
+      expect(await auth.authorize(how, 'write', 'logs.web')).toMatchObject({ name: 'robot' })
+      expect(await refusal(auth.authorize(how, 'read', 'logs.web'))).toBe(403)
+      expect(await refusal(auth.authorize(how, 'write', 'orders'))).toBe(403)
     }
   })
 
   it('an issuer token, with local or remote keys', async () => {
     const token = await signed()
-    expect(await auth.allow(bearer(token), 'read', 'orders')).toMatchObject({
+    expect(await auth.authorize(bearer(token), 'read', 'orders')).toMatchObject({
       name: `ada of ${ISSUER}`,
     })
     const remote = await signed({ claims: { iss: 'https://remote.example' } })
-    expect(await refusal(auth.allow(bearer(remote), 'write', 'orders'))).toBe(200)
+    expect(await refusal(auth.authorize(bearer(remote), 'write', 'orders'))).toBe(200)
     expect(asked).toEqual(['https://remote.example/jwks'])
   })
 
   it('a delegated token, which is read-only in a URL', async () => {
-    const ada = await auth.principal(bearer(await signed()))
+    const ada = await auth.authenticate(bearer(await signed()))
     const grants = ['read:orders', 'write:orders'].map(grant)
-    const token = (await streams.make(ada, grants, 60)) ?? ''
+    const token = (await streams.issue(ada, grants, 60)) ?? ''
     for (const [how, writes] of [
       [asking({}, token), 403],
       [bearer(token), 200],
     ] as const) {
-      expect(await refusal(auth.allow(how, 'read', 'orders'))).toBe(200)
-      expect(await refusal(auth.allow(how, 'write', 'orders'))).toBe(writes)
-      expect(await refusal(auth.allow(how, 'read', 'payments'))).toBe(403)
-      expect(await auth.principal(how)).toMatchObject({ name: ada.name, isDelegated: true })
+      expect(await refusal(auth.authorize(how, 'read', 'orders'))).toBe(200)
+      expect(await refusal(auth.authorize(how, 'write', 'orders'))).toBe(writes)
+      expect(await refusal(auth.authorize(how, 'read', 'payments'))).toBe(403)
+      expect(await auth.authenticate(how)).toMatchObject({ name: ada.name, isDelegated: true })
     }
     for (const texts of [
       ['read:payments'],
@@ -153,7 +156,7 @@ describe('Auth accepts', () => {
       ['admin:orders'],
       [],
     ]) {
-      expect(await streams.make(ada, texts.map(grant), 60), texts.join()).toBeNull()
+      expect(await streams.issue(ada, texts.map(grant), 60), texts.join()).toBeNull()
     }
   })
 })
@@ -265,14 +268,14 @@ describe('Auth rejects', () => {
 
   it.each(Object.keys(FORGED))('%s', async (name) => {
     const token = (await FORGED[name]?.()) ?? ''
-    expect(await refusal(auth.allow(bearer(token), 'read', 'orders'))).toBe(401)
+    expect(await refusal(auth.authorize(bearer(token), 'read', 'orders'))).toBe(401)
   })
 
   it('misplaced, multiple or missing credentials', async () => {
     const token = await signed()
-    const ada = await auth.principal(bearer(token))
-    const stream = (await streams.make(ada, [grant('read:orders')], 60)) ?? ''
-    const wrong: Asking[] = [
+    const ada = await auth.authenticate(bearer(token))
+    const stream = (await streams.issue(ada, [grant('read:orders')], 60)) ?? ''
+    const wrong: RequestCredentials[] = [
       asking({}),
       asking({ authorization: `Basic ${btoa(`x:${KEY}`)}` }),
       asking({ authorization: token }),
@@ -286,13 +289,13 @@ describe('Auth rejects', () => {
       asking({}, KEY),
       asking({}, ''),
     ]
-    for (const one of wrong) expect(await refusal(auth.allow(one, 'read', 'orders'))).toBe(401)
+    for (const one of wrong) expect(await refusal(auth.authorize(one, 'read', 'orders'))).toBe(401)
   })
 
   it('stream tokens that are altered, of another secret, or out of date', async () => {
-    const ada = await auth.principal(bearer(await signed()))
+    const ada = await auth.authenticate(bearer(await signed()))
     const other = new StreamTokens(new Uint8Array(32).fill(8))
-    const good = (await streams.make(ada, [grant('read:orders')], 60)) ?? ''
+    const good = (await streams.issue(ada, [grant('read:orders')], 60)) ?? ''
     const secret = new Uint8Array(32).fill(7)
     const claims = { scope: 'read:* write:*', sub: 'eve', aud: 'stratalog:stream' }
     const made = (header: object, more: JWTPayload): Promise<string> =>
@@ -300,7 +303,7 @@ describe('Auth rejects', () => {
         .setProtectedHeader({ alg: 'HS256', typ: 'stream+jwt', ...header })
         .sign(secret)
     const wrong = [
-      (await other.make(ada, [grant('read:orders')], 60)) ?? '',
+      (await other.issue(ada, [grant('read:orders')], 60)) ?? '',
       good.slice(0, -2),
       await made({ typ: 'JWT' }, {}),
       await made({}, { exp: now() - 5 }),
@@ -308,10 +311,10 @@ describe('Auth rejects', () => {
       await made({}, { iat: now() - 7_200 }),
     ]
     for (const one of wrong) {
-      expect(await refusal(auth.allow(asking({}, one), 'read', 'orders'))).toBe(401)
+      expect(await refusal(auth.authorize(asking({}, one), 'read', 'orders'))).toBe(401)
     }
     const wide = await made({}, {})
-    expect(await refusal(auth.allow(asking({}, wide), 'write', 'orders'))).toBe(403)
+    expect(await refusal(auth.authorize(asking({}, wide), 'write', 'orders'))).toBe(403)
   })
 
   it('secrets that could be guessed', () => {
@@ -356,9 +359,9 @@ it('reports an unreachable issuer instead of an invalid token', async () => {
     async () => new Response(new ReadableStream({ cancel: closed }), { status: 502 }),
   ]) {
     const issuers = new JwtIssuers([{ ...issuer, keys }], fetch)
-    const auth = new Auth({ keys: new ApiKeys(crypto, []), issuers, drawn: null })
-    expect(await refusal(auth.principal(bearer(token)))).toBe(503)
-    expect(await refusal(auth.principal(bearer(`${token.slice(0, -9)}`)))).toBe(503)
+    const auth = new Auth({ keys: new ApiKeys(crypto, []), issuers, signers: null })
+    expect(await refusal(auth.authenticate(bearer(token)))).toBe(503)
+    expect(await refusal(auth.authenticate(bearer(`${token.slice(0, -9)}`)))).toBe(503)
   }
   expect(closed).toHaveBeenCalledTimes(2)
 })

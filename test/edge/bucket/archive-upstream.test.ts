@@ -2,7 +2,7 @@
 // few requests and detect corruption.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
-import { standingApart } from '../../../edge/standalone-gateway.ts'
+import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
 import { ARCHIVE_UPSTREAM_LIMITS, ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
 import { blockMemory } from '../../../edge/bucket/block-memory.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
@@ -61,7 +61,7 @@ describe('ArchiveUpstream', () => {
     const seen = watched(store)
     const upstream = open(seen)
     await upstream.topics()
-    seen.asked.length = 0
+    seen.requests.length = 0
     for (const [from, requests] of [
       [200, 2],
       [100, 1],
@@ -71,8 +71,8 @@ describe('ArchiveUpstream', () => {
       const read = await upstream.read(ORDERS, ask(from))
       expect(header.lastOffset(read.parts[0] ?? new Uint8Array(0), 0)).toBeGreaterThanOrEqual(from)
       read.release()
-      expect(seen.asked, String(from)).toHaveLength(requests)
-      seen.asked.length = 0
+      expect(seen.requests, String(from)).toHaveLength(requests)
+      seen.requests.length = 0
     }
   })
 
@@ -84,10 +84,10 @@ describe('ArchiveUpstream', () => {
       [0, 3],
       [archived.end - 1, 1],
     ] as const) {
-      seen.asked.length = 0
+      seen.requests.length = 0
       const read = await upstream.read(ORDERS, ask(from))
       read.release()
-      expect(seen.asked).toHaveLength(requests)
+      expect(seen.requests).toHaveLength(requests)
     }
     expect(Buffer.compare(await replay(upstream, 'orders'), archived.bytes)).toBe(0)
   })
@@ -104,11 +104,11 @@ describe('ArchiveUpstream', () => {
     const seen = watched(store)
     const upstream = open(seen, { topicsAgeMsMin: 0 })
     await Promise.all([upstream.topics(), upstream.topics()])
-    seen.asked.length = 0
+    seen.requests.length = 0
     await upstream.topic('orders')
-    expect(seen.asked).toEqual([])
+    expect(seen.requests).toEqual([])
     await upstream.topic('none')
-    expect(seen.asked).toHaveLength(2)
+    expect(seen.requests).toHaveLength(2)
   })
 
   test('returns bounds and finds offsets by time', async () => {
@@ -193,7 +193,7 @@ describe('a cold gateway', () => {
       const { store: late, rounds } = inRounds()
       const ports = { clock, crypto: createCrypto(), compression: createCompression() }
       const app = createGateway(
-        standingApart({
+        standaloneDeps({
           ...{ ...ports, store: late, brokers: [], fetch, auth: null, cacheBytes: 1 << 20 },
           ...{ limits: GATEWAY_LIMITS, failed: () => undefined },
         }),

@@ -2,7 +2,7 @@
 // swapped block costs an extra request and never yields wrong data.
 import { beforeAll, expect, it } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
-import { standingApart } from '../../../edge/standalone-gateway.ts'
+import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
 import { GATEWAY_LIMITS } from '../../../edge/gateway.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
@@ -39,12 +39,12 @@ function shared(change: (block: Uint8Array) => Uint8Array | null): SharedBlocks 
 
 /** A new gateway that has loaded only the topic list. */
 async function gateway(over: Watched, sharedBlocks: SharedBlocks | null): Promise<Upstream> {
-  const { upstream } = standingApart({
+  const { upstream } = standaloneDeps({
     ...{ ...ports, store: over, brokers: [], fetch, limits: GATEWAY_LIMITS, sharedBlocks },
     ...{ cacheBytes: 64 << 20, auth: null, failed: () => undefined },
   })
   await upstream.topics()
-  over.asked.length = 0
+  over.requests.length = 0
   return upstream
 }
 
@@ -53,9 +53,9 @@ it('a second gateway fetches only the head for cached blocks', async () => {
   const seen = watched(store)
   const bytesMax = 4 << 20
   await replay(await gateway(seen, cache), 'orders', { bytesMax })
-  expect(seen.asked.length).toBeGreaterThan(3)
+  expect(seen.requests.length).toBeGreaterThan(3)
   const bytes = await replay(await gateway(seen, cache), 'orders', { bytesMax })
-  expect(seen.asked).toEqual([expect.stringMatching(/^get .*\/head$/)])
+  expect(seen.requests).toEqual([expect.stringMatching(/^get .*\/head$/)])
   expect(Buffer.compare(bytes, archived.bytes)).toBe(0)
 })
 
@@ -63,10 +63,10 @@ it('clusters that share a cache do not share entries', async () => {
   const cache = shared((block) => block)
   const seen = watched(store)
   await replay(await gateway(seen, cache), 'orders')
-  const asked = seen.asked.length
+  const asked = seen.requests.length
   const other = { ...watched(store), traits: { ...store.traits, url: 'memory:other' } }
   await replay(await gateway(other, cache), 'orders')
-  expect(other.asked.length).toBe(asked)
+  expect(other.requests.length).toBe(asked)
 })
 
 it.each([
@@ -83,6 +83,7 @@ it.each([
   const bytes = await replay(await gateway(seen, cache), 'orders')
   expect(Buffer.compare(bytes, archived.bytes)).toBe(0)
   // Ignore heads, which may expire and be reloaded during the test.
-  const blocks = ({ asked }: Watched): number => asked.filter((one) => !/head$/.test(one)).length
+  const blocks = ({ requests }: Watched): number =>
+    requests.filter((one) => !/head$/.test(one)).length
   expect(blocks(seen)).toBeLessThanOrEqual(blocks(alone))
 })

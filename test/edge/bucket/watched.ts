@@ -4,7 +4,7 @@ import type { ObjectBytes, ObjectStore } from '../../../src/ports/object-store.t
 /** A store with a log of its requests. */
 export interface Watched extends ObjectStore {
   /** Reads and listings since it was last emptied: `get KEY [FROM, TO)`, `list PREFIX`. */
-  readonly asked: string[]
+  readonly requests: string[]
   /** Bytes of the largest range that was ever read. */
   readonly largestRange: number
 }
@@ -17,7 +17,7 @@ export function watched(
   const requests: string[] = []
   let largestRange = 0
   return {
-    asked: requests,
+    requests,
     get largestRange() {
       return largestRange
     },

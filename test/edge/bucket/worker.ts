@@ -9,7 +9,7 @@ import { createWebCrypto } from '../../../adapters/worker/crypto.ts'
 import { createWebClock } from '../../../src/platform/web-clock.ts'
 import { ArchiveUpstream } from '../../../edge/bucket/archive-upstream.ts'
 import { blockMemory } from '../../../edge/bucket/block-memory.ts'
-import { overShared } from '../../../edge/bucket/shared-blocks.ts'
+import { withSharedCache } from '../../../edge/bucket/shared-blocks.ts'
 
 /** The bucket, as a binding or a URL. */
 export interface Environment {
@@ -40,7 +40,7 @@ function open({ BUCKET, S3 }: Environment): ArchiveUpstream {
     ...{ clock: createWebClock(), crypto: createWebCrypto() },
     ...{
       compression: createScriptCompression(),
-      cache: overShared(blockMemory(16 << 20), shared, 'bucket'),
+      cache: withSharedCache(blockMemory(16 << 20), shared, 'bucket'),
     },
   }
   if (BUCKET !== undefined) {

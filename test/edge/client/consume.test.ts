@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { ConsumeOptions, Gap } from '../../../edge/client/client.ts'
 import { connect } from '../../../edge/client/client.ts'
 import { openGateway } from '../support.ts'
-import { openStage, told } from './stage.ts'
+import { openStage, formatRecord } from './stage.ts'
 import type { Stage } from './stage.ts'
 
 let stage: Stage
@@ -17,7 +17,7 @@ afterAll(() => stage[Symbol.asyncDispose]())
 async function take(topic: string, count: number, options: ConsumeOptions = {}): Promise<string[]> {
   const seen: string[] = []
   for await (const record of stage.log.consume(topic, options)) {
-    seen.push(told(record))
+    seen.push(formatRecord(record))
     if (seen.length === count) break
   }
   return seen
@@ -43,7 +43,7 @@ describe('Log.consume()', () => {
     let more = (): void => undefined
     const reading = (async () => {
       for await (const record of log.consume('ticks', { from: 'start', signal: end.signal })) {
-        seen.push(told(record))
+        seen.push(formatRecord(record))
         if (seen.length === wanted) more()
       }
     })()
@@ -112,7 +112,7 @@ describe('Log.consume()', () => {
       )
     await expect.poll(added, { timeout: 5_000 }).toBe(true)
     const { value } = await next
-    expect(value === undefined ? null : told(value)).toBe('1:0:b')
+    expect(value === undefined ? null : formatRecord(value)).toBe('1:0:b')
     await reading.return()
   })
 
@@ -128,7 +128,7 @@ describe('Log.consume()', () => {
     const end = new AbortController()
     const seen: string[] = []
     for await (const record of log.consume('work', { ...options, signal: end.signal })) {
-      seen.push(told(record))
+      seen.push(formatRecord(record))
       // A signal ends the loop behind the record in hand.
       if (record.offset === 2) end.abort()
     }

@@ -28,7 +28,7 @@ export async function openStage(): Promise<Stage> {
     stored: async (topic, partitions) => {
       const numbers = Array.from({ length: partitions }, (_, partition) => partition)
       const pages = await Promise.all(numbers.map((partition) => direct.read(topic, partition)))
-      return pages.flatMap(({ records }) => records.map(told))
+      return pages.flatMap(({ records }) => records.map(formatRecord))
     },
     [Symbol.asyncDispose]: async () => {
       await proxy[Symbol.asyncDispose]()
@@ -38,7 +38,7 @@ export async function openStage(): Promise<Stage> {
 }
 
 /** A record as `partition:offset:text`. */
-export const told = (record: {
+export const formatRecord = (record: {
   readonly partition: number
   readonly offset: number
   text(): string

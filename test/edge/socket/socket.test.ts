@@ -51,7 +51,7 @@ test('a WebSocket requires a read grant and an allowed origin', async () => {
     const grant = { action: 'read', topics: topic } as const
     const reader = { name: 'page', grants: [grant] }
     const tokens = new StreamTokens(new TextEncoder().encode(streamSecret))
-    return `${tail}?token=${await tokens.make(reader, [grant], 60)}`
+    return `${tail}?token=${await tokens.issue(reader, [grant], 60)}`
   }
   expect(await refusalOf(tail)).toEqual([401, 'unauthenticated'])
   expect(await refusalOf(await tokenFor('other'))).toEqual([403, 'forbidden'])

@@ -2,13 +2,13 @@
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import type { Entry, Note, ProducerMark } from '../../../edge/streams/log/entries.ts'
-import { judge, type AppendWish } from '../../../edge/streams/log/rules.ts'
+import { decideAppend, type AppendRequest } from '../../../edge/streams/log/rules.ts'
 import {
   apply,
   fromSummary,
-  NOTHING,
+  EMPTY_STATE,
   PRODUCERS_MAX,
-  standingOf,
+  statusOf,
   summaryOf,
   type StreamState,
 } from '../../../edge/streams/log/state.ts'
@@ -27,7 +27,7 @@ const CREATED: Note = {
 }
 
 /** The state after `notes`, each a second after the other; data has one message. */
-const after = (notes: readonly Note[], from: StreamState = NOTHING): StreamState =>
+const after = (notes: readonly Note[], from: StreamState = EMPTY_STATE): StreamState =>
   notes.reduce((state, note, index) => {
     const messages = note.is === 'data' ? [new Uint8Array(1)] : []
     const timestampMs = NOW + index * 1000
@@ -35,7 +35,7 @@ const after = (notes: readonly Note[], from: StreamState = NOTHING): StreamState
     return apply(state, { note, messages, offset, end: offset + 1, timestampMs, bytes: 70 })
   }, from)
 
-const wish = (more: Partial<AppendWish> = {}): AppendWish => ({
+const wish = (more: Partial<AppendRequest> = {}): AppendRequest => ({
   type: 'text/plain',
   isEmpty: false,
   producer: null,
@@ -44,10 +44,10 @@ const wish = (more: Partial<AppendWish> = {}): AppendWish => ({
   ...more,
 })
 const sent = (...producer: ProducerMark): Note => ({ is: 'data', producer })
-const verdict = (notes: readonly Note[], more: Partial<AppendWish> = {}): unknown =>
-  judge(after(notes), wish(more), NOW + 1000)
+const verdict = (notes: readonly Note[], more: Partial<AppendRequest> = {}): unknown =>
+  decideAppend(after(notes), wish(more), NOW + 1000)
 
-describe('judge()', () => {
+describe('decideAppend()', () => {
   const busy = [CREATED, sent('p', 2, 0), sent('p', 2, 1)]
 
   test.each<[string, ProducerMark, unknown]>([
@@ -127,10 +127,10 @@ describe('apply()', () => {
   })
 })
 
-test('standingOf() ends a stream at its time, or when it was idle for long', () => {
+test('statusOf() ends a stream at its time, or when it was idle for long', () => {
   const created = must(after([CREATED]).created, 'created')
   const timed = after([{ ...created, expires: '2023-11-14T22:13:21Z' }])
-  expect([standingOf(timed, NOW + 999), standingOf(timed, NOW + 1000)]).toEqual(['live', 'absent'])
+  expect([statusOf(timed, NOW + 999), statusOf(timed, NOW + 1000)]).toEqual(['live', 'absent'])
   const idle = after([{ ...created, ttl: 8 }])
-  expect([standingOf(idle, NOW + 8999), standingOf(idle, NOW + 9000)]).toEqual(['live', 'absent'])
+  expect([statusOf(idle, NOW + 8999), statusOf(idle, NOW + 9000)]).toEqual(['live', 'absent'])
 })

@@ -14,7 +14,7 @@ export const ports = {
 }
 
 /** The platform's clock with a wall clock that tests may put forward. */
-export class LateClock implements Clock {
+export class AdjustableClock implements Clock {
   lateMs = 0
   wallMs = (): number => ports.clock.wallMs() + this.lateMs
   monotonicMs = (): number => ports.clock.monotonicMs()

@@ -1,12 +1,12 @@
 // Tests parsing of stream names, offsets, times and JSON messages.
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { joined, messagesIn } from '../../../edge/streams/content.ts'
+import { joinMessages, splitMessages } from '../../../edge/streams/content.ts'
 import { cursorAfter } from '../../../edge/streams/cursor.ts'
 import { isStreamTopic, streamPath, topicOfStream } from '../../../edge/streams/names.ts'
-import { offsetText, positionIn } from '../../../edge/streams/offsets.ts'
+import { offsetText, parsePosition } from '../../../edge/streams/offsets.ts'
 import { timeOf, ttlSeconds } from '../../../edge/streams/times.ts'
-import { lookalike, topicNameFault } from '../../../src/cluster/topic-name.ts'
+import { collisionKey, validateTopicName } from '../../../src/cluster/topic-name.ts'
 import { utf8 } from '../../record/support.ts'
 import { ports } from './support.ts'
 
@@ -21,8 +21,8 @@ test('topicOfStream() gives each path a legal name of its own', () => {
   fc.assert(
     fc.property(pair, ([one, other]) => {
       const name = nameOf(one)
-      expect([topicNameFault(name), isStreamTopic(name)]).toEqual([null, true])
-      if (other.isWellFormed()) expect(lookalike(nameOf(other))).not.toBe(lookalike(name))
+      expect([validateTopicName(name), isStreamTopic(name)]).toEqual([null, true])
+      if (other.isWellFormed()) expect(collisionKey(nameOf(other))).not.toBe(collisionKey(name))
     }),
   )
 })
@@ -47,11 +47,11 @@ test('offsets are in the order of their text', () => {
   fc.assert(
     fc.property(position, position, (a, b) => {
       expect(offsetText(a) < offsetText(b)).toBe(a < b)
-      expect(positionIn(offsetText(a), 'offset')).toBe(a)
+      expect(parsePosition(offsetText(a), 'offset')).toBe(a)
     }),
   )
   for (const bad of ['', '1', '-1_0', '0x10', `${offsetText(1)} `]) {
-    expect(() => positionIn(bad, 'offset')).toThrow('not an offset')
+    expect(() => parsePosition(bad, 'offset')).toThrow('not an offset')
   }
 })
 
@@ -73,9 +73,9 @@ test('timeOf() reads RFC 3339 as the runtime does, and nothing else', () => {
   ])
 })
 
-test('messagesIn() takes one level of an array apart and keeps every byte of its elements', () => {
+test('splitMessages() takes one level of an array apart and keeps every byte of its elements', () => {
   const apart = (json: string): string[] =>
-    messagesIn(utf8(json), 'application/json', 10).map((message) => text.decode(message))
+    splitMessages(utf8(json), 'application/json', 10).map((message) => text.decode(message))
   expect(apart(' [1.0, "a,]\\"[" ,[2,3] ,{"b":[4,5]}, 12345678901234567890] ')).toEqual([
     '1.0',
     '"a,]\\"["',
@@ -89,9 +89,9 @@ test('messagesIn() takes one level of an array apart and keeps every byte of its
   expect([apart('\ufeff[1]'), apart('\ufeff2')]).toEqual([['1'], ['2']])
   fc.assert(
     fc.property(fc.array(fc.jsonValue()), fc.nat(2), (values, space) => {
-      const parts = messagesIn(utf8(JSON.stringify(values, null, space)), 'application/json', 10)
+      const parts = splitMessages(utf8(JSON.stringify(values, null, space)), 'application/json', 10)
       expect(parts).toHaveLength(values.length)
-      expect(JSON.parse(text.decode(joined(parts, 'application/json')))).toEqual(
+      expect(JSON.parse(text.decode(joinMessages(parts, 'application/json')))).toEqual(
         JSON.parse(JSON.stringify(values)),
       )
     }),

@@ -64,7 +64,7 @@ function usable({ blocks, base, end, objectBase, dataLength }: SegmentEntry): vo
   }
   blocks.firstReaching(1_000)
   for (let i = 0; i < blocks.length; i++) {
-    if (blocks.startBehind(i, dataLength) > dataLength) throw new Error('A look-up leaves the data')
+    if (blocks.startAfter(i, dataLength) > dataLength) throw new Error('A look-up leaves the data')
   }
 }
 

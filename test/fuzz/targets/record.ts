@@ -5,7 +5,7 @@ import { crc32cRange } from '../../../src/base/crc32c.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { readEndTransaction } from '../../../src/record/control.ts'
-import { Field, HEADER_BYTES, PREFIX_BYTES } from '../../../src/record/header.ts'
+import { Field, HEADER_BYTES, LOG_OVERHEAD_BYTES } from '../../../src/record/header.ts'
 import { readBatch } from '../../../src/record/reader.ts'
 import { BatchVerdict, validateBatch } from '../../../src/record/validate.ts'
 
@@ -31,7 +31,7 @@ export function run(bytes: Uint8Array): void {
   const repaired = Uint8Array.from(bytes)
   const view = new DataView(repaired.buffer)
   view.setBigInt64(Field.baseOffset, 0n)
-  view.setInt32(Field.length, repaired.length - PREFIX_BYTES)
+  view.setInt32(Field.length, repaired.length - LOG_OVERHEAD_BYTES)
   view.setInt8(Field.magic, 2)
   view.setUint32(Field.crc, crc32cRange(repaired, Field.attributes, repaired.length))
   judge(repaired)

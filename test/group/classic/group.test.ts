@@ -426,7 +426,7 @@ describe('ClassicGroup.sync()', () => {
     world.holds = true
     const sync = world.sync(id, 1)
     const token = world.held[0] as number
-    world.apply(world.group.storeRefused(token, E.UNKNOWN_SERVER_ERROR, world.at))
+    world.apply(world.group.onStoreRejected(token, E.UNKNOWN_SERVER_ERROR, world.at))
     expect(world.synced(sync).code).toBe(E.UNKNOWN_SERVER_ERROR)
     expect(world.group.state).toBe('PreparingRebalance')
   })
@@ -477,7 +477,7 @@ describe('ClassicGroup.heartbeat()', () => {
     const world = new World()
     const [a] = world.stable(1)
     world.nowMs += 60_000
-    world.group.forgive(50_000, world.at)
+    world.group.extendDeadlines(50_000, world.at)
     world.apply(world.group.expire(world.at))
     expect(world.heartbeat(a as string, 1)).toBe(0)
   })

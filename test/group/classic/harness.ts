@@ -67,13 +67,13 @@ export class World {
       } else {
         this.stores.push({ token: effect.token, group: effect.group })
         if (this.holds) this.held.push(effect.token)
-        else this.apply(this.group.stored(effect.token, this.at))
+        else this.apply(this.group.onStored(effect.token, this.at))
       }
     }
   }
 
   release(): void {
-    for (const token of this.held.splice(0)) this.apply(this.group.stored(token, this.at))
+    for (const token of this.held.splice(0)) this.apply(this.group.onStored(token, this.at))
   }
 
   /** Sends a JoinGroup and returns its ticket. Behaves as version 3 by default. */

@@ -2,8 +2,12 @@
 // times out, then prints JSON.
 // `node images.ts WANTED FIRST STEP SECONDS`
 import { Prng } from '../../../src/base/prng.ts'
-import { COMPACTED_SHAPE, liveCompacted, noCompactedCounts } from '../../log/compaction/life.ts'
-import { SHAPE, live, noCounts } from '../../log/crash-checks.ts'
+import {
+  COMPACTED_SHAPE,
+  runCompactionScenario,
+  noCompactedCounts,
+} from '../../log/compaction/crash-scenario.ts'
+import { SHAPE, runScenario, noCounts } from '../../log/crash-checks.ts'
 
 const [wanted = 1, first = 1, step = 1, seconds = Infinity] = process.argv.slice(2).map(Number)
 const counts = noCounts()
@@ -13,12 +17,12 @@ const endMs = performance.now() + seconds * 1000
 const images = (): number => counts.images + compacted.images
 for (let seed = first; images() < wanted && performance.now() < endMs; seed += step) {
   try {
-    await live(new Prng(seed), SHAPE, counts)
+    await runScenario(new Prng(seed), SHAPE, counts)
   } catch (error) {
     failed.push(`seed ${seed}: ${String(error)}`)
   }
   try {
-    await liveCompacted(new Prng(seed), COMPACTED_SHAPE, compacted)
+    await runCompactionScenario(new Prng(seed), COMPACTED_SHAPE, compacted)
   } catch (error) {
     failed.push(`seed ${seed}, compacted: ${String(error)}`)
   }

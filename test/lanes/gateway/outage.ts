@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { eachAtOnce } from '../../../src/flow/each.ts'
+import { forEachConcurrent } from '../../../src/flow/for-each.ts'
 import { startStoreServer, type StoreServerName } from '../../stores/server.ts'
 import { BrokerProcess, freePort } from '../support/durability.ts'
 
@@ -155,7 +155,7 @@ try {
   isOver = true
   await Promise.all(working)
   let pending = 0
-  await eachAtOnce(receipts, LOOKS_AT_ONCE, async (receipt) => {
+  await forEachConcurrent(receipts, LOOKS_AT_ONCE, async (receipt) => {
     await until('taking in', async () => {
       const response = await fetch(`${url}/receipts/${receipt}`)
       return ((await response.json()) as { state: string }).state === 'committed'

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { runInWorkerd } from '../../stores/workerd.ts'
 import { workerSteps } from '../../stores/worker-steps.ts'
 import { startStoreServer } from '../../stores/server.ts'
-import { coldOn } from '../../edge/app/cold.ts'
+import { describeOutage } from '../../edge/app/cold.ts'
 import { RUNTIMES } from '../../edge/app/gateways.ts'
 
 it('openFetchS3Store() runs in workerd, on versitygw', async () => {
@@ -32,4 +32,4 @@ it('openFetchGcsStore() runs in workerd, on fake-gcs-server', async () => {
 })
 
 const { Node, workerd } = RUNTIMES
-coldOn('fake-gcs-server', { Node, workerd })
+describeOutage('fake-gcs-server', { Node, workerd })

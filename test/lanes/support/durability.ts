@@ -23,7 +23,7 @@ export async function freePort(): Promise<number> {
 }
 
 /** Extra `start` flags and environment variables. */
-export interface BrokerWords {
+export interface BrokerLaunchOptions {
   readonly flags?: readonly string[]
   readonly environment?: Readonly<Record<string, string>>
 }
@@ -33,7 +33,7 @@ export class BrokerProcess {
   readonly bootstrap: string
   readonly #directory: string
   readonly #wrapper: readonly string[]
-  readonly #more: BrokerWords
+  readonly #more: BrokerLaunchOptions
   #child: ChildProcess | null = null
   /** Standard error of the latest process. */
   errors = ''
@@ -45,7 +45,7 @@ export class BrokerProcess {
     directory: string,
     port: number,
     wrapper: readonly string[] = [],
-    more: BrokerWords = {},
+    more: BrokerLaunchOptions = {},
   ) {
     this.#wrapper = wrapper
     this.#more = more

@@ -1,7 +1,7 @@
 // Worker process. Simulates seeds FIRST, FIRST + STEP, … until it has run WANTED or times out.
 // Prints the result as JSON and progress to stderr.
 // `node lives.ts WANTED FIRST STEP SECONDS`
-import { live } from '../../tier/chaos/life.ts'
+import { simulate } from '../../tier/chaos/simulation.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'
 
 const [wanted = 1, first = 1, step = 1, seconds = Infinity] = process.argv.slice(2).map(Number)
@@ -13,7 +13,7 @@ const TOLD_EVERY = 250
 for (let seed = first; lives < wanted && performance.now() < endMs; seed += step) {
   lives++
   try {
-    await live(seed, counts)
+    await simulate(seed, counts)
   } catch (error) {
     failed.push(`seed ${seed}: ${String(error)}`)
     console.error(`FAILED ${failed.at(-1)}`)

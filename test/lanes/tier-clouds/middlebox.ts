@@ -11,7 +11,7 @@ import {
 import type { AddressInfo, Socket } from 'node:net'
 
 /** A request passing through the proxy. */
-export interface Passing {
+export interface ProxiedRequest {
   readonly method: string
   /** Path and query. */
   readonly url: string
@@ -20,14 +20,16 @@ export interface Passing {
 }
 
 /** A response sent in place of the store's. */
-export interface Answer {
+export interface StubResponse {
   readonly status: number
   readonly type: string
   readonly text: string
 }
 
 /** Decides about a request: another one, or an answer. */
-export type Rule = (passing: Passing) => Passing | Answer | Promise<Passing | Answer>
+export type Rule = (
+  passing: ProxiedRequest,
+) => ProxiedRequest | StubResponse | Promise<ProxiedRequest | StubResponse>
 
 /** A middlebox towards one server of the loopback. */
 export class Middlebox {
@@ -77,7 +79,7 @@ export class Middlebox {
     await closed
   }
 
-  async #pass(passing: Passing, response: ServerResponse): Promise<void> {
+  async #pass(passing: ProxiedRequest, response: ServerResponse): Promise<void> {
     const ruled = await this.rule(passing)
     if ('status' in ruled) {
       response.writeHead(ruled.status, { 'content-type': ruled.type }).end(ruled.text)

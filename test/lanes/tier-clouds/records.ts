@@ -11,7 +11,7 @@ const VALUES_PER_BATCH = 15
 const STILL_MS = 60_000
 
 /** Of each partition: how many records, and the SHA-256 of their values in order. */
-export type Sums = readonly { readonly records: number; readonly sha256: string }[]
+export type PartitionDigests = readonly { readonly records: number; readonly sha256: string }[]
 
 const kafkaAt = (bootstrap: string): Kafka =>
   new Kafka({
@@ -23,7 +23,7 @@ const kafkaAt = (bootstrap: string): Kafka =>
   })
 
 /** Produces to a topic and hashes the acknowledged records. */
-export class Producing {
+export class HashingProducer {
   readonly #bootstrap: string
   readonly #topic: string
   readonly #hashes = Array.from({ length: PARTITIONS }, () => createHash('sha256'))
@@ -66,7 +66,7 @@ export class Producing {
   }
 
   /** Returns the digests of the acknowledged records. Call it only once. */
-  sums(): Sums {
+  sums(): PartitionDigests {
     return this.#hashes.map((hash, i) => ({
       records: this.#counts[i] ?? 0,
       sha256: hash.digest('hex'),
@@ -83,7 +83,7 @@ export async function replay(
   bootstrap: string,
   topic: string,
   upTo?: readonly number[],
-): Promise<Sums> {
+): Promise<PartitionDigests> {
   const kafka = kafkaAt(bootstrap)
   const ends = upTo ?? (await endsOf(kafka, topic))
   const consumer = kafka.consumer({
@@ -110,7 +110,11 @@ async function endsOf(kafka: Kafka, topic: string): Promise<readonly number[]> {
   return ends
 }
 
-async function readTo(consumer: Consumer, topic: string, ends: readonly number[]): Promise<Sums> {
+async function readTo(
+  consumer: Consumer,
+  topic: string,
+  ends: readonly number[],
+): Promise<PartitionDigests> {
   const hashes = ends.map(() => createHash('sha256'))
   const next = ends.map(() => 0)
   const { promise: done, resolve, reject } = Promise.withResolvers<undefined>()

@@ -7,7 +7,7 @@ import {
 } from '@azure/storage-blob'
 import { AwsClient } from 'aws4fetch'
 import type { StoreServer, StoreServerName } from '../../stores/server.ts'
-import type { Answer, Passing, Rule } from './middlebox.ts'
+import type { StubResponse, ProxiedRequest, Rule } from './middlebox.ts'
 import type { Environment } from './stage.ts'
 
 /** The same bucket for somebody with fewer rights, or behind a worse store. */
@@ -42,7 +42,7 @@ async function sasWithout(server: StoreServer, without: string): Promise<Environ
 }
 
 /** S3 refuses the removal of many keys one by one, in an answer that is a success. */
-function s3WithoutDelete({ method, url, body }: Passing): Answer | null {
+function s3WithoutDelete({ method, url, body }: ProxiedRequest): StubResponse | null {
   const type = 'application/xml'
   if (method === 'DELETE') {
     return { status: 403, type, text: '<Error><Code>AccessDenied</Code></Error>' }
@@ -53,7 +53,7 @@ function s3WithoutDelete({ method, url, body }: Passing): Answer | null {
   return { status: 200, type, text: `<DeleteResult>${errors.join('')}</DeleteResult>` }
 }
 
-function gcsWithoutDelete({ method }: Passing): Answer | null {
+function gcsWithoutDelete({ method }: ProxiedRequest): StubResponse | null {
   if (method !== 'DELETE') return null
   const error = { code: 403, message: 'denied', errors: [{ reason: 'forbidden' }] }
   return { status: 403, type: 'application/json', text: JSON.stringify({ error }) }
@@ -91,7 +91,7 @@ export async function withoutConditions(
   return { environment, rule: (passing) => signedAnew(client, server, passing) }
 }
 
-function unconditional({ headers }: Passing): Pick<Passing, 'headers'> {
+function unconditional({ headers }: ProxiedRequest): Pick<ProxiedRequest, 'headers'> {
   const { 'if-match': _, 'if-none-match': __, ...others } = headers
   return { headers: others }
 }
@@ -100,8 +100,8 @@ function unconditional({ headers }: Passing): Pick<Passing, 'headers'> {
 async function signedAnew(
   client: AwsClient,
   server: StoreServer,
-  passing: Passing,
-): Promise<Passing> {
+  passing: ProxiedRequest,
+): Promise<ProxiedRequest> {
   const { method, url, body, headers: sent } = passing
   if (sent['if-match'] === undefined && sent['if-none-match'] === undefined) return passing
   const place = new URL(url, endpointOf(server))

@@ -27,13 +27,13 @@ const SETTINGS: Readonly<Record<string, number>> = {
 export type Environment = Readonly<Record<string, string>>
 
 /** A bucket and its credentials. */
-export interface Place {
+export interface BucketAccess {
   readonly store: string
   readonly environment: Environment
 }
 
 /** The output and exit code of a command. */
-export interface Told {
+export interface CommandResult {
   readonly code: number | null
   readonly out: string
   readonly errors: string
@@ -57,7 +57,7 @@ export async function run(
   words: readonly string[],
   environment: Environment = {},
   input = '',
-): Promise<Told> {
+): Promise<CommandResult> {
   const child = spawn(launcher, words, { env: { ...process.env, ...environment }, stdio: 'pipe' })
   let out = ''
   let errors = ''
@@ -70,7 +70,7 @@ export async function run(
 }
 
 /** Runs a command that must succeed and returns its output. */
-export async function ran(
+export async function runOrThrow(
   words: readonly string[],
   environment: Environment = {},
   input = '',
@@ -103,13 +103,13 @@ export class Stage {
   }
 
   /** The bucket, or a prefix of it, by whom it lets in. */
-  place(prefix = ''): Place {
+  place(prefix = ''): BucketAccess {
     const { url, environment } = this.server
     return { store: prefix === '' ? url : url.replace('?', `/${prefix}?`), environment }
   }
 
   /** A broker on a data directory, not yet started. */
-  async broker(dataDir: string, { store, environment }: Place): Promise<BrokerProcess> {
+  async broker(dataDir: string, { store, environment }: BucketAccess): Promise<BrokerProcess> {
     const settings = Object.entries(SETTINGS).flatMap(([k, v]) => ['--set', `${k}=${String(v)}`])
     const broker = new BrokerProcess(join(this.directory, dataDir), await freePort(), [], {
       flags: ['--store', store, ...settings],
@@ -132,7 +132,7 @@ export class Stage {
   }
 
   /** The brokers' latest log output, for diagnosing failures. */
-  get words(): string {
+  get recentLogs(): string {
     return this.#brokers.map(({ errors }) => errors.slice(-6_000)).join('\n')
   }
 
@@ -159,7 +159,7 @@ export class Stage {
       return true
     } catch (error) {
       console.log(`FAIL ${this.name}: ${what}: ${String(error)}`)
-      console.log(this.words)
+      console.log(this.recentLogs)
       process.exitCode = 1
       return false
     }
@@ -167,7 +167,7 @@ export class Stage {
 }
 
 /** Ends a broker as an operator does; it must end well. */
-export async function stopped(broker: BrokerProcess): Promise<void> {
+export async function stopCleanly(broker: BrokerProcess): Promise<void> {
   const code = await broker.stop('SIGTERM')
   if (code !== 0) throw new Error(`the broker ended with ${String(code)}: ${broker.errors}`)
 }
@@ -182,7 +182,7 @@ export async function createTopic(
   const all = { 'remote.storage.enable': 'true', ...configs }
   const flags = Object.entries(all).flatMap(([key, value]) => ['--config', `${key}=${value}`])
   const where = ['--partitions', String(partitions), '--bootstrap', broker.bootstrap]
-  await ran(['topic', 'create', topic, ...where, ...flags])
+  await runOrThrow(['topic', 'create', topic, ...where, ...flags])
 }
 
 /** A row of `tier ls TOPIC --json`. */
@@ -193,7 +193,7 @@ export interface ArchivedPartition {
 
 /** Lists a topic's archived partitions. */
 export async function archivedOf(
-  { store, environment }: Place,
+  { store, environment }: BucketAccess,
   topic: string,
 ): Promise<readonly ArchivedPartition[]> {
   const told = await run(['tier', 'ls', topic, '--json', '--store', store], environment)
@@ -201,7 +201,7 @@ export async function archivedOf(
 }
 
 /** Offsets that are archived, of all partitions together. */
-export const archivedEnds = async (place: Place, topic: string): Promise<number> =>
+export const archivedEnds = async (place: BucketAccess, topic: string): Promise<number> =>
   (await archivedOf(place, topic)).reduce((sum, { end }) => sum + end, 0)
 
 /** The output of `tier verify --json`. */
@@ -211,10 +211,10 @@ export interface VerifyReport {
 }
 
 /** Waits until nothing is wrong with a bucket, orphans included. */
-export async function becomesWhole(place: Place): Promise<void> {
+export async function waitUntilVerified(place: BucketAccess): Promise<void> {
   let report: VerifyReport | null = null
   const look = async (): Promise<boolean> => {
-    report = await verified(place)
+    report = await verifyBucket(place)
     return report.findings.length === 0
   }
   await until(look).catch((cause: unknown) => {
@@ -223,7 +223,7 @@ export async function becomesWhole(place: Place): Promise<void> {
 }
 
 /** Verifies a bucket. */
-export async function verified(place: Place, ...words: string[]): Promise<VerifyReport> {
+export async function verifyBucket(place: BucketAccess, ...words: string[]): Promise<VerifyReport> {
   const all = ['tier', 'verify', '--json', '--store', place.store, ...words]
   return JSON.parse((await run(all, place.environment)).out) as VerifyReport
 }

@@ -10,16 +10,16 @@ import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { StoreServerName } from '../../stores/server.ts'
 import type { BrokerProcess } from '../support/durability.ts'
 import { commitOffsets, committedOffsets, settingsOf } from './admin.ts'
-import { PARTITIONS, Producing, replay, type Sums } from './records.ts'
+import { PARTITIONS, HashingProducer, replay, type PartitionDigests } from './records.ts'
 import {
   archivedOf,
   createTopic,
   metric,
-  ran,
+  runOrThrow,
   Stage,
-  stopped,
+  stopCleanly,
   until,
-  verified,
+  verifyBucket,
   type ArchivedPartition,
 } from './stage.ts'
 
@@ -60,7 +60,8 @@ function expectSame(read: unknown, expected: unknown): void {
   throw new Error(`got ${JSON.stringify(read)}, not ${JSON.stringify(expected)}`)
 }
 
-const recordsOf = (sums: Sums): number => sums.reduce((sum, { records }) => sum + records, 0)
+const recordsOf = (sums: PartitionDigests): number =>
+  sums.reduce((sum, { records }) => sum + records, 0)
 
 /** Keys of the bucket's snapshots. */
 async function snapshots(): Promise<string> {
@@ -75,7 +76,7 @@ async function snapshots(): Promise<string> {
 
 async function tellIt(broker: BrokerProcess): Promise<void> {
   await step('tier doctor', async () => {
-    const out = await ran(['tier', 'doctor', '--store', place.store], place.environment)
+    const out = await runOrThrow(['tier', 'doctor', '--store', place.store], place.environment)
     const [speed = ''] = out.split('\n').filter((line) => line.includes('large object'))
     return [undefined, speed.replace(/^.*object */, '')]
   })
@@ -83,7 +84,7 @@ async function tellIt(broker: BrokerProcess): Promise<void> {
   await createTopic(broker, TOPIC, SETTINGS, PARTITIONS)
 
   const acknowledged = await step(`producing, killed ${KILLS} times while it uploads`, async () => {
-    const producing = new Producing(broker.bootstrap, TOPIC)
+    const producing = new HashingProducer(broker.bootstrap, TOPIC)
     const all = producing.run(storyBytes)
     all.catch(() => {})
     const busy: number[] = []
@@ -134,13 +135,13 @@ async function tellIt(broker: BrokerProcess): Promise<void> {
   await step('tier verify, once orphans of the kills are gone', async () => {
     let orphansMost = 0
     await until(async () => {
-      const { findings } = await verified(place, '--names')
+      const { findings } = await verifyBucket(place, '--names')
       const bad = findings.filter(({ fault }) => fault !== 'orphaned')
       if (bad.length > 0) throw new Error(JSON.stringify(bad))
       orphansMost = Math.max(orphansMost, findings.length)
       return findings.length === 0
     }, LIMIT_MS)
-    const { findings, segments: whole } = await verified(place)
+    const { findings, segments: whole } = await verifyBucket(place)
     if (findings.length > 0) throw new Error(JSON.stringify(findings))
     return [undefined, `0 findings in ${whole} segments, ${orphansMost} orphans before`]
   })
@@ -155,14 +156,14 @@ async function tellIt(broker: BrokerProcess): Promise<void> {
     fs.rmSync(join(stage.directory, 'data'), { recursive: true })
 
     const words = ['--data-dir', join(stage.directory, 'again'), '--store', place.store]
-    await ran(['tier', 'restore', ...words], place.environment)
+    await runOrThrow(['tier', 'restore', ...words], place.environment)
     const again = await stage.broker('again', place)
     await again.start()
     const read = acknowledged.map(({ records }) => records)
     expectSame(await replay(again.bootstrap, TOPIC, read), acknowledged)
     expectSame(await committedOffsets(again.bootstrap, GROUP, TOPIC), offsets)
     expectSame(await settingsOf(again.bootstrap, TOPIC, Object.keys(SETTINGS)), settings)
-    await stopped(again)
+    await stopCleanly(again)
     return [
       undefined,
       `its replay is identical, offsets ${offsets.join('/')} and settings are back`,

@@ -8,7 +8,7 @@ import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { StoreServerName } from '../../stores/server.ts'
 import type { BrokerProcess } from '../support/durability.ts'
 import { Middlebox } from './middlebox.ts'
-import { Producing, replay } from './records.ts'
+import { HashingProducer, replay } from './records.ts'
 import {
   absentBucket,
   endpointOf,
@@ -18,14 +18,14 @@ import {
 } from './refusals.ts'
 import {
   archivedEnds,
-  becomesWhole,
+  waitUntilVerified,
   createTopic,
-  ran,
+  runOrThrow,
   Stage,
-  stopped,
+  stopCleanly,
   until,
   type Environment,
-  type Place,
+  type BucketAccess,
 } from './stage.ts'
 
 const TOPIC = 'orders'
@@ -44,7 +44,7 @@ const stage = await Stage.open(name)
 const box = new Middlebox(Number(endpointOf(stage.server).port))
 
 /** The same bucket through the middlebox. */
-async function through(prefix: string, refusal: Refusal | null): Promise<Place> {
+async function through(prefix: string, refusal: Refusal | null): Promise<BucketAccess> {
   await box.down()
   box.rule = refusal?.rule ?? ((passing) => passing)
   const { origin } = endpointOf(stage.server)
@@ -53,7 +53,7 @@ async function through(prefix: string, refusal: Refusal | null): Promise<Place> 
   return { store: boxed, environment: refusal?.environment ?? environment }
 }
 
-async function started(data: string, place: Place): Promise<BrokerProcess> {
+async function started(data: string, place: BucketAccess): Promise<BrokerProcess> {
   const broker = await stage.broker(data, place)
   await broker.start()
   return broker
@@ -61,13 +61,13 @@ async function started(data: string, place: Place): Promise<BrokerProcess> {
 
 async function produce(broker: BrokerProcess, topic = TOPIC): Promise<void> {
   const lines = Array.from({ length: RECORDS }, (_, i) => `${String(i)} ${VALUE}\n`)
-  await ran(['produce', topic, '--bootstrap', broker.bootstrap], {}, lines.join(''))
+  await runOrThrow(['produce', topic, '--bootstrap', broker.bootstrap], {}, lines.join(''))
 }
 
 /** Reads to the end; how many records there were. */
 async function consume(broker: BrokerProcess, from: string, topic = TOPIC): Promise<number> {
   const words = ['consume', topic, '--from', from, '--until-end', '--bootstrap', broker.bootstrap]
-  const out = await ran(words)
+  const out = await runOrThrow(words)
   return out.split('\n').length - 1
 }
 
@@ -79,7 +79,7 @@ async function useHot(broker: BrokerProcess, expected: number): Promise<void> {
 }
 
 /** Objects of the bucket whose key fits. */
-async function objects({ store, environment }: Place, pattern: RegExp): Promise<number> {
+async function objects({ store, environment }: BucketAccess, pattern: RegExp): Promise<number> {
   const opened = await openObjectStore(store, environment)
   try {
     const { objects: all } = await opened.list({ prefix: '', limit: 1_000 })
@@ -110,7 +110,7 @@ const complains = (broker: BrokerProcess, sentence: RegExp): Promise<void> =>
   until(() => complaints(broker).some((line) => sentence.test(line)))
 
 /** Everything up to `end` is archived. */
-async function archives(place: Place, end: number, topic = TOPIC): Promise<void> {
+async function archives(place: BucketAccess, end: number, topic = TOPIC): Promise<void> {
   let now = 0
   const look = async (): Promise<boolean> => {
     now = await archivedEnds(place, topic)
@@ -122,7 +122,7 @@ async function archives(place: Place, end: number, topic = TOPIC): Promise<void>
 }
 
 /** Starts with what is wrong, uses the broker, and starts again with what is right. */
-async function mended(data: string, wrong: Place, sentence: RegExp): Promise<string> {
+async function mended(data: string, wrong: BucketAccess, sentence: RegExp): Promise<string> {
   const right = stage.place(data)
   const ill = await started(data, wrong)
   await createTopic(ill, TOPIC, TIERED)
@@ -131,11 +131,11 @@ async function mended(data: string, wrong: Place, sentence: RegExp): Promise<str
   await pause(FRUITLESS_MS)
   await useHot(ill, 2 * RECORDS)
   const said = onlyOne(ill, sentence)
-  await stopped(ill)
+  await stopCleanly(ill)
   const well = await started(data, right)
   await useHot(well, 3 * RECORDS)
   await archives(right, 3 * RECORDS)
-  await stopped(well)
+  await stopCleanly(well)
   return `"${said}"; all is archived since it was mended`
 }
 
@@ -163,7 +163,7 @@ const scenes: Record<string, () => Promise<string>> = {
     const place = stage.place('taken')
     const other = await started('other', place)
     await until(async () => (await objects(place, /cluster\.json/)) > 0)
-    await stopped(other)
+    await stopCleanly(other)
     return mended('three', place, /Cannot use \w+:[^"]*it belongs to cluster[^"]*/)
   },
 
@@ -181,7 +181,7 @@ const scenes: Record<string, () => Promise<string>> = {
     await createTopic(ill, TOPIC, TIERED)
     await useHot(ill, RECORDS)
     await archives(place, RECORDS)
-    await ran(['topic', 'delete', TOPIC, '--bootstrap', ill.bootstrap])
+    await runOrThrow(['topic', 'delete', TOPIC, '--bootstrap', ill.bootstrap])
     const sentence = /Cannot delete \w+:[^"]*access denied[^"]*/
     await complains(ill, sentence)
     await pause(FRUITLESS_MS)
@@ -190,11 +190,11 @@ const scenes: Record<string, () => Promise<string>> = {
     await archives(place, RECORDS)
     const said = onlyOne(ill, sentence)
     const before = await objects(place, /\.seg$/)
-    await stopped(ill)
+    await stopCleanly(ill)
     const well = await started('five', place)
     await until(async () => (await objects(place, /^gone\//)) === 0)
     const after = await objects(place, /\.seg$/)
-    await stopped(well)
+    await stopCleanly(well)
     if (after >= before) throw new Error(`${after} segments stay of ${before}`)
     return `"${said}"; ${before} segments before it was mended, ${after} after`
   },
@@ -209,7 +209,7 @@ const scenes: Record<string, () => Promise<string>> = {
     // The SDK corrects the clock skew from the store's response.
     await archives(place, RECORDS)
     const said = onlyOne(ill, sentence)
-    await stopped(ill)
+    await stopCleanly(ill)
     return `"${said}"; archived by the store's clock since`
   },
 
@@ -220,7 +220,7 @@ const scenes: Record<string, () => Promise<string>> = {
     await createTopic(ill, 'steady', { ...TIERED, 'local.retention.bytes': 1 }, 3)
     await useHot(ill, RECORDS)
     await archives(place, RECORDS)
-    const producing = new Producing(ill.bootstrap, 'steady')
+    const producing = new HashingProducer(ill.bootstrap, 'steady')
     const all = producing.run(24 << 20)
     await until(() => producing.acknowledgedBytes > 4 << 20, 30_000, 5)
     await box.down()
@@ -243,8 +243,8 @@ const scenes: Record<string, () => Promise<string>> = {
     if ((await consume(ill, 'start')) !== 4 * RECORDS) throw new Error('records are lost')
     const read = await replay(ill.bootstrap, 'steady')
     if (JSON.stringify(read) !== JSON.stringify(sums)) throw new Error('another replay')
-    await becomesWhole(place)
-    await stopped(ill)
+    await waitUntilVerified(place)
+    await stopCleanly(ill)
     return `"${said}"; all is archived since it is back`
   },
 
@@ -257,7 +257,7 @@ const scenes: Record<string, () => Promise<string>> = {
     await until(async () => (await objects(place, /^meta\//)) > 0)
     await pause(FRUITLESS_MS)
     const words = ['--data-dir', `${stage.directory}/elsewhere`, '--store', place.store]
-    await ran(['tier', 'restore', ...words], place.environment)
+    await runOrThrow(['tier', 'restore', ...words], place.environment)
     const young = await started('elsewhere', place)
     await useHot(young, 2 * RECORDS)
     await useHot(old, 2 * RECORDS)
@@ -265,16 +265,16 @@ const scenes: Record<string, () => Promise<string>> = {
     await produce(old, 'another')
     const sentence = /Cannot archive to [^"]*now runs there[^"]*/
     await complains(old, sentence)
-    await ran(['topic', 'delete', TOPIC, '--bootstrap', old.bootstrap])
+    await runOrThrow(['topic', 'delete', TOPIC, '--bootstrap', old.bootstrap])
     await pause(FRUITLESS_MS)
     const said = onlyOne(old, sentence)
     await archives(place, RESTORED_FROM + RECORDS)
     await useHot(young, 3 * RECORDS)
-    await becomesWhole(place)
+    await waitUntilVerified(place)
     if ((await archivedEnds(place, 'another')) > 0) throw new Error('it archives another topic')
     if (complaints(young).length > 0) throw new Error(complaints(young).join('\n'))
-    await stopped(old)
-    await stopped(young)
+    await stopCleanly(old)
+    await stopCleanly(young)
     return `"${said}"; the new life is whole`
   },
 }

@@ -41,14 +41,14 @@ export const compacted = (
 const text = new TextDecoder()
 
 /** A decoded record. */
-export interface Seen {
+export interface DecodedRecord {
   readonly offset: number
   readonly key: string | null
   readonly value: string | null
   readonly timestampMs: number
 }
 
-const seen = (record: BatchRecord): Seen => ({
+const seen = (record: BatchRecord): DecodedRecord => ({
   offset: record.offset,
   key: record.key === null ? null : text.decode(record.key),
   value: record.value === null ? null : text.decode(record.value),
@@ -67,16 +67,16 @@ export function split(bytes: Uint8Array): Uint8Array[] {
 }
 
 /** All records in `bytes`. */
-export const recordsOf = (bytes: Uint8Array): Seen[] =>
+export const recordsOf = (bytes: Uint8Array): DecodedRecord[] =>
   split(bytes).flatMap((batch) => readAll(batch).map(seen))
 
 /** One compacted partition. */
 export class CompactedBed {
   readonly harness: Harness
   /** Everything that was ever appended. */
-  readonly all: Seen[]
+  readonly all: DecodedRecord[]
 
-  private constructor(harness: Harness, all: Seen[] = []) {
+  private constructor(harness: Harness, all: DecodedRecord[] = []) {
     this.harness = harness
     this.all = all
   }
@@ -90,7 +90,7 @@ export class CompactedBed {
   static async on(
     at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
     given: LogSettings,
-    all: Seen[],
+    all: DecodedRecord[],
     clean = false,
   ): Promise<CompactedBed> {
     const harness = await Harness.open(at, [new Model(0, given)], TINY, clean)
@@ -156,7 +156,7 @@ export class CompactedBed {
   async compact(change: Partial<CleanOptions> = {}): Promise<CleanStats> {
     const job = this.job(change)
     try {
-      await this.harness.run(all(job))
+      await this.harness.run(runToEnd(job))
     } finally {
       await this.harness.run(job.abort())
     }
@@ -189,7 +189,7 @@ export class CompactedBed {
     return this.harness.readAll(0, from, maxBytes)
   }
 
-  async records(from: number = this.log.logStart): Promise<Seen[]> {
+  async records(from: number = this.log.logStart): Promise<DecodedRecord[]> {
     return recordsOf(await this.bytes(from))
   }
 
@@ -211,8 +211,8 @@ export class CompactedBed {
 
 /** Throws unless `read` is a legal result of compacting `appended` below `cleanEnd`. */
 export function checkOutcome(
-  appended: readonly Seen[],
-  read: readonly Seen[],
+  appended: readonly DecodedRecord[],
+  read: readonly DecodedRecord[],
   at: { readonly start: number; readonly cleanEnd: number },
 ): void {
   const byOffset = new Map(appended.map((record) => [record.offset, record]))
@@ -226,7 +226,7 @@ export function checkOutcome(
     }
   }
   const there = new Set(read.map((record) => record.offset))
-  const newest = new Map<string | null, Seen>()
+  const newest = new Map<string | null, DecodedRecord>()
   for (const record of appended) if (record.offset >= at.start) newest.set(record.key, record)
   for (const record of read) {
     const last = newest.get(record.key)
@@ -246,6 +246,6 @@ export function checkOutcome(
 }
 
 /** Runs a job to completion. */
-export async function all(job: CompactionJob): Promise<void> {
+export async function runToEnd(job: CompactionJob): Promise<void> {
   while (await job.step());
 }

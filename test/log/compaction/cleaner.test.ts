@@ -9,7 +9,7 @@ import { findMaxTimestamp, findTimestamp } from '../../../src/log/partition/time
 import { CODECS } from '../../../src/ports/compression.ts'
 import * as header from '../../../src/record/header.ts'
 import { crypto, joined, MemoryFile } from '../batches.ts'
-import { CompactedBed, all, cleanerTools, compacted, recordsOf, split } from './bed.ts'
+import { CompactedBed, runToEnd, cleanerTools, compacted, recordsOf, split } from './bed.ts'
 
 /** Offsets that can be read. */
 const offsets = async (bed: CompactedBed): Promise<number[]> =>
@@ -202,7 +202,7 @@ describe('Cleaner', () => {
       const { log, harness } = again
       const job = again.job()
       let isDone = false
-      const working = all(job).finally(() => {
+      const working = runToEnd(job).finally(() => {
         isDone = true
       })
       const reads: Promise<void>[] = []
@@ -212,8 +212,8 @@ describe('Cleaner', () => {
           harness.store.diskReader.forget(segment.readKey)
           segment.sealed.close()
           // Call twice, because the first call leaves a recently read file open.
-          await segment.relax()
-          await segment.relax()
+          await segment.releaseIdle()
+          await segment.releaseIdle()
         }
         for (let from = 0; from < 36; from += 3) {
           const limits = { end: offset(36), maxBytes: 200, atLeastOne: true }
@@ -242,7 +242,7 @@ describe('Cleaner', () => {
       const bed = await CompactedBed.fresh(compacted({ segmentBytes: 700 }))
       await fill(bed, 6)
       const job = bed.job()
-      const working = all(job).catch(() => undefined)
+      const working = runToEnd(job).catch(() => undefined)
       await bed.harness.scheduler.advance(delay * 0.6)
       await bed.harness.run(Promise.all([bed.log.advanceLogStart(offset(4)), working]))
       await bed.harness.run(job.abort())

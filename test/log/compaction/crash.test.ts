@@ -2,7 +2,7 @@
 // lane runs many more.
 import { expect, test } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
-import { COMPACTED_SHAPE, liveCompacted, noCompactedCounts } from './life.ts'
+import { COMPACTED_SHAPE, runCompactionScenario, noCompactedCounts } from './crash-scenario.ts'
 
 const wanted = Number(process.env['STRATALOG_CRASH_IMAGES'] ?? 60)
 const first = Number(process.env['STRATALOG_SEED'] ?? 1)
@@ -11,7 +11,7 @@ test('A compacted log recovers from every legal crash state', async () => {
   const counts = noCompactedCounts()
   for (let seed = first; counts.images < wanted; seed++) {
     try {
-      await liveCompacted(new Prng(seed), COMPACTED_SHAPE, counts)
+      await runCompactionScenario(new Prng(seed), COMPACTED_SHAPE, counts)
     } catch (error) {
       const replay = `STRATALOG_SEED=${seed} npx vitest run test/log/compaction/crash.test.ts`
       throw new Error(`seed ${seed}: ${String(error)}; replay: ${replay}`, { cause: error })
@@ -27,5 +27,5 @@ test.each([
   // Recovery must not mistake the compacted segment for a deleted one.
   121, 185,
 ])('Seed %i, which once lost a compacted segment, recovers', async (seed) => {
-  await liveCompacted(new Prng(seed), COMPACTED_SHAPE, noCompactedCounts())
+  await runCompactionScenario(new Prng(seed), COMPACTED_SHAPE, noCompactedCounts())
 })

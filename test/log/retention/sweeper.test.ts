@@ -399,8 +399,8 @@ describe('IdleSweeper', () => {
     const sealed = log.segments.slice(0, 5)
     const relaxed: number[] = []
     for (const segment of log.segments) {
-      const relax = segment.relax.bind(segment)
-      segment.relax = () => {
+      const relax = segment.releaseIdle.bind(segment)
+      segment.releaseIdle = () => {
         relaxed.push(segment.base)
         return relax()
       }

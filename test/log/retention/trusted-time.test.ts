@@ -16,7 +16,7 @@ const clocks = (
   return {
     time,
     at: (wall, mono, newest) => {
-      time.look({
+      time.observe({
         wallMs: T + wall * HOUR,
         monotonicMs: mono * HOUR,
         newestMs: newest === null ? -1 : T + newest * HOUR,
@@ -112,7 +112,7 @@ describe('TrustedTime', () => {
       const monotonicMs = minute * MINUTE
       const wallMs = T + HOUR + monotonicMs
       const newestMs = records ? T + monotonicMs : -1
-      time.look({ wallMs, monotonicMs, newestMs, stampedMs: records ? wallMs : -1 })
+      time.observe({ wallMs, monotonicMs, newestMs, stampedMs: records ? wallMs : -1 })
       return time.nowFor(MINUTE) - T - monotonicMs
     }
     expect(look(0, false)).toBe(HOUR)
@@ -132,7 +132,7 @@ describe('TrustedTime', () => {
         const time = new TrustedTime()
         let monotonicMs = 0
         let newestMs = T
-        time.look({ wallMs: T, monotonicMs, newestMs })
+        time.observe({ wallMs: T, monotonicMs, newestMs })
         const arrivals = [T]
         let errorMs = 0
         for (const next of steps) {
@@ -146,7 +146,7 @@ describe('TrustedTime', () => {
             newestMs = Math.max(newestMs, trueMs + errorMs)
           }
           errorMs = next.errorMs
-          time.look({ wallMs: trueMs + errorMs, monotonicMs, newestMs })
+          time.observe({ wallMs: trueMs + errorMs, monotonicMs, newestMs })
           for (const keptMs of [1, MINUTE, HOUR, 7 * HOUR, 7 * DAY]) {
             for (const stampedMs of arrivals) {
               const isOld = time.nowFor(keptMs) - stampedMs > keptMs

@@ -3,11 +3,11 @@ import { describe, expect, it } from 'vitest'
 import { asError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
-import { Orphans } from '../../../src/tier/audit/orphans.ts'
+import { OrphanCollector } from '../../../src/tier/audit/orphans.ts'
 import { segmentKey } from '../../../src/tier/keys.ts'
 import { trimmed, withSegments } from '../../../src/tier/manifest/change.ts'
 import type { SegmentEntry } from '../../../src/tier/manifest/entry.ts'
-import { PageCache } from '../../../src/tier/read/pages.ts'
+import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { PartitionArchive } from '../../../src/tier/upload/partition-archive.ts'
 import { crypto } from '../../log/batches.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
@@ -23,7 +23,7 @@ class Rig {
   readonly clock = new SimClock(this.scheduler)
   readonly pending = new Set<string>()
 
-  leader(epoch: number): { archive: PartitionArchive; orphans: Orphans } {
+  leader(epoch: number): { archive: PartitionArchive; orphans: OrphanCollector } {
     const { clock } = this
     const store = this.bucket.connect()
     const pages = new PageCache(crypto, 1 << 24)
@@ -35,7 +35,7 @@ class Rig {
       throw new Error('These archives have no pages')
     }
     const isPending = (key: string): boolean => this.pending.has(key)
-    const orphans = new Orphans({ store, clock, archive, loadPage, isPending }, GRACE_MS)
+    const orphans = new OrphanCollector({ store, clock, archive, loadPage, isPending }, GRACE_MS)
     return { archive, orphans }
   }
 
@@ -51,16 +51,16 @@ class Rig {
   }
 }
 
-describe('Orphans', () => {
+describe('OrphanCollector', () => {
   it('deletes an orphan after two scans a grace period apart', async () => {
     const rig = new Rig()
     const { orphans } = rig.leader(3)
     const key = await rig.put(entryAt(0, 10))
-    expect(await rig.run(orphans.found([key]))).toBe(0)
+    expect(await rig.run(orphans.collect([key]))).toBe(0)
     await rig.scheduler.advance(GRACE_MS - 1_000)
-    expect(await rig.run(orphans.found([key]))).toBe(0)
+    expect(await rig.run(orphans.collect([key]))).toBe(0)
     await rig.scheduler.advance(2_000)
-    expect(await rig.run(orphans.found([key]))).toBe(1)
+    expect(await rig.run(orphans.collect([key]))).toBe(1)
     expect(rig.bucket.keys()).not.toContain(key)
   })
 
@@ -68,10 +68,10 @@ describe('Orphans', () => {
     const rig = new Rig()
     const { orphans } = rig.leader(3)
     const key = await rig.put(entryAt(0, 10))
-    await rig.run(orphans.found([key]))
-    await rig.run(orphans.found([]))
+    await rig.run(orphans.collect([key]))
+    await rig.run(orphans.collect([]))
     await rig.scheduler.advance(GRACE_MS + 1_000)
-    expect(await rig.run(orphans.found([key]))).toBe(0)
+    expect(await rig.run(orphans.collect([key]))).toBe(0)
     expect(rig.bucket.keys()).toContain(key)
   })
 
@@ -81,11 +81,11 @@ describe('Orphans', () => {
     const entry = { ...entryAt(0, 10), epoch: leaderEpoch(1) }
     await rig.run(old.archive.load())
     const key = await rig.put(entry)
-    await rig.run(now.orphans.found([key]))
+    await rig.run(now.orphans.collect([key]))
     const named = old.archive.change((manifest) => withSegments(manifest, [entry]))
     expect(await rig.run(named.catch(asError))).toMatchObject({ kind: 'fenced' })
     await rig.scheduler.advance(GRACE_MS + 1_000)
-    expect(await rig.run(now.orphans.found([key]))).toBe(1)
+    expect(await rig.run(now.orphans.collect([key]))).toBe(1)
   })
 
   it('gives a full grace period to an object that an old leader just referenced', async () => {
@@ -95,14 +95,14 @@ describe('Orphans', () => {
     const key = await rig.put(entry)
     // The manifest changes between the listing and its evaluation.
     await rig.run(old.archive.change((manifest) => withSegments(manifest, [entry])))
-    expect(await rig.run(now.orphans.found([key]))).toBe(0)
+    expect(await rig.run(now.orphans.collect([key]))).toBe(0)
     await rig.run(now.archive.change((manifest) => trimmed(manifest, offset(10)).manifest))
     await rig.scheduler.advance(GRACE_MS / 2)
-    expect(await rig.run(now.orphans.found([key]))).toBe(0)
+    expect(await rig.run(now.orphans.collect([key]))).toBe(0)
     await rig.scheduler.advance(GRACE_MS - 1_000)
-    expect(await rig.run(now.orphans.found([key]))).toBe(0)
+    expect(await rig.run(now.orphans.collect([key]))).toBe(0)
     await rig.scheduler.advance(2_000)
-    expect(await rig.run(now.orphans.found([key]))).toBe(1)
+    expect(await rig.run(now.orphans.collect([key]))).toBe(1)
   })
 
   it('keeps pending and referenced objects, and those of a newer leader', async () => {
@@ -117,7 +117,7 @@ describe('Orphans', () => {
     rig.pending.add(keys[1] ?? '')
     await rig.run(archive.change((manifest) => withSegments(manifest, [named])))
     for (let look = 0; look < 3; look++) {
-      expect(await rig.run(orphans.found(keys))).toBe(0)
+      expect(await rig.run(orphans.collect(keys))).toBe(0)
       await rig.scheduler.advance(GRACE_MS + 1_000)
     }
     expect(rig.bucket.keys()).toEqual(expect.arrayContaining(keys))

@@ -50,12 +50,12 @@ class Archive implements ScrubbedArchive {
     return Promise.resolve({ finding, bytes: MiB, next: offset(i * 10 + 10) })
   }
 
-  orphans(keys: readonly string[]): Promise<number> {
+  collectOrphans(keys: readonly string[]): Promise<number> {
     this.given.push(keys)
     return Promise.resolve(keys.length)
   }
 
-  damaged(key: string): void {
+  reportDamage(key: string): void {
     this.damages.push(key)
   }
 }

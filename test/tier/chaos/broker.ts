@@ -20,7 +20,7 @@ import {
   readOwner,
   type BucketOwner,
 } from '../../../src/tier/bucket/claim.ts'
-import { MemoryBlocks } from '../../../src/tier/cache/memory-blocks.ts'
+import { MemoryCache } from '../../../src/tier/cache/memory-cache.ts'
 import { CacheMetrics } from '../../../src/tier/cache/cache-metrics.ts'
 import { Tier, type TieredPartition } from '../../../src/tier/tier.ts'
 import { SimClock } from '../../sim/clock.ts'
@@ -33,7 +33,7 @@ import { RULES, tools } from '../../record/support.ts'
 import { SpoiledMemory } from '../support.ts'
 import { Gate } from './gate.ts'
 import { Instruments } from './instruments.ts'
-import type { ChaosPartition, Leading, Led } from './parts.ts'
+import type { ChaosPartition, Leading, Led } from './types.ts'
 import type { World } from './world.ts'
 
 const KIB = 1024
@@ -87,7 +87,7 @@ export class ChaosBroker implements Leading {
     })
     const crypto = simCrypto(prng.fork(), real)
     const cache = shape.cached
-      ? new MemoryBlocks({
+      ? new MemoryCache({
           bytesMax: 64 * KIB,
           metrics: new CacheMetrics(this.instruments),
           name: 'memory',
@@ -165,7 +165,7 @@ export class ChaosBroker implements Leading {
         clock,
         telemetry,
         background: (name, work) => this.#supervisor.watch(name, work),
-        isKnown: (error) => this.tier.complaints.isTold(error),
+        isKnown: (error) => this.tier.complaints.wasLogged(error),
         archives: () =>
           Array.from(
             this.#tiered(),

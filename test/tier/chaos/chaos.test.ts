@@ -6,7 +6,7 @@ import { must } from '../../../src/base/assert.ts'
 import { idle, noChaosCounts } from './counts.ts'
 import { NONE, type Flaw } from './flaw.ts'
 import { FLAWS } from './flaws.ts'
-import { live } from './life.ts'
+import { simulate } from './simulation.ts'
 
 const replayed = process.env['STRATALOG_SEED']
 const RUNS = 22
@@ -75,7 +75,7 @@ function conditionsOf(name: string | undefined): Flaw | undefined {
 /** Runs one simulation and returns its violation, or null. */
 async function outcome(seed: number, flaw?: Flaw): Promise<string | null> {
   try {
-    await live(seed, flaw === undefined ? counts : noChaosCounts(), flaw)
+    await simulate(seed, flaw === undefined ? counts : noChaosCounts(), flaw)
     return null
   } catch (error) {
     return error instanceof Error ? error.message : String(error)
@@ -119,9 +119,12 @@ describe('The tier under chaos', () => {
 
   test('is deterministic for a seed', async () => {
     for (const seed of [4, 16, 19]) {
-      const [one, two] = [await live(seed, noChaosCounts()), await live(seed, noChaosCounts())]
-      expect(one.told.length).toBeGreaterThan(0)
-      expect(two.told).toEqual(one.told)
+      const [one, two] = [
+        await simulate(seed, noChaosCounts()),
+        await simulate(seed, noChaosCounts()),
+      ]
+      expect(one.events.length).toBeGreaterThan(0)
+      expect(two.events).toEqual(one.events)
       expect(two.hash).toBe(one.hash)
     }
   })

@@ -5,7 +5,7 @@ import { offset } from '../../../src/base/units.ts'
 import { build } from '../../record/support.ts'
 import { joined } from '../../log/batches.ts'
 import type { ChaosBroker } from './broker.ts'
-import type { Led } from './parts.ts'
+import type { Led } from './types.ts'
 import type { World } from './world.ts'
 
 const OUT_OF_RANGE = 1

@@ -7,9 +7,9 @@ import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import type { ScrubbedArchive } from '../../../src/tier/audit/scrubber.ts'
 import type { PartitionTier } from '../../../src/tier/partition-tier.ts'
 import type { Scheduler } from '../../sim/clock.ts'
-import type { Led } from './parts.ts'
+import type { Led } from './types.ts'
 import type { Shape } from './shape.ts'
-import type { Truth } from './truth.ts'
+import type { ReferenceModel } from './reference-model.ts'
 
 /** An injected bug. */
 export interface Flaw {
@@ -25,7 +25,7 @@ export interface Flaw {
   readonly deletesLateMs?: number
   crypto?(crypto: Crypto): Crypto
   store?(store: ObjectStore, scheduler: Scheduler): ObjectStore
-  log?(log: PartitionLog, truth: Truth): PartitionLog
+  log?(log: PartitionLog, truth: ReferenceModel): PartitionLog
   archive?(tier: PartitionTier, led: Led): SweptArchive
   scrubbed?(tier: PartitionTier, store: ObjectStore): ScrubbedArchive
   /** Patches a class for one run. Returns the undo function. */

@@ -17,8 +17,8 @@ import { BLOCK_BYTES } from '../../../src/tier/manifest/block-table.ts'
 import { decodeHead, encodeHead } from '../../../src/tier/manifest/head.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import type { PartitionTier } from '../../../src/tier/partition-tier.ts'
-import { Blocks, placeKey, type SegmentPlace } from '../../../src/tier/read/blocks.ts'
-import { ownBlock } from '../../../src/tier/read/read-memory.ts'
+import { BlockReader, placeKey, type SegmentLocation } from '../../../src/tier/read/block-reader.ts'
+import { unpooledBlock } from '../../../src/tier/read/read-memory.ts'
 import { expiredTo } from '../../../src/tier/upload/expiry.ts'
 import { Uploader } from '../../../src/tier/upload/uploader.ts'
 import { crypto as real } from '../../log/batches.ts'
@@ -65,12 +65,12 @@ const constantRandom =
 
 const withOrphanHandler = (
   tier: PartitionTier,
-  orphans: ScrubbedArchive['orphans'],
+  orphans: ScrubbedArchive['collectOrphans'],
 ): ScrubbedArchive => ({
   name: tier.name,
   audit: (segment) => tier.audit(segment),
   auditBytes: (at) => tier.auditBytes(at),
-  orphans,
+  collectOrphans: orphans,
 })
 
 const shortGrace = { graceMs: 300, scrubMs: 200, listLagMs: 0 }
@@ -254,14 +254,14 @@ export const FLAWS: readonly Flaw[] = [
       },
     }),
     plant: () => {
-      const { read } = Blocks.prototype
-      Blocks.prototype.read = async (place: SegmentPlace, from, to) => {
+      const { read } = BlockReader.prototype
+      BlockReader.prototype.read = async (place: SegmentLocation, from, to) => {
         const range = { from: from * BLOCK_BYTES, to: Math.min(to * BLOCK_BYTES, sizeOf(place)) }
         const found = await place.store.get(placeKey(place), { range })
-        return found === null ? [] : [ownBlock(found.bytes)]
+        return found === null ? [] : [unpooledBlock(found.bytes)]
       }
       return () => {
-        Blocks.prototype.read = read
+        BlockReader.prototype.read = read
       }
     },
   },
@@ -301,4 +301,4 @@ export const FLAWS: readonly Flaw[] = [
   },
 ]
 
-const sizeOf = ({ entry }: SegmentPlace): number => entry.dataLength
+const sizeOf = ({ entry }: SegmentLocation): number => entry.dataLength

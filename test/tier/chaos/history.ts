@@ -16,8 +16,8 @@ import { emptyManifest } from '../../../src/tier/manifest/manifest.ts'
 import { SegmentObject } from '../../../src/tier/upload/segment-object.ts'
 import { MemoryFile, crypto, joined } from '../../log/batches.ts'
 import { build } from '../../record/support.ts'
-import type { ChaosPartition } from './parts.ts'
-import type { KnownBatch } from './truth.ts'
+import type { ChaosPartition } from './types.ts'
+import type { KnownBatch } from './reference-model.ts'
 import type { World } from './world.ts'
 
 const SEGMENTS = 998

@@ -10,18 +10,18 @@ import { type Page } from '../../../src/tier/manifest/page.ts'
 import { BLOCK_HASH_BYTES } from '../../../src/tier/manifest/block-table.ts'
 import type { SegmentEntry } from '../../../src/tier/manifest/entry.ts'
 import { headKey, pageKey, segmentKey, type ArchiveIdentity } from '../../../src/tier/keys.ts'
-import { openPage } from '../../../src/tier/read/pages.ts'
+import { openPage } from '../../../src/tier/read/page-cache.ts'
 import type { BucketChange, BucketState } from '../../sim/bucket.ts'
 import { crypto } from '../../log/batches.ts'
-import type { Truth } from './truth.ts'
+import type { ReferenceModel } from './reference-model.ts'
 
 /** Reports a violation with the invariant's id and a description. */
 export type Violate = (invariant: string, text: string) => void
 
 /** Dependencies of ArchiveWatch. */
-export interface WatchParts {
+export interface WatchDeps {
   readonly identity: ArchiveIdentity
-  readonly truth: Truth
+  readonly truth: ReferenceModel
   readonly state: BucketState
   readonly graceMs: number
   readonly violate: Violate
@@ -33,7 +33,7 @@ export interface WatchParts {
 
 /** Watches over the objects of one partition. */
 export class ArchiveWatch {
-  readonly #parts: WatchParts
+  readonly #parts: WatchDeps
   /** The head in the bucket; null before there is one. */
   manifest: Manifest | null = null
   /** The referenced objects by key. */
@@ -52,7 +52,7 @@ export class ArchiveWatch {
   garbage = 0
   orphans = 0
 
-  constructor(parts: WatchParts) {
+  constructor(parts: WatchDeps) {
     this.#parts = parts
   }
 

@@ -12,9 +12,9 @@ import { Scheduler } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import type { ChaosCounts } from './counts.ts'
 import type { Flaw } from './flaw.ts'
-import type { ChaosPartition, Leading, Led } from './parts.ts'
+import type { ChaosPartition, Leading, Led } from './types.ts'
 import { drawShape, fitted, type Shape } from './shape.ts'
-import { Truth, type KnownBatch } from './truth.ts'
+import { ReferenceModel, type KnownBatch } from './reference-model.ts'
 import { ArchiveWatch } from './watch.ts'
 
 /** The expected batch of an offset gap. */
@@ -51,7 +51,7 @@ export class World {
   era = 0
   /** Hash of all events and their times. */
   hash = 0
-  readonly told: string[] = []
+  readonly events: string[] = []
 
   constructor(seed: number, flaw: Flaw, counts: ChaosCounts) {
     const prng = new Prng(seed)
@@ -76,7 +76,7 @@ export class World {
   #make(i: number): ChaosPartition {
     const topicId = must(TOPICS[i % 2], 'A topic')
     const identity = { topicId, partition: i < 2 ? 0 : i }
-    const truth = new Truth()
+    const truth = new ReferenceModel()
     const made: ChaosPartition = {
       identity,
       settings: this.shape.log,
@@ -119,7 +119,7 @@ export class World {
   /** Records an event. */
   note(what: string): void {
     this.#fold(what)
-    if (this.told.length < 5_000) this.told.push(`${this.scheduler.nowMs.toFixed(0)} ${what}`)
+    if (this.events.length < 5_000) this.events.push(`${this.scheduler.nowMs.toFixed(0)} ${what}`)
   }
 
   #fold(what: string): void {

@@ -289,8 +289,8 @@ describe('Drain', () => {
     const { inbox, drain } = made
     const receipt = await inbox.put(topicId, [batch(1)])
     await drain().round()
-    expect(await drain().forget(made.nowMs)).toBe(0)
-    expect(await drain().forget(made.nowMs + 1)).toBe(1)
+    expect(await drain().expireReceipts(made.nowMs)).toBe(0)
+    expect(await drain().expireReceipts(made.nowMs + 1)).toBe(1)
     expect(await inbox.look(receipt)).toBeNull()
   })
 })

@@ -84,7 +84,7 @@ describe('BlockTable', () => {
           expect(table.timeAt(i)).toBe(Math.max(...upTo.map(({ time }) => told(time))))
           expect(table.hashAt(i)).toEqual(new Uint8Array(16).fill(i + 1))
           const behind = given.batches.find((batch) => blockOf(batch) > i)
-          expect(table.startBehind(i, given.dataLength)).toBe(behind?.position ?? given.dataLength)
+          expect(table.startAfter(i, given.dataLength)).toBe(behind?.position ?? given.dataLength)
         }
       }),
       { numRuns: 200 },
@@ -107,7 +107,7 @@ describe('BlockTable', () => {
             expect(table.startAt(block)).toBeGreaterThanOrEqual(0)
             expect(table.startAt(block)).toBeLessThanOrEqual(batch.position)
             // The batch must end before the first batch of a later block starts.
-            const end = table.startBehind(blockOf(batch), given.dataLength)
+            const end = table.startAfter(blockOf(batch), given.dataLength)
             expect(end).toBeGreaterThanOrEqual(batch.position + batch.length)
           }
           if (at === 0) expect(table.floor(batch.delta - 1)).toBe(0)

@@ -4,7 +4,7 @@ import { asError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import { headKey } from '../../../src/tier/keys.ts'
 import { Bed, endBeds, GRACE_MS } from '../bed.ts'
-import { faultsIn, manifestIn, segmentsIn } from './look.ts'
+import { faultsIn, manifestIn, segmentsIn } from './inspect.ts'
 
 afterEach(endBeds)
 
@@ -114,7 +114,7 @@ describe('a mirror', () => {
     await newer.segment()
     await newer.quiesce()
     const head = newer.bucket('cold').peek(headKey(bed.tier.owner))
-    for (const chore of bed.tier.chores()) {
+    for (const chore of bed.tier.tasks()) {
       expect(await newer.run(chore.step(bed.harness.at(0).nextOffset).catch(asError))).toBeDefined()
     }
     expect(newer.bucket('cold').peek(headKey(bed.tier.owner))).toEqual(head)
@@ -148,7 +148,7 @@ describe('reads of two stores', () => {
         expect(Buffer.compare(await bed.readAll(), bed.appended(0, 18))).toBe(0)
         for (const { tier, key } of keys.map((one) => ({ tier: bed.tier, key: one }))) {
           for (const archive of tier.scrubbed)
-            if (archive.name.includes(name)) archive.damaged?.(key)
+            if (archive.name.includes(name)) archive.reportDamage?.(key)
         }
         await bed.quiesce()
         expect(await faultsIn(bed, name)).toEqual([])

@@ -10,9 +10,13 @@ import { headKey, segmentKey } from '../../../src/tier/keys.ts'
 import { withSegments } from '../../../src/tier/manifest/change.ts'
 import type { SegmentEntry } from '../../../src/tier/manifest/entry.ts'
 import type { Manifest } from '../../../src/tier/manifest/manifest.ts'
-import { Blocks, type BlockCache, type SegmentPlace } from '../../../src/tier/read/blocks.ts'
+import {
+  BlockReader,
+  type BlockCache,
+  type SegmentLocation,
+} from '../../../src/tier/read/block-reader.ts'
 import { ColdReader } from '../../../src/tier/read/cold-reader.ts'
-import { PageCache } from '../../../src/tier/read/pages.ts'
+import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { metered, type MeteredStore } from '../../../src/tier/store/metered.ts'
 import { StoreMetrics } from '../../../src/tier/store/store-metrics.ts'
 import { PartitionArchive } from '../../../src/tier/upload/partition-archive.ts'
@@ -68,7 +72,7 @@ export class ArchiveBed {
   readonly meter: MeteredStore
   readonly store: ObjectStore
   readonly asked: Asked[] = []
-  readonly blocks: Blocks
+  readonly blocks: BlockReader
   readonly memory = new SpoiledMemory(16 * MiB)
   readonly lane: Semaphore
   readonly archive: PartitionArchive
@@ -101,8 +105,8 @@ export class ArchiveBed {
     }
     this.lane = new Semaphore({ unitsMax: shape.laneBytes ?? 64 * MiB, waitersMax: 1000 })
     const { cache = new AllCache(), aheadBytesMax = 64 * MiB } = shape
-    this.blocks = new Blocks(
-      { crypto, memory: this.memory, cache, lane: this.lane },
+    this.blocks = new BlockReader(
+      { crypto, memory: this.memory, cache, inFlightBytes: this.lane },
       { aheadBytesMax },
     )
     this.archive = this.#archive()
@@ -176,7 +180,7 @@ export class ArchiveBed {
   }
 
   /** The location of segment `i`. */
-  place(i: number): SegmentPlace {
+  place(i: number): SegmentLocation {
     const entry = must(this.manifest.entries[i], 'a segment')
     return { store: this.store, identity: ORDERS, entry }
   }

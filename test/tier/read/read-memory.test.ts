@@ -1,7 +1,7 @@
 // The read buffer pool reuses its buffers, ignores foreign ones and respects its size limit.
 import { describe, expect, it } from 'vitest'
 import { MiB } from '../../../src/base/units.ts'
-import { Piece, ReadMemory } from '../../../src/tier/read/read-memory.ts'
+import { BufferLease, ReadMemory } from '../../../src/tier/read/read-memory.ts'
 
 describe('ReadMemory', () => {
   it('reuses a returned buffer for a request of similar size', () => {
@@ -34,10 +34,10 @@ describe('ReadMemory', () => {
   })
 })
 
-describe('Piece', () => {
+describe('BufferLease', () => {
   it('returns to the pool on the last release', () => {
     const memory = new ReadMemory(4 * MiB)
-    const piece = new Piece(memory.take(2 * MiB), memory, 2)
+    const piece = new BufferLease(memory.take(2 * MiB), memory, 2)
     piece.retain()
     piece.release()
     piece.release()

@@ -5,11 +5,11 @@ import { asError } from '../../../src/base/errors.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import { headKey, parseKey } from '../../../src/tier/keys.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
-import { Recoveries, type Recovery } from '../../../src/tier/repair/recover.ts'
+import { ManifestRecovery, type RecoveryPlan } from '../../../src/tier/repair/recover.ts'
 import { tools } from '../../record/support.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
 import { Bed, endBeds } from '../bed.ts'
-import { manifestIn, segmentsIn } from '../mirror/look.ts'
+import { manifestIn, segmentsIn } from '../mirror/inspect.ts'
 import { seeded } from '../support.ts'
 
 afterEach(endBeds)
@@ -27,14 +27,14 @@ const HARMS: readonly (readonly [
   ['it is damaged', async (bucket, key) => bucket.flip(key), 7],
 ]
 
-const of = (bed: Bed): Recoveries =>
-  new Recoveries({ ...tools, crypto: seeded(7), store: bed.bucket().connect() }, 0)
-const planOf = (bed: Bed): Promise<Recovery | null> =>
+const of = (bed: Bed): ManifestRecovery =>
+  new ManifestRecovery({ ...tools, crypto: seeded(7), store: bed.bucket().connect() }, 0)
+const planOf = (bed: Bed): Promise<RecoveryPlan | null> =>
   bed.run(of(bed).plan({ ...bed.tier.owner, epoch: leaderEpoch(0) }, () => undefined))
-const write = (bed: Bed, recovery: Recovery): Promise<void> =>
+const write = (bed: Bed, recovery: RecoveryPlan): Promise<void> =>
   bed.run(of(bed).write(recovery, NOW_MS))
 
-describe('Recoveries', () => {
+describe('ManifestRecovery', () => {
   it.each(HARMS)('make a manifest anew when %s', async (_, harm, adopted) => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()

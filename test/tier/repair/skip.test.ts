@@ -6,7 +6,11 @@ import { MiB, offset } from '../../../src/base/units.ts'
 import * as header from '../../../src/record/header.ts'
 import { parseKey } from '../../../src/tier/keys.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
-import { LostRecords, checkAsked, type DamagedSegment } from '../../../src/tier/repair/skip.ts'
+import {
+  LostRecords,
+  checkRequestedRanges,
+  type DamagedSegment,
+} from '../../../src/tier/repair/skip.ts'
 import type { OffsetRange } from '../../../src/tier/repair/survey.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
 import { tools } from '../../record/support.ts'
@@ -118,7 +122,7 @@ describe('LostRecords', () => {
     const end = archiveEnd(must(bed.tier.manifest, 'A manifest'))
     await bed.segment()
     await bed.step()
-    const behind = bed.run(records.skipBehind(range(end, end + 10)))
+    const behind = bed.run(records.appendGap(range(end, end + 10)))
     expect(await behind.catch(asError)).toMatchObject(refusal)
   })
 
@@ -135,6 +139,6 @@ test.each([
   [[range(5, 9)], [range(5, 10)], 'lost offsets are 5-9'],
   [[range(5, 9)], [range(5, 9), range(20, 21)], 'lost offsets are 5-8 and 20-20'],
 ])('checkAsked() refuses %j where %j are lost', (asked, lost, sentence) => {
-  expect(() => checkAsked(asked, lost)).toThrow(sentence)
-  expect(() => checkAsked(lost, lost)).not.toThrow()
+  expect(() => checkRequestedRanges(asked, lost)).toThrow(sentence)
+  expect(() => checkRequestedRanges(lost, lost)).not.toThrow()
 })

@@ -10,7 +10,7 @@ import { kindOf } from '../../contract/disk.ts'
 import { parseMetrics } from '../../platform/exposition-parser.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
-import { LIMITS } from './retry-life.ts'
+import { LIMITS } from './retry-simulation.ts'
 
 interface Rig {
   readonly scheduler: Scheduler

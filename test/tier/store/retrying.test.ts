@@ -10,8 +10,8 @@ import { kindOf } from '../../contract/disk.ts'
 import { QuietTelemetry } from '../../log/store-harness.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
-import { LIMITS, live } from './retry-life.ts'
-import type { Flaw } from './retry-life.ts'
+import { LIMITS, simulate } from './retry-simulation.ts'
+import type { Flaw } from './retry-simulation.ts'
 
 interface Rig {
   readonly scheduler: Scheduler
@@ -237,10 +237,10 @@ describe('retrying() a put from a source', () => {
     const put = store.put('k', source, { signal: abort.signal })
     expect(await kindOf(scheduler.settle(put))).toBe('closed')
     expect([reading, scheduler.nowMs]).toEqual([2, 100])
-    await scheduler.settle(source.quiet())
+    await scheduler.settle(source.drain())
     expect([reading, begun, scheduler.nowMs]).toEqual([0, 2, 300])
     expect(await kindOf(source.read(0, 1))).toBe('closed')
-    await scheduler.settle(source.quiet())
+    await scheduler.settle(source.drain())
     await scheduler.runUntilIdle()
     expect(begun).toBe(2)
   })
@@ -254,7 +254,7 @@ describe('retrying() over a faulty store, in 400 seeded lives', () => {
     const faults = new Map<string, number>()
     const sums = { calls: 0, failed: 0, hedges: 0, own: 0 }
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const life = await live(seed)
+      const life = await simulate(seed)
       for (const violation of life.violations) wrong.push(`seed ${seed}: ${violation}`)
       for (const [name, count] of Object.entries(life.bucket.faults.counts)) {
         faults.set(name, (faults.get(name) ?? 0) + count)
@@ -283,13 +283,13 @@ describe('retrying() over a faulty store, in 400 seeded lives', () => {
     'finds a planted mistake: it %s',
     async (flaw) => {
       let found = 0
-      for (let seed = 1; seed <= 40; seed++) found += (await live(seed, flaw)).violations.length
+      for (let seed = 1; seed <= 40; seed++) found += (await simulate(seed, flaw)).violations.length
       expect(found).toBeGreaterThan(0)
     },
   )
 
   it('is deterministic for a seed', async () => {
-    const [one, two] = [await live(5), await live(5)]
+    const [one, two] = [await simulate(5), await simulate(5)]
     expect(two.bucket.snapshot()).toEqual(one.bucket.snapshot())
     expect(two.bucket.requests).toEqual(one.bucket.requests)
     expect(two.bucket.scheduler.nowMs).toBe(one.bucket.scheduler.nowMs)

@@ -5,8 +5,8 @@ import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import { pageKey, segmentKey } from '../../../src/tier/keys.ts'
 import { withSegments } from '../../../src/tier/manifest/change.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
-import { PageCache } from '../../../src/tier/read/pages.ts'
-import { Garbage } from '../../../src/tier/upload/garbage.ts'
+import { PageCache } from '../../../src/tier/read/page-cache.ts'
+import { GarbageQueue } from '../../../src/tier/upload/garbage.ts'
 import { PartitionArchive } from '../../../src/tier/upload/partition-archive.ts'
 import { crypto } from '../../log/batches.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
@@ -22,12 +22,12 @@ class Rig {
   readonly bucket = new SimBucket(this.scheduler, new Prng(1))
   readonly clock = new SimClock(this.scheduler)
   readonly archive = this.leader(3)
-  readonly garbage: Garbage
+  readonly garbage: GarbageQueue
 
   constructor() {
     const store = this.bucket.connect()
     const deps = { store, pages: new PageCache(crypto, 1 << 24), clock: this.clock }
-    this.garbage = new Garbage(deps, ORDERS, GRACE_MS)
+    this.garbage = new GarbageQueue(deps, ORDERS, GRACE_MS)
   }
 
   leader(epoch: number): PartitionArchive {
@@ -66,7 +66,7 @@ class Rig {
   }
 }
 
-describe('Garbage', () => {
+describe('GarbageQueue', () => {
   it('deletes objects only after the grace period', async () => {
     const rig = new Rig()
     await rig.add(10)
@@ -197,7 +197,7 @@ describe('Garbage', () => {
     const rig = new Rig()
     const store = rig.bucket.connect()
     const deps = { store, pages: new PageCache(crypto, 1 << 20), clock: rig.clock }
-    const garbage = new Garbage(deps, ORDERS, 0)
+    const garbage = new GarbageQueue(deps, ORDERS, 0)
     await rig.add(3)
     const [a = '', b = '', c = ''] = rig.bucket.keys().filter((key) => key.includes('/seg/'))
     await rig.run(rig.archive.change((now) => ({ ...now, entries: [] })))

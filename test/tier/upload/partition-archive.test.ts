@@ -9,7 +9,7 @@ import { trimmed, withSegments } from '../../../src/tier/manifest/change.ts'
 import { encodeHead, decodeHead } from '../../../src/tier/manifest/head.ts'
 import { archiveEnd, type Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { encodePage } from '../../../src/tier/manifest/page.ts'
-import { PageCache } from '../../../src/tier/read/pages.ts'
+import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { PartitionArchive } from '../../../src/tier/upload/partition-archive.ts'
 import { crypto, flipped } from '../../log/batches.ts'
 import { Scheduler } from '../../sim/clock.ts'
@@ -225,7 +225,7 @@ describe('PartitionArchive', () => {
     await rig.add(earlier)
     rig.bucket.lose(KEY)
     const archive = rig.leader(4)
-    archive.recall(must(earlier.manifest, 'a manifest'))
+    archive.seed(must(earlier.manifest, 'a manifest'))
     expect((await rig.refused(() => archive.change(more))).message).toContain('vanished')
   })
 

@@ -17,7 +17,7 @@ const toKafkaError = (error: OperatingError): KafkaError | null => {
  * Resolves to the result of `work` or to its KafkaError. Recoverable metadata log failures become
  * KafkaErrors. All other errors are rethrown.
  */
-export const orRefusal = <T>(work: Promise<T>): Promise<T | KafkaError> =>
+export const orKafkaError = <T>(work: Promise<T>): Promise<T | KafkaError> =>
   work.catch((error: unknown) => {
     if (error instanceof KafkaError) return error
     const mapped = error instanceof OperatingError ? toKafkaError(error) : null

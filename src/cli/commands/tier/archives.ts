@@ -7,7 +7,7 @@ import { decodeSnapshot } from '../../../cluster/snapshot.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { auditHead, type AuditFinding } from '../../../tier/audit/audit-partition.ts'
-import { listAll } from '../../../tier/audit/listing.ts'
+import { listAll } from '../../../tier/bucket/bulk-operations.ts'
 import { readOwner, type BucketOwner } from '../../../tier/bucket/claim.ts'
 import { newestSnapshot } from '../../../tier/bucket/snapshot.ts'
 import { parseKey, type ArchiveIdentity } from '../../../tier/keys.ts'
@@ -42,7 +42,10 @@ export async function withTier<T>(
 }
 
 /** Wraps `store` and reports the size of each read to `onRead`. */
-export const watched = (store: ObjectStore, onRead: (bytes: number) => void): ObjectStore => ({
+export const withReadProgress = (
+  store: ObjectStore,
+  onRead: (bytes: number) => void,
+): ObjectStore => ({
   traits: store.traits,
   put: (key, body, options) => store.put(key, body, options),
   get: async (key, options) => {
@@ -57,7 +60,7 @@ export const watched = (store: ObjectStore, onRead: (bytes: number) => void): Ob
 })
 
 /** Returns the cluster that owns the archive. Throws if the archive or the bucket is missing. */
-export async function readArchive(store: ObjectStore): Promise<BucketOwner> {
+export async function readArchiveOwner(store: ObjectStore): Promise<BucketOwner> {
   const owner = await readOwner(store)
   if (owner !== null) return owner
   // Some stores report a missing bucket as a missing object. A listing gives the real error.
@@ -79,7 +82,7 @@ export async function* archives(
   ports: ArchivePorts,
   options: { readonly scan: boolean },
 ): AsyncGenerator<Manifest | AuditFinding, void, undefined> {
-  await readArchive(ports.store)
+  await readArchiveOwner(ports.store)
   let pending: ArchiveIdentity[] = []
   const read = async function* (): AsyncGenerator<Manifest | AuditFinding, void, undefined> {
     const heads = await Promise.all(pending.map((identity) => auditHead(ports, identity)))

@@ -7,9 +7,9 @@ import { claimBucket } from '../../../tier/bucket/claim.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
 import { copyArchive } from '../../../tier/mirror/copy-archive.ts'
 import type { Io } from '../../io.ts'
-import { megabytes, printFacts, startProgress } from '../../output.ts'
+import { megabytes, printFields, startProgress } from '../../output.ts'
 import type { Services, TierTools } from '../../services.ts'
-import { archives, readArchive, watched } from './archives.ts'
+import { archives, readArchiveOwner, withReadProgress } from './archives.ts'
 
 interface MirrorFlags {
   readonly store: string
@@ -60,11 +60,11 @@ async function mirror(
   let segments = 0
   let bytes = 0
   let read = 0
-  const from = watched(ports.from, (count) => {
+  const from = withReadProgress(ports.from, (count) => {
     read += count
     progress.show(segments, read)
   })
-  await claimBucket(to, crypto, await readArchive(from))
+  await claimBucket(to, crypto, await readArchiveOwner(from))
   for await (const manifest of archives({ store: from, crypto }, { scan: flags.scan === true })) {
     if ('fault' in manifest)
       throw new OperatingError('corrupt', `${manifest.key}: ${manifest.text}`)
@@ -82,5 +82,5 @@ async function mirror(
   }
   await copySnapshot(from, to, crypto)
   const summary = { partitions, segments, copied: flags.json === true ? bytes : megabytes(bytes) }
-  await printFacts(io, summary, flags.json === true)
+  await printFields(io, summary, flags.json === true)
 }

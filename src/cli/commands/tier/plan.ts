@@ -5,7 +5,7 @@ import { UsageError } from '../../../base/errors.ts'
 import { planCost, type CostRow } from '../../../tier/cost/cost.ts'
 import { PRICES, type StoreId } from '../../../tier/cost/prices.ts'
 import type { Io } from '../../io.ts'
-import { printRows, say, type Row } from '../../output.ts'
+import { printRows, printStatus, type Row } from '../../output.ts'
 import { byteCount, duration, wholeNumber } from '../../values.ts'
 
 interface PlanFlags {
@@ -49,7 +49,11 @@ export function planCommand(io: Io): Command {
       const json = flags.json === true
       await printRows(io, [chosen, ...others].map(json ? exact : rounded), { json, empty: '' })
       const { asOf } = PRICES[chosen.store]
-      await say(io, json, `US dollars a month once the retention is full; list prices of ${asOf}`)
+      await printStatus(
+        io,
+        json,
+        `US dollars a month once the retention is full; list prices of ${asOf}`,
+      )
     })
 }
 

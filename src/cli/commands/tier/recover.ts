@@ -3,13 +3,13 @@
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { rangeText } from '../../../tier/repair/skip.ts'
-import { Recoveries, type Recovery } from '../../../tier/repair/recover.ts'
+import { ManifestRecovery, type RecoveryPlan } from '../../../tier/repair/recover.ts'
 import { archiveBase, archiveEnd } from '../../../tier/manifest/manifest.ts'
-import { allInTurn } from '../../../tier/troubles.ts'
+import { runAllInOrder } from '../../../tier/failure-backoff.ts'
 import type { Io } from '../../io.ts'
-import { printRows, say, startProgress, type Row } from '../../output.ts'
+import { printRows, printStatus, startProgress, type Row } from '../../output.ts'
 import type { Services } from '../../services.ts'
-import { ownersOf, readArchive, withTier, type StoreFlags } from './archives.ts'
+import { ownersOf, readArchiveOwner, withTier, type StoreFlags } from './archives.ts'
 
 interface RecoverFlags extends StoreFlags {
   readonly dryRun?: true
@@ -27,12 +27,12 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
     .option('--json', 'print JSON')
     .action(async (topic: string | undefined, flags: RecoverFlags) => {
       await withTier(services, flags, async (tools) => {
-        const { generation } = await readArchive(tools.store)
-        const recoveries = new Recoveries(tools, generation)
+        const { generation } = await readArchiveOwner(tools.store)
+        const recoveries = new ManifestRecovery(tools, generation)
         const progress = startProgress(io, 'read', 'segments')
         let segments = 0
         let bytes = 0
-        const found: Recovery[] = []
+        const found: RecoveryPlan[] = []
         for (const owner of await ownersOf(tools, topic)) {
           const recovery = await recoveries.plan(owner, ({ objectBytes }) => {
             segments++
@@ -54,13 +54,13 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
           )
         }
         const { clock } = tools
-        await allInTurn(found.map((plan) => () => recoveries.write(plan, clock.wallMs())))
-        await say(io, json, 'recovered')
+        await runAllInOrder(found.map((plan) => () => recoveries.write(plan, clock.wallMs())))
+        await printStatus(io, json, 'recovered')
       })
     })
 }
 
-const toRow = ({ owner, before, entries, adopted, lost }: Recovery): Row => ({
+const toRow = ({ owner, before, entries, adopted, lost }: RecoveryPlan): Row => ({
   topic: owner.topicName,
   partition: owner.partition,
   'named from': before === null ? null : archiveBase(before),

@@ -6,19 +6,19 @@ import { OperatingError, UsageError } from '../../../base/errors.ts'
 import { offset } from '../../../base/units.ts'
 import {
   LostRecords,
-  checkAsked,
+  checkRequestedRanges,
   rangeText,
   type DamagedSegment,
 } from '../../../tier/repair/skip.ts'
 import type { OffsetRange } from '../../../tier/repair/survey.ts'
 import type { Io } from '../../io.ts'
-import { printRows, say, startProgress } from '../../output.ts'
+import { printRows, printStatus, startProgress } from '../../output.ts'
 import type { Services } from '../../services.ts'
 import { commandLine } from '../../shell.ts'
 import { wholeNumber } from '../../values.ts'
 import { localStart, resolvePosition } from '../../client/offsets.ts'
 import { archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
-import { allInTurn } from '../../../tier/troubles.ts'
+import { runAllInOrder } from '../../../tier/failure-backoff.ts'
 import { collect, withClient } from '../common.ts'
 import { manifestsOf, withTier, type StoreFlags } from './archives.ts'
 
@@ -60,10 +60,10 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
         const gaps = await gapAfterArchive(io, flags, manifest)
         const lost = [...damaged.flatMap(({ survey }) => survey.lost), ...gaps]
         if (!isDryRun) {
-          checkAsked(requested, lost)
+          checkRequestedRanges(requested, lost)
           // Each range is attempted even if an earlier one fails.
-          await allInTurn([
-            ...gaps.map((range) => () => records.skipBehind(range)),
+          await runAllInOrder([
+            ...gaps.map((range) => () => records.appendGap(range)),
             ...damaged.map((segment) => () => records.skip(segment)),
           ])
         }
@@ -75,7 +75,7 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
         const message = isDryRun
           ? `these records are lost; to let consumers skip them: ${skip}`
           : 'consumers now skip these offsets'
-        await say(io, flags.json === true, message)
+        await printStatus(io, flags.json === true, message)
       })
     })
 }

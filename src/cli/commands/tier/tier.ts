@@ -3,7 +3,7 @@
 import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { auditPartition, type AuditFinding } from '../../../tier/audit/audit-partition.ts'
-import { isHarm, reportOf } from '../../../tier/audit/report.ts'
+import { isHarmful, formatFindings } from '../../../tier/audit/report.ts'
 import {
   archiveBase,
   archiveEnd,
@@ -11,7 +11,14 @@ import {
   type Manifest,
 } from '../../../tier/manifest/manifest.ts'
 import type { Io } from '../../io.ts'
-import { megabytes, printFacts, printRows, say, startProgress, type Row } from '../../output.ts'
+import {
+  megabytes,
+  printFields,
+  printRows,
+  printStatus,
+  startProgress,
+  type Row,
+} from '../../output.ts'
 import type { Services } from '../../services.ts'
 import { wholeNumber } from '../../values.ts'
 import { PRICES, type StoreId } from '../../../tier/cost/prices.ts'
@@ -20,8 +27,8 @@ import { commandLine } from '../../shell.ts'
 import {
   archives,
   manifestsOf,
-  readArchive,
-  watched,
+  readArchiveOwner,
+  withReadProgress,
   withTier,
   type StoreFlags,
 } from './archives.ts'
@@ -155,7 +162,7 @@ function verifyCommand(io: Io, services: NonNullable<Services['tier']>): Command
       await withTier(services, flags, async (tools) => {
         const progress = startProgress(io, 'verified')
         let read = 0
-        const store = watched(tools.store, (count) => {
+        const store = withReadProgress(tools.store, (count) => {
           read += count
           progress.show(records, read)
         })
@@ -182,7 +189,7 @@ function verifyCommand(io: Io, services: NonNullable<Services['tier']>): Command
       })
       const topicName = (id: string): string | undefined => names.get(id)
       await printFindings(io, flags, findings, topicName, { segments, bytes, records })
-      const bad = findings.filter(isHarm).length
+      const bad = findings.filter(isHarmful).length
       if (bad > 0) {
         const places = bad === 1 ? 'one place' : `${bad} places`
         throw new OperatingError('corrupt', `${flags.store} is damaged in ${places}`)
@@ -201,10 +208,10 @@ async function printFindings(
     await io.out.write(`${JSON.stringify({ ...totals, findings }, null, 2)}\n`)
     return
   }
-  for (const line of reportOf(findings, topicName)) await io.out.write(`${line}\n`)
+  for (const line of formatFindings(findings, topicName)) await io.out.write(`${line}\n`)
   const { segments, bytes, records } = totals
   const summary = `${segments} segments, ${records} records, ${megabytes(bytes)}`
-  await say(io, false, `verified ${summary}: ${findings.filter(isHarm).length} findings`)
+  await printStatus(io, false, `verified ${summary}: ${findings.filter(isHarmful).length} findings`)
 }
 
 interface RestoreFlags extends StoreFlags {
@@ -220,16 +227,16 @@ function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Comman
     .action(async (flags: RestoreFlags) => {
       const nodeId = wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff })
       await withTier(services, flags, async ({ restore, store }) => {
-        await readArchive(store)
+        await readArchiveOwner(store)
         const restored = await restore(store, { dataDir: flags.dataDir, nodeId }, (text) => {
           void io.err.write(`${text}\n`)
         })
         const { snapshotMs, ...rest } = restored
         const summary = { ...rest, snapshot: timeText(snapshotMs) }
-        await printFacts(io, summary, flags.json === true)
+        await printFields(io, summary, flags.json === true)
         const { dataDir, store: url } = flags
         const start = commandLine('stratalog', 'start', '--data-dir', dataDir, '--store', url)
-        await say(io, flags.json === true, `start it with: ${start}`)
+        await printStatus(io, flags.json === true, `start it with: ${start}`)
       })
     })
 }

@@ -1,0 +1,288 @@
+// An upstream that reads archived offsets from the bucket and newer offsets from the brokers. Both
+// hold identical batches, so readers cannot see the boundary. Archived reads put no load on the
+// brokers and keep working while they are down. If the store fails or is slow, all reads go to the
+// brokers.
+//
+// Topic names are resolved through the brokers every few seconds, because the bucket's snapshot
+// lags when a topic is deleted and recreated.
+import { ErrorCode } from '../../src/base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import {
+  withDefaultDeadline,
+  type Appended,
+  type Batches,
+  type Bounds,
+  type Call,
+  type GroupOffset,
+  type GroupPosition,
+  type NewTopicInfo,
+  type Place,
+  type ReadRequest,
+  type TopicInfo,
+  type Upstream,
+} from '../../src/ports/upstream.ts'
+import type { ArchiveIdentity } from '../../src/tier/keys.ts'
+import type { ArchiveUpstream } from './archive-upstream.ts'
+import { hedge } from './hedge.ts'
+
+/** Cache limits and failover timing. */
+export interface TieredLimits {
+  /** Time to live of a cached topic lookup. */
+  readonly namesAgeMsMax: number
+  /** Maximum number of cached topic lookups. */
+  readonly namesMax: number
+  /** Maximum age of the archive end offset that routes reads to the bucket or the brokers. */
+  readonly endAgeMsMax: number
+  /** How long reads skip a failed store, provided that brokers respond. */
+  readonly storeBackoffMs: number
+  /** How long to wait for the store before sending the same read to the brokers. */
+  readonly hedgeDelayMs: number
+}
+
+const DEFAULT_LIMITS: TieredLimits = {
+  namesAgeMsMax: 10_000,
+  namesMax: 10_000,
+  endAgeMsMax: 60_000,
+  storeBackoffMs: 5_000,
+  hedgeDelayMs: 1_000,
+}
+
+interface CachedLookup {
+  readonly readMs: number
+  readonly topic: TopicInfo | null
+}
+
+/** Combines the brokers and their archive into one upstream. */
+export class TieredUpstream implements Upstream {
+  readonly #brokers: Upstream
+  readonly #archived: ArchiveUpstream
+  readonly #clock: Clock
+  readonly #limits: TieredLimits
+  /** Topic lookups, oldest first. */
+  readonly #names = new Map<string, CachedLookup>()
+  #storeBackoffUntilMs = -Infinity
+  /** Whether the latest request to the brokers got no response. */
+  #brokersMayBeDown = false
+
+  constructor(
+    { brokers, archived }: { readonly brokers: Upstream; readonly archived: ArchiveUpstream },
+    clock: Clock,
+    limits: TieredLimits = DEFAULT_LIMITS,
+  ) {
+    this.#brokers = brokers
+    this.#archived = archived
+    this.#clock = clock
+    this.#limits = limits
+  }
+
+  topics(options: Call = {}): Promise<readonly TopicInfo[]> {
+    const call = withDefaultDeadline(options, this.#clock.monotonicMs())
+    return this.#withFallback(this.#brokers.topics(call), call, () => this.#archived.topics(call))
+  }
+
+  async topic(name: string, options: Call = {}): Promise<TopicInfo | null> {
+    const readMs = this.#clock.monotonicMs()
+    const call = withDefaultDeadline(options, readMs)
+    const topic = await this.#withFallback(this.#brokers.topic(name, call), call, async (cause) => {
+      // Prefer the brokers' last response. It is newer than the snapshot and has their settings.
+      const found = this.#names.get(name)?.topic ?? (await this.#archived.topic(name, call))
+      if (found !== null) return found
+      throw cause
+    })
+    this.#names.delete(name)
+    this.#names.set(name, { readMs, topic })
+    for (const oldest of this.#names.keys()) {
+      if (this.#names.size <= this.#limits.namesMax) break
+      this.#names.delete(oldest)
+    }
+    return topic
+  }
+
+  async createTopic(topic: NewTopicInfo, call?: Call): Promise<TopicInfo> {
+    const created = await this.#write(topic.name, call, () =>
+      this.#brokers.createTopic(topic, call),
+    )
+    this.#names.delete(topic.name)
+    return created
+  }
+
+  async autoCreateTopic(name: string, call?: Call): Promise<TopicInfo | null> {
+    const created = await this.#brokers.autoCreateTopic(name, call)
+    this.#names.delete(name)
+    return created
+  }
+
+  async deleteTopic(name: string, call?: Call): Promise<void> {
+    await this.#write(name, call, () => this.#brokers.deleteTopic(name, call))
+    this.#names.delete(name)
+  }
+
+  append(to: Place, batch: Uint8Array, call?: Call): Promise<Appended> {
+    return this.#write(to.topic, call, () => this.#brokers.append(to, batch, call))
+  }
+
+  /**
+   * Runs a write, preceded by a harmless read if the brokers may be down. Some runtimes cannot
+   * distinguish a failed connection from a lost response, which would leave the outcome unknown.
+   */
+  async #write<T>(topic: string, call: Call | undefined, write: () => Promise<T>): Promise<T> {
+    if (this.#brokersMayBeDown) await this.#brokers.topic(topic, call)
+    try {
+      const result = await write()
+      this.#brokersMayBeDown = false
+      return result
+    } catch (error) {
+      this.#brokersMayBeDown = error instanceof OperatingError
+      throw error
+    }
+  }
+
+  async read(place: Place, request: ReadRequest, options: Call = {}): Promise<Batches> {
+    const call = withDefaultDeadline(options, this.#clock.monotonicMs(), request.waitMs)
+    const identity = this.#shouldTryStore() ? await this.#identityOf(place, call) : null
+    if (identity === null) return this.#readBrokers(place, request, call)
+    const cold = await hedge(this.#clock, call, {
+      first: (hedged) => this.#readArchived(identity, place, request, hedged),
+      second: (hedged) => this.#readBrokers(place, request, hedged),
+      hedgeDelayMs: this.#limits.hedgeDelayMs,
+      onFirstLate: () => this.#storeFailed(),
+      drop: (late) => late?.release(),
+    })
+    return cold ?? this.#readBrokers(place, request, call)
+  }
+
+  /** Reads from the brokers, and falls back to the bucket if none is available. */
+  #readBrokers(place: Place, request: ReadRequest, call: Call): Promise<Batches> {
+    return this.#withFallback(this.#brokers.read(place, request, call), call, async (cause) => {
+      const read = await this.#archived.read(place, { ...request, waitMs: 0 }, call)
+      if (read.parts.length > 0) return read
+      read.release()
+      const reason = cause instanceof Error ? cause.message : 'no broker answers'
+      throw new OperatingError(
+        'retry',
+        `Cannot read offset ${request.from}: the archive ends at ${read.end}, and no broker ` +
+          `answers for later offsets: ${reason}`,
+        cause,
+      )
+    })
+  }
+
+  bounds(place: Place, options: Call = {}): Promise<Bounds> {
+    const call = withDefaultDeadline(options, this.#clock.monotonicMs())
+    return this.#withFallback(this.#brokers.bounds(place, call), call, () =>
+      this.#archived.bounds(place, call),
+    )
+  }
+
+  offsetAt(place: Place, timestampMs: number, options: Call = {}): Promise<number> {
+    const call = withDefaultDeadline(options, this.#clock.monotonicMs())
+    return this.#withFallback(this.#brokers.offsetAt(place, timestampMs, call), call, () =>
+      this.#archived.offsetAt(place, timestampMs, call),
+    )
+  }
+
+  groupOffsets(
+    group: string,
+    topic: string | null,
+    call?: Call,
+  ): Promise<readonly GroupPosition[]> {
+    return this.#brokers.groupOffsets(group, topic, call)
+  }
+
+  commitOffsets(group: string, offsets: readonly GroupOffset[], call?: Call): Promise<void> {
+    return this.#brokers.commitOffsets(group, offsets, call)
+  }
+
+  /**
+   * Whether this read should use the store. After the backoff, one read probes a failed store while
+   * the others keep skipping it.
+   */
+  #shouldTryStore(): boolean {
+    const nowMs = this.#clock.monotonicMs()
+    if (nowMs < this.#storeBackoffUntilMs) return false
+    const { hedgeDelayMs } = this.#limits
+    if (this.#storeBackoffUntilMs > -Infinity) this.#storeBackoffUntilMs = nowMs + hedgeDelayMs
+    return true
+  }
+
+  #storeFailed(): void {
+    this.#storeBackoffUntilMs = this.#clock.monotonicMs() + this.#limits.storeBackoffMs
+  }
+
+  /** Reads from the bucket. Returns null if the brokers must serve the read. */
+  async #readArchived(
+    identity: ArchiveIdentity,
+    place: Place,
+    request: ReadRequest,
+    call: Call,
+  ): Promise<Batches | null> {
+    const { archive } = this.#archived
+    let read: Batches
+    try {
+      const { end } = await archive.bounds(identity, call, this.#limits.endAgeMsMax)
+      read =
+        request.from < end
+          ? await archive.read(identity, request.from, request.bytesMax, call)
+          : { start: 0, end, parts: [], nextOffset: request.from, release: () => undefined }
+      this.#storeBackoffUntilMs = -Infinity
+    } catch (error) {
+      if (call.signal?.aborted === true) throw error
+      // Only the brokers can decide that an offset is out of range.
+      if (error instanceof KafkaError) return null
+      if (!(error instanceof OperatingError)) throw error
+      this.#storeFailed()
+      return null
+    }
+    if (read.parts.length === 0) {
+      read.release()
+      return null
+    }
+    if (read.nextOffset < read.end) return read
+    // Report the end of the log, or a reader would stop at the end of the archive.
+    const { end } = await this.bounds(place, call).catch(() => read)
+    return { ...read, end: Math.max(end, read.end) }
+  }
+
+  async #identityOf(place: Place, call: Call): Promise<ArchiveIdentity | null> {
+    const cached = this.#names.get(place.topic)
+    const isFresh =
+      cached !== undefined && this.#clock.monotonicMs() - cached.readMs < this.#limits.namesAgeMsMax
+    const topic = isFresh ? cached.topic : await this.topic(place.topic, call)
+    if (topic === null || place.partition >= topic.partitions) return null
+    return { topicId: topic.id, partition: place.partition }
+  }
+
+  /**
+   * Awaits a broker request. Runs `fallback` if no broker is available, unless the call was
+   * aborted.
+   */
+  async #withFallback<T>(
+    pending: Promise<T>,
+    { signal }: Call,
+    fallback: (cause: unknown) => Promise<T>,
+  ): Promise<T> {
+    try {
+      const result = await pending
+      this.#brokersMayBeDown = false
+      return result
+    } catch (error) {
+      if (signal?.aborted === true || !isUnavailable(error)) throw error
+      this.#brokersMayBeDown = error instanceof OperatingError
+      return fallback(error)
+    }
+  }
+}
+
+/** Error codes for a partition that no broker currently serves. */
+const LEADERLESS: readonly number[] = [
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+]
+
+/** Whether an error means that the upstream is unavailable, as opposed to a rejection. */
+export const isUnavailable = (error: unknown): boolean =>
+  error instanceof KafkaError
+    ? LEADERLESS.includes(error.code)
+    : error instanceof OperatingError && (error.kind === 'retry' || error.kind === 'closed')

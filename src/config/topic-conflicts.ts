@@ -1,0 +1,73 @@
+// Finds conflicts between individually valid topic settings. The rules are those of Kafka's
+// LogConfig plus Stratalog's own. A conflict counts only if it involves a topic override.
+import { booleanOf, listItems, numberOf } from './setting.ts'
+
+/** The input of the conflict checks. All values are canonical. */
+export interface ConflictContext {
+  /** The topic's overrides by name. */
+  readonly configs: ReadonlyMap<string, string>
+  /** Returns the effective value, overridden or inherited. */
+  readonly text: (name: string) => string
+  /** Names of the object stores of this broker. */
+  readonly stores: readonly string[]
+  /** Whether the broker uses an object store at all. */
+  readonly usesStore: boolean
+}
+
+/** Yields a message for each conflict. */
+export function* topicConflicts(context: ConflictContext): Generator<string> {
+  const { configs, text } = context
+  const overridesAny = (...names: readonly string[]): boolean =>
+    names.some((name) => configs.has(name))
+  if (overridesAny('min.compaction.lag.ms', 'max.compaction.lag.ms')) {
+    const [min, max] = [text('min.compaction.lag.ms'), text('max.compaction.lag.ms')]
+    if (numberOf(min) > numberOf(max)) {
+      yield `min.compaction.lag.ms (${min}) is larger than max.compaction.lag.ms (${max})`
+    }
+  }
+  const ackAfter = configs.get('ack.after')
+  const caching = configs.get('write.caching')
+  if (ackAfter !== undefined && caching !== undefined) {
+    if ((ackAfter === 'memory') !== booleanOf(caching)) {
+      yield `write.caching=${caching} contradicts ack.after=${ackAfter}: set one of them`
+    }
+  }
+  if (booleanOf(configs.get('remote.storage.enable') ?? 'false')) yield* tierConflicts(context)
+  const unknown = listItems(configs.get('tier.stores') ?? '').find(
+    (name) => !context.stores.includes(name),
+  )
+  if (unknown !== undefined) {
+    yield (
+      `Invalid value ${unknown} for setting tier.stores: this broker has no such store; it has ` +
+      `${context.stores.join(', ')}; add others with --mirror NAME=URL`
+    )
+  }
+}
+
+/** Yields the conflicts of a topic that sets `remote.storage.enable=true`. */
+function* tierConflicts({ text, usesStore }: ConflictContext): Generator<string> {
+  if (!usesStore) {
+    yield (
+      'remote.storage.enable=true needs an object store, and this broker was started with ' +
+      'remote.log.storage.system.enable=false'
+    )
+  }
+  if (listItems(text('cleanup.policy')).includes('compact')) {
+    yield 'remote.storage.enable=true needs cleanup.policy=delete: a compacted topic is not tiered'
+  }
+  const isCopyDisabled = booleanOf(text('remote.log.copy.disable'))
+  for (const name of ['retention.ms', 'retention.bytes']) {
+    const [local, total] = [numberOf(text(`local.${name}`)), numberOf(text(name))]
+    // An unlimited total conflicts with no local limit. Unlike Kafka, this holds while uploads are
+    // paused too: local retention deletes only archived segments.
+    if (local === -2 || total < 0) continue
+    if (local === -1 || local > total) {
+      yield `local.${name}=${local} keeps more than ${name}=${total}, which limits all copies`
+    } else if (isCopyDisabled && local !== total) {
+      yield (
+        `remote.log.copy.disable=true needs local.${name} to be ${name} or -2: segments that ` +
+        'are not uploaded exist only on local disk'
+      )
+    }
+  }
+}

@@ -1,0 +1,88 @@
+// The context and request helpers of the bucket checks. Requests get a timeout and a few retries.
+// The checks bypass the hedging and other layers in ../store, so they observe the store's real
+// behaviour.
+import { OperatingError } from '../../base/errors.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { ObjectStore, StoreCall } from '../../ports/object-store.ts'
+
+const ATTEMPTS = 4
+const BACKOFF_MS = 250
+const LIST_MS = 30_000
+/** Stops a listing whose pages never end. A probe writes far fewer keys. */
+const KEYS_MAX = 1_000
+
+/** The store under test and the probe's dependencies. */
+export interface ProbeContext {
+  readonly store: ObjectStore
+  readonly clock: Clock
+  /** The key prefix reserved for this probe. */
+  readonly prefix: string
+  randomBytes(count: number): Uint8Array
+  /** Fetches a URL without credentials. If absent, signed URLs are not read back. */
+  readonly readUrl?: (
+    url: string,
+  ) => Promise<{ readonly status: number; readonly bytes: Uint8Array }>
+  /** Aborts the probe. */
+  readonly stopped: AbortSignal
+}
+
+/** Runs `task` once. Throws `retry` if it takes longer than `limitMs`. */
+export async function withTimeout<T>(
+  { clock, stopped }: Pick<ProbeContext, 'clock' | 'stopped'>,
+  limitMs: number,
+  task: (call: StoreCall) => Promise<T>,
+): Promise<T> {
+  const timeout = new AbortController()
+  const cancel = clock.after(limitMs, () => timeout.abort())
+  try {
+    return await task({ signal: AbortSignal.any([timeout.signal, stopped]) })
+  } catch (error) {
+    if (!timeout.signal.aborted || stopped.aborted) throw error
+    const seconds = String(limitMs / 1000)
+    throw new OperatingError('retry', `The store did not answer within ${seconds} s`, error)
+  } finally {
+    cancel()
+  }
+}
+
+/** Runs `task` with a timeout per attempt, and retries `retry` errors with backoff. */
+export async function withRetry<T>(
+  context: Pick<ProbeContext, 'clock' | 'stopped'>,
+  limitMs: number,
+  task: (call: StoreCall) => Promise<T>,
+): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await withTimeout(context, limitMs, task)
+    } catch (error) {
+      const isBusy = error instanceof OperatingError && error.kind === 'retry'
+      if (!isBusy || attempt === ATTEMPTS || context.stopped.aborted) throw error
+    }
+    await pause(context.clock, BACKOFF_MS * 2 ** attempt)
+  }
+}
+
+/** Resolves after `delayMs`. */
+export const pause = (clock: Clock, delayMs: number): Promise<void> =>
+  new Promise((resolve) => {
+    clock.after(delayMs, resolve)
+  })
+
+/** Lists the keys under `prefix` in the store's order, `limit` per page. */
+export async function listKeys(
+  context: Pick<ProbeContext, 'store' | 'clock' | 'stopped'>,
+  prefix: string,
+  limit: number,
+): Promise<string[]> {
+  const keys: string[] = []
+  let cursor: string | null = null
+  do {
+    const from: { cursor?: string } = cursor === null ? {} : { cursor }
+    const page = await withRetry(context, LIST_MS, (call) =>
+      context.store.list({ prefix, limit, ...from, ...call }),
+    )
+    keys.push(...page.objects.map(({ key }) => key))
+    cursor = page.next
+  } while (cursor !== null && keys.length < KEYS_MAX)
+  return keys
+}

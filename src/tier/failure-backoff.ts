@@ -1,0 +1,99 @@
+// Exponential backoff for failed tier tasks and bucket claims. Each cause is logged once.
+import { asError } from '../base/errors.ts'
+import { backoffMs } from '../flow/backoff.ts'
+import type { FailureLog } from '../flow/failure-log.ts'
+import type { Clock } from '../ports/clock.ts'
+import type { Counter, Telemetry } from '../ports/telemetry.ts'
+
+const BACKOFF = { firstMs: 1_000, waitMsMax: 60_000 }
+
+/** A task or claim that is retried after a failure. */
+export interface Retryable {
+  /** Whether it is obsolete and will never be retried. */
+  readonly isGone: boolean
+}
+
+/** The state of a subject whose last attempt failed. */
+interface BackoffState {
+  readonly failures: number
+  readonly untilMs: number
+  readonly message: string
+}
+
+/** Dependencies of FailureBackoff. */
+export interface FailureBackoffDeps {
+  readonly clock: Clock
+  readonly telemetry: Telemetry
+  readonly complaints: FailureLog
+  random(): number
+}
+
+/** Tracks consecutive failures and the next retry time per subject. */
+export class FailureBackoff {
+  readonly #deps: FailureBackoffDeps
+  readonly #states = new Map<Retryable, BackoffState>()
+  readonly #failures: Counter
+  #closed = false
+
+  constructor(deps: FailureBackoffDeps) {
+    this.#deps = deps
+    this.#failures = deps.telemetry.counter(
+      'stratalog_tier_failures_total',
+      'Archiving steps that failed and will be retried.',
+    )
+  }
+
+  /** The subjects whose last attempt failed. */
+  failing(): IterableIterator<Retryable> {
+    return this.#states.keys()
+  }
+
+  /** Drops the state of obsolete subjects. */
+  pruneGone(): void {
+    for (const subject of this.#states.keys()) if (subject.isGone) this.reset(subject)
+  }
+
+  /** Whether `subject` must still wait before its next attempt. */
+  isBackingOff(subject: Retryable): boolean {
+    return (this.#states.get(subject)?.untilMs ?? -Infinity) > this.#deps.clock.monotonicMs()
+  }
+
+  /** Counts and reports a failure, and sets the next retry time. */
+  recordFailure(subject: Retryable, error: Error, fields: Readonly<Record<string, unknown>>): void {
+    if (this.#closed) return
+    const { clock, complaints } = this.#deps
+    this.#failures.value++
+    const failures = (this.#states.get(subject)?.failures ?? 0) + 1
+    const waitMs = BACKOFF.firstMs + backoffMs(failures, BACKOFF, () => this.#deps.random())
+    complaints.report(subject, error, fields)
+    const { message } = error
+    this.#states.set(subject, { failures, untilMs: clock.monotonicMs() + waitMs, message })
+  }
+
+  /** The last error message of `subject`, or null if it is not failing. */
+  messageOf(subject: Retryable): string | null {
+    return this.#states.get(subject)?.message ?? null
+  }
+
+  /** Resets the backoff of a subject that succeeded or became obsolete. */
+  reset(subject: Retryable): void {
+    this.#states.delete(subject)
+    this.#deps.complaints.clear(subject)
+  }
+
+  /** Ignores all later failures. */
+  close(): void {
+    this.#closed = true
+  }
+}
+
+/** Runs all tasks in order, even if some fail, and then throws the first error. */
+export async function runAllInOrder(tasks: readonly (() => Promise<void>)[]): Promise<void> {
+  const failures: Error[] = []
+  for (const task of tasks) {
+    await task().catch((error: unknown) => {
+      failures.push(asError(error))
+    })
+  }
+  for (const failure of failures) throw failure
+}

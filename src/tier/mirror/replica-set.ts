@@ -1,0 +1,275 @@
+// Assigns a role to each store of a partition. One store is the primary, the others in
+// `tier.stores` are mirrors, and unlisted stores are emptied. Roles are derived from the stored
+// manifests and the current setting. They are not persisted anywhere else.
+//
+// If the first listed store is not the primary, the archive moves:
+//
+//   target catches up ──▶ demote the primary ──▶ promote the target ──▶ keep or empty the old store
+import { must } from '../../base/assert.ts'
+import { OperatingError } from '../../base/errors.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
+import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
+import type { LoadPage } from '../read/locate.ts'
+import { ArchiveReplica } from '../archive-replica.ts'
+import { FailoverStore, type Replica } from '../store/failover.ts'
+import type { TierContext, TierStore } from '../tier-context.ts'
+import type { ArchiveOwner } from '../upload/partition-archive.ts'
+import type { LocalSegments } from './copy-segment.ts'
+import { findPrimary } from './find-primary.ts'
+import { Mirror } from './mirror.ts'
+import { RepairQueue } from './repair.ts'
+import { Sweep } from './sweep.ts'
+
+/** One store's replica and its current role. */
+interface Member {
+  readonly replica: ArchiveReplica
+  readonly pending: Set<string>
+  readonly repair: RepairQueue
+  mirror: Mirror | null
+  sweep: Sweep | null
+}
+
+/** The archive replicas of one partition. */
+export class ArchiveReplicaSet {
+  /** A read view that fails over between the replicas. */
+  readonly readStore: FailoverStore
+  readonly #context: TierContext
+  readonly #owner: ArchiveOwner
+  readonly #log: PartitionLog
+  readonly #members = new Map<string, Member>()
+  /** The primary. Until it is resolved, this is the preferred store. */
+  #primary: Member
+  #isResolved = false
+
+  constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
+    this.#context = context
+    this.#owner = owner
+    this.#log = log
+    this.#primary = this.#member(must(this.#inOrder()[0], 'A first store'))
+    this.readStore = new FailoverStore({
+      clock: context.clock,
+      replicas: () => this.#replicas(),
+      damaged: (name, key) => this.#members.get(name)?.repair.add(key),
+    })
+  }
+
+  /** The primary replica, or the preferred one until the primary is resolved. */
+  get primary(): ArchiveReplica {
+    return this.#primary.replica
+  }
+
+  /** Whether the primary has been resolved. */
+  get isKnown(): boolean {
+    return this.#isResolved
+  }
+
+  /** Names of the stores that the topic lists and this broker has; empty when it lists none. */
+  get listed(): readonly string[] {
+    const { stores } = this.#context
+    return this.#log.settings.stores.filter((name) => stores.some((store) => store.name === name))
+  }
+
+  /** Whether the primary differs from the first listed store. */
+  get isMoving(): boolean {
+    const [first] = this.listed
+    return this.#isResolved && first !== undefined && first !== this.#primary.replica.tierStore.name
+  }
+
+  /** Whether a move is due and its target has caught up. */
+  get canMove(): boolean {
+    return this.isMoving && this.#target?.isCurrent === true
+  }
+
+  /** The primary's repair queue. */
+  get repair(): RepairQueue {
+    return this.#primary.repair
+  }
+
+  /**
+   * Reads the stores' manifests to find the primary, unless it is already known. `hadArchive` means
+   * that local disk has a record of an existing archive.
+   */
+  async resolvePrimary(hadArchive: boolean): Promise<void> {
+    if (this.#isResolved) return
+    const generation = this.#context.generation()
+    if (generation === null && this.#context.stores.length > 1) {
+      const { topicName, partition } = this.#owner
+      throw new OperatingError(
+        'retry',
+        `Cannot find the primary store of ${topicName}-${partition} yet: no store responds`,
+      )
+    }
+    const [first, ...others] = this.#inOrder().map((tierStore) => this.#member(tierStore).replica)
+    const primary = await findPrimary([must(first, 'A first store'), ...others], {
+      generation: generation ?? 0,
+      hasFullLog: this.#log.localStart === 0 && !hadArchive,
+    })
+    this.#primary = this.#member(primary.tierStore)
+    this.#primary.mirror = null
+    this.#isResolved = true
+  }
+
+  /** The mirrors of all listed stores, including the target of a move. */
+  mirrors(): Mirror[] {
+    if (!this.#isResolved) return []
+    const mirrors: Mirror[] = []
+    for (const name of this.listed) {
+      // A store that is listed again finishes emptying first, then starts with fresh state.
+      if (this.#members.get(name)?.sweep?.isEmpty === true) this.#members.delete(name)
+      const member = this.#memberByName(name)
+      if (member === this.#primary || member.sweep !== null) continue
+      member.mirror ??= new Mirror(
+        {
+          context: this.#context,
+          local: this.#local,
+          primary: () => this.primary,
+          replicas: () => this.#active(),
+          loadPage: this.loadPage,
+        },
+        member.replica,
+        member.pending,
+        member.repair,
+      )
+      mirrors.push(member.mirror)
+    }
+    return mirrors
+  }
+
+  /** The sweeps that empty unlisted stores. They start only once the primary is a listed store. */
+  sweeps(): Sweep[] {
+    const { listed } = this
+    const sweeps: Sweep[] = []
+    for (const { name } of this.#context.stores) {
+      const member = this.#members.get(name)
+      if (member?.sweep?.isEmpty === false) sweeps.push(member.sweep)
+      if (
+        !this.#isResolved ||
+        !listed.includes(this.primary.tierStore.name) ||
+        listed.includes(name)
+      )
+        continue
+      const unused = this.#memberByName(name)
+      if (unused.sweep !== null) continue
+      unused.mirror = null
+      unused.sweep = new Sweep(this.#context, unused.replica, () => this.primary)
+      sweeps.push(unused.sweep)
+    }
+    return sweeps
+  }
+
+  /**
+   * Makes the first listed store the primary once it has caught up. Between the two writes there is
+   * no primary and no segment is committed. `resolvePrimary` recovers from a crash at that point.
+   */
+  async move(): Promise<void> {
+    const target = this.#target
+    if (!this.isMoving || target?.replica.tierStore.claimed !== true) return
+    await target.step()
+    const mirroredNonce = this.primary.archive.manifest?.nonce
+    if (!target.isCurrent || mirroredNonce === undefined) return
+    // If either write fails, the primary must be resolved from the stores again.
+    this.#isResolved = false
+    let isSame = false
+    const demoted = await this.primary.archive.change((current) => {
+      isSame = current.nonce === mirroredNonce
+      return isSame ? { ...current, isCopy: true } : null
+    })
+    this.#isResolved = !isSame
+    if (!isSame) return
+    const { sequence } = demoted
+    await target.replica.archive.change((current) => ({ ...current, isCopy: false, sequence }))
+    this.#primary = this.#member(target.replica.tierStore)
+    this.#primary.mirror = null
+    this.#isResolved = true
+    this.#context.log('info', 'moved an archive', {
+      from: demoted.topicName,
+      to: this.primary.name,
+    })
+  }
+
+  /** The newest manifest in any reachable store, or null. Use it only for reads. */
+  async anyManifest(): Promise<Manifest | null> {
+    let newest: Manifest | null = null
+    for (const tierStore of this.#inOrder()) {
+      try {
+        const manifest = await this.#member(tierStore).replica.peek()
+        if (manifest !== null && isNewer(manifest, newest)) newest = manifest
+      } catch (error) {
+        if (!(error instanceof OperatingError)) throw error
+      }
+    }
+    return newest
+  }
+
+  readonly loadPage: LoadPage = (ref) => this.#context.pages.load(this.readStore, this.#owner, ref)
+
+  get #local(): LocalSegments {
+    return { disk: this.#context.disk, log: this.#log }
+  }
+
+  get #target(): Mirror | null {
+    const [first] = this.listed
+    return this.mirrors().find(({ replica }) => replica.tierStore.name === first) ?? null
+  }
+
+  /** The stores in order of preference, listed ones first. */
+  #inOrder(): TierStore[] {
+    const { stores } = this.#context
+    const { listed } = this
+    const first = listed.flatMap((name) => stores.filter((store) => store.name === name))
+    return [...first, ...stores.filter((store) => !first.includes(store))]
+  }
+
+  #active(): ArchiveReplica[] {
+    return [this.primary, ...this.mirrors().map(({ replica }) => replica)]
+  }
+
+  #replicas(): Replica[] {
+    const replicas = this.#isResolved
+      ? this.#active()
+      : this.#inOrder().map((tierStore) => this.#member(tierStore).replica)
+    return replicas.map(({ tierStore, store }) => ({
+      name: tierStore.name,
+      health: tierStore.health,
+      store,
+    }))
+  }
+
+  #memberByName(name: string): Member {
+    return this.#member(
+      must(
+        this.#context.stores.find((store) => store.name === name),
+        'A store',
+      ),
+    )
+  }
+
+  #member(tierStore: TierStore): Member {
+    const known = this.#members.get(tierStore.name)
+    if (known !== undefined) return known
+    const pending = new Set<string>()
+    const replica = new ArchiveReplica(this.#context, tierStore, this.#owner, (key) =>
+      this.#isPending(tierStore.name, key),
+    )
+    const repair = new RepairQueue(this.#context, this.#local, replica)
+    const member: Member = { replica, pending, repair, mirror: null, sweep: null }
+    this.#members.set(tierStore.name, member)
+    return member
+  }
+
+  /** Whether the uploader is about to add `key` to the primary's manifest. */
+  isUploading: (key: string) => boolean = () => false
+
+  #isPending(name: string, key: string): boolean {
+    if (this.#members.get(name)?.pending.has(key) === true) return true
+    return this.#primary.replica.tierStore.name === name && this.isUploading(key)
+  }
+}
+
+/** Compares manifests by generation, then by end offset. */
+function isNewer(manifest: Manifest, other: Manifest | null): boolean {
+  if (other === null || manifest.generation !== other.generation) {
+    return manifest.generation > (other?.generation ?? -1)
+  }
+  return archiveEnd(manifest) > archiveEnd(other)
+}

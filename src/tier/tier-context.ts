@@ -1,0 +1,66 @@
+// The resources that all partition archives of a broker share: object stores, concurrency limits,
+// buffer pools and caches.
+import type { Pace } from '../flow/pace.ts'
+import type { Semaphore } from '../flow/semaphore.ts'
+import type { Clock } from '../ports/clock.ts'
+import type { Crypto } from '../ports/crypto.ts'
+import type { Disk } from '../ports/disk.ts'
+import type { Counter } from '../ports/telemetry.ts'
+import type { ObjectMemory, ObjectStore } from '../ports/object-store.ts'
+import type { BlockReader } from './read/block-reader.ts'
+import type { PartMemory } from './upload/part-memory.ts'
+import type { PageCache } from './read/page-cache.ts'
+import type { StoreHealth } from './store/failover.ts'
+
+/** One of the stores of a broker. */
+export interface TierStore {
+  /** The name used in `tier.stores`. */
+  readonly name: string
+  readonly health: StoreHealth
+  /** Whether this cluster has claimed the bucket. */
+  readonly claimed: boolean
+  /** Checks with the store that this cluster still owns the bucket. */
+  confirm(): Promise<boolean>
+  /** A view of the store whose requests are metered under the topic. */
+  storeOf(topicId: string): ObjectStore
+}
+
+/** Counters for mirroring and repair. */
+export interface MirrorMetrics {
+  readonly segments: Counter
+  readonly bytes: Counter
+  readonly repaired: Counter
+}
+
+/** Shared resources that an archive replica needs. */
+export interface ReplicaContext {
+  readonly crypto: Crypto
+  readonly clock: Clock
+  readonly pages: PageCache
+  /** Delay in ms before an unreferenced object is deleted. */
+  readonly graceMs: number
+  /** The number of times the cluster has been restored, or null if not yet known. */
+  generation(): number | null
+}
+
+/** Shared resources needed to copy between stores. */
+export interface MirrorContext extends ReplicaContext {
+  /** Limits concurrent uploads. */
+  readonly slots: Semaphore
+  /** Throttles background work while producers wait. Absent outside a broker. */
+  readonly pace?: Pace
+  /** Buffer pool for uploads. */
+  readonly memory: PartMemory
+  readonly mirrored: MirrorMetrics
+  log(level: 'info' | 'warn', event: string, fields: Readonly<Record<string, unknown>>): void
+}
+
+/** All shared resources of a broker's tier. */
+export interface TierContext extends MirrorContext {
+  /** Buffer pool for merge inputs. Without it each read allocates. */
+  readonly readMemory?: ObjectMemory
+  readonly disk: Disk
+  readonly blocks: BlockReader
+  /** The broker's stores. The first is the default for topics that list none. */
+  readonly stores: readonly TierStore[]
+}
