@@ -2,7 +2,6 @@
 // partition index. The cursor points at the first partition of the next page. The page size is the
 // smaller of the client's and the broker's limit.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type {
@@ -79,15 +78,15 @@ const topicError = (name: string): Input<DescribeTopicPartitionsResponseTopic> =
   topicAuthorizedOperations: TOPIC_OPERATIONS,
 })
 
-/** Handles DescribeTopicPartitions. Throws INVALID_REQUEST for a negative cursor partition. */
+/** Handles DescribeTopicPartitions. */
 export const describeTopicPartitions =
   (
     deps: DescribeTopicPartitionsDeps,
   ): Handler<DescribeTopicPartitionsRequest, Input<DescribeTopicPartitionsResponse>> =>
   ({ topics: requested, responsePartitionLimit, cursor }, { advertised }) => {
     if (cursor !== null && cursor.partitionIndex < 0) {
-      const text = 'DescribeTopicPartitions needs a cursor with a partition of 0 or more'
-      throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
+      const errorCode = ErrorCode.INVALID_REQUEST
+      return { topics: requested.map(({ name }) => ({ name, errorCode })), nextCursor: null }
     }
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)

@@ -293,8 +293,15 @@ describe('DescribeTopicPartitions', () => {
       ['no pe', ErrorCode.INVALID_TOPIC_EXCEPTION],
       ['nope', ErrorCode.UNKNOWN_TOPIC_OR_PARTITION],
     ])
-    const bad = ask(api, 0, { cursor: { topicName: 'a', partitionIndex: -1 } })
-    await expect(bad).rejects.toMatchObject({ code: ErrorCode.INVALID_REQUEST })
+  })
+
+  it('responds to a negative cursor with INVALID_REQUEST for each requested topic', async () => {
+    const cursor = { topicName: 'a', partitionIndex: -1 }
+    const response = await ask(await start(), 0, { topics: [{ name: 'a' }], cursor })
+    expect(response).toMatchObject({
+      topics: [{ name: 'a', errorCode: ErrorCode.INVALID_REQUEST, partitions: [] }],
+      nextCursor: null,
+    })
   })
 })
 
