@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { examples, fencedBlocks } from './readme.ts'
@@ -45,16 +45,6 @@ describe('README.md', () => {
       const { code, out } = await runCli(words, { services })
       expect(code, words.join(' ')).toBe(0)
       expect(out).toContain(`Usage: stratalog ${words.slice(0, -1).join(' ')}`)
-    }
-  })
-
-  test('links only to files that there are', () => {
-    for (const file of ['README.md', 'docs/architecture.md', 'docs/gateway.md']) {
-      const text = readFileSync(join(repository, file), 'utf8')
-      for (const [, target = ''] of text.matchAll(/\]\(([^)#]+)\)/g)) {
-        if (target.startsWith('http')) continue
-        expect(existsSync(join(repository, dirname(file), target)), `${file}: ${target}`).toBe(true)
-      }
     }
   })
 

@@ -1,0 +1,55 @@
+// Checks that the manual refers to files, headings and log messages that exist.
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { isProduction } from '../tidy/layers.ts'
+import { readTree } from '../tidy/tree.ts'
+
+const root = new URL('../..', import.meta.url).pathname
+const files = readTree(root)
+const pages = new Map(
+  files.filter(({ path }) => path.endsWith('.md')).map(({ path, text }) => [path, text]),
+)
+
+const captures = (text: string, pattern: RegExp): string[] =>
+  Array.from(text.matchAll(pattern), ([, capture = '']) => capture)
+
+const anchorsOf = (path: string): string[] =>
+  captures(pages.get(path) ?? '', /^#+ (.+)$/gm).map((heading) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  )
+
+describe.each([...pages])('%s', (page, text) => {
+  test('links to existing files and headings', () => {
+    const broken = captures(text, /\]\((?!http)([^)]+)\)/g).filter((link) => {
+      const [file = '', anchor] = link.split('#')
+      const target = file === '' ? page : join(dirname(page), file)
+      return anchor === undefined ? !existsSync(root + target) : !anchorsOf(target).includes(anchor)
+    })
+    expect(broken).toEqual([])
+  })
+
+  test('names existing source paths', () => {
+    const paths = captures(text, /`((?:src|edge|adapters|infra|test)\/[\w./-]*)`/g)
+    expect(paths.filter((path) => !existsSync(root + path))).toEqual([])
+  })
+})
+
+describe('the table of warnings in docs/operations.md', () => {
+  const source = files.flatMap(({ path, text }) => (isProduction(path) ? [text] : [])).join('\n')
+  const [, table = ''] = pages.get('docs/operations.md')?.split('## Warnings and errors') ?? []
+  const documented = captures(table, /^\|([^|]+)\|/gm).flatMap((cell) => captures(cell, /`(.+?)`/g))
+
+  test('has every literal warning and error', () => {
+    const logged = captures(source, /(?:log\('(?:warn|error)',|failing:) '([^']+)'/g)
+    expect(logged.length).toBeGreaterThan(20)
+    expect(logged.filter((message) => !documented.includes(message))).toEqual([])
+  })
+
+  test('has no message that the source lacks', () => {
+    expect(documented.filter((message) => !source.includes(`'${message}'`))).toEqual([])
+  })
+})
