@@ -84,7 +84,8 @@ function responseHtml([status, { description, content = {}, headers = {} }]: [
     parameterHtml({ name, in: 'header', description }),
   )
   const list = all.length === 0 ? '' : `<dl>${all.join('')}</dl>`
-  return `<dt><code>${status}</code></dt><dd>${escaped(description)}${contents('', content)}${list}</dd>`
+  const details = escaped(description) + contents('', content) + list
+  return `<dt><code>${status}</code></dt><dd>${details}</dd>`
 }
 
 function contents(title: string, schemas: Readonly<Record<string, Schema>>): string {

@@ -8,7 +8,7 @@ import type { Route } from '../route.ts'
 import { RECEIPT } from '../schemas.ts'
 
 /** Returns the receipt route, or no route if the gateway has no intake. */
-export function receiptRoutes(inbox: Pick<Inbox, 'look'> | null): Route[] {
+export function receiptRoutes(inbox: Pick<Inbox, 'status'> | null): Route[] {
   if (inbox === null) return []
   return [
     {
@@ -20,7 +20,7 @@ export function receiptRoutes(inbox: Pick<Inbox, 'look'> | null): Route[] {
         200: { description: 'The state of the records', content: { [JSON_TYPE]: RECEIPT } },
       },
       handle: async (context) => {
-        const receipt = await inbox.look(context.req.param('receipt') ?? '')
+        const receipt = await inbox.status(context.req.param('receipt') ?? '')
         if (receipt !== null) return context.json(toJson(receipt))
         throw new ProblemError({
           status: 404,

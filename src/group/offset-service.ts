@@ -24,7 +24,7 @@ export interface CommitItem extends TopicPartition {
 /** An offset commit. Non-members may commit only while the group is empty. */
 export interface CommitRequest {
   readonly groupId: string
-  readonly who: MemberIdentity
+  readonly member: MemberIdentity
   /** -1 outside a generation. */
   readonly generation: number
   /** The retention requested by older clients, or -1 for the broker's default. */
@@ -77,7 +77,7 @@ export function commitOffsets(
   coordinator: GroupCoordinator,
   request: CommitRequest,
 ): Promise<readonly number[]> | readonly number[] {
-  const { groupId, who, generation, items } = request
+  const { groupId, member, generation, items } = request
   const failAll = (code: number): readonly number[] => items.map(() => code)
   const partition = coordinator.locate(groupId)
   if (typeof partition === 'number') return failAll(partition)
@@ -90,7 +90,7 @@ export function commitOffsets(
   }
   if (entry === null) return failAll(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   const at = partition.now()
-  const code = entry.group.checkCommit(who, generation, at, false)
+  const code = entry.group.checkCommit(member, generation, at, false)
   if (code !== ErrorCode.NONE) return failAll(code)
   const { metadataLengthMax } = coordinator.limits
   const expireMs = request.retentionMs < 0 ? -1 : at.wallMs + request.retentionMs

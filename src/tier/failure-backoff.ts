@@ -24,7 +24,7 @@ interface BackoffState {
 export interface FailureBackoffDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  readonly complaints: FailureLog
+  readonly failureLog: FailureLog
   random(): number
 }
 
@@ -61,11 +61,11 @@ export class FailureBackoff {
   /** Counts and reports a failure, and sets the next retry time. */
   recordFailure(subject: Retryable, error: Error, fields: Readonly<Record<string, unknown>>): void {
     if (this.#closed) return
-    const { clock, complaints } = this.#deps
+    const { clock, failureLog } = this.#deps
     this.#failures.value++
     const failures = (this.#states.get(subject)?.failures ?? 0) + 1
     const waitMs = BACKOFF.firstMs + backoffMs(failures, BACKOFF, () => this.#deps.random())
-    complaints.report(subject, error, fields)
+    failureLog.report(subject, error, fields)
     const { message } = error
     this.#states.set(subject, { failures, untilMs: clock.monotonicMs() + waitMs, message })
   }
@@ -78,7 +78,7 @@ export class FailureBackoff {
   /** Resets the backoff of a subject that succeeded or became obsolete. */
   reset(subject: Retryable): void {
     this.#states.delete(subject)
-    this.#deps.complaints.clear(subject)
+    this.#deps.failureLog.clear(subject)
   }
 
   /** Ignores all later failures. */

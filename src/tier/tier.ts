@@ -72,7 +72,7 @@ export interface TieredPartition {
 
 /** A serial task that waits for its store. */
 interface QueuedTask {
-  readonly chore: TierTask
+  readonly task: TierTask
   readonly partition: TieredPartition
 }
 
@@ -96,7 +96,7 @@ export class Tier {
   readonly #stores: readonly ClaimedStore[]
   readonly #backoff: FailureBackoff
   /** Logs each failure once. Other components that use the buckets share it. */
-  readonly complaints: FailureLog
+  readonly failureLog: FailureLog
   readonly #running = new Map<TierTask, Promise<void>>()
   /** Stores that are currently running serial tasks. */
   readonly #busyStores = new Set<TierStore>()
@@ -113,12 +113,12 @@ export class Tier {
     const { readBytesMax } = options
     const random = (): number => crypto.random()
     const metrics = new StoreMetrics(telemetry)
-    this.complaints = new FailureLog(telemetry, clock, {
+    this.failureLog = new FailureLog(telemetry, clock, {
       failing: 'cannot archive',
       recovered: 'archiving resumed',
     })
-    const { complaints } = this
-    this.#backoff = new FailureBackoff({ clock, telemetry, complaints, random })
+    const { failureLog } = this
+    this.#backoff = new FailureBackoff({ clock, telemetry, failureLog, random })
     const { background } = deps
     const claim = (store: ObjectStore, name: string): Promise<void> => deps.claim(store, name)
     const confirm = (store: ObjectStore): Promise<void> => deps.confirm(store)
@@ -242,7 +242,7 @@ export class Tier {
           continue
         }
         const queue = waiting.get(task.tierStore) ?? []
-        queue.push({ chore: task, partition })
+        queue.push({ task, partition })
         waiting.set(task.tierStore, queue)
       }
     }
@@ -257,7 +257,7 @@ export class Tier {
   async #runSerially(store: TierStore, queue: readonly QueuedTask[]): Promise<void> {
     this.#busyStores.add(store)
     try {
-      for (const { chore: task, partition } of queue) {
+      for (const { task, partition } of queue) {
         if (this.#closed) return
         if (task.isGone || this.#running.has(task) || !task.hasWork(partition.limit())) continue
         await this.#run(task, partition)

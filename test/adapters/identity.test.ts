@@ -198,7 +198,7 @@ describe('credentialsOf() for Azure', () => {
       const silent = credentials.token(signal).catch((error: unknown) => error)
       await expect.poll(() => asked.length).toBe(1)
       late.abort()
-      expect((await silent) as ResponseError).toMatchObject({ meaning: 'noToken' })
+      expect((await silent) as ResponseError).toMatchObject({ errorClass: 'noToken' })
       const expires_on = String(Math.floor(Date.now() / 1000) + 3600)
       answer = () => ({ status: 200, body: { access_token: 'its', expires_on } })
       expect(await credentials.token(signal)).toBe('its')

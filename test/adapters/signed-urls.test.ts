@@ -134,7 +134,7 @@ describe('URLs of Azure', () => {
     const sign = (): Promise<string> => delegation.sign('https://a.example.org/c/k', 'k', HOUR)
     const silent = sign()
     late.abort()
-    await expect(silent).rejects.toMatchObject({ meaning: 'noToken' })
+    await expect(silent).rejects.toMatchObject({ errorClass: 'noToken' })
     expect(hoursOf(await sign())).toBeCloseTo(1, 1)
   })
 

@@ -64,7 +64,7 @@ it('a broker drains records that gateways accepted while it was down', async () 
     for (const [i, receipt] of receipts.entries()) {
       const partitions = [{ partition: 0, baseOffset: i, endOffset: i + 1 }]
       const told = { state: 'committed', partitions }
-      await vi.waitFor(async () => expect(await inbox.look(receipt)).toEqual(told), 20_000)
+      await vi.waitFor(async () => expect(await inbox.status(receipt)).toEqual(told), 20_000)
     }
     const path = `${urlOf(broker)}/topics/orders/partitions/0/records?offset=0&format=ndjson`
     expect(await (await fetch(path)).text()).toBe(values.map((one) => `${one}\n`).join(''))
@@ -102,7 +102,7 @@ it('a new producer continues while its first records are in the intake', async (
       20_000,
     )
     const first = { partitions: [{ baseOffset: 0 }] }
-    await vi.waitFor(async () => expect(await inbox.look(receipt)).toMatchObject(first), 20_000)
+    await vi.waitFor(async () => expect(await inbox.status(receipt)).toMatchObject(first), 20_000)
     await store.close()
   } finally {
     await broker.close()

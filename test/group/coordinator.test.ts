@@ -31,7 +31,7 @@ const commitRequest = (
   options: Partial<CommitRequest> & { topic?: string; partition?: number; metadata?: string } = {},
 ): CommitRequest => ({
   groupId: 'g',
-  who: nobody,
+  member: nobody,
   generation: -1,
   retentionMs: -1,
   unknownGroupCode: E.ILLEGAL_GENERATION,
@@ -183,7 +183,7 @@ describe('GroupCoordinator', () => {
     const first = await new Broker().lead()
     const [leader, follower] = await stable(first, 'g', [joinRequest(), joinRequest()])
     const who = { memberId: leader?.memberId ?? '', instanceId: null }
-    expect(await commit(first, commitRequest(42, { who, generation: 1 }))).toBe(0)
+    expect(await commit(first, commitRequest(42, { member: who, generation: 1 }))).toBe(0)
     const described = first.coordinator.describe('g')
     for (let i = 0; i < PARTITIONS; i++) first.coordinator.resign(i)
     expect(first.coordinator.heartbeat('g', who, 1)).toBe(E.NOT_COORDINATOR)
@@ -194,7 +194,7 @@ describe('GroupCoordinator', () => {
       expect(second.coordinator.heartbeat('g', { memberId, instanceId: null }, 1)).toBe(0)
     }
     expect(offsetsOf(await fetch(second))).toEqual([42])
-    expect(await commit(second, commitRequest(43, { who, generation: 1 }))).toBe(0)
+    expect(await commit(second, commitRequest(43, { member: who, generation: 1 }))).toBe(0)
     // The new coordinator expires members that stop heartbeating.
     await second.clock.pass(20_000)
     expect(second.coordinator.describe('g')).toMatchObject({ state: 'Empty' })
@@ -476,7 +476,7 @@ describe('deleting', () => {
     const [leader] = await stable(broker, 'g', [joinRequest()])
     expect(await broker.coordinator.delete('g')).toBe(E.NON_EMPTY_GROUP)
     const who = { memberId: leader?.memberId ?? '', instanceId: null }
-    await commit(broker, commitRequest(5, { who, generation: 1 }))
+    await commit(broker, commitRequest(5, { member: who, generation: 1 }))
     const left = watch(broker.coordinator.leave('g', [who]))
     await broker.clock.settle()
     expect(left.result).toEqual({ code: 0, codes: [0] })
@@ -508,7 +508,7 @@ describe('deleting', () => {
     const [leader] = await stable(broker, 'g', [request])
     const who = { memberId: leader?.memberId ?? '', instanceId: null }
     for (const topic of ['read', 'unread']) {
-      await commit(broker, commitRequest(5, { who, generation: 1, topic }))
+      await commit(broker, commitRequest(5, { member: who, generation: 1, topic }))
     }
     const seen = watch(
       deleteOffsets(broker.coordinator, 'g', [
@@ -584,7 +584,7 @@ describe('deleting', () => {
     await commit(broker, commitRequest(1, { groupId: 'simple' }))
     const [leader] = await stable(broker, 'g', [joinRequest({ sessionTimeoutMs: 1_800_000 })])
     const who = { memberId: leader?.memberId ?? '', instanceId: null }
-    await commit(broker, commitRequest(1, { who, generation: 1 }))
+    await commit(broker, commitRequest(1, { member: who, generation: 1 }))
     await broker.clock.pass(6 * 86_400_000)
     expect(broker.coordinator.groupCount).toBe(2)
     await broker.clock.pass(3 * 86_400_000)

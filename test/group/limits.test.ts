@@ -11,7 +11,7 @@ async function commit(broker: Broker, groupId: string, metadata: string): Promis
   const item = { topic: 't', partition: 0, topicId: null, offset: 1, leaderEpoch: -1, metadata }
   const answer = Promise.resolve(
     commitOffsets(broker.coordinator, {
-      ...{ groupId, who: nobody, generation: -1, retentionMs: -1, items: [item] },
+      ...{ groupId, member: nobody, generation: -1, retentionMs: -1, items: [item] },
       unknownGroupCode: E.ILLEGAL_GENERATION,
     }),
   )

@@ -8,11 +8,7 @@ import { Writer } from '../../src/base/writer.ts'
 import { scanBytes } from '../../src/log/segment/batch-scan.ts'
 import { encodeProducers } from '../../src/log/state/producer-snapshot.ts'
 import { sealTrailer } from '../../src/log/segment/sealed-segment.ts'
-import {
-  CHECKPOINT_BYTES,
-  SegmentTail,
-  type TailOptions,
-} from '../../src/log/segment/segment-tail.ts'
+import { SegmentTail, type TailOptions } from '../../src/log/segment/segment-tail.ts'
 import type { TailState } from '../../src/log/segment/tail-block.ts'
 import { crypto, flipped, joined, MemoryFile } from './batches.ts'
 import { LIMITS, emptyParts, grow } from './segments.ts'
@@ -180,11 +176,5 @@ describe('SegmentTail', () => {
       builder.append(bytes, at, length)
     })
     expect(sealTrailer(crypto, { ...parts, builder })).toEqual(sealTrailer(crypto, parts))
-  })
-
-  it('due() once 16 MiB of data were added', () => {
-    const tail = SegmentTail.create(OPTIONS)
-    expect(tail.due(CHECKPOINT_BYTES - 1)).toBe(false)
-    expect(tail.due(CHECKPOINT_BYTES)).toBe(true)
   })
 })

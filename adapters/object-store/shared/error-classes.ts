@@ -30,7 +30,9 @@ export type ErrorClass =
   | 'refused' // any other permanent error
 
 const CODES: Readonly<Record<string, string>> = {
-  lost: 'PreconditionFailed ConditionNotMet TargetConditionNotMet conditionNotMet BlobAlreadyExists',
+  lost:
+    'PreconditionFailed ConditionNotMet TargetConditionNotMet ' +
+    'conditionNotMet BlobAlreadyExists',
   missing: 'NoSuchKey NoSuchVersion BlobNotFound NotFound notFound',
   noBucket: 'NoSuchBucket ContainerNotFound ResourceNotFound AccountNotFound',
   unknownCaller:

@@ -36,7 +36,7 @@ export const offsetCommitHandler =
         ? []
         : await commitOffsets(coordinator, {
             groupId: request.groupId,
-            who: { memberId: request.memberId, instanceId: request.groupInstanceId },
+            member: { memberId: request.memberId, instanceId: request.groupInstanceId },
             generation: request.generationIdOrMemberEpoch,
             retentionMs: request.retentionTimeMs,
             unknownGroupCode:

@@ -21,7 +21,7 @@ export interface IntakeDrainsDeps {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly telemetry: Telemetry
-  readonly complaints: FailureLog
+  readonly failureLog: FailureLog
   readonly upstream: Pick<BrokerUpstream, 'append'>
   image(): ClusterImage
   background(name: string, work: Promise<void>): void
@@ -87,7 +87,7 @@ export class IntakeDrains {
 
   /** Returns the function that polls one bucket. */
   #poller(bucket: ClaimedStore): () => Promise<boolean | number> {
-    const { clock, crypto, complaints } = this.#deps
+    const { clock, crypto, failureLog } = this.#deps
     const { store } = bucket
     const isOurs = (): Promise<boolean> => bucket.confirm()
     const append = (topicId: string, batch: IntakeBatch): Promise<Appended> =>
@@ -111,10 +111,10 @@ export class IntakeDrains {
           prunedMs = clock.wallMs()
           await drain.expireReceipts(prunedMs - receiptsMs)
         }
-        complaints.clear(drain)
+        failureLog.clear(drain)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
-        if (error.kind !== 'closed') complaints.report(drain, error, { intake: bucket.name })
+        if (error.kind !== 'closed') failureLog.report(drain, error, { intake: bucket.name })
       }
       return madeProgress
     }

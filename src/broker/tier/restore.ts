@@ -134,7 +134,7 @@ async function readSnapshot(
   if (owner === null) {
     throw new OperatingError(
       'absent',
-      `Cannot restore from ${url}: it has no cluster.json, so it is no archive; check bucket and ` +
+      `Cannot restore from ${url}: it has no cluster.json, so it is not an archive; check bucket and ` +
         'prefix',
     )
   }

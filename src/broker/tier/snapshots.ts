@@ -42,7 +42,7 @@ export interface SnapshotsDeps {
   readonly crypto: Crypto
   readonly clusterId: string
   readonly stores: readonly ClaimedStore[]
-  readonly complaints: FailureLog
+  readonly failureLog: FailureLog
   background(name: string, work: Promise<void>): void
 }
 
@@ -131,17 +131,17 @@ export class Snapshots {
   }
 
   async #write(): Promise<void> {
-    const { complaints } = this.#deps
+    const { failureLog } = this.#deps
     this.#isDirty = false
     try {
       await this.#writeAll()
       this.#failures = 0
-      complaints.clear(this)
+      failureLog.clear(this)
     } catch (error) {
       this.#failures++
       if (!(error instanceof OperatingError)) throw error
       // Partitions hit the same store failure. The shared failure log reports it once.
-      if (error.kind !== 'closed') complaints.report(this, error, { snapshot: true })
+      if (error.kind !== 'closed') failureLog.report(this, error, { snapshot: true })
     }
   }
 

@@ -109,7 +109,7 @@ export class Tiering {
         clusterId,
         background,
         stores: this.tier.stores,
-        complaints: this.tier.complaints,
+        failureLog: this.tier.failureLog,
       },
       values.tierSnapshotMs,
     )
@@ -152,7 +152,7 @@ export class Tiering {
         clock,
         telemetry,
         background,
-        isKnown: (error) => this.tier.complaints.wasLogged(error),
+        isKnown: (error) => this.tier.failureLog.wasLogged(error),
         archives: () =>
           Array.from(tieredPartitions(partitions)).flatMap(({ tier }) => tier.scrubbed),
       },
@@ -169,7 +169,7 @@ export class Tiering {
         upstream,
         background,
         stores: this.tier.stores,
-        complaints: this.tier.complaints,
+        failureLog: this.tier.failureLog,
         image: () => sources.image(),
       },
       { everyMs: values.intakeCheckMs, receiptsMs: values.intakeReceiptsMs },

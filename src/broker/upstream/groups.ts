@@ -94,7 +94,7 @@ export class Groups {
     await this.#awaitCoordinator(groupId, signal)
     const codes = await commitOffsets(this.#deps.groups, {
       groupId,
-      who: { memberId: '', instanceId: null },
+      member: { memberId: '', instanceId: null },
       generation: -1,
       retentionMs: -1,
       unknownGroupCode: ErrorCode.GROUP_ID_NOT_FOUND,

@@ -178,7 +178,7 @@ export function withArchiveDeadline<T>(
   { signal, deadlineMs = Infinity }: Call,
   operation: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const who = `The archive of ${tier?.name ?? 'this partition'}`
+  const peer = `The archive of ${tier?.name ?? 'this partition'}`
   const untilMs = Math.min(deadlineMs, clock.monotonicMs() + QUERY_TIMEOUT_MS)
-  return attemptWithin({ clock, who, untilMs, signal }, operation)
+  return attemptWithin({ clock, peer, untilMs, signal }, operation)
 }

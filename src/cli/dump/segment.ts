@@ -9,7 +9,7 @@ import { AbortedList } from '../../log/state/aborted.ts'
 import { batchFaultName } from '../../log/segment/batch-check.ts'
 import { scanFile, type ScanResult } from '../../log/segment/batch-scan.ts'
 import { Lineage } from '../../log/state/lineage.ts'
-import { decodeProducers } from '../../log/state/producer-snapshot.ts'
+import { decodeProducers, UNLIMITED_PRODUCERS } from '../../log/state/producer-snapshot.ts'
 import { readFooter } from '../../log/segment/sealed-segment.ts'
 import { SectionKind, looksSealed } from '../../log/segment/segment-format.ts'
 import type { SectionLocation, SegmentFooter } from '../../log/segment/segment-format.ts'
@@ -32,7 +32,6 @@ const NAME = /^(\d{20})\.seg$/
 const TAIL_BYTES = 128
 /** The contents of larger trailer sections are not printed. */
 const SECTION_BYTES_MAX = 64 * 1024 * 1024
-const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
 const kindNames = new Map<number, string>(
   Object.entries(SectionKind).map(([name, kind]) => [kind, name]),
@@ -158,7 +157,7 @@ function* sectionRows(
   if (section.kind === SectionKind.index) yield* indexRows(bytes, footer.baseOffset)
   else if (section.kind === SectionKind.lineage) yield* lineageRows(Lineage.decode(reader))
   else if (section.kind === SectionKind.producers) {
-    yield* producerRows(decodeProducers(reader, ANY_PRODUCERS))
+    yield* producerRows(decodeProducers(reader, UNLIMITED_PRODUCERS))
   } else if (section.kind === SectionKind.aborted) {
     const aborted = new AbortedList()
     aborted.decode(reader)

@@ -3,7 +3,7 @@
 // stops at the first invalid block. It reports the rest of the file as damage.
 import { AbortedList } from '../../log/state/aborted.ts'
 import { Lineage } from '../../log/state/lineage.ts'
-import { decodeProducers } from '../../log/state/producer-snapshot.ts'
+import { decodeProducers, UNLIMITED_PRODUCERS } from '../../log/state/producer-snapshot.ts'
 import { INDEX_ENTRY_BYTES } from '../../log/segment/sparse-index.ts'
 import { TAIL_HEADER_BYTES, decodeTailBlock, tailBlockBytes } from '../../log/segment/tail-block.ts'
 import type { TailBlock } from '../../log/segment/tail-block.ts'
@@ -11,8 +11,6 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
 import { abortedRows, damageRow, indexRows, lineageRows, producerRows, timeOf } from './rows.ts'
 import { FileWindow, tryDecode, isDamage } from './window.ts'
-
-const ANY_PRODUCERS = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
 
 /** Decodes the sidecars of active segments. */
 export const tailDecoder = (crypto: Crypto): FileDecoder => ({
@@ -56,7 +54,7 @@ function blockRows(block: TailBlock, at: number, options: DumpOptions): DumpRow[
   const aborted = new AbortedList()
   aborted.decode(rest)
   const lineage = Lineage.decode(rest)
-  const producers = decodeProducers(rest, ANY_PRODUCERS)
+  const producers = decodeProducers(rest, UNLIMITED_PRODUCERS)
   const row: DumpRow = {
     what: 'checkpoint',
     at,

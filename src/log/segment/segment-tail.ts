@@ -25,8 +25,6 @@ import {
   type TailState,
 } from './tail-block.ts'
 
-/** `SegmentTail.due` returns true once this much data follows the last checkpoint. */
-export const CHECKPOINT_BYTES: number = 16 * MiB
 /** The last valid checkpoint of a sidecar. */
 export interface TailCheckpoint extends TailState {
   /** Whether a clean close wrote the checkpoint and no bytes follow it. */
@@ -119,11 +117,6 @@ export class SegmentTail {
   /** Bytes of data that the newest checkpoint describes; 0 when there is none. */
   get dataLength(): number {
     return this.#marks.at(-1)?.dataLength ?? 0
-  }
-
-  /** Whether enough data was appended for another checkpoint. */
-  due(dataLength: number): boolean {
-    return dataLength - this.dataLength >= CHECKPOINT_BYTES
   }
 
   /**

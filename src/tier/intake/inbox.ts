@@ -60,7 +60,7 @@ export class Inbox {
   }
 
   /** Looks up a receipt. Returns null if it is unknown or has expired. */
-  async look(receipt: string): Promise<Receipt | null> {
+  async status(receipt: string): Promise<Receipt | null> {
     const place = parseReceipt(receipt)
     if (place === null) return null
     const { name, index } = place

@@ -354,7 +354,7 @@ export class BlockReader {
     if (!(store instanceof FailoverStore)) return null
     const range = { from: i * BLOCK_BYTES, to: Math.min((i + 1) * BLOCK_BYTES, entry.dataLength) }
     const isValid = (bytes: Uint8Array): Promise<boolean> => this.#isValid(entry, i, bytes)
-    const found = await store.getSound(key, { range, signal }, isValid)
+    const found = await store.getVerified(key, { range, signal }, isValid)
     return found === null ? null : unpooledBlock(found.bytes)
   }
 
@@ -382,7 +382,7 @@ export class BlockReader {
         Promise.resolve(bytes.length === length)
       const other =
         store instanceof FailoverStore
-          ? await store.getSound(key, { range, signal }, hasFullLength)
+          ? await store.getVerified(key, { range, signal }, hasFullLength)
           : null
       if (other !== null) return new BufferLease(other.bytes, null, references)
       throw new OperatingError('corrupt', `Cannot use ${key}: it is shorter than was archived`)

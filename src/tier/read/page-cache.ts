@@ -72,7 +72,7 @@ export class PageCache {
       if (!isCorrupt || !(store instanceof FailoverStore)) throw error
       const isValid = (other: Uint8Array): Promise<boolean> =>
         Promise.resolve(pageHash(this.#crypto, other) === ref.hash)
-      const found = await store.getSound(key, {}, isValid)
+      const found = await store.getVerified(key, {}, isValid)
       if (found === null) throw error
       return openPage(this.#crypto, key, ref, found.bytes)
     }

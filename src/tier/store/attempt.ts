@@ -10,7 +10,7 @@ import type { ObjectSource, ObjectStore } from '../../ports/object-store.ts'
 export interface AttemptLimits {
   readonly clock: Clock
   /** Names the store in errors, for example "The object store s3://bucket". */
-  readonly who: string
+  readonly peer: string
   /** Monotonic time at which the attempt fails with `retry`. */
   readonly untilMs: number
   /** Aborts the attempt. It throws the reason if that is an OperatingError, otherwise `closed`. */
@@ -49,8 +49,8 @@ export function attemptWithin<T>(
       end(() => {
         limits.timedOut?.()
         const afterMs = Math.round(clock.monotonicMs() - startedMs)
-        const message = `${limits.who} has not answered within ${afterMs} ms`
-        fail(new OperatingError('retry', message, undefined, `${limits.who} does not answer`))
+        const message = `${limits.peer} has not answered within ${afterMs} ms`
+        fail(new OperatingError('retry', message, undefined, `${limits.peer} does not answer`))
       })
     })
     if (signal?.aborted === true) {

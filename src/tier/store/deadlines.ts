@@ -14,14 +14,14 @@ const BYTES_PER_SECOND_MIN = MiB
  * monotonic time and is evaluated when each call starts.
  */
 export function withDeadlines(store: ObjectStore, clock: Clock, dueMs: () => number): ObjectStore {
-  const who = nameOf(store)
+  const peer = nameOf(store)
   const within = <T>(
     { signal }: StoreCall,
     bytes: number,
     start: (call: { readonly signal: AbortSignal }) => Promise<T>,
   ): Promise<T> => {
     const untilMs = dueMs() + (bytes / BYTES_PER_SECOND_MIN) * 1000
-    return attemptWithin({ clock, who, untilMs, signal }, (attemptSignal) =>
+    return attemptWithin({ clock, peer, untilMs, signal }, (attemptSignal) =>
       start({ signal: attemptSignal }),
     )
   }

@@ -85,7 +85,7 @@ export class FailoverStore implements ObjectStore {
    * Rereads corrupt data from each store in turn until `isValid` accepts a copy. Returns null if no
    * copy is valid or there are no mirrors.
    */
-  async getSound(
+  async getVerified(
     key: string,
     options: GetOptions,
     isValid: (bytes: Uint8Array) => Promise<boolean>,

@@ -199,7 +199,7 @@ class Retrier {
         const timedOut = (): void => {
           this.counts.timeouts.value++
         }
-        const within = { clock, who: this.#storeName, untilMs, signal, timedOut }
+        const within = { clock, peer: this.#storeName, untilMs, signal, timedOut }
         return attemptWithin(within, (attemptSignal) => attempt(attemptSignal, number))
       })
     } catch (error) {

@@ -83,7 +83,7 @@ describe('DescribeConfigs', () => {
     const [flush, retention] = results[0]?.configs ?? []
     expect(retention?.synonyms).toEqual([{ name: 'retention.ms', value: '5', source: 1 }])
     expect(retention?.documentation).toMatch(/^Age in milliseconds/)
-    expect(flush?.documentation).toMatch('Has no effect: ack.after decides')
+    expect(flush?.documentation).toMatch(/Has no effect: .* Use ack.after/)
   })
 
   // Kafka reports the hours and minutes synonyms only after a value in milliseconds.

@@ -122,7 +122,7 @@ describe('Scrubber', () => {
     expect(one.given).toEqual([['a', 'c']])
     expect(one.damages).toEqual(['b', 'seg-1'])
     expect(rig.count('orphans_removed_total')).toBe(2)
-    const damaged = rig.lines.filter((line) => line.includes('not as it should be'))
+    const damaged = rig.lines.filter((line) => line.includes('archive is damaged'))
     expect(damaged).toEqual([expect.stringContaining('"b"'), expect.stringContaining('"seg-1"')])
     expect(rig.lines.slice(2)).toEqual(['info superseded objects wait to be removed {"objects":2}'])
     await rig.round()

@@ -165,7 +165,7 @@ export class ChaosBroker implements Leading {
         clock,
         telemetry,
         background: (name, work) => this.#supervisor.watch(name, work),
-        isKnown: (error) => this.tier.complaints.wasLogged(error),
+        isKnown: (error) => this.tier.failureLog.wasLogged(error),
         archives: () =>
           Array.from(
             this.#tiered(),

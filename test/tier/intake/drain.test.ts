@@ -129,7 +129,7 @@ describe('Drain', () => {
           Array.from({ length: OBJECTS }, (_, i) => i),
         )
         for (const [i, receipt] of receipts.entries()) {
-          expect(await inbox.look(receipt)).toEqual({
+          expect(await inbox.status(receipt)).toEqual({
             state: 'committed',
             partitions: [
               { partition: 0, baseOffset: 2 * i, endOffset: 2 * i + 1 },
@@ -158,7 +158,7 @@ describe('Drain', () => {
           .catch(() => undefined)
         await drain().round()
         const states = async (): Promise<unknown[]> =>
-          Promise.all(receipts.map(async (one) => (await inbox.look(one))?.state))
+          Promise.all(receipts.map(async (one) => (await inbox.status(one))?.state))
         const [committed, rejected] = ['committed', 'rejected']
         const others = [rejected, committed, committed, committed]
         expect(await states()).toEqual([committed, 'pending', ...others])
@@ -184,7 +184,7 @@ describe('Drain', () => {
       log.refusal = refusal
       expect(await drain().round()).toEqual({ committed: 0, rejected: 0, left: 2 })
     }
-    expect(await inbox.look(receipts[1] ?? '')).toEqual({ state: 'pending' })
+    expect(await inbox.status(receipts[1] ?? '')).toEqual({ state: 'pending' })
     log.refusal = null
     expect(await drain().round()).toEqual({ committed: 2, rejected: 0, left: 0 })
   })
@@ -213,9 +213,9 @@ describe('Drain', () => {
     log.refusal = new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, 'It is too large')
     const large = await inbox.put(topicId, [batch(3)])
     expect(await drain().round()).toEqual({ committed: 0, rejected: 3, left: 0 })
-    expect(await inbox.look(unknown)).toMatchObject({ state: 'rejected', why: 'There is none' })
-    expect(await inbox.look(large)).toMatchObject({ code: ErrorCode.MESSAGE_TOO_LARGE })
-    expect(await inbox.look(nameless)).toMatchObject({ code: ErrorCode.CORRUPT_MESSAGE })
+    expect(await inbox.status(unknown)).toMatchObject({ state: 'rejected', why: 'There is none' })
+    expect(await inbox.status(large)).toMatchObject({ code: ErrorCode.MESSAGE_TOO_LARGE })
+    expect(await inbox.status(nameless)).toMatchObject({ code: ErrorCode.CORRUPT_MESSAGE })
     const kept = await store.list({ prefix: 'rejected/', limit: 10 })
     expect(kept.objects.length).toBe(3)
   })
@@ -248,7 +248,7 @@ describe('Drain', () => {
     log.append(makeBatch({ base: 0, producerId: 2, producerEpoch: 1, sequence: 0, count: 1 }))
     const receipt = await inbox.put(topicId, [batch(1, 0, 3), batch(2)])
     await drain().round()
-    expect(await inbox.look(receipt)).toMatchObject({
+    expect(await inbox.status(receipt)).toMatchObject({
       ...{ state: 'rejected', code: ErrorCode.INVALID_PRODUCER_EPOCH },
       why: 'The log refuses it; 3 other records of the request were appended',
     })
@@ -272,7 +272,7 @@ describe('Drain', () => {
     isAway = false
     expect(await drain.round()).toEqual({ committed: 0, rejected: 1, left: 0 })
     const why = 'It is too large; 1 other records of the request were appended'
-    expect(await inbox.look(receipt)).toMatchObject({ why })
+    expect(await inbox.status(receipt)).toMatchObject({ why })
   })
 
   it('does not drain a bucket that has a new owner', async () => {
@@ -281,7 +281,7 @@ describe('Drain', () => {
     isOurs.value = false
     await drain().round()
     expect(log.batches).toEqual([])
-    expect(await inbox.look(receipt)).toEqual({ state: 'pending' })
+    expect(await inbox.status(receipt)).toEqual({ state: 'pending' })
   })
 
   it('deletes old receipts', async () => {
@@ -291,7 +291,7 @@ describe('Drain', () => {
     await drain().round()
     expect(await drain().expireReceipts(made.nowMs)).toBe(0)
     expect(await drain().expireReceipts(made.nowMs + 1)).toBe(1)
-    expect(await inbox.look(receipt)).toBeNull()
+    expect(await inbox.status(receipt)).toBeNull()
   })
 })
 
@@ -299,7 +299,7 @@ describe('Inbox', () => {
   it('returns null for unknown receipts', async () => {
     const { inbox } = bed()
     const receipt = await inbox.put(topicId, [batch(1)])
-    expect(await inbox.look(receipt)).toEqual({ state: 'pending' })
+    expect(await inbox.status(receipt)).toEqual({ state: 'pending' })
     for (const wrong of [
       receipt.replace(/.-0$/, (last) => (last === '0-0' ? '1-0' : '0-0')),
       receipt.replace('.', '/'),
@@ -307,7 +307,7 @@ describe('Inbox', () => {
       '',
       'constructor',
     ]) {
-      expect(await inbox.look(wrong)).toBeNull()
+      expect(await inbox.status(wrong)).toBeNull()
     }
   })
 
