@@ -10,6 +10,7 @@ import { RecordCursor } from '../../record/cursor.ts'
 import * as header from '../../record/header.ts'
 import { recordsSection } from '../../record/section.ts'
 import type { RecordTools, Section } from '../../record/section.ts'
+import { varlongBytes } from '../../record/sizes.ts'
 
 /** Maximum decompressed size of one batch, in bytes. */
 export const DECOMPRESSED_MAX: number = 256 * 1024 * 1024
@@ -164,14 +165,6 @@ function skipVarint(bytes: Uint8Array, at: number): number {
   let end = at
   while ((bytes[end] as number) >= 0x80) end++
   return end + 1
-}
-
-/** Returns the size of a safe integer's zigzag varint encoding. */
-function varlongBytes(value: number): number {
-  let rest = value < 0 ? -value * 2 - 1 : value * 2
-  let size = 1
-  for (; rest >= 128; size++) rest = Math.floor(rest / 128)
-  return size
 }
 
 function putInt64(view: DataView, at: number, value: number): void {

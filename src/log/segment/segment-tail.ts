@@ -8,7 +8,7 @@
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
-import { MiB, type Offset } from '../../base/units.ts'
+import type { Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { DiskFile } from '../../ports/disk.ts'
 import { AbortedList } from '../state/aborted.ts'
