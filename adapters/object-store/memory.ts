@@ -1,6 +1,7 @@
 // An in-memory object store for ephemeral brokers and for tests. It is also the simplest reference
 // implementation of the port. Its contents are lost when it closes.
 import { OperatingError } from '../../src/base/errors.ts'
+import { firstAtLeast } from '../../src/base/sorted.ts'
 import type {
   GetOptions,
   ListOptions,
@@ -157,16 +158,4 @@ class MemoryStore implements ObjectStore {
         `${String(this.#bytesMax)} that the store may hold; delete some objects`,
     )
   }
-}
-
-/** Index of the first key that is not below `least`. */
-function firstAtLeast(keys: readonly string[], least: string): number {
-  let low = 0
-  let high = keys.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((keys[middle] ?? '') < least) low = middle + 1
-    else high = middle
-  }
-  return low
 }

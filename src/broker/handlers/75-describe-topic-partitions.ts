@@ -2,6 +2,7 @@
 // partition index. The cursor points at the first partition of the next page. The page size is the
 // smaller of the client's and the broker's limit.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { firstAtLeast } from '../../base/sorted.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type {
@@ -54,18 +55,6 @@ const partitionsOf = (
     })
   }
   return partitions
-}
-
-/** Returns the index of the first name >= `from`. `names` must be sorted. */
-const firstAtLeast = (names: readonly string[], from: string): number => {
-  let low = 0
-  let high = names.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((names[middle] ?? '') < from) low = middle + 1
-    else high = middle
-  }
-  return low
 }
 
 const topicError = (name: string): Input<DescribeTopicPartitionsResponseTopic> => ({

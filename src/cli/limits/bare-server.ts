@@ -3,6 +3,7 @@
 // request it verifies the CRC-32C, stores the batch and responds. Comparing the two in one run
 // shows the broker's overhead on that machine and runtime.
 import { FormatError, asError } from '../../base/errors.ts'
+import { putInt32 } from '../../wire/fast/bytes.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { createCrypto } from '../../platform/crypto.ts'
 import { openDisk } from '../../platform/disk.ts'
@@ -193,8 +194,8 @@ class BareConnection implements ConnectionHandler {
     const out = new Uint8Array((ids.length / 2) * length)
     for (let i = 0, at = 0; i < ids.length; i += 2, at += length) {
       out.set(template.bytes, at)
-      putUint32(out, at + RESPONSE_CORRELATION_AT, ids[i] as number)
-      putUint32(out, at + template.partitionAt, ids[i + 1] as number)
+      putInt32(out, at + RESPONSE_CORRELATION_AT, ids[i] as number)
+      putInt32(out, at + template.partitionAt, ids[i + 1] as number)
     }
     this.#connection.write([out])
   }
@@ -211,11 +212,4 @@ function uint32(bytes: Uint8Array, at: number): number {
   const low =
     ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
   return (bytes[at] as number) * 0x1000000 + low
-}
-
-function putUint32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24
-  bytes[at + 1] = value >>> 16
-  bytes[at + 2] = value >>> 8
-  bytes[at + 3] = value
 }
