@@ -22,7 +22,7 @@ const ICON =
   "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'>" +
   "<path stroke='%23888' stroke-width='2.5' d='M2 4h12M2 8h9M2 12h12'/></svg>"
 
-/** The page of `parts`. */
+/** Builds an HTML page and its content security policy. */
 export function pageOf({ title, style, body, script }: PageParts, crypto: Crypto): Page {
   const hashOf = (text: string): string =>
     `'sha256-${toBase64(crypto.sha256(new TextEncoder().encode(text)))}'`
