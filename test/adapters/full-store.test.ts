@@ -20,7 +20,7 @@ test.each([
   [403, 'rateLimitExceeded', 'is busy'],
   [503, 'ServerBusy', 'is busy'],
   [500, 'InternalError', 'is busy'],
-])('an answer of %i %s tells that the store %s', (status, code, trouble) => {
+])('a %i %s response means that the store %s', (status, code, trouble) => {
   const error = storeError(WORDS, 'write', 'a', new ResponseError({ status, code }))
   expect(error).toMatchObject({
     kind: 'retry',

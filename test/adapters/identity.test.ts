@@ -35,10 +35,10 @@ async function listen(): Promise<{ readonly server: Server; readonly endpoint: s
       const { url: path = '', headers } = request
       const one = { path, headers, body: Buffer.concat(chunks).toString() }
       asked.push(one)
-      const told = answer(one)
-      if (told === null) return
-      response.writeHead(told.status, { 'content-type': 'application/json' })
-      response.end(JSON.stringify(told.body))
+      const reply = answer(one)
+      if (reply === null) return
+      response.writeHead(reply.status, { 'content-type': 'application/json' })
+      response.end(JSON.stringify(reply.body))
     })
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -120,7 +120,7 @@ describe('credentialsOf() for Azure', () => {
     ],
     ['a date, as it once did', () => new Date(Date.now() + 3_600_000).toUTCString(), 1],
     ['nothing that can be read', () => 'soon', 2],
-  ])('takes a token whose end is told by %s', async (_how, time, requests) => {
+  ])('accepts a token with its expiry in %s', async (_how, time, requests) => {
     answer = () => ({ status: 200, body: { access_token: 'token', expires_on: time() } })
     const identity = { IDENTITY_ENDPOINT: `${endpoint}/msi`, IDENTITY_HEADER: 'header' }
     expect(await tokenFor(identity)).toEqual(['token', 'token', 'token'])
@@ -209,7 +209,7 @@ describe('credentialsOf() for Azure', () => {
       [400, 'unknownCaller'],
       [404, 'noToken'],
       [503, 'noToken'],
-    ])('tells what a %i means', { timeout: 30_000 }, async (status, meaning) => {
+    ])('classifies status %i', { timeout: 30_000 }, async (status, meaning) => {
       // @azure/identity caches tokens per identity.
       vi.stubEnv('AZURE_CLIENT_ID', `client-${String(status)}`)
       answer = () => ({ status, body: { error: 'no', error_description: 'no' } })
@@ -224,11 +224,11 @@ describe('credentialsOf() for Azure', () => {
     [400, 401],
     [401, 401],
     [503, 503],
-  ])('tells a refusal (%i) from a service that is busy', async (status, told) => {
+  ])('distinguishes a rejection (%i) from a busy service', async (status, expiry) => {
     answer = () => ({ status, body: { error: 'no' } })
     const secret = { AZURE_CLIENT_SECRET: 's', AZURE_AUTHORITY_HOST: endpoint }
     const error = await tokenFor({ ...client, ...secret }).catch((caught: unknown) => caught)
-    expect((error as ResponseError).status).toBe(told)
+    expect((error as ResponseError).status).toBe(expiry)
   })
 })
 
@@ -268,8 +268,8 @@ describe('service accounts of Google', () => {
     expect(asked[1]?.headers['authorization']).toBe('Bearer token')
     const assertion = new URLSearchParams(asked[0]?.body).get('assertion') ?? ''
     const [head = '', claims = '', signature = ''] = assertion.split('.')
-    const told = JSON.parse(Buffer.from(claims, 'base64url').toString()) as object
-    expect(told).toMatchObject({ iss: 'robot@project' })
+    const payload = JSON.parse(Buffer.from(claims, 'base64url').toString()) as object
+    expect(payload).toMatchObject({ iss: 'robot@project' })
     const bytes = Buffer.from(signature, 'base64url')
     expect(verify('sha256', Buffer.from(`${head}.${claims}`), publicKey, bytes)).toBe(true)
     const url = (await store.sign?.('a/b c+d'.replace(' ', '_'), 60_000)) ?? ''

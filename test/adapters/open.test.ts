@@ -128,7 +128,7 @@ describe('storeError()', () => {
     [403, 'AuthorizationFailure', 'refused', 'access denied (AuthorizationFailure); check cred'],
     [0, 'ECONNREFUSED', 'retry', 'the store cannot be reached (ECONNREFUSED)'],
     [400, 'InvalidArgument', 'refused', 'the store refuses it (InvalidArgument); check'],
-  ])('tells %i %s as %s', (status, code, kind, why) => {
+  ])('classifies %i %s as %s', (status, code, kind, why) => {
     const error = storeError(words, 'write', 'k', new ResponseError({ status, code }))
     expect(error).toBeInstanceOf(OperatingError)
     expect((error as OperatingError).kind).toBe(kind)

@@ -25,17 +25,17 @@ describe('StoreThread', () => {
     const own = new StoreThread()
     const store = await own.open(server.url, server.environment)
     const body = patterned(20 * MiB + 7, 3)
-    const given: Uint8Array[] = []
+    const buffers: Uint8Array[] = []
     const back: Uint8Array[] = []
     await store.put('a', {
       size: body.length,
       read: (from, to) => {
-        given.push(shared(body.subarray(from, to)))
-        return Promise.resolve(given.at(-1) ?? body)
+        buffers.push(shared(body.subarray(from, to)))
+        return Promise.resolve(buffers.at(-1) ?? body)
       },
       recycle: (bytes) => void back.push(bytes),
     })
-    expect(new Set(back)).toEqual(new Set(given))
+    expect(new Set(back)).toEqual(new Set(buffers))
     const out = new Set<Uint8Array>()
     const memory = {
       take: (bytes: number) => {

@@ -26,10 +26,10 @@ describe('findInvalidUtf8()', () => {
     const bytes = fc.array(fc.oneof(near, lead), { maxLength: 12 })
     fc.assert(
       fc.property(bytes, (list) => {
-        const given = Uint8Array.from(list)
-        const at = findInvalidUtf8(given)
-        expect(at < 0).toBe(decodes(given))
-        if (at >= 0) expect(decodes(given.subarray(0, at))).toBe(true)
+        const input = Uint8Array.from(list)
+        const at = findInvalidUtf8(input)
+        expect(at < 0).toBe(decodes(input))
+        if (at >= 0) expect(decodes(input.subarray(0, at))).toBe(true)
       }),
       { numRuns: 5000 },
     )

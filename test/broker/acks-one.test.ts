@@ -11,7 +11,7 @@ import { createTopic, deleteRecords, listOffset, produce } from './requests.ts'
 let syncMs = 0
 const clock = createClock()
 
-/** The file with syncs that take `syncMs`. */
+/** Wraps a file so that each sync takes `syncMs`. */
 const slowly = (file: DiskFile): DiskFile => ({
   path: file.path,
   direct: file.direct,
@@ -65,13 +65,16 @@ test.each([
   ['the end', -1, 3],
   ['the largest time', -3, 0],
   ['a time', 1000, 0],
-])('ListOffsets of %s knows what acks=1 acknowledged [P14, L2]', async (_, timestamp, offset) => {
-  const topic = await written()
-  const found = await listOffset(client, topic, timestamp)
-  expect(found).toMatchObject({ errorCode: 0, offset })
-})
+])(
+  'ListOffsets of %s includes records acknowledged with acks=1 [P14, L2]',
+  async (_, timestamp, offset) => {
+    const topic = await written()
+    const found = await listOffset(client, topic, timestamp)
+    expect(found).toMatchObject({ errorCode: 0, offset })
+  },
+)
 
-test('DeleteRecords reaches what acks=1 acknowledged [P14, A7]', async () => {
+test('DeleteRecords covers records acknowledged with acks=1 [P14, A7]', async () => {
   const topic = await written()
   expect(await deleteRecords(client, topic, 2)).toMatchObject({ errorCode: 0, lowWatermark: 2 })
   const again = await written()

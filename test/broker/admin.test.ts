@@ -25,7 +25,7 @@ beforeAll(async () => {
 })
 afterAll(() => lab.close())
 
-/** The answers of one API in each of its versions. */
+/** Calls an API in every version and returns the responses. */
 const inAll = async <Q, R>(api: Pair<Q, R>, body: Input<Q>): Promise<readonly R[]> => {
   const answers: R[] = []
   for (const version of versionsOf(api)) answers.push(await client.call(api, version, body))
@@ -100,8 +100,8 @@ describe('with one broker', () => {
       }
     }
     for (const one of await inAll(api, { topicPartitions: null })) {
-      const told = one.replicaElectionResults.flatMap(({ partitionResult }) => partitionResult)
-      expect([one.errorCode, told]).toEqual([0, []])
+      const results = one.replicaElectionResults.flatMap(({ partitionResult }) => partitionResult)
+      expect([one.errorCode, results]).toEqual([0, []])
     }
     const odd = await inAll(api, { electionType: 5, topicPartitions })
     // Version 0 has no type.

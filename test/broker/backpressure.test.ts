@@ -12,7 +12,7 @@ import { Api, createTopic, type TopicRef } from './requests.ts'
 
 const CACHE_BYTES = 16 * MiB
 
-/** A disk in memory whose segments take a while to be written. */
+/** Creates an in-memory disk with slow segment writes. */
 function slowDisk(writeMs: number): Disk {
   const disk = createMemoryDisk(2048 * MiB)
   const slow = (file: DiskFile): DiskFile =>
@@ -44,7 +44,7 @@ interface Load {
   readonly producers: number
   readonly requests: number
   readonly batchBytes: number
-  /** Partitions that each request names. */
+  /** Number of partitions per request. */
   readonly partitions: number
 }
 
@@ -85,7 +85,7 @@ describe('a slow disk causes no produce errors', () => {
     return createTopic(client, { partitions: load.partitions, configs })
   }
 
-  /** The largest use of the cache's memory while `work` runs. */
+  /** Returns the write cache's peak memory use while `work` runs. */
   const peakOf = async (work: Promise<unknown>): Promise<number> => {
     let peak = 0
     const look = setInterval(() => {
@@ -123,7 +123,7 @@ describe('a slow disk causes no produce errors', () => {
       const codes = (await work).flat()
       expect(codes).toHaveLength(load.producers * load.requests * load.partitions)
       expect(codes.filter((code) => code !== 0)).toEqual([])
-      // One request goes beyond the cache, rounded up to whole chunks.
+      // The cache may exceed its limit by one request, rounded up to whole chunks.
       const requestBytes = load.partitions * Math.ceil((load.batchBytes + KiB) / MiB + 1) * MiB
       expect(peak).toBeLessThanOrEqual(CACHE_BYTES + requestBytes)
     },

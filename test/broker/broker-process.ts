@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
-/** The command line. */
+/** Path of the CLI entry point. */
 export const launcher: string = fileURLToPath(new URL('../../bin/stratalog', import.meta.url))
 const START_MS = 60_000
 
-/** A process that serves. */
+/** A running broker process. */
 export interface BrokerProcess {
   readonly bootstrap: string
   readonly http: string

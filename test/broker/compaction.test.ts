@@ -114,7 +114,7 @@ describe('a compacted topic', () => {
     await settled(topic, 8)
   })
 
-  test('lets an idempotent producer go on, after a restart too [D1]', async () => {
+  test('keeps idempotent producer state, including across a restart [D1]', async () => {
     const topic = await compactedTopic()
     const producer = { producerId: await newProducer(client), producerEpoch: 0 }
     for (let i = 0; i < 6; i++) await put(topic, 'k', `v${i}`, { ...producer, baseSequence: i })
@@ -158,7 +158,7 @@ describe('a compacted topic', () => {
     ])
   })
 
-  test('moves its start into a hole, and frees what lies before it [D3]', async () => {
+  test('advances its start into an offset gap and frees earlier data [D3]', async () => {
     const topic = await compactedTopic({ 'cleanup.policy': 'compact,delete' })
     for (let i = 0; i < 10; i++) await put(topic, `k${i % 2}`, `v${i}`)
     await settled(topic, 3)

@@ -133,7 +133,7 @@ describe('headers', () => {
       for (const version of versionsOf(api)) {
         const body =
           api.request.key === 18 ? { clientSoftwareName: 'a', clientSoftwareVersion: '1' } : {}
-        // The answer is decoded by its table and must fill its frame to the last byte.
+        // call() checks that decoding the response consumes the whole frame.
         await client.call(api, version, body as never, { clientId: null })
       }
     }
@@ -251,17 +251,17 @@ describe('ApiVersions', () => {
     },
   )
 
-  test('reports exactly what is served, Produce from 0 [V3, V7, V8, V9]', async () => {
+  test('reports exactly the supported APIs, Produce from version 0 [V3, V7, V8, V9]', async () => {
     client = await lab.client()
     const { apiKeys } = await client.call(Api.apiVersions, 4, {
       clientSoftwareName: 'test',
       clientSoftwareVersion: '1.0',
     })
-    const told = new Map(apiKeys.map(({ apiKey, ...range }) => [apiKey, range]))
+    const ranges = new Map(apiKeys.map(({ apiKey, ...range }) => [apiKey, range]))
     const known = (Object.values(Api) as (typeof Api.metadata)[]).map(({ request }) => request)
-    expect([...told.keys()]).toEqual(known.map(({ key }) => key))
+    expect([...ranges.keys()]).toEqual(known.map(({ key }) => key))
     for (const { key, min, max } of known) {
-      const range = must(told.get(key ?? -1), 'range')
+      const range = must(ranges.get(key ?? -1), 'range')
       expect([key, range.minVersion]).toEqual([key, key === 0 ? 0 : min])
       expect([key, range.maxVersion]).toEqual([key, max])
     }

@@ -60,7 +60,7 @@ async function fill(topic: TopicRef, segments: number): Promise<void> {
 const keys = async (): Promise<string[]> =>
   (await store.list({ prefix: '', limit: 1_000 })).objects.map(({ key }) => key)
 
-/** Restores the cluster to another disk; its process never starts. */
+/** Restores the cluster to another disk without starting a broker on it. */
 async function restoreElsewhere(): Promise<void> {
   await restoreCluster(
     {
@@ -76,11 +76,11 @@ async function restoreElsewhere(): Promise<void> {
   )
 }
 
-/** How often archiving has failed. */
+/** Returns the number of archiving failures. */
 const failures = (): number =>
   Number(/^stratalog_tier_failures_total (\d+)/m.exec(telemetry.render('text'))?.[1])
 
-test.each(['goes on to produce', 'creates a topic', 'deletes the topic'])(
+test.each(['keeps producing', 'creates a topic', 'deletes the topic'])(
   'a broker whose cluster lives on elsewhere harms nothing when a client %s',
   async (what) => {
     const topic = await createTopic(client, { configs: TIERED })
@@ -92,7 +92,7 @@ test.each(['goes on to produce', 'creates a topic', 'deletes the topic'])(
     await until(keys, (all) => all.some((key) => key.startsWith('meta/')))
     await restoreElsewhere()
     const before = await keys()
-    if (what === 'goes on to produce') await fill(topic, 2)
+    if (what === 'keeps producing') await fill(topic, 2)
     if (what === 'creates a topic') {
       await fill(await createTopic(client, { configs: TIERED }), 2)
     }
@@ -108,7 +108,7 @@ test.each(['goes on to produce', 'creates a topic', 'deletes the topic'])(
     expect(after).toEqual(expect.arrayContaining(before))
     // An upload already in flight leaves an orphan, which the new incarnation removes.
     const added = after.filter((key) => !before.includes(key))
-    expect(added.filter((key) => what !== 'goes on to produce' || !ORPHAN.test(key))).toEqual([])
+    expect(added.filter((key) => what !== 'keeps producing' || !ORPHAN.test(key))).toEqual([])
     expect(said).toHaveLength(1)
     expect(said[0]).toContain('was restored from it elsewhere and now runs there; stop this one')
     expect((await produce(client, await createTopic(client), batchOf(['on']))).errorCode).toBe(0)

@@ -85,7 +85,7 @@ test('400 partitions that roll, a kill and a restart need no more than 256 descr
 })
 
 test.each(['bootstrap', 'http'] as const)(
-  'idle clients on its %s port leave descriptors for the log, and for those who come later',
+  'idle clients on its %s port leave descriptors for the log and for new clients',
   async (port) => {
     const kafka = await start(300)
     await create(kafka, 'orders', 4)

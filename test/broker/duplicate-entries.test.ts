@@ -188,8 +188,8 @@ describe('authorized operations without an authorizer', () => {
       })
       // Since version 6 a group that does not exist is an error, and has no operations.
       const absent = asked && version < 6 ? GROUP : UNASKED
-      const told = groups.map(({ authorizedOperations }) => authorizedOperations)
-      expect(told).toEqual([asked ? GROUP : UNASKED, absent])
+      const operations = groups.map(({ authorizedOperations }) => authorizedOperations)
+      expect(operations).toEqual([asked ? GROUP : UNASKED, absent])
     }
   })
 

@@ -47,7 +47,7 @@ const filled = async (
   return topic
 }
 
-/** Whether a fetch is still waiting after a later request of another client was answered. */
+/** Returns whether a fetch is still pending after another client's later request completes. */
 const waits = async (fetching: Promise<unknown>): Promise<boolean> => {
   let done = false
   const note = (): void => {
@@ -58,24 +58,27 @@ const waits = async (fetching: Promise<unknown>): Promise<boolean> => {
   return !done
 }
 
-/** Longer than a test may take. */
+/** A wait longer than the test timeout. */
 const LONG = { maxWaitMs: 60_000 }
 
 describe('a fetch', () => {
-  test.each(versionsOf(Api.fetch))('in version %i reads what was written [F1]', async (version) => {
-    const topic = await filled([['a', 'b', 'c'], ['d']])
-    for (const from of [0, 1, 2, 3]) {
-      const read = await fetch(client, topic, from, { version })
-      expect(read).toMatchObject({ partitionIndex: 0, errorCode: 0, highWatermark: 4 })
-      // An offset inside a batch gets the whole batch; the client skips.
-      expect(valuesIn(read.records)).toEqual(from < 3 ? ['a', 'b', 'c', 'd'] : ['d'])
-      expect(read.logStartOffset).toBe(version >= 5 ? 0 : -1)
-      expect(read.preferredReadReplica).toBe(-1)
-      expect(read.divergingEpoch).toEqual({ epoch: -1, endOffset: -1 })
-    }
-  })
+  test.each(versionsOf(Api.fetch))(
+    'version %i returns the produced records [F1]',
+    async (version) => {
+      const topic = await filled([['a', 'b', 'c'], ['d']])
+      for (const from of [0, 1, 2, 3]) {
+        const read = await fetch(client, topic, from, { version })
+        expect(read).toMatchObject({ partitionIndex: 0, errorCode: 0, highWatermark: 4 })
+        // An offset inside a batch returns the whole batch. The client skips earlier records.
+        expect(valuesIn(read.records)).toEqual(from < 3 ? ['a', 'b', 'c', 'd'] : ['d'])
+        expect(read.logStartOffset).toBe(version >= 5 ? 0 : -1)
+        expect(read.preferredReadReplica).toBe(-1)
+        expect(read.divergingEpoch).toEqual({ epoch: -1, endOffset: -1 })
+      }
+    },
+  )
 
-  test.each(versionsOf(Api.fetch))('in version %i tells its errors [W13, F16]', async (version) => {
+  test.each(versionsOf(Api.fetch))('version %i reports errors [W13, F16]', async (version) => {
     const absent = { name: 'absent', topicId: '33333333-3333-3333-3333-333333333333' }
     const topic = await filled([['a']])
     const unknown = await fetch(client, absent, 0, { version, ...LONG })
@@ -100,7 +103,7 @@ describe('a fetch', () => {
     expect(await Promise.all([0, 2, 3, 4, 5].map(code))).toEqual([1, 1, 0, 0, 1])
     const read = await fetch(client, topic, 3)
     expect(read.logStartOffset).toBe(3)
-    // The log start lies inside a batch, which is given whole all the same.
+    // The log start offset is inside a batch. The broker still returns the whole batch.
     expect(recordsIn(read.records).map(([offset]) => offset)).toEqual([2, 3])
     const end = await fetch(client, topic, 4)
     expect([end.errorCode, end.records]).toEqual([0, new Uint8Array(0)])

@@ -51,7 +51,7 @@ class HeldSocket implements Connection {
   }
 }
 
-/** A connection with its surroundings; `answer` is what every request gets. */
+/** Creates a connection with fake dependencies. `answer` produces every response. */
 function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER) {
   const turns: (() => void)[] = []
   const reliefs: (() => void)[] = []
@@ -224,7 +224,7 @@ describe('KafkaConnection', () => {
 })
 
 describe('ResponseMemory', () => {
-  it('reserve() gives an eighth of what is left, and nothing when that is too little', () => {
+  it('reserve() grants an eighth of the remainder, or nothing if that is too small', () => {
     const memory = new ResponseMemory(64 * MiB)
     expect(memory.reserve(100 * MiB)).toBe(8 * MiB)
     expect(memory.reserve(100 * MiB)).toBe(7 * MiB)

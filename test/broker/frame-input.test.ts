@@ -9,14 +9,14 @@ import { concatBytes } from '../../src/base/bytes.ts'
 
 const LIMIT = 8 * MiB
 
-/** A frame of `size` bytes that starts with its number, and its prefix. */
+/** Builds a length-prefixed frame of `size` bytes that starts with `number`. */
 function frame(size: number, number: number): Uint8Array {
   const bytes = new Uint8Array(4 + size).fill(number & 0xff)
   new DataView(bytes.buffer).setInt32(0, size)
   return bytes
 }
 
-/** Feeds bytes as a transport does: into the target when there is one, else into its own memory. */
+/** Feeds bytes like a transport, writing into the input's target buffer if it has one. */
 function deliver(input: FrameInput, bytes: Uint8Array, sizes: readonly number[]): void {
   const shared = new Uint8Array(256 * KiB)
   let at = 0
@@ -73,7 +73,7 @@ describe('FrameInput', () => {
   it('push() hands out every frame once and in order, however the bytes are cut', () => {
     fc.assert(
       fc.property(anySizes, anyPieces, (sizes, pieces) => {
-        // Big frames in pieces of a few bytes take long and show nothing new.
+        // Delivering large frames in tiny chunks is slow and adds no coverage.
         const total = sizes.reduce((sum, size) => sum + size, 0)
         const cut = total > 50_000 ? pieces.map((piece) => Math.max(piece, 997)) : pieces
         const memory = new FrameMemory(64 * MiB)

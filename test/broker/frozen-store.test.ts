@@ -17,7 +17,7 @@ beforeEach(() => {
 })
 afterAll(() => cold.close())
 
-/** Values by topic that one fetch gets, from the beginning of `orders` and from `from` of `hot`. */
+/** Fetches `orders` from its start and `hot` at `from` in one request. Returns values by topic. */
 async function fetchBoth(from: number, maxWaitMs: number): Promise<Record<string, number>> {
   const one = fetchBody(cold.topic, 0, { maxWaitMs })
   const { topics } = fetchBody(hot, from)

@@ -35,10 +35,10 @@ export function freezing(inner: ObjectStore, frost: Frost): ObjectStore {
   }
 }
 
-/** Records of the topic, and the offset before which none is on the broker's disk. */
+/** Number of records in the topic. */
 export const RECORDS = 60
 
-/** A broker with a topic `orders` that begins in the store. */
+/** A broker whose oldest `orders` records are only in the object store. */
 export interface Cold {
   readonly broker: Broker
   readonly client: Client
@@ -48,7 +48,7 @@ export interface Cold {
   readonly store: ObjectStore
   /** First offset on the broker's disk. */
   readonly localStart: number
-  /** One more client. */
+  /** Connects another client. */
   other(): Promise<Client>
   close(): Promise<void>
 }
@@ -67,7 +67,7 @@ const TIERED = {
 }
 const EARLIEST_LOCAL = -4
 
-/** Opens the broker; resolves once the first records have left its disk. */
+/** Opens the broker and waits until local retention has deleted the oldest records. */
 export async function openCold(): Promise<Cold> {
   const frost = new Frost()
   const store = freezing(openMemoryStore(), frost)

@@ -15,7 +15,7 @@ let running: BrokerProcess | null = null
 const mount = (...words: readonly string[]): boolean =>
   spawnSync('mount', [...words, join(folder, 'disk')]).status === 0
 
-/** Why no disk can be mounted here; null when one can. */
+/** The reason a test disk cannot be mounted, or null if it can. */
 const obstacle = ((): string | null => {
   if (process.platform !== 'linux') return 'tmpfs is of Linux'
   if (process.getuid?.() !== 0) return 'only root can mount a disk'
@@ -38,14 +38,14 @@ afterEach(async () => {
   fs.rmSync(folder, { recursive: true, force: true })
 })
 
-/** Takes every byte that is free. */
+/** Fills all free space on the disk. */
 function fillUp(): void {
   const fd = fs.openSync(join(folder, 'disk', `filler-${String(Date.now())}`), 'w')
   for (let size = MiB; size >= 1; size >>= 1) {
     try {
       for (;;) if (fs.writeSync(fd, new Uint8Array(size)) < size) break
     } catch {
-      // Less than this is left.
+      // The remaining space is smaller than this write.
     }
   }
   fs.closeSync(fd)

@@ -22,7 +22,7 @@ let names = 0
 const newGroup = (): string => `group-${++names}`
 const text = new TextDecoder()
 
-/** A member of a group on a connection of its own. */
+/** A group member with its own connection. */
 class Member {
   readonly client: Client
   readonly group: string
@@ -133,9 +133,11 @@ test('the coordinator is found by every version, its topic made on the way [G18]
       (answer) =>
         answer.coordinators.every(({ errorCode }) => errorCode === 0) && answer.errorCode === 0,
     )
-    const told = version >= 4 ? found.coordinators : [found]
-    expect(told.map(({ host, port }) => ({ host, port }))).toEqual(told.map(() => lab.broker.kafka))
-    expect(told.map(({ nodeId }) => nodeId)).toEqual(told.map(() => 1))
+    const coordinators = version >= 4 ? found.coordinators : [found]
+    expect(coordinators.map(({ host, port }) => ({ host, port }))).toEqual(
+      coordinators.map(() => lab.broker.kafka),
+    )
+    expect(coordinators.map(({ nodeId }) => nodeId)).toEqual(coordinators.map(() => 1))
   }
   const { topics } = await client.call(Api.metadata, 12, { topics: null })
   const offsets = topics.find(({ name }) => name === '__consumer_offsets')
@@ -144,7 +146,7 @@ test('the coordinator is found by every version, its topic made on the way [G18]
 
 describe('a group', () => {
   test.each(versionsOf(Api.joinGroup))(
-    'takes members by JoinGroup version %i and hands out what its leader says [G1, G5, G9, G16]',
+    'admits members with JoinGroup version %i and distributes assignments [G1, G5, G9, G16]',
     async (version) => {
       const group = newGroup()
       const leader = await Member.connect(group)
@@ -341,7 +343,7 @@ describe('offsets', () => {
     expect(await committed('a group nobody knows', topic.name)).toBe(-1)
   })
 
-  test('are refused for what does not exist [O1, O2, O4, O7]', async () => {
+  test('are rejected for unknown resources [O1, O2, O4, O7]', async () => {
     const topic = await createTopic(client)
     const member = await Member.connect(newGroup())
     await member.join()

@@ -91,7 +91,7 @@ interface Pending {
   fail(error: Error): void
 }
 
-/** How a request is sent. */
+/** Options for sending a request. */
 export interface SendOptions {
   readonly clientId?: string | null
   readonly correlationId?: number
@@ -103,9 +103,9 @@ export class Client {
   #pending: Pending[] = []
   #bytes = new Uint8Array(0)
   #nextId = 1
-  /** Correlation ids in the order in which their answers came. */
+  /** Correlation ids in response order. */
   readonly order: number[] = []
-  /** Resolves when the connection is gone. */
+  /** Resolves when the connection closes. */
   readonly closed: Promise<void>
   isClosed = false
 
@@ -140,7 +140,7 @@ export class Client {
     return this.#bytes.length
   }
 
-  /** The frame of a request. */
+  /** Encodes a request frame. */
   frame<Q, R>(api: Pair<Q, R>, version: number, body: Input<Q>, options: SendOptions = {}) {
     const writer = new Writer()
     writeRequestFrame(writer, must(apiOf(api.request.key ?? -1), 'api'), {
@@ -153,7 +153,7 @@ export class Client {
     return writer.copy()
   }
 
-  /** Sends a request; resolves with the decoded answer, rejects when the connection closes. */
+  /** Sends a request and returns the decoded response. Rejects if the connection closes. */
   call<Q, R>(
     api: Pair<Q, R>,
     version: number,
@@ -167,7 +167,7 @@ export class Client {
     return answer
   }
 
-  /** Sends a request that gets no answer. */
+  /** Sends a request that has no response. */
   send<Q, R>(api: Pair<Q, R>, version: number, body: Input<Q>, options: SendOptions = {}): void {
     this.write(this.frame(api, version, body, options))
   }
@@ -283,7 +283,7 @@ export class Lab {
     await this.broker.close()
   }
 
-  /** Stops the broker and starts it on the same data, with other settings if some are given. */
+  /** Restarts the broker on the same data, optionally with changed settings. */
   async restart(settings: Readonly<Record<string, string>> = {}): Promise<Client> {
     await this.#stop()
     const kept = this.#options.settings
@@ -307,7 +307,7 @@ export class Lab {
   }
 }
 
-/** A batch of records with these values, stamped now; null values are null. */
+/** Builds a batch with one record per value, timestamped with the current time. */
 export function batchOf(
   values: readonly (string | null)[],
   options: BatchOptions & { readonly key?: string | null; readonly timestampMs?: number } = {},
@@ -321,7 +321,7 @@ export function batchOf(
   return build(records, rest)
 }
 
-/** One batch as it was read. */
+/** A batch from a fetch response. */
 export interface SeenBatch {
   readonly baseOffset: number
   readonly lastOffset: number
@@ -329,7 +329,7 @@ export interface SeenBatch {
   readonly bytes: Uint8Array
 }
 
-/** The whole batches in the bytes of a fetched partition; throws if there is a fragment. */
+/** Splits fetched bytes into batches. Throws on a partial batch. */
 export function batchesIn(records: Uint8Array | null): SeenBatch[] {
   const bytes = records ?? new Uint8Array(0)
   const seen: SeenBatch[] = []
@@ -361,7 +361,7 @@ export const recordsIn = (records: Uint8Array | null): [number, string | null][]
     ]),
   )
 
-/** Only the values. */
+/** Returns the record values in fetched bytes. */
 export const valuesIn = (records: Uint8Array | null): (string | null)[] =>
   recordsIn(records).map(([, value]) => value)
 

@@ -15,7 +15,7 @@ beforeAll(async () => {
 })
 afterAll(() => lab.close())
 
-/** A producer on a topic of its own. */
+/** A producer with its own topic. */
 class Producer {
   readonly topic: TopicRef
   readonly id: number
@@ -93,7 +93,7 @@ describe('a producer', () => {
         expect(await producer.send(sequences[i] ?? 0, batches[i] ?? [])).toEqual([0, sequences[i]])
       }
     }
-    // The sixth from the end is out of the window [I3].
+    // The sixth most recent batch is outside the deduplication window [I3].
     expect(await producer.send(0, ['a'])).toEqual(GAP)
     expect(await producer.log()).toEqual(before)
     expect(await producer.send(9, ['j'])).toEqual([0, 9])
@@ -201,7 +201,7 @@ test('a producer is forgotten after producer.id.expiration.ms, another is not [I
   }
   expect(await send(idle, 0)).toBe(0)
   let sequence = 0
-  // Sequence 7 is a gap for as long as the idle producer is remembered.
+  // Sequence 7 is out of order until the idle producer's state expires.
   await expect
     .poll(
       async () => {

@@ -1,4 +1,4 @@
-// A broker gives back the memory of large requests once it is idle.
+// Tests that an idle broker releases the memory it used for large requests.
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

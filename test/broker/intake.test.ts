@@ -63,8 +63,8 @@ it('a broker drains records that gateways accepted while it was down', async () 
     broker = await startIn(dataDir)
     for (const [i, receipt] of receipts.entries()) {
       const partitions = [{ partition: 0, baseOffset: i, endOffset: i + 1 }]
-      const told = { state: 'committed', partitions }
-      await vi.waitFor(async () => expect(await inbox.status(receipt)).toEqual(told), 20_000)
+      const expected = { state: 'committed', partitions }
+      await vi.waitFor(async () => expect(await inbox.status(receipt)).toEqual(expected), 20_000)
     }
     const path = `${urlOf(broker)}/topics/orders/partitions/0/records?offset=0&format=ndjson`
     expect(await (await fetch(path)).text()).toBe(values.map((one) => `${one}\n`).join(''))
@@ -91,14 +91,14 @@ it('a new producer continues while its first records are in the intake', async (
       body: Uint8Array.from(batchOf('second', producerId, 1)),
     }
     const path = `${urlOf(broker)}/topics/orders/records?partition=0`
-    const told = async (): Promise<[number, unknown]> => {
+    const getReceipt = async (): Promise<[number, unknown]> => {
       const response = await fetch(path, init)
       return [response.status, await response.json()]
     }
-    const [status] = await told()
+    const [status] = await getReceipt()
     expect([200, 503]).toContain(status)
     await vi.waitFor(
-      async () => expect(await told()).toMatchObject([200, { baseOffset: 1 }]),
+      async () => expect(await getReceipt()).toMatchObject([200, { baseOffset: 1 }]),
       20_000,
     )
     const first = { partitions: [{ baseOffset: 0 }] }

@@ -22,7 +22,7 @@ beforeAll(async () => {
 })
 afterAll(() => lab.close())
 
-/** A topic whose records have these times, batch by batch, in ms before now. */
+/** Creates a topic from batches of record ages in ms. */
 const timed = async (
   batches: readonly (readonly number[])[],
   options: { codec?: Codec; configs?: Record<string, string> } = {},
@@ -133,7 +133,7 @@ describe('ListOffsets', () => {
     expect(found).toBeGreaterThanOrEqual(NOW)
   })
 
-  test('never reports what is above the high watermark [L6]', async () => {
+  test('never reports offsets above the high watermark [L6]', async () => {
     const topic = await timed([[10]])
     const sent = produce(client, topic, batchOf(['in flight'], { timestampMs: NOW + 60_000 }))
     const other = await lab.client()
@@ -176,7 +176,7 @@ describe('ListOffsets', () => {
 })
 
 test.each(versionsOf(Api.offsetForLeaderEpoch))(
-  'OffsetForLeaderEpoch in version %i tells where an epoch ends [E2]',
+  'OffsetForLeaderEpoch version %i returns the end offset of an epoch [E2]',
   async (version) => {
     const topic = await timed([[30, 20], [10]])
     const [batch] = batchesIn((await fetch(client, topic, 0)).records)

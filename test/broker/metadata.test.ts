@@ -23,7 +23,7 @@ const namesOf = (topics: readonly { readonly name: string | null }[]): (string |
 
 describe('Metadata', () => {
   test.each(versionsOf(Api.metadata))(
-    'in version %i tells brokers and topics [M1, M2, M7, M9]',
+    'version %i returns brokers and topics [M1, M2, M7, M9]',
     async (version) => {
       const topic = await createTopic(client, { partitions: 2 })
       const all = await client.call(Api.metadata, version, { topics: version === 0 ? [] : null })
@@ -72,7 +72,7 @@ describe('Metadata', () => {
         expect(await ask(bad)).toEqual([ErrorCode.INVALID_TOPIC_EXCEPTION, 0])
       }
       expect(await ask(name)).toEqual([0, 1])
-      // Versions before 4 cannot say that they want no creation.
+      // Versions before 4 cannot disable automatic topic creation.
       if (version < 4) continue
       expect(await ask('nobody-knows')).toEqual([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 0])
     }
@@ -169,7 +169,7 @@ describe('Metadata', () => {
 
 describe('DescribeCluster', () => {
   test.each(versionsOf(Api.describeCluster))(
-    'in version %i tells this broker [A11]',
+    'version %i describes this broker [A11]',
     async (version) => {
       const answer = await client.call(Api.describeCluster, version, {})
       expect(answer).toMatchObject({ errorCode: 0, controllerId: 1 })
@@ -265,14 +265,17 @@ describe('settings', () => {
     return new Map(configs.map((config) => [config.name, config]))
   }
 
-  test.each(versionsOf(Api.describeConfigs))('are all told by version %i [A5]', async (version) => {
-    const topic = await createTopic(client, { configs: { 'retention.ms': '1234' } })
-    const told = await describeConfigs(2, topic.name, version)
-    expect(told.get('retention.ms')).toMatchObject({ value: '1234', configSource: 1 })
-    expect(told.get('cleanup.policy')).toMatchObject({ value: 'delete', configSource: 5 })
-    const broker = await describeConfigs(4, '1', version)
-    expect(broker.get('num.partitions')?.value).toBe('3')
-  })
+  test.each(versionsOf(Api.describeConfigs))(
+    'are all returned by version %i [A5]',
+    async (version) => {
+      const topic = await createTopic(client, { configs: { 'retention.ms': '1234' } })
+      const described = await describeConfigs(2, topic.name, version)
+      expect(described.get('retention.ms')).toMatchObject({ value: '1234', configSource: 1 })
+      expect(described.get('cleanup.policy')).toMatchObject({ value: 'delete', configSource: 5 })
+      const broker = await describeConfigs(4, '1', version)
+      expect(broker.get('num.partitions')?.value).toBe('3')
+    },
+  )
 
   test('of a topic change how its records are taken, at once [A6]', async () => {
     const topic = await createTopic(client)

@@ -202,7 +202,7 @@ describe('a batch is refused', () => {
     ['no records', (view: DataView) => view.setInt32(header.Field.recordCount, 0)],
     ['a negative count', (view: DataView) => view.setInt32(header.Field.recordCount, -1)],
     ['a lying last offset', (view: DataView) => view.setInt32(header.Field.lastOffsetDelta, 5)],
-  ])('when its header tells %s [P4, P7]', async (_, lie) => {
+  ])('when its header declares %s [P4, P7]', async (_, lie) => {
     expect((await refused(altered(batchOf(['a', 'b']), lie))).errorCode).toBe(
       ErrorCode.INVALID_RECORD,
     )
@@ -221,7 +221,7 @@ describe('a batch is refused', () => {
   test('when it is larger than max.message.bytes, header included [P6]', async () => {
     const own = await createTopic(client, { configs: { 'max.message.bytes': '1000' } })
     const bare = batchOf(['']).length
-    // The value's length and the record's each take one more byte of varint above 63.
+    // Above 63, the varints for value length and record length each need one more byte.
     const fits = batchOf(['x'.repeat(1000 - bare - 2)])
     expect(fits.length).toBe(1000)
     expect((await produce(client, own, fits)).errorCode).toBe(0)
@@ -240,7 +240,7 @@ describe('a batch is refused', () => {
   })
 
   test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
-    'when its %s does not hold what the header says [P7]',
+    'when its %s payload does not match the header [P7]',
     async (codec) => {
       const batch = batchOf(['aaaa'.repeat(50), 'bbbb'.repeat(50)], { codec })
       const fewer = altered(batch, (view) => {
@@ -271,9 +271,9 @@ describe('a batch is refused', () => {
     for (const version of versionsOf(Api.produce)) {
       const answer = await refused(batch, { topic: own, version })
       expect(answer.errorCode).toBe(ErrorCode.INVALID_RECORD)
-      const told = version >= 8
-      expect(answer.recordErrors.map(({ batchIndex }) => batchIndex)).toEqual(told ? [1] : [])
-      expect(answer.errorMessage === null).toBe(!told)
+      const hasDetails = version >= 8
+      expect(answer.recordErrors.map(({ batchIndex }) => batchIndex)).toEqual(hasDetails ? [1] : [])
+      expect(answer.errorMessage === null).toBe(!hasDetails)
     }
   })
 
@@ -363,10 +363,10 @@ describe('a request', () => {
           { ...topic, partitionData: [{ index: 0, records: batchOf(['e']) }] },
         ],
       })
-      const told = answer.responses.map(({ partitionResponses }) =>
+      const results = answer.responses.map(({ partitionResponses }) =>
         partitionResponses.map(({ index, errorCode }) => [index, errorCode]),
       )
-      expect(told).toEqual([
+      expect(results).toEqual([
         [
           [0, 0],
           [1, ErrorCode.CORRUPT_MESSAGE],
@@ -393,7 +393,7 @@ describe('a request', () => {
       .poll(async () => (await produce(client, offsets, batchOf(['a']), { version: 9 })).errorCode)
       .toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
     const admin = { version: 9, clientId: '__admin_client' }
-    // A record that the coordinator does not know of; its key has a version of the far future.
+    // The key has a version that the coordinator does not recognize.
     const record = batchOf(['x'], { key: '\x7f\xff' })
     expect((await produce(client, offsets, record, admin)).errorCode).toBe(0)
   })

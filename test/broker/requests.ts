@@ -126,7 +126,7 @@ export const Api = {
   ),
 }
 
-/** A topic as requests may name it. */
+/** A topic's name and id. */
 export interface TopicRef {
   readonly name: string
   readonly topicId: string
@@ -134,7 +134,7 @@ export interface TopicRef {
 
 let made = 0
 
-/** Creates a topic of a new name. */
+/** Creates a topic with a unique name. */
 export async function createTopic(
   client: Client,
   options: {
@@ -157,7 +157,7 @@ export async function createTopic(
   return { name, topicId: topic.topicId }
 }
 
-/** A fresh producer id. */
+/** Allocates a producer id. */
 export const newProducer = async (client: Client): Promise<number> =>
   (await client.call(Api.initProducerId, 4, { transactionTimeoutMs: 1000, ...NO_PRODUCER }))
     .producerId
@@ -180,7 +180,7 @@ export const produceBody = (
   topicData: [{ name, topicId, partitionData: [{ index: options.partition ?? 0, records }] }],
 })
 
-/** Produces one batch and gives the partition's answer. */
+/** Produces one batch and returns the partition's response. */
 export async function produce(
   client: Client,
   topic: TopicRef,
@@ -243,7 +243,7 @@ export const fetchBody = (
   ],
 })
 
-/** Fetches from one partition and gives the partition's answer. */
+/** Fetches from one partition and returns its response. */
 export async function fetch(
   client: Client,
   topic: TopicRef,
@@ -255,7 +255,7 @@ export async function fetch(
   return must(answer.responses[0]?.partitions[0], 'fetched partition')
 }
 
-/** Looks up one offset by time or by one of the special times. */
+/** Looks up an offset by timestamp or sentinel value. */
 export async function listOffset(
   client: Client,
   topic: TopicRef,
@@ -270,7 +270,7 @@ export async function listOffset(
   return must(answer.topics[0]?.partitions[0], 'listed partition')
 }
 
-/** Moves the start of a partition up. */
+/** Advances a partition's log start offset. */
 export async function deleteRecords(
   client: Client,
   topic: TopicRef,

@@ -121,7 +121,7 @@ describe('after a restart', () => {
         version >= 16 ? [{ nodeId: 1, ...kafka, rack: null }] : [],
       )
       if (version < 12) continue
-      // This client says that it read up to 5 in the first epoch, which ended at 2.
+      // The client claims offset 5 in the first epoch, which ended at offset 2.
       const diverged = await fetch(client, topic, 5, { version, lastFetchedEpoch: first })
       expect(diverged).toMatchObject({
         errorCode: 0,
@@ -237,7 +237,7 @@ describe('after a restart', () => {
     expect(new Set(ids).size).toBe(3)
   })
 
-  test('a fetch session is unknown, and the client begins anew [S2]', async () => {
+  test('a fetch session is unknown and the client starts a new one [S2]', async () => {
     const topic = await createTopic(client)
     const body = fetchBody(topic, 0, { sessionEpoch: 0 })
     const { sessionId } = await client.call(Api.fetch, 13, body)

@@ -134,11 +134,11 @@ describe('restoreCluster()', () => {
     // The disk is lost while the old incarnation is still running.
     const old = { broker, client }
     const disk = createMemoryDisk(1 << 30)
-    const told: string[] = []
+    const messages: string[] = []
     const restored = await restoreCluster(ports(disk), new Settings(SETTINGS), (text) => {
-      told.push(text)
+      messages.push(text)
     })
-    expect(told).toEqual([])
+    expect(messages).toEqual([])
     expect(restored).toMatchObject({ partitions: 1, records: archived, emptyTopics: [plain.name] })
     expect(restored.groupRecords).toBeGreaterThan(0)
     await start(disk)

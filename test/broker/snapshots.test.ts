@@ -28,7 +28,7 @@ let bucket: ObjectStore
 let disk: Disk
 let broker: Broker
 let client: Client
-/** Snapshots that were put. */
+/** Number of snapshots written. */
 let written = 0
 let isRefusing = false
 
@@ -84,8 +84,8 @@ async function commit(groupId: string, { name }: TopicRef, committedOffset: numb
   )
 }
 
-/** Groups of which the newest snapshot has an offset. */
-async function groupsThere(): Promise<string[]> {
+/** Returns the groups that have an offset in the newest snapshot. */
+async function snapshotGroups(): Promise<string[]> {
   const records = (await newest())?.groups ?? []
   return records.map(({ key, value }) => decodeRecord(key, value)?.groupId ?? '').sort()
 }
@@ -162,7 +162,7 @@ describe('the snapshot in the bucket', () => {
     const topic = await createTopic(client)
     for (const group of ['a', 'b', 'c', 'd']) await commit(group, topic, 7)
     await stop()
-    expect(await groupsThere()).toEqual(['a', 'b', 'c', 'd'])
+    expect(await snapshotGroups()).toEqual(['a', 'b', 'c', 'd'])
     written = 0
     await start()
     await createTopic(client)
@@ -170,6 +170,6 @@ describe('the snapshot in the bucket', () => {
       () => Promise.resolve(written),
       (count) => count > 0,
     )
-    expect(await groupsThere()).toEqual(['a', 'b', 'c', 'd'])
+    expect(await snapshotGroups()).toEqual(['a', 'b', 'c', 'd'])
   })
 })

@@ -40,7 +40,7 @@ beforeEach(async () => {
 })
 afterEach(() => lab.close())
 
-/** About five segments, a record a batch, a second between their timestamps. */
+/** Writes about five segments of single-record batches, timestamped one second apart. */
 async function fill(topic: TopicRef): Promise<void> {
   for (let i = 0; i < RECORDS; i++) {
     const batch = batchOf([`${i} ${VALUE}`], { timestampMs: START_MS + i * 1000 })
@@ -51,7 +51,7 @@ async function fill(topic: TopicRef): Promise<void> {
 const place = async (topic: TopicRef, timestamp: number): Promise<number> =>
   (await listOffset(client, topic, timestamp, { version: 11 })).offset
 
-/** Waits until only the last sealed segment and the active one are here. */
+/** Waits until only the last sealed segment and the active segment are on local disk. */
 const localStart = (topic: TopicRef): Promise<number> =>
   until(
     () => place(topic, EARLIEST_LOCAL),
@@ -72,7 +72,7 @@ async function replay(topic: TopicRef, from = 0): Promise<[number, string | null
   return all
 }
 
-/** Names of the objects of the bucket, which by default is a directory beside the data. */
+/** Lists matching objects in the default store, a subdirectory of the data directory. */
 const objects = (pattern: RegExp): string[] =>
   fs
     .readdirSync(path.join(must(lab.directory, 'directory'), 'store'), { recursive: true })

@@ -28,7 +28,7 @@ test.each([
 ])('namingTopics() logs %j as %j', (fields, expected) => {
   const lines: unknown[] = []
   const inner = Object.assign(new Instruments(), {
-    log: (_level: string, _event: string, told?: unknown) => void lines.push(told),
+    log: (_level: string, _event: string, logFields?: unknown) => void lines.push(logFields),
   })
   const telemetry = withTopicNames(inner, (id) => (id === ID ? 'orders' : undefined))
   telemetry.log('info', 'an event', fields)

@@ -117,7 +117,7 @@ describe('bin/stratalog', () => {
     }
   })
 
-  test('tells an installed package on an old Node how to get a newer one', async () => {
+  test('an installed package explains how to upgrade an old Node', async () => {
     const bin = await install('app/node_modules/stratalog', 'dist/src/cli/main.js')
     await put('app/package.json', '{}')
     await put('path/node', '#!/bin/sh\necho v20.20.2\n')

@@ -233,7 +233,7 @@ describe('consume', () => {
     expect(err).toContain('Offset 99 of orders-0 is not in its log')
   })
 
-  test('says who does not answer', async () => {
+  test('names the unreachable address', async () => {
     const { code, err } = await runCli(['consume', 'orders', '--bootstrap', '127.0.0.1:1'])
     expect(code).toBe(1)
     expect(err).toBe(

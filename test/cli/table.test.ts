@@ -40,9 +40,9 @@ describe('tableLines()', () => {
     const rows = (count: number) =>
       Array.from({ length: count }, (_, i) => [`topic-${i}`, String(i), 'é日本'])
     const time = (count: number): number => {
-      const given = rows(count)
+      const input = rows(count)
       const startMs = performance.now()
-      expect(tableLines(columns, given)).toHaveLength(count + 1)
+      expect(tableLines(columns, input)).toHaveLength(count + 1)
       return performance.now() - startMs
     }
     time(1000)

@@ -60,7 +60,7 @@ const files = (pattern: RegExp): string[] =>
 const tier = (...words: string[]) => runCli(['tier', ...words], { services })
 
 describe('tier ls', () => {
-  test('lists topics, partitions and what they cost', async () => {
+  test('lists topics, partitions and their cost', async () => {
     const topics = JSON.parse((await tier('ls', '--store', url, '--json')).out) as object[]
     expect(topics).toMatchObject([{ topic: 'history', partitions: 1, records: 60 }])
     const one = JSON.parse((await tier('ls', 'history', '--store', url, '--json')).out) as object[]
@@ -73,7 +73,7 @@ describe('tier ls', () => {
     ['file:///no/such/place', 'there is no such directory'],
     ['ftp://x', 's3://bucket/prefix, gs://bucket/prefix'],
     [`file://${folder}`, 'it has no cluster.json; check bucket and prefix'],
-  ])('says of %s what is wrong', async (store, sentence) => {
+  ])('explains the error for %s', async (store, sentence) => {
     const { code, err } = await tier('ls', '--store', store)
     expect(code).toBeGreaterThan(0)
     expect(err).toContain(sentence)
@@ -172,7 +172,7 @@ describe('tier skip', () => {
     [['--partition', '7', '--dry-run'], 1, 'history-7 is not archived'],
     [['--partition', '0', '--offsets', '9-3'], 2, 'an inclusive range'],
     [['--partition', '0', '--offsets', 'all'], 2, 'an inclusive range'],
-  ])('of %j says what is wrong', async (words, exitCode, sentence) => {
+  ])('explains the error for %j', async (words, exitCode, sentence) => {
     const { code, err } = await tier('skip', 'history', '--store', url, ...words)
     expect([code, err]).toEqual([exitCode, expect.stringContaining(sentence)])
   })
@@ -222,8 +222,8 @@ describe('tier mirror', () => {
     const restored = await tier('restore', '--store', to, '--data-dir', dataDir, '--json')
     expect(JSON.parse(restored.out)).toMatchObject({ topics: 1, records: 60 })
     const odd = join(folder, "it's & more")
-    const told = await tier('restore', '--store', to, '--data-dir', odd)
-    const line = /^start it with: (.*)$/m.exec(told.out)?.[1] ?? ''
+    const result = await tier('restore', '--store', to, '--data-dir', odd)
+    const line = /^start it with: (.*)$/m.exec(result.out)?.[1] ?? ''
     const words = execFileSync('sh', ['-c', `printf '%s\\n' ${line}`], { encoding: 'utf8' })
     expect(words.split('\n')).toEqual(expect.arrayContaining([odd, to]))
   })
@@ -358,7 +358,7 @@ describe('tier plan', () => {
     [['--rate', '1MB', '--retention', 'long'], '--retention takes a duration such as 12h'],
     [['--rate', '1MB', '--retention', '1y', '--store', 'tape'], '--store takes one of s3'],
     [['--rate', '1MB', '--retention', '1y', '--egress', '2'], '--egress takes a number from 0'],
-  ])('of %j says what is wrong', async (words, sentence) => {
+  ])('explains the error for %j', async (words, sentence) => {
     const { code, err } = await tier('plan', ...words)
     expect([code, err]).toEqual([2, expect.stringContaining(sentence)])
   })

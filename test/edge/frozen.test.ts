@@ -139,13 +139,13 @@ describe.concurrent('a gateway', () => {
       const answer = await app.request(`${ORDERS}/tail?from=${from}`)
       expect(answer.status).toBe(200)
       const reader = must(answer.body, 'events').getReader()
-      let told = ''
-      for (let isDone = false; !isDone && !text.test(told);) {
+      let received = ''
+      for (let isDone = false; !isDone && !text.test(received);) {
         const { value, done } = await reader.read()
-        told += new TextDecoder().decode(value)
+        received += new TextDecoder().decode(value)
         isDone = done
       }
-      expect(told).toMatch(text)
+      expect(received).toMatch(text)
       expect(ports.clock.monotonicMs() - beganMs).toBeLessThan(SOON)
       await reader.cancel()
     },

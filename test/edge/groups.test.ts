@@ -33,7 +33,7 @@ describe('with Kafka clients', () => {
   })
   afterAll(() => broker.close())
 
-  test("Kafka's tools see what was committed here, and reset it", async () => {
+  test('Kafka tools can read and reset offsets committed over HTTP', async () => {
     const place = { topic: 'orders', partition: 1 }
     // The cluster's first commit creates the offsets topic.
     const put = await fetch(url + AT, commit([{ ...place, offset: 2, metadata: 'here' }]))
@@ -49,11 +49,11 @@ describe('with Kafka clients', () => {
     const topics = [{ name: 'orders', partitions }]
     await client.call(Api.offsetCommit, 9, { groupId: 'g', topics })
     await client.close()
-    const told = [{ ...place, offset: 1, metadata: '', end: 3 }]
-    expect(await jsonOf(await fetch(url + AT))).toEqual(told)
-    expect(await jsonOf(await fetch(`${url}${AT}?topic=orders`))).toEqual(told)
+    const expected = [{ ...place, offset: 1, metadata: '', end: 3 }]
+    expect(await jsonOf(await fetch(url + AT))).toEqual(expected)
+    expect(await jsonOf(await fetch(`${url}${AT}?topic=orders`))).toEqual(expected)
     // A GET response is a valid PUT body.
-    expect((await fetch(url + AT, commit(told))).status).toBe(204)
+    expect((await fetch(url + AT, commit(expected))).status).toBe(204)
   })
 
   test('a Kafka consumer begins where it was committed here, and then commits itself', async () => {

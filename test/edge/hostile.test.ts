@@ -107,7 +107,7 @@ test.each([
   expect(failures).toEqual([])
 })
 
-test('JsonReader takes what JSON.parse takes, and nothing else', () => {
+test('JsonReader accepts exactly the same input as JSON.parse', () => {
   const accepts = (take: () => unknown): boolean => {
     try {
       take()
@@ -143,7 +143,7 @@ test('JsonReader takes what JSON.parse takes, and nothing else', () => {
   )
 })
 
-test('any bytes survive base64, and times are what Date says', () => {
+test('base64 round-trips any bytes, and timestamps match Date', () => {
   fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       const text = Buffer.from(bytes).toString('base64')

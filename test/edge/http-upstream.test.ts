@@ -64,9 +64,9 @@ describe('HttpUpstream', () => {
 
   test('fails over on a refused connection and stays with the working broker', async () => {
     const { asked, upstream } = over({ a: () => failing('ECONNREFUSED'), b: appended })
-    const told = { baseOffset: 4, endOffset: 5, isDuplicate: false }
-    expect(await append(upstream)).toEqual(told)
-    expect(await append(upstream)).toEqual(told)
+    const result = { baseOffset: 4, endOffset: 5, isDuplicate: false }
+    expect(await append(upstream)).toEqual(result)
+    expect(await append(upstream)).toEqual(result)
     expect(asked).toEqual(['a', 'b', 'b'])
   })
 

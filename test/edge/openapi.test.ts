@@ -14,14 +14,14 @@ test('/openapi.json has all paths, with their parameters', async () => {
     paths: Record<string, Record<string, Operation>>
   }>(await get('/openapi.json'))
   expect(document.openapi).toBe('3.1.0')
-  const told = Object.entries(document.paths).flatMap(([path, methods]) =>
+  const documented = Object.entries(document.paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
   )
   const served = app.routes
     .map(({ method, path }) => `${method} ${path.replaceAll(/:(\w+)/g, '{$1}')}`)
     .filter((route) => / \/v1\/(?!stream\/)/.test(route))
   const stream = /^\w+ \/v1\/stream\//
-  expect(told.filter((route) => !stream.test(route)).sort()).toEqual(served.sort())
+  expect(documented.filter((route) => !stream.test(route)).sort()).toEqual(served.sort())
   for (const [path, methods] of Object.entries(document.paths)) {
     const names = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => name)
     for (const { parameters, responses } of Object.values(methods)) {

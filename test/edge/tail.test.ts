@@ -250,27 +250,27 @@ test('a silent stream is kept alive, and ends before proxies end it', async () =
 
 test('a silent WebSocket is kept alive, and ends within the hour', async () => {
   const { app, pass, timers } = await openTimed()
-  const told: string[] = []
+  const received: string[] = []
   const env: ServerHooks = {
     upgrade: (user) => {
       user.opened({
         send: (text, taken) => {
-          told.push(new TextDecoder().decode(text))
+          received.push(new TextDecoder().decode(text))
           taken()
         },
-        close: (code) => void told.push(`closed with ${code}`),
+        close: (code) => void received.push(`closed with ${code}`),
       })
       return new Response()
     },
   }
   await app.request(TAIL, { headers: { upgrade: 'websocket' } }, env)
-  expect(told).toEqual(['{"id":"0:0"}'])
+  expect(received).toEqual(['{"id":"0:0"}'])
   pass(17)
-  expect(told.splice(0)).toEqual(['{"id":"0:0"}', '{"id":"0:0"}'])
+  expect(received.splice(0)).toEqual(['{"id":"0:0"}', '{"id":"0:0"}'])
   pass(40 * 60)
-  expect(told.splice(0).every((text) => text === '{"id":"0:0"}')).toBe(true)
+  expect(received.splice(0).every((text) => text === '{"id":"0:0"}')).toBe(true)
   pass(20 * 60)
-  expect(told.at(-1)).toBe('closed with 1001')
+  expect(received.at(-1)).toBe('closed with 1001')
   expect(timers.size).toBe(0)
 })
 

@@ -125,9 +125,9 @@ describe('a Worker with brokers', () => {
   ])('appends to many partitions %s', async (_how, headers) => {
     const broker = await openGateway(MANY)
     const { plan, ask } = openWorker(broker)
-    const told = await jsonOf(await ask(RECORDS, produce(oneEach(MANY), headers)))
-    expect(told).toMatchObject({ count: MANY })
-    expect(told.partitions).toHaveLength(MANY)
+    const result = await jsonOf(await ask(RECORDS, produce(oneEach(MANY), headers)))
+    expect(result).toMatchObject({ count: MANY })
+    expect(result.partitions).toHaveLength(MANY)
     expect(plan.subrequests).toBeLessThan(10)
   })
 
@@ -136,8 +136,8 @@ describe('a Worker with brokers', () => {
     const { plan, ask } = openWorker(broker)
     // A non-ASCII header prevents relaying, because runtimes encode it inconsistently.
     const key = Buffer.from('é').toString('latin1')
-    const told = await jsonOf(await ask(RECORDS, produce(oneEach(12), { 'stratalog-key': key })))
-    expect(told).toMatchObject({
+    const result = await jsonOf(await ask(RECORDS, produce(oneEach(12), { 'stratalog-key': key })))
+    expect(result).toMatchObject({
       partitions: Array.from(Array(12), (_, partition) => ({ partition })),
     })
     expect(plan.pendingMax).toBe(5)
@@ -152,8 +152,8 @@ describe('a Worker with brokers', () => {
         : append(to, batch)
     const store = openMemoryStore()
     const { ask } = openWorker(broker, store)
-    const told = await jsonOf(await ask(RECORDS, produce(oneEach(2))), 503)
-    expect(told.appended).toBe(1)
+    const result = await jsonOf(await ask(RECORDS, produce(oneEach(2))), 503)
+    expect(result.appended).toBe(1)
     // If no record was appended, the whole request goes to the intake.
     broker.upstream.append = () => Promise.reject(new OperatingError('retry', 'Not now'))
     await jsonOf(await ask(RECORDS, produce(oneEach(2))), 202)
@@ -177,12 +177,12 @@ describe('a Worker with brokers', () => {
     const events = await ask(`${stream}?offset=-1&live=sse`)
     expect(events.headers.get('x-content-type-options')).toBe('nosniff')
     const reader = (events.body as ReadableStream<Uint8Array>).getReader()
-    let heard = ''
+    let received = ''
     const until = async (part: string): Promise<void> => {
-      while (!heard.includes(part)) {
+      while (!received.includes(part)) {
         const { done, value } = await reader.read()
-        if (done) throw new Error(`It ended: ${heard}`)
-        heard += new TextDecoder().decode(value)
+        if (done) throw new Error(`It ended: ${received}`)
+        received += new TextDecoder().decode(value)
       }
     }
     await until('upToDate')

@@ -30,11 +30,11 @@ export class WorkerPlan {
   counted(store: ObjectStore): ObjectStore {
     return {
       ...{ traits: store.traits, close: () => store.close() },
-      put: (...given) => this.#send(() => store.put(...given)),
-      get: (...given) => this.#send(() => store.get(...given)),
-      head: (...given) => this.#send(() => store.head(...given)),
-      list: (...given) => this.#send(() => store.list(...given)),
-      delete: (...given) => this.#send(() => store.delete(...given)),
+      put: (...args) => this.#send(() => store.put(...args)),
+      get: (...args) => this.#send(() => store.get(...args)),
+      head: (...args) => this.#send(() => store.head(...args)),
+      list: (...args) => this.#send(() => store.list(...args)),
+      delete: (...args) => this.#send(() => store.delete(...args)),
     }
   }
 

@@ -179,7 +179,7 @@ describe('GroupCoordinator', () => {
     expect(broker.log.appends).toBe(0)
   })
 
-  test('another broker goes on with members and offsets, and no rebalance [G20]', async () => {
+  test('another broker takes over members and offsets without a rebalance [G20]', async () => {
     const first = await new Broker().lead()
     const [leader, follower] = await stable(first, 'g', [joinRequest(), joinRequest()])
     const who = { memberId: leader?.memberId ?? '', instanceId: null }

@@ -64,7 +64,7 @@ describe('AbortedList', () => {
     expect(list.spans.map((s) => s.lastOffset)).toEqual([4])
   })
 
-  it('decode() reads what encode() wrote, in pieces too, and refuses disorder', () => {
+  it('decode() reverses encode(), also in chunks, and rejects unordered entries', () => {
     fc.assert(
       fc.property(anySpans, fc.nat(30), (spans, split) => {
         const list = listOf(spans)

@@ -52,7 +52,7 @@ describe('scanBytes()', () => {
     }
   })
 
-  it('tells corruption in the middle from a torn tail, with the exact range', () => {
+  it('distinguishes mid-file corruption from a torn tail and reports its range', () => {
     const parts = log(5)
     const bytes = joined(parts)
     const from = (parts[0] as Uint8Array).length

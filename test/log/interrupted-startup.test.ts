@@ -44,7 +44,7 @@ it('LogStore opens after a crash while startup was freeing the journal', async (
   }
 })
 
-it('LogStore says which journal file is damaged, and what to do', async () => {
+it('LogStore names the damaged journal file and the remedy', async () => {
   const old = await Harness.fresh({ options: OPTIONS })
   for (let i = 0; i < 30; i++) {
     old.append(0, { size: 6_000 })

@@ -209,7 +209,7 @@ describe('LogStore', () => {
     await (await reopened(again, true)).verify(0)
   })
 
-  it('removes a partition that has appends in this turn and goes on', async () => {
+  it('keeps working after removing a partition with appends in this turn', async () => {
     const harness = await Harness.fresh({ settings: [{}, {}] })
     harness.append(0)
     harness.append(1)

@@ -7,8 +7,8 @@ import { Harness, TINY } from './store-harness.ts'
 test('a partition holds a page of the write cache after its first record', async () => {
   const count = 400
   const options = { ...TINY, cacheBytes: 4 * MiB }
-  const given = Array.from({ length: count }, () => ({}))
-  const harness = await Harness.fresh({ settings: given, options })
+  const overrides = Array.from({ length: count }, () => ({}))
+  const harness = await Harness.fresh({ settings: overrides, options })
   for (let index = 0; index < count; index++) harness.append(index, { size: 100 })
   expect(harness.store.arena.heldBytes).toBe(count * 4 * KiB)
   expect(harness.store.pressed).toBe(false)

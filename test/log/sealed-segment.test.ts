@@ -28,7 +28,7 @@ describe('SealedSegment', () => {
   const bytes = sealedBytes(built)
 
   it.each([false, true])(
-    'opens with one read and gives back what was sealed (direct: %s)',
+    'opens with one read and returns the sealed data (direct: %s)',
     async (direct) => {
       const file = new MemoryFile(bytes, direct)
       const segment = await SealedSegment.open(crypto, file, new IndexCache(1e6))

@@ -92,7 +92,7 @@ describe('hashFile()', () => {
     expect(hashRoot(crypto, [], 0)).toHaveLength(32)
   })
 
-  it('decodeHashes() reads what encodeHashes() wrote, and refuses another length', async () => {
+  it('decodeHashes() reverses encodeHashes() and rejects a wrong length', async () => {
     const data = filler(MiB + 1, 2)
     const hashes = await hashFile(crypto, new MemoryFile(data), data.length)
     const bytes = encodeHashes(hashes)

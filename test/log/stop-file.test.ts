@@ -23,8 +23,8 @@ const OPTIONS = {
 /** A store with many partitions, each of which has been appended to a few times. */
 async function populatedStore(ackAfter: (typeof MODES)[number] = 'fsync'): Promise<SimHarness> {
   const one = { ackAfter, flushMs: 60_000 }
-  const given = Array.from({ length: COUNT }, () => one)
-  const harness = await Harness.fresh({ settings: given, options: OPTIONS })
+  const overrides = Array.from({ length: COUNT }, () => one)
+  const harness = await Harness.fresh({ settings: overrides, options: OPTIONS })
   await write(harness, [...harness.models.keys()])
   return harness
 }

@@ -98,9 +98,9 @@ export class Model {
   localStartAsked = 0
   sequences = new Map<number, number>()
 
-  constructor(index: number, given: LogSettings) {
+  constructor(index: number, logSettings: LogSettings) {
     this.index = index
-    this.settings = given
+    this.settings = logSettings
   }
 
   /** A copy that later appends do not change. */
@@ -203,7 +203,9 @@ export class Harness {
   ): Promise<Harness & { readonly disk: SimDisk }> {
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, new Prng(shape.seed ?? 1), shape.disk ?? {})
-    const models = (shape.settings ?? [{}]).map((given, i) => new Model(i, settings(given)))
+    const models = (shape.settings ?? [{}]).map(
+      (logSettings, i) => new Model(i, settings(logSettings)),
+    )
     const options = { ...TINY, ...shape.options }
     const harness = await Harness.open({ scheduler, disk }, models, options)
     return harness as Harness & { readonly disk: SimDisk }

@@ -27,7 +27,7 @@ const matching = fc
   })
 
 describe('createCompression()', () => {
-  test('reads what the LZ4 and Snappy library writes', () => {
+  test('decompresses output of the LZ4 and Snappy library', () => {
     fc.assert(
       fc.property(matching, (bytes) => {
         const lz4 = lz4Compress(Buffer.from(bytes))
@@ -38,7 +38,7 @@ describe('createCompression()', () => {
     )
   })
 
-  test('writes what the LZ4 and Snappy library reads', () => {
+  test('produces output that the LZ4 and Snappy library can read', () => {
     const bytes = Uint8Array.from({ length: 20_000 }, (_, i) => (i * i) >> 5)
     const lz4 = compression.compress('lz4', bytes)
     expect(Buffer.compare(lz4Decompress(Buffer.from(lz4)), bytes)).toBe(0)

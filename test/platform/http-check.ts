@@ -16,7 +16,7 @@ const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
 
 const releases: (() => void)[] = []
 let caught = ''
-const told: string[] = []
+const socketEvents: string[] = []
 const late: string[] = []
 
 const app = {
@@ -27,10 +27,10 @@ const app = {
     if (pathname === '/socket') {
       const upgraded = peer.upgrade?.({
         opened: (socket) => {
-          socket.send(new TextEncoder().encode('a text'), () => void told.push('taken'))
+          socket.send(new TextEncoder().encode('a text'), () => void socketEvents.push('taken'))
         },
-        received: () => void told.push('received'),
-        closed: () => void told.push('closed'),
+        received: () => void socketEvents.push('received'),
+        closed: () => void socketEvents.push('closed'),
       })
       return upgraded ?? new Response('no handshake', { status: 400 })
     }
@@ -120,7 +120,7 @@ await raw(server, [handshake.replace('/socket', '/ended') + key])
 check(late.join() === 'sent', `a text behind the end goes nowhere: ${late.join()}`)
 // This client ignores both messages and the close handshake.
 const rude = raw(server, [handshake + key])
-while (told.length === 0) await pause(5)
+while (socketEvents.length === 0) await pause(5)
 
 const answers = [0, 1, 2].map(() => fetch(`${at}/wait`).then((response) => response.text()))
 while (releases.length < 3) await pause(5)
@@ -145,7 +145,7 @@ check(ended.includes('fulfilled'), `a request within the grace is answered: ${en
 check(ended.includes('rejected'), `others are cut off: ${ended.join()}`)
 check((await raw(server, ['GET / HTTP/1.1\r\n\r\n'])) === '', 'nobody listens any more')
 check(/ 101 [^]*a text[^]*last id/.test(await rude), `a WebSocket is told: ${await rude}`)
-check(told.join() === 'taken,closed', `what a WebSocket tells: ${told.join()}`)
+check(socketEvents.join() === 'taken,closed', `what a WebSocket tells: ${socketEvents.join()}`)
 
 // Idle and unused connections must not delay shutdown.
 const idle = await serve(app, { host: '127.0.0.1', port: 0, limits: { graceMs: 3_000 } })

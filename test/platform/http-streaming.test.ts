@@ -61,8 +61,8 @@ test('pipelined requests are answered in order on the same connection', async ()
   const socket = talk(server, 'GET /a HTTP/1.1', 'GET /b HTTP/1.1', close)
   const answers = (await allOf(socket)).split('HTTP/1.1 200 OK').slice(1)
   const bodies = answers.map((answer) => answer.slice(answer.indexOf('\r\n\r\n') + 4))
-  const told = '6\r\nfirst \r\n6\r\nsecond\r\n0\r\n\r\n'
-  expect(bodies).toEqual([told, told, 'fine'])
+  const expected = '6\r\nfirst \r\n6\r\nsecond\r\n0\r\n\r\n'
+  expect(bodies).toEqual([expected, expected, 'fine'])
   expect(closed).toEqual(['/a', '/b'])
 })
 

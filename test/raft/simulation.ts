@@ -29,7 +29,7 @@ interface Node {
   applied: number
   hash: number
   ticks: number
-  heard: Map<number, number>
+  lastContact: Map<number, number>
   /** Members at its last tick as a leader. */
   known: Membership | null
   reads: Map<number, number>
@@ -132,7 +132,7 @@ export class Simulation {
       applied: 0,
       hash: 0,
       ticks: 0,
-      heard: new Map(),
+      lastContact: new Map(),
       known: null,
       reads: new Map(),
     }
@@ -166,7 +166,7 @@ export class Simulation {
     node.hash = hashOf(disk.snapshot.data)
     this.checker.restored(node.applied, node.hash)
     this.checker.recovered(disk.id, node.raft)
-    node.heard = new Map()
+    node.lastContact = new Map()
     node.known = null
     node.reads = new Map()
   }
@@ -203,11 +203,11 @@ export class Simulation {
     if (node.raft.role !== 'leader') return
     // A membership change creates a new majority, so restart every voter's silence timer.
     if (node.known !== node.raft.members) {
-      for (const { id } of node.raft.members.voters) node.heard.set(id, node.ticks)
+      for (const { id } of node.raft.members.voters) node.lastContact.set(id, node.ticks)
     }
     node.known = node.raft.members
     const silence = node.raft.members.voters.map((voter) =>
-      voter.id === node.id ? 0 : node.ticks - (node.heard.get(voter.id) ?? 0),
+      voter.id === node.id ? 0 : node.ticks - (node.lastContact.get(voter.id) ?? 0),
     )
     silence.sort((a, b) => a - b)
     const majority = Math.floor(silence.length / 2)
@@ -230,7 +230,7 @@ export class Simulation {
       return null
     }
     this.#addToTrace(2, node.id, message.from, message.term, message.type.length)
-    if (message.term >= node.raft.term) node.heard.set(message.from, node.ticks)
+    if (message.term >= node.raft.term) node.lastContact.set(message.from, node.ticks)
     node.raft.step(message)
     return node
   }

@@ -1,4 +1,4 @@
-// The batch header: every field, stamping, and timing with a mended checksum.
+// Tests batch header fields, stamping, and checksum updates after a timestamp change.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { crc32cRange } from '../../src/base/crc32c.ts'

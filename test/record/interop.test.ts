@@ -56,40 +56,43 @@ const comparable = (records: readonly (NewRecord | BatchRecord)[]): object[] =>
   }))
 
 describe('kafkajs', () => {
-  test.each(['none', 'gzip'] as const)('makes what we accept and read: %s', async (codec) => {
-    await fc.assert(
-      fc.asyncProperty(common, async (records) => {
-        const base = records[0]?.timestampMs ?? 0
-        const made = await kafkajs.batch.RecordBatch({
-          compression: CODECS.indexOf(codec),
-          firstTimestamp: base,
-          maxTimestamp: Math.max(...records.map((record) => record.timestampMs)),
-          lastOffsetDelta: records.length - 1,
-          records: records.map((record, offsetDelta) =>
-            kafkajs.Record({
-              offsetDelta,
-              timestampDelta: record.timestampMs - base,
-              key: orNull(record.key),
-              value: orNull(record.value),
-              headers: Object.fromEntries(
-                (record.headers ?? []).map((h) => [buffer(h.key).toString(), orNull(h.value)]),
-              ),
-            }),
-          ),
-        })
-        const bytes = Uint8Array.from(made.buffer)
-        expect(verdictOf(bytes)).toMatchObject({ code: 0, maxTimestampDiffers: false })
-        expect(comparable(readAll(bytes))).toEqual(comparable(records))
-        if (codec === 'none') {
-          const ours = build(records, { leaderEpoch: 0, producerEpoch: 0, baseSequence: 0 })
-          expect(ours).toEqual(bytes)
-        }
-      }),
-      { numRuns: 40 },
-    )
-  })
+  test.each(['none', 'gzip'] as const)(
+    'writes batches that we accept and read: %s',
+    async (codec) => {
+      await fc.assert(
+        fc.asyncProperty(common, async (records) => {
+          const base = records[0]?.timestampMs ?? 0
+          const made = await kafkajs.batch.RecordBatch({
+            compression: CODECS.indexOf(codec),
+            firstTimestamp: base,
+            maxTimestamp: Math.max(...records.map((record) => record.timestampMs)),
+            lastOffsetDelta: records.length - 1,
+            records: records.map((record, offsetDelta) =>
+              kafkajs.Record({
+                offsetDelta,
+                timestampDelta: record.timestampMs - base,
+                key: orNull(record.key),
+                value: orNull(record.value),
+                headers: Object.fromEntries(
+                  (record.headers ?? []).map((h) => [buffer(h.key).toString(), orNull(h.value)]),
+                ),
+              }),
+            ),
+          })
+          const bytes = Uint8Array.from(made.buffer)
+          expect(verdictOf(bytes)).toMatchObject({ code: 0, maxTimestampDiffers: false })
+          expect(comparable(readAll(bytes))).toEqual(comparable(records))
+          if (codec === 'none') {
+            const ours = build(records, { leaderEpoch: 0, producerEpoch: 0, baseSequence: 0 })
+            expect(ours).toEqual(bytes)
+          }
+        }),
+        { numRuns: 40 },
+      )
+    },
+  )
 
-  test.each(['none', 'gzip'] as const)('reads what we make: %s', async (codec) => {
+  test.each(['none', 'gzip'] as const)('reads our batches: %s', async (codec) => {
     await fc.assert(
       fc.asyncProperty(common, async (records) => {
         const decoder = new kafkajs.Decoder(buffer(build(records, { codec, baseOffset: 70 })))
@@ -109,7 +112,7 @@ describe('kafkajs', () => {
 })
 
 describe('@platformatic/kafka', () => {
-  test.each(CODECS)('makes what we accept and read: %s', (codec) => {
+  test.each(CODECS)('writes batches that we accept and read: %s', (codec) => {
     fc.assert(
       fc.property(common, (records) => {
         const made = createRecordsBatch(
@@ -136,7 +139,7 @@ describe('@platformatic/kafka', () => {
     )
   })
 
-  test.each(CODECS)('reads what we make, null and empty apart: %s', (codec) => {
+  test.each(CODECS)('reads our batches and distinguishes null from empty: %s', (codec) => {
     fc.assert(
       fc.property(anyRecords, (records) => {
         const bytes = build(records, { codec, baseOffset: 70 })

@@ -131,7 +131,7 @@ describe('walkRecords()', () => {
 })
 
 describe('varints', () => {
-  test('read what the writer writes, and agree with the reader', () => {
+  test('decode the output of the writer and agree with the reader', () => {
     fc.assert(
       fc.property(fc.maxSafeInteger(), fc.integer(), (long, int) => {
         const writer = new Writer()

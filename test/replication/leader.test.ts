@@ -15,13 +15,13 @@ test('Leader.delayed() fails unwritten appends and recognizes their retries', as
   const rules = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15 }
   const topic = { id: 'a', name: 'a', index: 0 }
   const leader = new Leader(deps, topic, rules, leaderEpoch(0))
-  const heard: [string, number][] = []
+  const events: [string, number][] = []
   const send = (name: string, baseSequence: number): number => {
     const id = { producerId: 7, producerEpoch: 0, baseSequence }
     const { code, endOffset } = leader.append(build(plainRecords(1), id), 9)
     if (code !== 0) return code
-    leader.acknowledged(endOffset, Infinity, (late) => heard.push([`${name} all`, late]))
-    leader.appended(endOffset, (late) => heard.push([`${name} 1`, late]))
+    leader.acknowledged(endOffset, Infinity, (late) => events.push([`${name} all`, late]))
+    leader.appended(endOffset, (late) => events.push([`${name} 1`, late]))
     return 0
   }
   expect(send('a', 0)).toBe(0)
@@ -33,7 +33,7 @@ test('Leader.delayed() fails unwritten appends and recognizes their retries', as
   const makeRoom = harness.disk.faults.fill('journal/')
   expect(send('c', 2)).toBe(0)
   await harness.settle()
-  expect(heard).toEqual([
+  expect(events).toEqual([
     ['a 1', 0],
     ['a all', 0],
     ['b 1', 0],
@@ -49,12 +49,12 @@ test('Leader.delayed() fails unwritten appends and recognizes their retries', as
 
   makeRoom()
   await harness.scheduler.advance(1_500)
-  heard.length = 0
+  events.length = 0
   expect(send('c', 2)).toBe(0)
   expect(send('d', 3)).toBe(0)
   await harness.settle()
-  expect(heard.every(([, code]) => code === 0)).toBe(true)
-  expect(must(heard.at(-1), 'answer')).toEqual(['d all', 0])
+  expect(events.every(([, code]) => code === 0)).toBe(true)
+  expect(must(events.at(-1), 'answer')).toEqual(['d all', 0])
   expect(leader.offsets.highWatermark).toBe(4)
 })
 

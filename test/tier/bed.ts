@@ -52,13 +52,13 @@ export class Bed {
   readonly #starts: number
 
   private constructor(
-    given: Harness,
+    logHarness: Harness,
     buckets: ReadonlyMap<string, SimBucket>,
     tier: PartitionTier,
     starts: number,
   ) {
     this.#starts = starts
-    this.harness = given
+    this.harness = logHarness
     this.buckets = buckets
     this.tier = tier
     beds.push(this)

@@ -117,12 +117,12 @@ describe('PartitionTier', () => {
     await bed.segment(1)
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
-    const told = (): unknown[] =>
+    const epochStarts = (): unknown[] =>
       bed.tier
         .lineage()
         .entries()
         .map(({ epoch, start }) => [epoch, start])
-    const before = told()
+    const before = epochStarts()
     expect(before).toEqual([
       [1, 0],
       [2, 6],
@@ -131,10 +131,10 @@ describe('PartitionTier', () => {
     expect(bed.harness.at(0).localStart).toBe(20)
     bed = await bed.restarted(2)
     await bed.step()
-    expect(told()).toEqual(before)
+    expect(epochStarts()).toEqual(before)
     await bed.segment()
     await bed.step()
-    expect(told()).toEqual(before)
+    expect(epochStarts()).toEqual(before)
     expect(bed.tier.manifest?.lineage.map(({ start }) => start)).toEqual([0, 6])
   })
 

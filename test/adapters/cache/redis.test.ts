@@ -109,8 +109,8 @@ describe('openRedis()', () => {
     // Only a few of the 200 reads wait for the 30 ms timeout before the link backs off.
     expect(waited).toBeLessThan(3_000)
     for (const use of ['blocks', 'quotas']) {
-      const told = lines.filter((line) => line.includes(`"use":"${use}"`))
-      expect(told.length, told.join('\n')).toBeLessThanOrEqual(4)
+      const logged = lines.filter((line) => line.includes(`"use":"${use}"`))
+      expect(logged.length, logged.join('\n')).toBeLessThanOrEqual(4)
     }
   })
 

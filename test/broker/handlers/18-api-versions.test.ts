@@ -28,7 +28,7 @@ const start = (features: readonly SupportedFeature[] = []) => {
 }
 
 describe('ApiVersions', () => {
-  it('reports what is served and nothing else, in every version [V7]', async () => {
+  it('reports exactly the supported APIs in every version [V7]', async () => {
     for (const version of versions(apiVersionsRequest)) {
       const { errorCode, apiKeys } = await ask(start().api, version, client)
       expect(errorCode).toBe(0)

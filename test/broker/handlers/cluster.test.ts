@@ -157,7 +157,7 @@ describe('InitProducerId', () => {
     expect(seen.size).toBe(1500)
   })
 
-  it('gives different ids to callers who wait for the same block [I1]', async () => {
+  it('allocates distinct ids to callers waiting for the same block [I1]', async () => {
     const { api } = start()
     const answers = await Promise.all(Array.from({ length: 20 }, () => ask(api, 5, plain)))
     expect(new Set(answers.map(({ producerId }) => producerId)).size).toBe(20)

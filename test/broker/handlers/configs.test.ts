@@ -98,7 +98,7 @@ describe('DescribeConfigs', () => {
       ['log.retention.ms=9@4', 'log.retention.hours=2@4', 'log.retention.hours=168@5'],
     ],
   ]
-  it.each(sources)('tells the sources of retention.ms: %s [A5]', async (...row) => {
+  it.each(sources)('reports the sources of retention.ms: %s [A5]', async (...row) => {
     const [, statics, value, configSource, synonyms] = row
     const { describing, create } = await start({ 'node.id': '1', ...statics })
     await create('plain')

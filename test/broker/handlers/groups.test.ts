@@ -46,7 +46,7 @@ const join = (version: number, request: Input<JoinGroupRequest> = {}) =>
       protocolType: 'consumer',
       protocols: [{ name: 'range', metadata: bytes('meta') }],
       ...request,
-      // Fields that a version does not know are not written.
+      // Omit fields that this version lacks.
       ...(version >= 1 ? { rebalanceTimeoutMs: 60_000 } : {}),
     },
     broker.clock,
@@ -123,7 +123,7 @@ describe('JoinGroup', () => {
     })
   })
 
-  test('version 9 tells a static leader that comes back to skip the assignment [G12]', async () => {
+  test('version 9 sets skipAssignment for a rejoining static leader [G12]', async () => {
     const first = await join(9, { groupInstanceId: 'i' })
     const { memberId } = first
     const member = { groupId: 'g', memberId, generationId: 1, groupInstanceId: 'i' }

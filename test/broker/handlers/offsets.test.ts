@@ -1,4 +1,4 @@
-// The offset handlers through the wire, in every version they have.
+// Tests the offset handlers with encoded requests in every supported version.
 import { beforeEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offsetCommitHandler } from '../../../src/broker/handlers/08-offset-commit.ts'
@@ -192,7 +192,7 @@ describe('OffsetDelete', () => {
       [[E.UNKNOWN_TOPIC_OR_PARTITION], [0, 0]],
     )
     const again = await remove(0, { groupId: 'g', topics: asked }, broker.clock)
-    // The group stays until its next expiry.
+    // The group exists until the next expiry check.
     expect(again.errorCode).toBe(0)
   })
 })

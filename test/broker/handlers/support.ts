@@ -30,7 +30,7 @@ const roundTrip = <T>(schema: Schema<T>, version: number, value: Input<T>): T =>
 /** The address under which broker 1 of the test cluster is advertised. */
 export const ADVERTISED = { host: 'b1', port: 9092 }
 
-/** Sends one request and gives the answer as the client decodes it. */
+/** Sends one request and returns the decoded response. */
 export const ask = async <Q, R>(
   { request, response, handler }: Served<Q, R>,
   version: number,

@@ -187,7 +187,7 @@ describe('DeleteTopics', () => {
 })
 
 describe('CreatePartitions', () => {
-  it('answers for every topic, and refuses what is no increase [A3]', async () => {
+  it('responds per topic and rejects a count that is not an increase [A3]', async () => {
     for (const version of versions(createPartitionsRequest)) {
       const { growing, create, image } = start()
       await create('a')

@@ -17,7 +17,7 @@ import type { Input, Schema } from '../../../src/wire/schema.ts'
 
 const FRAME_MAX = 0x7fffffff
 
-/** The frame of one request. */
+/** Encodes a request frame. */
 export function frameOf<T>(
   schema: Schema<T>,
   apiVersion: number,
@@ -30,7 +30,7 @@ export function frameOf<T>(
   return writer.bytes()
 }
 
-/** A frame with a length of its own around `payload`. */
+/** Prefixes `payload` with `length`, which need not match its size. */
 export function rawFrame(payload: Uint8Array, length: number = payload.length): Uint8Array {
   const frame = new Uint8Array(4 + payload.length)
   new DataView(frame.buffer).setInt32(0, length)
@@ -94,7 +94,7 @@ export class HostileClient {
     return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Sends one request and decodes its answer; null when the connection closed instead. */
+  /** Sends a request. Returns the decoded response, or null if the connection closed. */
   async ask<Request, Response>(
     request: Schema<Request>,
     response: Schema<Response>,
@@ -129,7 +129,7 @@ export const produceBody = (
   topicData: [{ name: topic, partitionData: [{ index, records }] }],
 })
 
-/** Produces one batch; the error code, or null when the connection closed. */
+/** Produces one batch. Returns the error code, or null if the connection closed. */
 export async function produce(
   client: HostileClient,
   topic: string,
@@ -140,7 +140,7 @@ export async function produce(
   return answer?.responses[0]?.partitionResponses[0]?.errorCode ?? null
 }
 
-/** The frame of a fetch of one partition. */
+/** Encodes a Fetch request for one partition. */
 export const fetchFrame = (
   topic: string,
   from: { readonly offset: number; readonly maxBytes: number; readonly maxWaitMs?: number },

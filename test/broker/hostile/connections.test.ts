@@ -32,7 +32,7 @@ async function connect(): Promise<HostileClient> {
 const isServed = async (client: HostileClient): Promise<boolean> =>
   (await client.ask(apiVersionsRequest, apiVersionsResponse, 0, {}))?.errorCode === 0
 
-/** The first part of a frame that announces `announced` bytes. */
+/** Builds a partial frame whose length prefix is `announced`. */
 function beginning(announced: number, sent: number): Uint8Array {
   const bytes = new Uint8Array(4 + sent)
   new DataView(bytes.buffer).setInt32(0, announced)
@@ -88,7 +88,7 @@ it('half frames that use up the memory are closed once an honest client waits fo
   // A connection that starts after the stalled ones outlives them.
   await new Promise((resolve) => setTimeout(resolve, 1500))
   const honest = await connect()
-  // Three times as long as any receive buffer, so that it comes in pieces.
+  // The frame is three times the size of a receive buffer, so it arrives in chunks.
   const frame = frameOf(apiVersionsRequest, 3, {
     clientSoftwareName: 'x'.repeat(30_000),
     clientSoftwareVersion: 'y'.repeat(30_000),

@@ -33,7 +33,7 @@ function contents(): string[] {
     .sort()
 }
 
-/** Tries to start a broker there. */
+/** Tries to start a broker on the test directory. */
 function start(...flags: readonly string[]): {
   readonly code: number | null
   readonly err: string
@@ -89,7 +89,7 @@ describe('start', () => {
   })
 
   it.each(['0.0.0.0:0', '[::]:0', '192.0.2.1:9092'])(
-    'refuses to listen on %s without authentication unless told so in words',
+    'requires an explicit opt-in to listen on %s without authentication',
     (address) => {
       const { code, err } = start('--kafka', address)
       expect(code).toBe(2)

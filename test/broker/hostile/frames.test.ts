@@ -201,9 +201,9 @@ describe('batches', () => {
     ['a length of its own', changed(11, 255), 87],
   ])('%s is refused with an error', async (_name, records, code) => {
     await hostile(async (client) => {
-      const told = await produce(client, TOPIC, records)
-      expect([2, 87]).toContain(told)
-      expect(told === code || told === 2).toBe(true)
+      const errorCode = await produce(client, TOPIC, records)
+      expect([2, 87]).toContain(errorCode)
+      expect(errorCode === code || errorCode === 2).toBe(true)
       expect(await produce(client, TOPIC, good)).toBe(0)
     })
   })
@@ -231,7 +231,7 @@ describe('batches', () => {
     })
   })
 
-  it('Metadata tells of illegal names without making topics of them', async () => {
+  it('Metadata reports illegal names without creating topics', async () => {
     await hostile(async (client) => {
       const answer = await client.ask(metadataRequest, metadataResponse, 9, {
         topics: [{ name: '../../etc/passwd' }, { name: 'x'.repeat(300) }],
@@ -266,7 +266,7 @@ function joined(...parts: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(Buffer.concat(parts))
 }
 
-/** A batch of three records by its header, whose section is `size` zeros, packed. */
+/** Builds a batch that claims three records but decompresses to `size` zero bytes. */
 function bombOf(codec: Codec, size: number): Uint8Array {
   const head = build(plainRecords(3), { codec }).subarray(0, HEADER_BYTES)
   const whole = joined(head, createCompression().compress(codec, new Uint8Array(size)))

@@ -41,7 +41,7 @@ async function producerOf(topic: string): Promise<HostileClient> {
   return client
 }
 
-/** Produces `count` batches; fails at the first refusal. */
+/** Produces `count` batches and asserts that each succeeds. */
 async function produceAll(client: HostileClient, topic: string, count: number): Promise<void> {
   for (let i = 0; i < count; i++) expect(await produce(client, topic, BATCH)).toBe(0)
 }
@@ -76,7 +76,7 @@ it('many stuck consumers cost bounded memory, and neither producer nor reader st
   }
   await produceAll(producer, 'many', 80)
   const growth = process.memoryUsage().rss - before
-  // 16 MiB of answers, 48 MiB of windows, the segments of the disk that lies in memory, and slack.
+  // Allow for 16 MiB of responses, 48 MiB of windows, the in-memory disk and some slack.
   expect(growth).toBeLessThan(60 * MiB + 80 * BATCH.length + 100 * MiB)
   const reader = await connect()
   const startedMs = performance.now()

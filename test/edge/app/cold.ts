@@ -25,8 +25,8 @@ export function describeOutage(
       const address = `http://${broker.http.host}:${String(broker.http.port)}`
       await fillArchive(new GatewayClient(address), store).finally(() => broker.close())
       const starting = Object.entries(starts).map(async ([name, start]) => {
-        const given = { store: url, environment, brokers: [address], auth: null }
-        const open = new GatewayClient(await fleet.add(start, given))
+        const options = { store: url, environment, brokers: [address], auth: null }
+        const open = new GatewayClient(await fleet.add(start, options))
         setups.set(name, { open, locked: open })
       })
       await Promise.all(starting)

@@ -98,14 +98,14 @@ describe('GET /v1/archive/{topic}', () => {
         expect(head?.join()).toBe('partition,offset,timestamp,keyType,key,valueType,value,headers')
         const bytesOf = (type = '', cell = ''): Uint8Array | null =>
           type === 'null' ? null : Buffer.from(stored(cell), type === 'text' ? 'utf8' : 'base64')
-        const told = rows.map(([, , timestamp, keyType, key, valueType, value]) => [
+        const actual = rows.map(([, , timestamp, keyType, key, valueType, value]) => [
           ...[Number(timestamp), bytesOf(keyType, key), bytesOf(valueType, value)],
         ])
         expect(rows[0]?.slice(3, 7)).toEqual(['text', `'=1+1,"\r\n`, 'base64', 'YQBi'])
-        const given = [odd, ...records].map(({ timestampMs, key, value }) => [
+        const expected = [odd, ...records].map(({ timestampMs, key, value }) => [
           ...[timestampMs, key && Buffer.from(key), value && Buffer.from(value)],
         ])
-        expect(told).toEqual(given)
+        expect(actual).toEqual(expected)
       }),
       { numRuns: 50 },
     )

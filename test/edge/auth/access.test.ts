@@ -102,13 +102,16 @@ describe('POST /v1/tokens', () => {
     await jsonOf(await issue('/v1/tokens', body), status)
   })
 
-  it('says what to set where there is no secret', async () => {
+  it('names the required setting if no secret is configured', async () => {
     const bare = gatewayWith({})
     const open = createGateway({ ...ports, upstream, limits: GATEWAY_LIMITS, failed: () => 0 })
     for (const at of [bare, open]) {
       const grants = ['read:orders']
-      const told = await jsonOf(await issue('/v1/tokens', { grants, ttlSeconds: 60 }, KEY, at), 501)
-      expect(told.detail).toContain('streamSecret')
+      const issued = await jsonOf(
+        await issue('/v1/tokens', { grants, ttlSeconds: 60 }, KEY, at),
+        501,
+      )
+      expect(issued.detail).toContain('streamSecret')
       const path = RECORDS
       await jsonOf(await issue('/v1/links', { path, ttlSeconds: 60 }, KEY, at), 501)
     }
@@ -155,8 +158,8 @@ describe('POST /v1/links', () => {
       [`${RECORDS}?offset=0&signature=x`, 400],
       ['', 400],
     ] as const) {
-      const told = await issue('/v1/links', { path, ttlSeconds: 60 })
-      expect(told.status, path).toBe(status)
+      const issued = await issue('/v1/links', { path, ttlSeconds: 60 })
+      expect(issued.status, path).toBe(status)
     }
     const late = { path: RECORDS, ttlSeconds: 8 * 86_400 }
     expect((await issue('/v1/links', late)).status).toBe(400)

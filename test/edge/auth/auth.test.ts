@@ -117,7 +117,7 @@ beforeAll(async () => {
 })
 
 describe('Auth accepts', () => {
-  it('an API key, in either header, for what it is granted', async () => {
+  it('an API key in either header, limited to its grants', async () => {
     for (const how of [bearer(KEY), asking({ 'x-api-key': KEY })]) {
       expect(await auth.authorize(how, 'write', 'logs.web')).toMatchObject({ name: 'robot' })
       expect(await refusal(auth.authorize(how, 'read', 'logs.web'))).toBe(403)
@@ -323,7 +323,7 @@ describe('Auth rejects', () => {
 })
 
 describe('mayDo()', () => {
-  it('allows what a grant names and nothing else', () => {
+  it('allows only the granted access', () => {
     const ada = { name: 'ada', grants: ['read:orders', 'write:logs.*', 'admin:*'].map(grant) }
     expect(mayDo(ada, 'read', 'orders')).toBe(true)
     expect(mayDo(ada, 'write', 'logs.')).toBe(true)

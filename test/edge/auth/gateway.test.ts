@@ -14,7 +14,7 @@ const entry = (name: string, ...grants: string[]): object => {
   return { name, sha256, grants }
 }
 
-it('a gateway lets each client do what it is allowed to, and nothing else', async () => {
+it('a gateway limits each client to its grants', async () => {
   const upstream = new SimUpstream(ports)
   for (const name of ['orders', 'logs.web']) {
     await upstream.createTopic({ name, partitions: 1, settings: {} })

@@ -56,11 +56,11 @@ it('DNS rebinding reads nothing unless the gateway is open', async () => {
   ): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
       const options = { port, path, headers: { host: `evil.example:${port}` } }
-      const told = get({ host: '127.0.0.1', ...options }, (answer) => {
+      const request = get({ host: '127.0.0.1', ...options }, (answer) => {
         answer.resume()
         resolve(answer.statusCode)
       })
-      told.on('error', reject)
+      request.on('error', reject)
     })
   for (const isOpen of [false, true]) {
     const settings = { 'network.unauthenticated.allow': String(isOpen) }

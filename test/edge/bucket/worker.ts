@@ -25,10 +25,10 @@ let requests = 0
 const counted = (bucket: R2Binding): R2Binding =>
   new Proxy(bucket, {
     get: (target, name) => {
-      const method = Reflect.get(target, name) as (...given: unknown[]) => unknown
-      return (...given: unknown[]): unknown => {
+      const method = Reflect.get(target, name) as (...args: unknown[]) => unknown
+      return (...args: unknown[]): unknown => {
         requests++
-        return method.apply(target, given)
+        return method.apply(target, args)
       }
     },
   })
@@ -47,9 +47,9 @@ function open({ BUCKET, S3 }: Environment): ArchiveUpstream {
     return new ArchiveUpstream({ ...ports, store: openR2Store(counted(BUCKET), 'bucket') })
   }
   if (S3 === undefined) throw new Error('No store')
-  globalThis.fetch = (...given) => {
+  globalThis.fetch = (...args) => {
     requests++
-    return fetch(...given)
+    return fetch(...args)
   }
   return new ArchiveUpstream({ ...ports, store: openFetchS3Store(S3) })
 }

@@ -23,6 +23,6 @@ it('makes topics once and lists them', async () => {
   })
 })
 
-it('connect() refuses what is no URL at once', () => {
+it('connect() rejects an invalid URL immediately', () => {
   expect(() => connect({ url: 'log.example.com' })).toThrow(TypeError)
 })

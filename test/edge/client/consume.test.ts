@@ -13,7 +13,7 @@ beforeAll(async () => {
 })
 afterAll(() => stage[Symbol.asyncDispose]())
 
-/** The next `count` records over the proxy. */
+/** Consumes `count` records through the proxy. */
 async function take(topic: string, count: number, options: ConsumeOptions = {}): Promise<string[]> {
   const seen: string[] = []
   for await (const record of stage.log.consume(topic, options)) {
@@ -29,16 +29,16 @@ const inOrder = (seen: readonly string[], partitions: number): string[] =>
   ).flat()
 
 describe('Log.consume()', () => {
-  it('goes on exactly where a stream broke', async () => {
+  it('resumes at the exact offset after a stream breaks', async () => {
     const { log, direct, proxy, stored } = stage
     await direct.createTopic('ticks', { partitions: 2 })
     const count = 600
-    // Before the first event, amid it, and behind some.
+    // Cut the stream before the first event, inside it, and after several events.
     const faults = [20, 'busy' as const, 1500, 0, 2500, 'refuse' as const, 5000, 300, 700, 900]
     proxy.faults.set('tail', faults)
     const end = new AbortController()
     const seen: string[] = []
-    // What was sent is read before more comes, so that there are many events to break.
+    // Produce in step with the consumer, so that the stream has many separate events.
     let wanted = 0
     let more = (): void => undefined
     const reading = (async () => {
@@ -104,7 +104,7 @@ describe('Log.consume()', () => {
     await admin.disconnect()
     const next = reading.next()
     proxy.cut()
-    // The gateway looks for more partitions every half second at most.
+    // The gateway checks for new partitions at most every 500 ms.
     const added = (): Promise<boolean> =>
       direct.produce('grows', [{ value: 'b', partition: 1 }]).then(
         () => true,
@@ -116,7 +116,7 @@ describe('Log.consume()', () => {
     await reading.return()
   })
 
-  it('goes on where its group was, and leaves what it had not done', async () => {
+  it('resumes at the group offset and does not commit unprocessed records', async () => {
     const { log, direct, proxy } = stage
     await direct.createTopic('work', { partitions: 1 })
     await direct.produce('work', [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
@@ -129,7 +129,7 @@ describe('Log.consume()', () => {
     const seen: string[] = []
     for await (const record of log.consume('work', { ...options, signal: end.signal })) {
       seen.push(formatRecord(record))
-      // A signal ends the loop behind the record in hand.
+      // Aborting ends the loop after the current record.
       if (record.offset === 2) end.abort()
     }
     expect(seen).toEqual(['0:1:b', '0:2:c'])
@@ -140,7 +140,7 @@ describe('Log.consume()', () => {
     expect(await take('work', 1, options)).toEqual(['0:3:d'])
   })
 
-  it('commits now and then while it goes on', async () => {
+  it('commits periodically while consuming', async () => {
     const { app, upstream, post } = await openGateway()
     const log = connect({
       url: 'http://gateway',

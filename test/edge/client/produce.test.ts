@@ -80,7 +80,7 @@ describe('Log.produce()', () => {
     expect(buffer?.value).toEqual(bytes)
   })
 
-  it('does not repeat what the gateway refuses, and says why', async () => {
+  it('does not retry a rejected request and reports the reason', async () => {
     const { log, proxy } = stage
     const before = proxy.seen.length
     const failure: unknown = await log.produce('no name', [{ value: 'a' }]).catch((e: unknown) => e)
@@ -96,7 +96,7 @@ describe('Log.produce()', () => {
   })
 })
 
-it('Produced.committed() waits for what the bucket took', async () => {
+it('Produced.committed() waits for records accepted into the bucket', async () => {
   const { deps, upstream } = await openGateway()
   const store = openMemoryStore()
   const failed = (error: unknown): void => expect(error).toBeUndefined()

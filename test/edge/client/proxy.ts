@@ -12,15 +12,15 @@ export type Fault = 'pass' | 'refuse' | 'lose' | 'busy' | 'half' | number
 
 export interface Proxy extends AsyncDisposable {
   readonly url: string
-  /** For requests of this path's ending, before its query; taken from the front. */
+  /** Queues of faults to inject, keyed by path suffix without the query. */
   readonly faults: Map<string, Fault[]>
   /** Received requests, as `METHOD path`. */
   readonly seen: string[]
-  /** Breaks everything off that is open. */
+  /** Destroys all open connections. */
   cut(): void
 }
 
-/** A proxy before the HTTP port `to` of this machine. */
+/** Starts a proxy for the local HTTP port `to`. */
 export async function openProxy(to: number): Promise<Proxy> {
   const faults = new Map<string, Fault[]>()
   const seen: string[] = []
@@ -62,7 +62,7 @@ function forward(
     back.on('data', (bytes: Uint8Array) => {
       if (fault === 'lose') return
       if (bytes.length < left) answer.write(bytes)
-      // Broken off only when the bytes before have left.
+      // Flush the partial response before destroying the socket.
       else answer.write(bytes.subarray(0, left), () => incoming.socket.destroy())
       left = Math.max(left - bytes.length, 0)
     })

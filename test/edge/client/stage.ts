@@ -7,12 +7,12 @@ import type { Proxy } from './proxy.ts'
 
 export interface Stage extends AsyncDisposable {
   readonly proxy: Proxy
-  /** Over the proxy. */
+  /** A client that connects through the proxy. */
   readonly log: Log
-  /** Straight to the gateway. */
+  /** A client that connects directly to the gateway. */
   readonly direct: Log
   readonly kafka: string
-  /** All that a topic has, as `partition:offset:text`, partition by partition. */
+  /** Returns a topic's records as `partition:offset:text`, ordered by partition. */
   stored(topic: string, partitions: number): Promise<string[]>
 }
 

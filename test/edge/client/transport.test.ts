@@ -85,7 +85,7 @@ it('comes back for as long as it takes to a gateway whose brokers are away', asy
     return Promise.resolve(new Response(`retry: 2000\n\nid: 0:0\n\n${last}\n\n`))
   }
   const next = connect({ url: 'http://gateway', fetch }).consume('t').next()
-  const told = next.catch((error: unknown) => error)
+  const outcome = next.catch((error: unknown) => error)
   await vi.runAllTimersAsync()
-  expect(await told).toMatchObject({ value: { offset: 0 } })
+  expect(await outcome).toMatchObject({ value: { offset: 0 } })
 })

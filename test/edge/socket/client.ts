@@ -93,8 +93,9 @@ export async function eventsOf(url: string, count: number): Promise<Message[]> {
         new RegExp(`^${name}: (.*)$`, 'm').exec(part)?.[1]
       const [id, event, data] = [field('id'), field('event'), field('data')]
       if (id === undefined) continue
-      const told = data === undefined ? {} : { data: JSON.parse(data) as Message['data'] & object }
-      events.push({ id, ...(event !== undefined && { event }), ...told })
+      const payload =
+        data === undefined ? {} : { data: JSON.parse(data) as Message['data'] & object }
+      events.push({ id, ...(event !== undefined && { event }), ...payload })
     }
     if (events.length >= count) return events
   }

@@ -196,9 +196,9 @@ describe.each(PLACES)('a WebSocket served by %s', (kind) => {
       socket.send(data)
       return client.closed
     }
-    const told = { code: 1003, reason: expect.stringContaining('POST records') as string }
-    expect(await talk('hello')).toEqual(told)
-    expect(await talk(new Uint8Array(9))).toEqual(told)
+    const expected = { code: 1003, reason: expect.stringContaining('POST records') as string }
+    expect(await talk('hello')).toEqual(expected)
+    expect(await talk(new Uint8Array(9))).toEqual(expected)
     // The code depends on whether the runtime reads the message before it closes.
     expect([1003, 1006, 1009]).toContain((await talk('x'.repeat(1 << 20))).code)
     const { hostname, port, host, pathname } = new URL(tail)

@@ -31,7 +31,7 @@ const names = async (): Promise<string[]> =>
     .map(({ name }) => name)
     .filter((name) => name.endsWith(`-${String(made)}`))
 
-test('a stream lives as long as it is read, and its topic until somebody sweeps', async () => {
+test('reads keep a stream alive, and its topic remains until a sweep', async () => {
   const stream = client('ttl')
   await stream.create('text/plain', { 'stream-ttl': '3600' })
   for (let hour = 0; hour < 5; hour++) {
@@ -68,7 +68,7 @@ test('a fork whose maker died does not keep its deleted source for ever', async 
   expect((await fork.create('text/plain', from('source'))).status).toBe(201)
   expect((await source.send('DELETE')).status).toBe(204)
   expect((await fork.all()).text).toBe('shared')
-  // The fork's topic goes without a word to the source.
+  // Delete the fork's topic without notifying the source stream.
   await broker.upstream.deleteTopic(`stream.fork-${String(made)}`)
   expect((await source.send('DELETE')).status).toBe(410)
   clock.lateMs += 120_000

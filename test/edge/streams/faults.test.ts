@@ -46,20 +46,20 @@ test('a stream is made though its topic is known late', async () => {
   expect((await late.create()).status).toBe(200)
 })
 
-test('a stream of events ends in time, however much there is to tell', async () => {
+test('an event stream ends on time even if data keeps arriving', async () => {
   const limits = { ...GATEWAY_LIMITS, waitMsMax: 200 }
   const stream = new Client(gatewayOver(new SimUpstream(ports), { limits }), 'a')
   await stream.create()
   const { body } = await stream.get('?offset=-1&live=sse')
   const reader = (body as ReadableStream<Uint8Array>).getReader()
   const endMs = performance.now() + 2_000
-  // There is more each time that the reader wants it.
+  // Append before every read, so that the reader never runs out of data.
   do await stream.append('more ')
   while (!(await reader.read()).done && performance.now() < endMs)
   expect(performance.now()).toBeLessThan(endMs)
 })
 
-test('what was read for streams of events is kept for as long as somebody listens', async () => {
+test('event stream reads stay cached while a client is connected', async () => {
   const upstream = new SimUpstream(ports)
   const stream = new Client(gatewayOver(upstream), 'a')
   await stream.create()
@@ -84,7 +84,7 @@ test('a long stretch without messages is passed in large steps that hold no memo
   const limits = { ...GATEWAY_LIMITS, readBytesMax: 10_000 }
   const stream = new Client(gatewayOver(upstream, { clock, limits }), 'a')
   await stream.create('text/plain', { 'stream-ttl': '1' })
-  // Each read is written down, so that the stream lives on.
+  // Each read is recorded to extend the stream's TTL.
   for (let count = 0; count < 500; count++) {
     clock.lateMs += 130
     await stream.get()
@@ -122,12 +122,12 @@ test('a request may bring very many messages', async () => {
   expect((await stream.all()).text).toBe(many)
 })
 
-test('nobody is refused for what others bring', async () => {
+test('an append is not rejected because of other appends', async () => {
   const limits = { ...GATEWAY_LIMITS, bodyBytesMax: 1_500_000 }
   const stream = new Client(gatewayOver(new SimUpstream(ports), { limits }), 'a')
   const json = 'application/json'
   await stream.create(json)
-  // As records they are larger than a batch may be.
+  // Encoded as records, these messages exceed the batch size limit.
   const many = `[${'0,'.repeat(700_000)}0]`
   const answers = await Promise.all(
     ['1', '2', many, '3'].map((one) => stream.append(one, {}, json)),

@@ -50,7 +50,7 @@ const seenThrough = (changes: Partial<Upstream>): Upstream => ({
   ...changes,
 })
 
-test('a page that somebody stored runs no scripts at the origin of the gateway', async () => {
+test('a stored page cannot run scripts on the gateway origin', async () => {
   await here.create('text/html')
   await here.append('<script>alert(1)</script>', {}, 'text/html')
   expect((await here.get()).headers.get('content-security-policy')).toContain('sandbox')
@@ -74,7 +74,7 @@ test('a stream reads the same through any gateway, and as a topic', async () => 
   ])
 })
 
-test('what a Kafka client writes to the topic is in the stream, and no append is lost', async () => {
+test('records from a Kafka client appear in the stream, and no append is lost', async () => {
   await here.create()
   await here.append('a')
   const records = ['b', 'c'].map((value) => ({ timestampMs: 1, key: null, value: utf8(value) }))
@@ -110,7 +110,7 @@ describe('of two gateways that are asked at once', () => {
     expect((await here.all()).text).toBe('xxxxx')
   })
 
-  test('both hear that a stream is closed, and nothing comes after', async () => {
+  test('both see that a stream is closed and append nothing more', async () => {
     await here.create()
     const close = here.send('POST', { 'stream-closed': 'true' })
     const [closed, appended] = await Promise.all([close, there.append('late')])
@@ -131,7 +131,7 @@ describe('of two gateways that are asked at once', () => {
   })
 })
 
-/** Brokers whose acknowledgements are lost, sometimes with the batch. */
+/** Creates an upstream that drops acknowledgements, and sometimes the batch too. */
 function lossy(seed: number): Upstream {
   const prng = new Prng(seed)
   return seenThrough({
@@ -197,7 +197,7 @@ test('a new gateway reads the last summary, not the whole stream', async () => {
   expect((await late.all()).text).toHaveLength(6_000_000)
 })
 
-test('who waits at one gateway hears what another appends', async () => {
+test('a reader waiting on one gateway receives appends from another', async () => {
   await here.create()
   const { offset } = await there.all()
   const waiting = there.get(`?offset=${offset}&live=long-poll`)
@@ -207,14 +207,14 @@ test('who waits at one gateway hears what another appends', async () => {
 })
 
 describe('when a broker goes away amid an append', () => {
-  /** A client of a gateway whose brokers behave until `fail`. */
+  /** Creates a client whose gateway has `changes` applied to its upstream. */
   const over = (changes: Partial<Upstream>): Client =>
     new Client(gatewayOver(seenThrough(changes)), path)
   const away = (): never => {
     throw new OperatingError('retry', 'No broker answers')
   }
 
-  test('nobody is told that nothing was appended if that is not known', async () => {
+  test('an append with an unknown outcome is not reported as rejected', async () => {
     await here.create()
     let sends = 0
     const cut = over({
@@ -238,7 +238,7 @@ describe('when a broker goes away amid an append', () => {
     expect((await here.all()).text).toBe('ab')
   })
 
-  test('who was appended hears so, whatever becomes of the next read', async () => {
+  test('a successful append is acknowledged even if the next read fails', async () => {
     await here.create()
     let isAway = false
     const blind = over({

@@ -59,13 +59,13 @@ test.each(['sse', 'long-poll'] as const)(
   async (live) => {
     const handle = await DurableStream.create({ url: url(live), contentType: 'text/plain' })
     const reader = (await stream({ url: url(live), live, offset: '-1' })).textStream()
-    const heard = (async () => {
+    const received = (async () => {
       let text = ''
       for await (const part of reader as unknown as AsyncIterable<string>) text += part
       return text
     })()
     for (const word of ['one ', 'two ', 'three']) await handle.append(word)
     await handle.close()
-    expect(await heard).toBe('one two three')
+    expect(await received).toBe('one two three')
   },
 )

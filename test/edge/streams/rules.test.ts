@@ -26,7 +26,7 @@ const CREATED: Note = {
   pieces: [],
 }
 
-/** The state after `notes`, each a second after the other; data has one message. */
+/** Applies `notes` one second apart and returns the state. A data note has one message. */
 const after = (notes: readonly Note[], from: StreamState = EMPTY_STATE): StreamState =>
   notes.reduce((state, note, index) => {
     const messages = note.is === 'data' ? [new Uint8Array(1)] : []
@@ -71,7 +71,7 @@ describe('decideAppend()', () => {
     expect(verdict(notes, repeat)).toMatchObject({ is: 'repeat' })
   })
 
-  test('tells that a stream is closed before anything else, but not to who closed it', () => {
+  test('reports a closed stream first, except to the producer that closed it', () => {
     const closed: Note[] = [CREATED, { is: 'data', closes: true, producer: ['p', 0, 0] }]
     expect(verdict(closed, { type: 'text/html' })).toEqual({ is: 'closed' })
     expect(verdict(closed, { producer: ['p', 0, 0] })).toEqual({ is: 'repeat', lastSeq: 0 })
@@ -111,7 +111,7 @@ describe('apply()', () => {
     expect([producers.has('0'), producers.has(String(PRODUCERS_MAX))]).toEqual([false, true])
   })
 
-  test('goes on from a summary as from all that it sums up', () => {
+  test('reaches the same state from a summary as from a full replay', () => {
     const notes: Note[] = [CREATED, sent('p', 2, 0), { is: 'forked', by: 'x' }, { is: 'deleted' }]
     for (const end of notes.keys()) {
       const whole = after(notes.slice(0, end + 1))

@@ -13,7 +13,7 @@ export const ports = {
   compression: createCompression(),
 }
 
-/** The platform's clock with a wall clock that tests may put forward. */
+/** The platform clock, with a wall time that tests can advance. */
 export class AdjustableClock implements Clock {
   lateMs = 0
   wallMs = (): number => ports.clock.wallMs() + this.lateMs
@@ -22,7 +22,7 @@ export class AdjustableClock implements Clock {
   turn = (run: () => void): void => ports.clock.turn(run)
 }
 
-/** A gateway of its own over `upstream`: it remembers nothing of what others did. */
+/** Creates a gateway on `upstream` that shares no state with other gateways. */
 export function gatewayOver(upstream: Upstream, more: Partial<GatewayDeps> = {}): Hono {
   return createGateway(depsOver(upstream, more))
 }

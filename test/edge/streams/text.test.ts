@@ -98,7 +98,7 @@ test('splitMessages() takes one level of an array apart and keeps every byte of 
   )
 })
 
-test('cursorAfter() goes on from what a client sends', () => {
+test('cursorAfter() advances from the client cursor', () => {
   const now = Number(cursorAfter(ports, undefined))
   for (const sent of [now, now + 5]) {
     expect(Number(cursorAfter(ports, String(sent)))).toBeGreaterThan(sent)

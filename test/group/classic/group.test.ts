@@ -256,7 +256,7 @@ describe('ClassicGroup.join() of static members', () => {
     )
   })
 
-  test('tells a restarted leader to skip the assignment, from version 9 [G12]', () => {
+  test('sets skipAssignment for a restarted leader from version 9 [G12]', () => {
     const { world } = start(true)
     const reply = world.joined(world.join({ instanceId: 'a', canSkipAssignment: true }))
     expect(reply).toMatchObject({ code: 0, generation: 1, skipAssignment: true })
@@ -594,7 +594,7 @@ describe('ClassicGroup.checkCommit()', () => {
 })
 
 describe('ClassicGroup.restore()', () => {
-  test('goes on with generation, members and assignments, and needs no rebalance [G20]', () => {
+  test('restores generation, members and assignments without a rebalance [G20]', () => {
     const world = new World()
     const [a = '', b = ''] = world.stable(2)
     const stored = world.stores.at(-1)?.group

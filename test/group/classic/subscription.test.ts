@@ -18,7 +18,7 @@ const encode = (version: number, topics: readonly string[], rest: Uint8Array): U
 }
 
 describe('subscribedTopics()', () => {
-  test('reads the topics of any version and ignores what follows [G16]', () => {
+  test('reads the topics of any version and ignores trailing bytes [G16]', () => {
     fc.assert(
       fc.property(
         fc.nat({ max: 5 }),

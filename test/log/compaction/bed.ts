@@ -81,19 +81,19 @@ export class CompactedBed {
     this.all = all
   }
 
-  static async fresh(given: LogSettings = compacted()): Promise<CompactedBed> {
-    const harness = await Harness.fresh({ settings: [given] })
+  static async fresh(logSettings: LogSettings = compacted()): Promise<CompactedBed> {
+    const harness = await Harness.fresh({ settings: [logSettings] })
     return new CompactedBed(harness)
   }
 
   /** Opens a store on `disk`, expecting the records of an earlier fixture. */
   static async on(
     at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
-    given: LogSettings,
+    logSettings: LogSettings,
     all: DecodedRecord[],
     clean = false,
   ): Promise<CompactedBed> {
-    const harness = await Harness.open(at, [new Model(0, given)], TINY, clean)
+    const harness = await Harness.open(at, [new Model(0, logSettings)], TINY, clean)
     return new CompactedBed(harness, all)
   }
 

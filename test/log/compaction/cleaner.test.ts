@@ -277,11 +277,11 @@ describe('Cleaner', () => {
   test('never loses the last value of a key, whatever is appended and when it runs', async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const prng = new Prng(seed)
-      const given = compacted(
+      const logSettings = compacted(
         { segmentBytes: 500 + prng.below(3_000) },
         { deleteRetentionMs: prng.below(200) },
       )
-      const bed = await CompactedBed.fresh(given)
+      const bed = await CompactedBed.fresh(logSettings)
       let rounds = 0
       for (let i = 0; i < 80; i++) {
         const pairs = Array.from({ length: 1 + prng.below(6) }, () => {

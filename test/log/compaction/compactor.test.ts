@@ -9,8 +9,8 @@ import { CompactedBed, compacted } from './bed.ts'
 
 const open: { bed: CompactedBed; compactor: Compactor }[] = []
 
-async function begin(...given: Parameters<typeof CompactedBed.fresh>): Promise<CompactedBed> {
-  const bed = await CompactedBed.fresh(...given)
+async function begin(...args: Parameters<typeof CompactedBed.fresh>): Promise<CompactedBed> {
+  const bed = await CompactedBed.fresh(...args)
   return bed
 }
 
@@ -109,8 +109,8 @@ describe('Compactor', () => {
   })
 
   test('compacts and deletes with both policies [D3]', async () => {
-    const given = compacted({ deletes: true, retentionMs: 100_000, segmentBytes: 300 })
-    const bed = await begin(given)
+    const logSettings = compacted({ deletes: true, retentionMs: 100_000, segmentBytes: 300 })
+    const bed = await begin(logSettings)
     await fill(bed, 4)
     bed.append([['d', 'x'.repeat(200)]])
     await bed.roll()

@@ -55,14 +55,14 @@ export async function runCompactionScenario(
 ): Promise<void> {
   const scheduler = new Scheduler()
   const ackAfter = prng.chance(0.7) ? 'fsync' : must(MODES[prng.below(3)], 'a mode')
-  const given = compacted(
+  const logSettings = compacted(
     { ackAfter, segmentBytes: 600 + prng.below(4_000), flushMs: 5 },
     { deleteRetentionMs: prng.below(40) },
   )
   const known: Expected = { all: [], acked: 0, cleanEnd: 0, logStart: 0, logStartAsked: 0 }
   let disk = new SimDisk(scheduler, prng.fork(), { direct: prng.chance(0.5), garbage: true })
   for (let life = 0; life < shape.lives; life++) {
-    const bed = await CompactedBed.on({ scheduler, disk }, given, known.all)
+    const bed = await CompactedBed.on({ scheduler, disk }, logSettings, known.all)
     await act(bed, known, prng, shape.acts, counts)
     await scheduler.advance(0)
     known.acked = Math.max(known.acked, must(bed.harness.models[0], 'a model').acked)
@@ -72,10 +72,11 @@ export async function runCompactionScenario(
     const chosen = prng.below(images.length)
     for (const [i, image] of images.entries()) {
       counts.images++
-      if (i !== chosen) await checkImage({ scheduler, disk: image }, given, known, prng, counts)
+      if (i !== chosen)
+        await checkImage({ scheduler, disk: image }, logSettings, known, prng, counts)
     }
     disk = must(images[chosen], 'an image')
-    const again = await checkImage({ scheduler, disk }, given, known, prng, counts, true)
+    const again = await checkImage({ scheduler, disk }, logSettings, known, prng, counts, true)
     // Continue from the recovered state.
     known.all = known.all.filter((record) => record.offset < again.nextOffset)
     known.acked = Math.min(known.acked, again.nextOffset)
@@ -150,15 +151,15 @@ function append(bed: CompactedBed, prng: Prng): void {
 
 async function checkImage(
   at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
-  given: LogSettings,
+  logSettings: LogSettings,
   known: Expected,
   prng: Prng,
   counts: CompactedCounts,
   quiet = false,
 ): Promise<{ nextOffset: number; logStart: number; records: DecodedRecord[] }> {
-  const bed = await CompactedBed.on(at, given, [...known.all])
+  const bed = await CompactedBed.on(at, logSettings, [...known.all])
   const { log } = bed
-  if (given.ackAfter === 'fsync' && log.nextOffset < known.acked) {
+  if (logSettings.ackAfter === 'fsync' && log.nextOffset < known.acked) {
     throw new Error(`It ends at ${log.nextOffset}, below ${known.acked}`)
   }
   // Plans cover only sealed segments, which survive any power cut.
@@ -190,7 +191,7 @@ async function checkImage(
     checkOutcome(whole, await bed.records(), { start: log.logStart, cleanEnd: plan.end })
     const before = await bed.bytes()
     await bed.harness.close()
-    const again = await CompactedBed.on(at, given, whole, true)
+    const again = await CompactedBed.on(at, logSettings, whole, true)
     if (Buffer.compare(before, await again.bytes()) !== 0) {
       throw new Error('A clean stop changes what is read')
     }

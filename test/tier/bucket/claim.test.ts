@@ -80,7 +80,7 @@ describe('decodeOwner()', () => {
     }
   })
 
-  it('says what to do with a newer format', () => {
+  it('explains how to handle a newer format', () => {
     const bytes = new TextEncoder().encode(JSON.stringify({ format: 2 }))
     expect(() => decodeOwner('there', bytes)).toThrow('use the newer Stratalog that wrote it')
   })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { BlockQueues } from '../../../src/tier/cache/block-queues.ts'
 
-/** A cache of keys; says whether a read was a hit. */
+/** A cache policy that reports whether each read is a hit. */
 interface Policy {
   read(key: string): boolean
 }

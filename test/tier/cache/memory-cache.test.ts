@@ -17,7 +17,7 @@ blockCacheContract('MemoryBlocks', async (bytesMax) => {
 })
 
 describe('MemoryCache', () => {
-  it('gives the same bytes again without a copy, and copies what pins a larger buffer', () => {
+  it('returns bytes without copying, but copies views that pin a larger buffer', () => {
     const cache = make(4 * MiB)
     const block = blockOf(1)
     cache.put('own', block)

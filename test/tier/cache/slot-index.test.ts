@@ -22,7 +22,7 @@ const entries = fc
   .map((list) => list.map((entry, slot): SlotEntry => ({ ...entry, slot })))
 
 describe('decodeIndex()', () => {
-  it('reads what encodeIndex() wrote', () => {
+  it('reverses encodeIndex()', () => {
     fc.assert(
       fc.property(entries, (list) => {
         expect(decodeIndex(encodeIndex(list, crypto), 1000, crypto)).toEqual(list)

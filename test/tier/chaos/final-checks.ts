@@ -100,8 +100,8 @@ async function lookAt(world: World, broker: ChaosBroker, led: Led, prng: Prng): 
   for (let i = 0; i < 3; i++) {
     const batch = truth.batches[prng.below(Math.max(1, truth.batches.length))]
     const timeMs = (batch?.times[0] ?? 0) - prng.below(3)
-    const told = await scheduler.settle(lookUp(world, broker, led, timeMs))
-    if (!told) world.violate('INV-68', `time ${timeMs} is not found`)
+    const actual = await scheduler.settle(lookUp(world, broker, led, timeMs))
+    if (!actual) world.violate('INV-68', `time ${timeMs} is not found`)
   }
   world.check()
 }

@@ -17,7 +17,7 @@ export interface KnownBatch {
 /** The expected contents of one partition. */
 export class ReferenceModel {
   #batches: KnownBatch[] = []
-  /** Exclusive end of what was acknowledged. */
+  /** Exclusive end of the acknowledged offsets. */
   acked = 0
   /** Exclusive end of the offsets acknowledged in any incarnation. They must never be reused. */
   named = 0
@@ -28,7 +28,7 @@ export class ReferenceModel {
   /** The highest log start that any leader has made durable. */
   durableStart = 0
 
-  /** Exclusive end of what was appended. */
+  /** Exclusive end of the appended offsets. */
   get end(): number {
     return this.#batches.at(-1)?.end ?? this.#first
   }

@@ -83,7 +83,7 @@ describe('planCost()', () => {
     expect(total).toBeCloseTo(storage + puts + gets + egress, 10)
   })
 
-  it('ranks the other stores by what they would cost', () => {
+  it('ranks the other stores by estimated cost', () => {
     const { chosen, others } = planCost(plan)
     expect(chosen.store).toBe('s3')
     expect(new Set([chosen, ...others].map(({ store }) => store)).size).toBe(5)

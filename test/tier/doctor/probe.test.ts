@@ -182,7 +182,7 @@ describe('probe()', () => {
     expect(wrong['tokens']).toMatch(/^no: put, head, get and list return different tokens/)
   })
 
-  it('removes what it wrote when it is stopped', async () => {
+  it('deletes its objects when aborted', async () => {
     const store = openMemoryStore()
     const stop = new AbortController()
     const findings = probing(store, stop.signal)

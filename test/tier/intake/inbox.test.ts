@@ -22,10 +22,10 @@ async function putWhile(
   const failing: ObjectStore = {
     ...store,
     traits: store.traits,
-    put: async (...given) => {
+    put: async (...args) => {
       const failure = rest.shift()
-      if (failure === undefined) return store.put(...given)
-      if (isStored) await store.put(...given)
+      if (failure === undefined) return store.put(...args)
+      if (isStored) await store.put(...args)
       throw failure
     },
   }

@@ -48,13 +48,13 @@ const segment = fc.record({
 
 type Drawn = typeof segment extends fc.Arbitrary<infer T> ? T : never
 
-function entryOf({ batches: given, hash, trailer, ...rest }: Drawn, from: number): SegmentEntry {
+function entryOf({ batches: specs, hash, trailer, ...rest }: Drawn, from: number): SegmentEntry {
   const { count, back, open, ...fields } = rest
-  const dataLength = given.reduce((sum, { length }) => sum + length, 0)
+  const dataLength = specs.reduce((sum, { length }) => sum + length, 0)
   const builder = new BlockTableBuilder(dataLength, 0)
   let position = 0
   let delta = 0
-  for (const { length, offsets, time: after } of given) {
+  for (const { length, offsets, time: after } of specs) {
     builder.batch(position, delta, after)
     position += length
     delta += offsets

@@ -66,25 +66,25 @@ function build({ batches, dataLength }: Layout): BlockTable {
 }
 
 const blockOf = ({ position }: Placed): number => Math.floor(position / BLOCK_BYTES)
-const told = (time: number): number => (time >= 2 ** 48 - 1 ? Infinity : Math.max(time, 0))
+const storedTime = (time: number): number => (time >= 2 ** 48 - 1 ? Infinity : Math.max(time, 0))
 
 describe('BlockTable', () => {
   it('has rows that match its batches', () => {
     fc.assert(
-      fc.property(layout, (given) => {
-        const table = build(given)
-        expect(table.length).toBe(Math.ceil(given.dataLength / BLOCK_BYTES))
+      fc.property(layout, (input) => {
+        const table = build(input)
+        expect(table.length).toBe(Math.ceil(input.dataLength / BLOCK_BYTES))
         let delta = 0
         for (let i = 0; i < table.length; i++) {
-          const first = given.batches.find((batch) => blockOf(batch) === i)
-          const upTo = given.batches.filter((batch) => blockOf(batch) <= i)
+          const first = input.batches.find((batch) => blockOf(batch) === i)
+          const upTo = input.batches.filter((batch) => blockOf(batch) <= i)
           if (first !== undefined) delta = first.delta
           expect(table.startAt(i)).toBe(first?.position ?? -1)
           expect(table.deltaAt(i)).toBe(delta)
-          expect(table.timeAt(i)).toBe(Math.max(...upTo.map(({ time }) => told(time))))
+          expect(table.timeAt(i)).toBe(Math.max(...upTo.map(({ time }) => storedTime(time))))
           expect(table.hashAt(i)).toEqual(new Uint8Array(16).fill(i + 1))
-          const behind = given.batches.find((batch) => blockOf(batch) > i)
-          expect(table.startAfter(i, given.dataLength)).toBe(behind?.position ?? given.dataLength)
+          const behind = input.batches.find((batch) => blockOf(batch) > i)
+          expect(table.startAfter(i, input.dataLength)).toBe(behind?.position ?? input.dataLength)
         }
       }),
       { numRuns: 200 },
@@ -93,21 +93,21 @@ describe('BlockTable', () => {
 
   it('floor() leads to the batch of every offset', () => {
     fc.assert(
-      fc.property(layout, (given) => {
-        const table = build(given)
-        for (const [at, batch] of given.batches.entries()) {
+      fc.property(layout, (input) => {
+        const table = build(input)
+        for (const [at, batch] of input.batches.entries()) {
           // The last block in which a batch begins at or below the offset.
           for (const target of [batch.delta, batch.end - 1]) {
-            const below = given.batches.filter(({ delta }) => delta <= target)
+            const below = input.batches.filter(({ delta }) => delta <= target)
             const starts = below.filter(
-              (one) => given.batches.find((other) => blockOf(other) === blockOf(one)) === one,
+              (one) => input.batches.find((other) => blockOf(other) === blockOf(one)) === one,
             )
             const block = table.floor(target)
             expect(block).toBe(blockOf(starts.at(-1) ?? batch))
             expect(table.startAt(block)).toBeGreaterThanOrEqual(0)
             expect(table.startAt(block)).toBeLessThanOrEqual(batch.position)
             // The batch must end before the first batch of a later block starts.
-            const end = table.startAfter(blockOf(batch), given.dataLength)
+            const end = table.startAfter(blockOf(batch), input.dataLength)
             expect(end).toBeGreaterThanOrEqual(batch.position + batch.length)
           }
           if (at === 0) expect(table.floor(batch.delta - 1)).toBe(0)
@@ -119,10 +119,10 @@ describe('BlockTable', () => {
 
   it('firstReaching() leads to the first batch of every time', () => {
     fc.assert(
-      fc.property(layout, fc.integer({ min: -1000, max: 12_000 }), (given, any) => {
-        const table = build(given)
-        for (const time of [any, 0, 1, 2 ** 48, ...given.batches.map((batch) => batch.time)]) {
-          const first = given.batches.find((batch) => told(batch.time) >= time)
+      fc.property(layout, fc.integer({ min: -1000, max: 12_000 }), (input, any) => {
+        const table = build(input)
+        for (const time of [any, 0, 1, 2 ** 48, ...input.batches.map((batch) => batch.time)]) {
+          const first = input.batches.find((batch) => storedTime(batch.time) >= time)
           expect(table.firstReaching(time)).toBe(first === undefined ? -1 : blockOf(first))
         }
       }),

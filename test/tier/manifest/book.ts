@@ -55,7 +55,7 @@ export class Book {
     return encodeHead(this.#crypto, this.manifest).length
   }
 
-  /** A page, opened anew. */
+  /** Decodes a page on every call. */
   page(ref: PageRef): Page {
     this.loads++
     return Page.open(this.#crypto, must(this.#pages.get(ref.hash), 'A page that was kept'))

@@ -30,7 +30,7 @@ const text = (entries: readonly SegmentEntry[]): string =>
 class Simulation {
   readonly #prng: Prng
   readonly #book: Book
-  /** Every segment whose end lies above the log start, and maybe some below. */
+  /** All segments that end above the log start offset, and possibly some older ones. */
   #all: SegmentEntry[] = []
   #logStart = 0
   #next: number

@@ -123,7 +123,7 @@ describe('decodeHead()', () => {
     expect(decodeError(readHead, longer)).toBeInstanceOf(FormatError)
   })
 
-  it('says what to do with a head of a newer version', () => {
+  it('explains how to handle a head of a newer version', () => {
     const error = decodeError(readHead, flipped(golden, 4 * 8 + 1))
     expect(error).toMatchObject({ kind: 'refused' })
     expect(error?.message).toBe(
@@ -207,7 +207,7 @@ describe('Page.open()', () => {
     }
   })
 
-  it('says what to do with a page of a newer version', () => {
+  it('explains how to handle a page of a newer version', () => {
     const error = decodeError(readPage, flipped(golden, 4 * 8 + 1))
     expect(error).toMatchObject({ kind: 'refused' })
     expect(error?.message).toContain('use the newer Stratalog that wrote it')

@@ -92,10 +92,10 @@ export class ArchiveBed {
     })
     this.store = {
       traits: this.meter.traits,
-      put: (...given) => this.meter.put(...given),
-      head: (...given) => this.meter.head(...given),
-      list: (...given) => this.meter.list(...given),
-      delete: (...given) => this.meter.delete(...given),
+      put: (...args) => this.meter.put(...args),
+      head: (...args) => this.meter.head(...args),
+      list: (...args) => this.meter.list(...args),
+      delete: (...args) => this.meter.delete(...args),
       close: () => this.meter.close(),
       get: (key: string, options: GetOptions = {}) => {
         const { range } = options
@@ -192,8 +192,8 @@ export class ArchiveBed {
     reader: ColdReader = this.reader,
   ): Promise<LogRead & { readonly all: Uint8Array }> {
     const { end = 1e12, maxBytes = MiB, atLeastOne = true, signal } = limits
-    const given = { end: offset(end), maxBytes, atLeastOne }
-    const work = reader.read(offset(from), signal === undefined ? given : { ...given, signal })
+    const options = { end: offset(end), maxBytes, atLeastOne }
+    const work = reader.read(offset(from), signal === undefined ? options : { ...options, signal })
     const read = await this.run(work)
     const all = joined(read.parts)
     read.release()

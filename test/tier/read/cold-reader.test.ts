@@ -39,10 +39,10 @@ describe('ColdReader.read()', () => {
       // As many whole batches as there are: fewer only at the border of a segment or of a request.
       let count = 0
       while (concat(bed.known.slice(at, at + count)).length < read.bytes) count++
-      const given = bed.known.slice(at, at + count)
-      expect(Buffer.compare(read.all, concat(given))).toBe(0)
-      expect(read.nextOffset).toBe(given.at(-1)?.end ?? from)
-      for (const { base } of given) expect(base).toBeLessThan(end)
+      const expected = bed.known.slice(at, at + count)
+      expect(Buffer.compare(read.all, concat(expected))).toBe(0)
+      expect(read.nextOffset).toBe(expected.at(-1)?.end ?? from)
+      for (const { base } of expected) expect(base).toBeLessThan(end)
       const first = bed.known[at]?.bytes.length ?? 0
       if (read.bytes > maxBytes) expect([atLeastOne, count]).toEqual([true, 1])
       if (read.bytes === 0) expect([atLeastOne, first > maxBytes]).toEqual([false, true])
@@ -182,7 +182,7 @@ describe('ColdReader.read()', () => {
   })
 })
 
-describe('a reader who goes on', () => {
+describe('a sequential reader', () => {
   const SEGMENT = of(...Array.from({ length: 80 }, () => MiB / 5))
 
   const long = async (count: number, shape: ArchiveShape = {}): Promise<ArchiveBed> => {

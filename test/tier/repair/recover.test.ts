@@ -35,7 +35,7 @@ const write = (bed: Bed, recovery: RecoveryPlan): Promise<void> =>
   bed.run(of(bed).write(recovery, NOW_MS))
 
 describe('ManifestRecovery', () => {
-  it.each(HARMS)('make a manifest anew when %s', async (_, harm, adopted) => {
+  it.each(HARMS)('rebuild the manifest when %s', async (_, harm, adopted) => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()

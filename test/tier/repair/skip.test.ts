@@ -79,7 +79,7 @@ const HARMS: readonly (readonly [string, (bucket: SimBucket, key: string) => voi
 ]
 
 describe('LostRecords', () => {
-  it.each(HARMS)('skips what is lost with %s, and nothing else', async (_, harm, most) => {
+  it.each(HARMS)('skips only the offsets lost with %s', async (_, harm, most) => {
     const bed = await largeSegments()
     const [, key = ''] = segmentsOf(bed.bucket())
     harm(bed.bucket(), key)

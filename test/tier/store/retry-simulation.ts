@@ -137,11 +137,11 @@ class Client {
     }
     const counted: ObjectStore = {
       traits: below.traits,
-      put: (...given) => this.#count(() => below.put(...given)),
-      get: (...given) => this.#count(() => below.get(...given)),
-      head: (...given) => this.#count(() => below.head(...given)),
-      list: (...given) => this.#count(() => below.list(...given)),
-      delete: (...given) => this.#count(() => below.delete(...given)),
+      put: (...args) => this.#count(() => below.put(...args)),
+      get: (...args) => this.#count(() => below.get(...args)),
+      head: (...args) => this.#count(() => below.head(...args)),
+      list: (...args) => this.#count(() => below.list(...args)),
+      delete: (...args) => this.#count(() => below.delete(...args)),
       close: () => below.close(),
     }
     this.store = retrying(counted, options)

@@ -52,9 +52,9 @@ async function settled(
 ): Promise<Offset> {
   let start = manifest.logStart
   let now = manifest
-  const given = { retentionMs: -1, retentionBytes: -1, ...settings }
+  const retention = { retentionMs: -1, retentionBytes: -1, ...settings }
   for (;;) {
-    const next = await expiredTo(now, segments, given, NOW, start, load)
+    const next = await expiredTo(now, segments, retention, NOW, start, load)
     if (next === start) return start
     start = next
     now = trimmed(now, start).manifest

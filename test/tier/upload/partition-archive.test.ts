@@ -120,14 +120,14 @@ describe('PartitionArchive', () => {
     const inner = rig.bucket.connect()
     const repeating: ObjectStore = {
       traits: inner.traits,
-      get: (...given) => inner.get(...given),
-      head: (...given) => inner.head(...given),
-      list: (...given) => inner.list(...given),
-      delete: (...given) => inner.delete(...given),
+      get: (...args) => inner.get(...args),
+      head: (...args) => inner.head(...args),
+      list: (...args) => inner.list(...args),
+      delete: (...args) => inner.delete(...args),
       close: () => inner.close(),
-      put: async (...given) => {
-        await inner.put(...given)
-        return inner.put(...given)
+      put: async (...args) => {
+        await inner.put(...args)
+        return inner.put(...args)
       },
     }
     const archive = new PartitionArchive(

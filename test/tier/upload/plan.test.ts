@@ -74,8 +74,8 @@ describe('planUpload()', () => {
     )
     const any = fc.nat(60)
     fc.assert(
-      fc.property(any, lengths, any, fc.option(any), any, (base, given, start, archived, limit) => {
-        const segments = row(base, ...given)
+      fc.property(any, lengths, any, fc.option(any), any, (base, input, start, archived, limit) => {
+        const segments = row(base, ...input)
         const moment = { logStart: start, archivedEnd: archived, limit, countMax: 3 }
         const { from, to, base: first, hole } = plan(segments, moment)
         const next = Math.max(start, archived ?? 0)

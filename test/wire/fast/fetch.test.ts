@@ -122,7 +122,7 @@ describe.for(versions)('encodeFetchResponse() v%i', (version) => {
 test('encodeFetchResponse() gives an error partition records of length 0, never null [W13]', () => {
   for (const version of versions) {
     const partition = { partitionIndex: 4, errorCode: 3, parts: [], bytes: 0 }
-    const told = {
+    const nullFields = {
       divergingEpoch: null,
       currentLeader: null,
       snapshotId: null,
@@ -137,7 +137,7 @@ test('encodeFetchResponse() gives an error partition records of length 0, never 
     const topic = {
       topic: 't',
       topicId: '00000000-0000-0000-0000-00000000000a',
-      partitions: [{ ...partition, ...told, ...offsets }],
+      partitions: [{ ...partition, ...nullFields, ...offsets }],
     }
     const fetched = {
       throttleTimeMs: 0,
