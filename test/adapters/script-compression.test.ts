@@ -1,11 +1,12 @@
 // Runs the compression contract against the JavaScript decoders, using the platform's encoders.
 // Also decodes real gzip and zstd output at several levels.
-import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
+import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { createScriptCompression } from '../../adapters/compression/script.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { CODECS } from '../../src/ports/compression.ts'
 import { compressionContract } from '../contract/compression.ts'
+import { zstdFrame } from './zstd.ts'
 
 const { compress } = createCompression()
 const script = createScriptCompression()
@@ -34,13 +35,7 @@ describe('createScriptCompression()', () => {
       }
       for (const level of [-5, 1, 3, 12, 19]) {
         for (const flag of [0, 1]) {
-          const packed = zstdCompressSync(bytes, {
-            params: {
-              [constants.ZSTD_c_compressionLevel]: level,
-              [constants.ZSTD_c_contentSizeFlag]: flag,
-              [constants.ZSTD_c_checksumFlag]: flag,
-            },
-          })
+          const packed = zstdFrame(bytes, level, flag)
           expect(Buffer.compare(script.decompress('zstd', packed, length), bytes)).toBe(0)
         }
       }

@@ -14,6 +14,7 @@ import { createTelemetry } from '../../src/platform/telemetry.ts'
 import type { Disk } from '../../src/ports/disk.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { commit, fetchUntil } from './consumer.ts'
 import { Client, batchOf, keptOpen, openBroker, recordsIn, until } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, listOffset, newProducer, produce } from './requests.ts'
@@ -58,18 +59,7 @@ afterEach(() => stop())
 const pending = async (topic: TopicRef): Promise<number> =>
   (await listOffset(client, topic, EARLIEST_PENDING, { version: 11 })).offset
 
-async function replay(topic: TopicRef, end: number): Promise<[number, string | null][]> {
-  const all: [number, string | null][] = []
-  for (let next = 0; next < end;) {
-    const { records, errorCode } = await fetch(client, topic, next, { maxBytes: 300_000 })
-    expect(errorCode).toBe(0)
-    const some = recordsIn(records).filter(([offset]) => offset >= next)
-    expect(some.length).toBeGreaterThan(0)
-    all.push(...some)
-    next = (some.at(-1)?.[0] ?? next) + 1
-  }
-  return all.filter(([offset]) => offset < end)
-}
+const replay = async (topic: TopicRef, end: number) => (await fetchUntil(client, topic, 0, end)).filter(([offset]) => offset < end)
 
 const ports = (disk: Disk) => ({
   disk,
@@ -80,16 +70,6 @@ const ports = (disk: Disk) => ({
   telemetry: createTelemetry({ level: 'error', processMetrics: false }),
 })
 
-/** Commits for a group without members, once its coordinator is there. */
-async function commit(groupId: string, { name }: TopicRef, committedOffset: number): Promise<void> {
-  await client.call(Api.findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })
-  const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
-  const nobody = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
-  await until(
-    () => client.call(Api.offsetCommit, 8, { groupId, ...nobody, topics }),
-    (answer) => answer.topics[0]?.partitions[0]?.errorCode === 0,
-  )
-}
 
 /** Returns a group's committed offset. */
 async function committed(groupId: string, { name }: TopicRef): Promise<number | undefined> {
@@ -120,7 +100,7 @@ describe('restoreCluster()', () => {
       const options = { producerId, producerEpoch: 0, baseSequence: i }
       await produce(client, topic, batchOf([`${i} ${VALUE}`], options))
     }
-    await commit('readers', topic, 7)
+    await commit(client, 'readers', topic, 7)
     const archived = await until(
       () => pending(topic),
       (offset) => offset > RECORDS - 25,
@@ -178,8 +158,8 @@ describe('restoreCluster()', () => {
     )
     expect(archived).toBeLessThan(RECORDS)
     const places = { behind: archived - 1, there: archived, ahead: archived + 1, done: RECORDS }
-    for (const [group, offset] of Object.entries(places)) await commit(group, topic, offset)
-    await commit('done', plain, 2)
+    for (const [group, offset] of Object.entries(places)) await commit(client, group, topic, offset)
+    await commit(client, 'done', plain, 2)
     await snapshotOf(topic, Object.keys(places).length + 1)
 
     // The old incarnation keeps acknowledging records until it detects the takeover.

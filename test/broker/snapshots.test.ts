@@ -13,6 +13,7 @@ import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import type { Disk } from '../../src/ports/disk.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { commit } from './consumer.ts'
 import { Client, keptOpen, openBroker, until } from './harness.ts'
 import { Api, createTopic, type TopicRef } from './requests.ts'
 
@@ -74,15 +75,6 @@ async function untilImage(isThere: (image: ClusterImage) => boolean): Promise<nu
   return performance.now() - beganMs
 }
 
-async function commit(groupId: string, { name }: TopicRef, committedOffset: number): Promise<void> {
-  await client.call(Api.findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })
-  const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
-  const nobody = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
-  await until(
-    () => client.call(Api.offsetCommit, 8, { groupId, ...nobody, topics }),
-    (answer) => answer.topics[0]?.partitions[0]?.errorCode === 0,
-  )
-}
 
 /** Returns the groups that have an offset in the newest snapshot. */
 async function snapshotGroups(): Promise<string[]> {
@@ -160,7 +152,7 @@ describe('the snapshot in the bucket', () => {
 
   test('has all offsets when the broker has stopped, and after it has started', async () => {
     const topic = await createTopic(client)
-    for (const group of ['a', 'b', 'c', 'd']) await commit(group, topic, 7)
+    for (const group of ['a', 'b', 'c', 'd']) await commit(client, group, topic, 7)
     await stop()
     expect(await snapshotGroups()).toEqual(['a', 'b', 'c', 'd'])
     written = 0

@@ -9,6 +9,7 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import { fetchUntil } from './consumer.ts'
 import { batchOf, Client, Lab, openBroker, recordsIn, until } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, deleteRecords, fetch, listOffset, produce } from './requests.ts'
@@ -58,19 +59,8 @@ const localStart = (topic: TopicRef): Promise<number> =>
     (offset) => offset > RECORDS - 45,
   )
 
-/** Everything from `from` on, by one fetch after the other. */
-async function replay(topic: TopicRef, from = 0): Promise<[number, string | null][]> {
-  const all: [number, string | null][] = []
-  for (let next = from; next < RECORDS;) {
-    const { records, errorCode } = await fetch(client, topic, next, { maxBytes: 300_000 })
-    expect(errorCode).toBe(0)
-    const some = recordsIn(records).filter(([offset]) => offset >= next)
-    expect(some.length).toBeGreaterThan(0)
-    all.push(...some)
-    next = (some.at(-1)?.[0] ?? next) + 1
-  }
-  return all
-}
+/** Fetches all records starting at `from`. */
+const replay = (topic: TopicRef, from = 0) => fetchUntil(client, topic, from, RECORDS)
 
 /** Lists matching objects in the default store, a subdirectory of the data directory. */
 const objects = (pattern: RegExp): string[] =>

@@ -1,5 +1,5 @@
 // The platform's Compression: the contract, agreement with libraries, and zstd frame bounds.
-import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
+import { gzipSync, zstdCompressSync } from 'node:zlib'
 import {
   lz4Compress,
   lz4Decompress,
@@ -12,6 +12,7 @@ import { FormatError } from '../../src/base/errors.ts'
 import { xxhash32 } from '../../src/base/codecs/xxhash32.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { zstdFrames } from '../../src/base/codecs/zstd-frames.ts'
+import { zstdFrame } from '../adapters/zstd.ts'
 import { compressionContract } from '../contract/compression.ts'
 
 compressionContract('platform', createCompression)
@@ -79,13 +80,7 @@ describe('createCompression()', () => {
     (level) => {
       const bytes = Uint8Array.from({ length: 300_000 }, (_, i) => (i * i) >> 7)
       for (const flag of [0, 1]) {
-        const packed = zstdCompressSync(bytes, {
-          params: {
-            [constants.ZSTD_c_compressionLevel]: level,
-            [constants.ZSTD_c_contentSizeFlag]: flag,
-            [constants.ZSTD_c_checksumFlag]: flag,
-          },
-        })
+        const packed = zstdFrame(bytes, level, flag)
         const plain = compression.decompress('zstd', packed, bytes.length)
         expect(Buffer.compare(plain, bytes)).toBe(0)
       }

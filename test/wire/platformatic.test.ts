@@ -144,6 +144,14 @@ const epochAndStart = {
   replicaDirectoryId: fc.constant(ZERO_UUID),
 }
 
+const aclFilterNames = {
+        resourceTypeFilter: 'resourceType',
+        resourceNameFilter: 'resourceName',
+        patternTypeFilter: 'resourcePatternType',
+        principalFilter: 'principal',
+        hostFilter: 'host',
+      }
+
 const callings: Readonly<Record<string, readonly Calling[]>> = {
   Fetch: [
     { to: 12, draw: epochAndStart, names: { topic: 'topicId', topicId: 'unused' } },
@@ -205,26 +213,12 @@ const callings: Readonly<Record<string, readonly Calling[]>> = {
     },
   ],
   DescribeAcls: [
-    {
-      names: {
-        resourceTypeFilter: 'resourceType',
-        resourceNameFilter: 'resourceName',
-        patternTypeFilter: 'resourcePatternType',
-        principalFilter: 'principal',
-        hostFilter: 'host',
-      },
+    { names: aclFilterNames,
       args: (v) => [v],
     },
   ],
   DeleteAcls: [
-    {
-      names: {
-        resourceTypeFilter: 'resourceType',
-        resourceNameFilter: 'resourceName',
-        patternTypeFilter: 'resourcePatternType',
-        principalFilter: 'principal',
-        hostFilter: 'host',
-      },
+    { names: aclFilterNames,
     },
   ],
   DescribeLogDirs: [{ names: { topic: 'name' } }],

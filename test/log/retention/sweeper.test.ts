@@ -14,26 +14,14 @@ import type { Disk } from '../../../src/ports/disk.ts'
 import { parseMetrics } from '../../platform/exposition-parser.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { crypto, makeBatch } from '../batches.ts'
+import { settings as baseSettings } from '../store-harness.ts'
 
 const CHECK_MS = 300_000
 const DAY_MS = 86_400_000
 const TOPIC = '11111111-2222-4333-8444-555555555555'
 
-const settings = (over: Partial<LogSettings> = {}): LogSettings => ({
-  ackAfter: 'write',
-  segmentBytes: 1_000_000,
-  segmentMs: 7 * DAY_MS,
-  retentionBytes: -1,
-  retentionMs: 7 * DAY_MS,
-  deletes: true,
-  archive: null,
-  stores: [],
-  ackStores: 1,
-  compaction: null,
-  flushMs: 100,
-  flushBytes: 65_536,
-  producerExpirationMs: DAY_MS,
-  ...over,
+const settings = (over: Partial<LogSettings> = {}): LogSettings => baseSettings({
+ackAfter: 'write', segmentBytes: 1_000_000, segmentMs: 7 * DAY_MS, retentionMs: 7 * DAY_MS, producerExpirationMs: DAY_MS, ...over,
 })
 
 class Bed {

@@ -19,6 +19,10 @@ import { expectSameOnCorruptInput } from './corruption.ts'
 const api = must(apiOf(1), 'Fetch is registered')
 const versions = versionsOf(fetchRequest)
 
+/** Builds a response with one partition. */
+const responseWith = (partition: FetchedPartition): Fetched => ({
+throttleTimeMs: 0, errorCode: 0, sessionId: 0, topics: [{ topic: 't', topicId: '00000000-0000-0000-0000-00000000000a', partitions: [partition] }], nodeEndpoints: [] })
+
 describe.for(versions)('decodeFetchRequest() v%i', (version) => {
   test('matches the generic codec', () => {
     fc.assert(
@@ -100,18 +104,7 @@ describe.for(versions)('encodeFetchResponse() v%i', (version) => {
       parts,
       bytes: 3,
     }
-    const topic = {
-      topic: 't',
-      topicId: '00000000-0000-0000-0000-00000000000a',
-      partitions: [partition],
-    }
-    const fetched = {
-      throttleTimeMs: 0,
-      errorCode: 0,
-      sessionId: 0,
-      topics: [topic],
-      nodeEndpoints: [],
-    }
+const fetched = responseWith(partition)
     const frame = encodeFetchResponse({ version, correlationId: 1 }, fetched)
     expect(frame.parts[1]).toBe(parts[0])
     expect(frame.parts[2]).toBe(parts[1])
@@ -134,18 +127,7 @@ test('encodeFetchResponse() gives an error partition records of length 0, never 
       logStartOffset: -1,
       preferredReadReplica: -1,
     }
-    const topic = {
-      topic: 't',
-      topicId: '00000000-0000-0000-0000-00000000000a',
-      partitions: [{ ...partition, ...nullFields, ...offsets }],
-    }
-    const fetched = {
-      throttleTimeMs: 0,
-      errorCode: 0,
-      sessionId: 0,
-      topics: [topic],
-      nodeEndpoints: [],
-    }
+const fetched = responseWith({ ...partition, ...nullFields, ...offsets })
     const { parts } = encodeFetchResponse({ version, correlationId: 1 }, fetched)
     expect(parts.length).toBe(1)
     const reader = new Reader(join(parts), version >= 12 ? 9 : 8)
