@@ -224,11 +224,11 @@ describe('credentialsOf() for Azure', () => {
     [400, 401],
     [401, 401],
     [503, 503],
-  ])('distinguishes a rejection (%i) from a busy service', async (status, expiry) => {
+  ])('distinguishes a rejection (%i) from a busy service', async (status, expected) => {
     answer = () => ({ status, body: { error: 'no' } })
     const secret = { AZURE_CLIENT_SECRET: 's', AZURE_AUTHORITY_HOST: endpoint }
     const error = await tokenFor({ ...client, ...secret }).catch((caught: unknown) => caught)
-    expect((error as ResponseError).status).toBe(expiry)
+    expect((error as ResponseError).status).toBe(expected)
   })
 })
 

@@ -53,7 +53,7 @@ class TrackingSource implements ObjectSource {
   readonly size: number
   readonly #shared: boolean
   readonly out = new Set<Uint8Array>()
-  releaseCount = 0
+  readCount = 0
   /** Called before each read. */
   onRead: () => Promise<void> | undefined = () => undefined
 
@@ -67,7 +67,7 @@ class TrackingSource implements ObjectSource {
     const buffer = this.#shared ? new SharedArrayBuffer(to - from) : new ArrayBuffer(to - from)
     const bytes = new Uint8Array(buffer).fill(from / MiB + 1)
     this.out.add(bytes)
-    this.releaseCount++
+    this.readCount++
     return bytes
   }
 
@@ -81,7 +81,7 @@ describe.each(STORES)('%s', (name, open) => {
     const store = await open()
     const key = `a/${String(size)}`
     const allBack = (source: TrackingSource): Promise<unknown> =>
-      vi.waitFor(() => expect([source.releaseCount > 0, source.out.size]).toEqual([true, 0]), 5_000)
+      vi.waitFor(() => expect([source.readCount > 0, source.out.size]).toEqual([true, 0]), 5_000)
 
     const first = new TrackingSource(size, isShared(name))
     expect(await store.put(key, first)).toMatchObject({ outcome: 'ok' })

@@ -146,8 +146,8 @@ describe('with one broker', () => {
       const dirs = [{ path, topics: [{ name: 'known', partitions: [0, 9, 0] }] }]
       const api = Api.alterReplicaLogDirs
       for (const answer of await inAll(api, { dirs })) {
-        const told = answer.results[0]?.partitions.map(({ errorCode }) => errorCode)
-        expect(told).toEqual(codes)
+        const errorCodes = answer.results[0]?.partitions.map(({ errorCode }) => errorCode)
+        expect(errorCodes).toEqual(codes)
       }
     }
   })

@@ -4,7 +4,12 @@ import { type Client, recordsIn, until } from './harness.ts'
 import { Api, fetch, type TopicRef } from './requests.ts'
 
 /** Fetches from `from` until it reaches `end`. The result may include records past `end`. */
-export async function fetchUntil(client: Client, topic: TopicRef, from: number, end: number): Promise<[number, string | null][]> {
+export async function fetchUntil(
+  client: Client,
+  topic: TopicRef,
+  from: number,
+  end: number,
+): Promise<[number, string | null][]> {
   const all: [number, string | null][] = []
   for (let next = from; next < end;) {
     const { records, errorCode } = await fetch(client, topic, next, { maxBytes: 300_000 })
@@ -18,7 +23,12 @@ export async function fetchUntil(client: Client, topic: TopicRef, from: number, 
 }
 
 /** Commits an offset for a group without members. Retries until the coordinator is ready. */
-export async function commit(client: Client, groupId: string, { name }: TopicRef, committedOffset: number): Promise<void> {
+export async function commit(
+  client: Client,
+  groupId: string,
+  { name }: TopicRef,
+  committedOffset: number,
+): Promise<void> {
   await client.call(Api.findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })
   const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
   const noMember = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }

@@ -343,7 +343,7 @@ describe('offsets', () => {
     expect(await committed('a group nobody knows', topic.name)).toBe(-1)
   })
 
-  test('are rejected for unknown resources [O1, O2, O4, O7]', async () => {
+  test('are rejected if invalid [O1, O2, O4, O7]', async () => {
     const topic = await createTopic(client)
     const member = await Member.connect(newGroup())
     await member.join()

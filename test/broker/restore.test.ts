@@ -59,7 +59,8 @@ afterEach(() => stop())
 const pending = async (topic: TopicRef): Promise<number> =>
   (await listOffset(client, topic, EARLIEST_PENDING, { version: 11 })).offset
 
-const replay = async (topic: TopicRef, end: number) => (await fetchUntil(client, topic, 0, end)).filter(([offset]) => offset < end)
+const replay = async (topic: TopicRef, end: number) =>
+  (await fetchUntil(client, topic, 0, end)).filter(([offset]) => offset < end)
 
 const ports = (disk: Disk) => ({
   disk,
@@ -69,7 +70,6 @@ const ports = (disk: Disk) => ({
   compression: createCompression(),
   telemetry: createTelemetry({ level: 'error', processMetrics: false }),
 })
-
 
 /** Returns a group's committed offset. */
 async function committed(groupId: string, { name }: TopicRef): Promise<number | undefined> {

@@ -75,7 +75,6 @@ async function untilImage(isThere: (image: ClusterImage) => boolean): Promise<nu
   return performance.now() - beganMs
 }
 
-
 /** Returns the groups that have an offset in the newest snapshot. */
 async function snapshotGroups(): Promise<string[]> {
   const records = (await newest())?.groups ?? []

@@ -73,8 +73,8 @@ describe('with Kafka clients', () => {
     const refused = await jsonOf(await fetch(url + live, commit(offsets)), 409)
     expect(refused.type).toBe('urn:stratalog:problem:group-in-use')
     await consumer.disconnect()
-    const told = await jsonOf<{ offset: number }[]>(await fetch(url + live))
-    expect(told.map(({ offset }) => offset)).toContain(3)
+    const actual = await jsonOf<{ offset: number }[]>(await fetch(url + live))
+    expect(actual.map(({ offset }) => offset)).toContain(3)
     expect((await fetch(url + live, commit(offsets))).status).toBe(204)
   })
 

@@ -145,12 +145,12 @@ const epochAndStart = {
 }
 
 const aclFilterNames = {
-        resourceTypeFilter: 'resourceType',
-        resourceNameFilter: 'resourceName',
-        patternTypeFilter: 'resourcePatternType',
-        principalFilter: 'principal',
-        hostFilter: 'host',
-      }
+  resourceTypeFilter: 'resourceType',
+  resourceNameFilter: 'resourceName',
+  patternTypeFilter: 'resourcePatternType',
+  principalFilter: 'principal',
+  hostFilter: 'host',
+}
 
 const callings: Readonly<Record<string, readonly Calling[]>> = {
   Fetch: [
@@ -212,15 +212,8 @@ const callings: Readonly<Record<string, readonly Calling[]>> = {
       ],
     },
   ],
-  DescribeAcls: [
-    { names: aclFilterNames,
-      args: (v) => [v],
-    },
-  ],
-  DeleteAcls: [
-    { names: aclFilterNames,
-    },
-  ],
+  DescribeAcls: [{ names: aclFilterNames, args: (v) => [v] }],
+  DeleteAcls: [{ names: aclFilterNames }],
   DescribeLogDirs: [{ names: { topic: 'name' } }],
   AlterClientQuotas: [{ names: { entity: 'entities' } }],
   UpdateFeatures: [{ to: 0, draw: { allowDowngrade: fc.constant(false) } }],

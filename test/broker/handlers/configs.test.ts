@@ -105,8 +105,10 @@ describe('DescribeConfigs', () => {
     const settingOf = async (type: number, name: string, key: string) => {
       const body = { ...resource(type, name, [key]), includeSynonyms: true }
       const setting = (await ask(describing, 4, body)).results[0]?.configs[0]
-      const told = setting?.synonyms.map((one) => `${one.name}=${String(one.value)}@${one.source}`)
-      return { value: setting?.value, configSource: setting?.configSource, synonyms: told }
+      const actual = setting?.synonyms.map(
+        (one) => `${one.name}=${String(one.value)}@${one.source}`,
+      )
+      return { value: setting?.value, configSource: setting?.configSource, synonyms: actual }
     }
     const topic = await settingOf(TOPIC, 'plain', 'retention.ms')
     expect(topic).toEqual({ value, configSource, synonyms })

@@ -138,7 +138,7 @@ export const READ: Cases = {
     const offsets = `/v1/groups/${name ?? ''}/offsets`
     const body = JSON.stringify([{ topic: name, partition: 0, offset: 1 }])
     expect((await open.send('PUT', offsets, {}, body)).status).toBe(204)
-    const told = await jsonOf<unknown>(await open.get(offsets))
-    expect(told).toMatchObject([{ topic: name, partition: 0, offset: 1, end: 2 }])
+    const actual = await jsonOf<unknown>(await open.get(offsets))
+    expect(actual).toMatchObject([{ topic: name, partition: 0, offset: 1, end: 2 }])
   },
 }

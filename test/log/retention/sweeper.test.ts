@@ -20,9 +20,15 @@ const CHECK_MS = 300_000
 const DAY_MS = 86_400_000
 const TOPIC = '11111111-2222-4333-8444-555555555555'
 
-const settings = (over: Partial<LogSettings> = {}): LogSettings => baseSettings({
-ackAfter: 'write', segmentBytes: 1_000_000, segmentMs: 7 * DAY_MS, retentionMs: 7 * DAY_MS, producerExpirationMs: DAY_MS, ...over,
-})
+const settings = (over: Partial<LogSettings> = {}): LogSettings =>
+  baseSettings({
+    ackAfter: 'write',
+    segmentBytes: 1_000_000,
+    segmentMs: 7 * DAY_MS,
+    retentionMs: 7 * DAY_MS,
+    producerExpirationMs: DAY_MS,
+    ...over,
+  })
 
 class Bed {
   readonly scheduler = new Scheduler()

@@ -24,7 +24,7 @@ class Archive implements ScrubbedArchive {
   bad = new Set<number>()
   trouble: OperatingError | null = null
   readonly read: number[] = []
-  readonly reports: (readonly string[])[] = []
+  readonly orphanKeys: (readonly string[])[] = []
   readonly damages: string[] = []
 
   constructor(name: string, count: number) {
@@ -51,7 +51,7 @@ class Archive implements ScrubbedArchive {
   }
 
   collectOrphans(keys: readonly string[]): Promise<number> {
-    this.reports.push(keys)
+    this.orphanKeys.push(keys)
     return Promise.resolve(keys.length)
   }
 
@@ -119,7 +119,7 @@ describe('Scrubber', () => {
     one.bad.add(1)
     const rig = new Rig([one], MiB)
     await rig.round()
-    expect(one.reports).toEqual([['a', 'c']])
+    expect(one.orphanKeys).toEqual([['a', 'c']])
     expect(one.damages).toEqual(['b', 'seg-1'])
     expect(rig.count('orphans_removed_total')).toBe(2)
     const damaged = rig.lines.filter((line) => line.includes('archive is damaged'))
@@ -145,7 +145,7 @@ describe('Scrubber', () => {
     const one = new Archive('one', 3)
     const rig = new Rig([one], 0)
     await rig.round()
-    expect([one.read, one.reports]).toEqual([[], [[]]])
+    expect([one.read, one.orphanKeys]).toEqual([[], [[]]])
   })
 
   it('ends the round and logs once when the store is unreachable', async () => {

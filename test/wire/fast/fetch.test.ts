@@ -21,7 +21,14 @@ const versions = versionsOf(fetchRequest)
 
 /** Builds a response with one partition. */
 const responseWith = (partition: FetchedPartition): Fetched => ({
-throttleTimeMs: 0, errorCode: 0, sessionId: 0, topics: [{ topic: 't', topicId: '00000000-0000-0000-0000-00000000000a', partitions: [partition] }], nodeEndpoints: [] })
+  throttleTimeMs: 0,
+  errorCode: 0,
+  sessionId: 0,
+  topics: [
+    { topic: 't', topicId: '00000000-0000-0000-0000-00000000000a', partitions: [partition] },
+  ],
+  nodeEndpoints: [],
+})
 
 describe.for(versions)('decodeFetchRequest() v%i', (version) => {
   test('matches the generic codec', () => {
@@ -104,7 +111,7 @@ describe.for(versions)('encodeFetchResponse() v%i', (version) => {
       parts,
       bytes: 3,
     }
-const fetched = responseWith(partition)
+    const fetched = responseWith(partition)
     const frame = encodeFetchResponse({ version, correlationId: 1 }, fetched)
     expect(frame.parts[1]).toBe(parts[0])
     expect(frame.parts[2]).toBe(parts[1])
@@ -127,7 +134,7 @@ test('encodeFetchResponse() gives an error partition records of length 0, never 
       logStartOffset: -1,
       preferredReadReplica: -1,
     }
-const fetched = responseWith({ ...partition, ...nullFields, ...offsets })
+    const fetched = responseWith({ ...partition, ...nullFields, ...offsets })
     const { parts } = encodeFetchResponse({ version, correlationId: 1 }, fetched)
     expect(parts.length).toBe(1)
     const reader = new Reader(join(parts), version >= 12 ? 9 : 8)
