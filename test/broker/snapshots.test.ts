@@ -13,6 +13,7 @@ import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import type { Disk } from '../../src/ports/disk.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { commit } from './consumer.ts'
 import { Client, keptOpen, openBroker, until } from './harness.ts'
 import { Api, createTopic, type TopicRef } from './requests.ts'
 
@@ -28,7 +29,7 @@ let bucket: ObjectStore
 let disk: Disk
 let broker: Broker
 let client: Client
-/** Snapshots that were put. */
+/** Number of snapshots written. */
 let written = 0
 let isRefusing = false
 
@@ -74,18 +75,8 @@ async function untilImage(isThere: (image: ClusterImage) => boolean): Promise<nu
   return performance.now() - beganMs
 }
 
-async function commit(groupId: string, { name }: TopicRef, committedOffset: number): Promise<void> {
-  await client.call(Api.findCoordinator, 4, { keyType: 0, coordinatorKeys: [groupId] })
-  const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
-  const nobody = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
-  await until(
-    () => client.call(Api.offsetCommit, 8, { groupId, ...nobody, topics }),
-    (answer) => answer.topics[0]?.partitions[0]?.errorCode === 0,
-  )
-}
-
-/** Groups of which the newest snapshot has an offset. */
-async function groupsThere(): Promise<string[]> {
+/** Returns the groups that have an offset in the newest snapshot. */
+async function snapshotGroups(): Promise<string[]> {
   const records = (await newest())?.groups ?? []
   return records.map(({ key, value }) => decodeRecord(key, value)?.groupId ?? '').sort()
 }
@@ -160,9 +151,9 @@ describe('the snapshot in the bucket', () => {
 
   test('has all offsets when the broker has stopped, and after it has started', async () => {
     const topic = await createTopic(client)
-    for (const group of ['a', 'b', 'c', 'd']) await commit(group, topic, 7)
+    for (const group of ['a', 'b', 'c', 'd']) await commit(client, group, topic, 7)
     await stop()
-    expect(await groupsThere()).toEqual(['a', 'b', 'c', 'd'])
+    expect(await snapshotGroups()).toEqual(['a', 'b', 'c', 'd'])
     written = 0
     await start()
     await createTopic(client)
@@ -170,6 +161,6 @@ describe('the snapshot in the bucket', () => {
       () => Promise.resolve(written),
       (count) => count > 0,
     )
-    expect(await groupsThere()).toEqual(['a', 'b', 'c', 'd'])
+    expect(await snapshotGroups()).toEqual(['a', 'b', 'c', 'd'])
   })
 })

@@ -9,6 +9,7 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import { fetchUntil } from './consumer.ts'
 import { batchOf, Client, Lab, openBroker, recordsIn, until } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, deleteRecords, fetch, listOffset, produce } from './requests.ts'
@@ -40,7 +41,7 @@ beforeEach(async () => {
 })
 afterEach(() => lab.close())
 
-/** About five segments, a record a batch, a second between their timestamps. */
+/** Writes about five segments of single-record batches, timestamped one second apart. */
 async function fill(topic: TopicRef): Promise<void> {
   for (let i = 0; i < RECORDS; i++) {
     const batch = batchOf([`${i} ${VALUE}`], { timestampMs: START_MS + i * 1000 })
@@ -51,28 +52,17 @@ async function fill(topic: TopicRef): Promise<void> {
 const place = async (topic: TopicRef, timestamp: number): Promise<number> =>
   (await listOffset(client, topic, timestamp, { version: 11 })).offset
 
-/** Waits until only the last sealed segment and the active one are here. */
+/** Waits until only the last sealed segment and the active segment are on local disk. */
 const localStart = (topic: TopicRef): Promise<number> =>
   until(
     () => place(topic, EARLIEST_LOCAL),
     (offset) => offset > RECORDS - 45,
   )
 
-/** Everything from `from` on, by one fetch after the other. */
-async function replay(topic: TopicRef, from = 0): Promise<[number, string | null][]> {
-  const all: [number, string | null][] = []
-  for (let next = from; next < RECORDS;) {
-    const { records, errorCode } = await fetch(client, topic, next, { maxBytes: 300_000 })
-    expect(errorCode).toBe(0)
-    const some = recordsIn(records).filter(([offset]) => offset >= next)
-    expect(some.length).toBeGreaterThan(0)
-    all.push(...some)
-    next = (some.at(-1)?.[0] ?? next) + 1
-  }
-  return all
-}
+/** Fetches all records starting at `from`. */
+const replay = (topic: TopicRef, from = 0) => fetchUntil(client, topic, from, RECORDS)
 
-/** Names of the objects of the bucket, which by default is a directory beside the data. */
+/** Lists matching objects in the default store, a subdirectory of the data directory. */
 const objects = (pattern: RegExp): string[] =>
   fs
     .readdirSync(path.join(must(lab.directory, 'directory'), 'store'), { recursive: true })

@@ -1,5 +1,5 @@
 // The platform's Compression: the contract, agreement with libraries, and zstd frame bounds.
-import { constants, gzipSync, zstdCompressSync } from 'node:zlib'
+import { gzipSync, zstdCompressSync } from 'node:zlib'
 import {
   lz4Compress,
   lz4Decompress,
@@ -12,6 +12,7 @@ import { FormatError } from '../../src/base/errors.ts'
 import { xxhash32 } from '../../src/base/codecs/xxhash32.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { zstdFrames } from '../../src/base/codecs/zstd-frames.ts'
+import { zstdFrame } from '../adapters/zstd.ts'
 import { compressionContract } from '../contract/compression.ts'
 
 compressionContract('platform', createCompression)
@@ -27,7 +28,7 @@ const matching = fc
   })
 
 describe('createCompression()', () => {
-  test('reads what the LZ4 and Snappy library writes', () => {
+  test('decompresses output of the LZ4 and Snappy library', () => {
     fc.assert(
       fc.property(matching, (bytes) => {
         const lz4 = lz4Compress(Buffer.from(bytes))
@@ -38,7 +39,7 @@ describe('createCompression()', () => {
     )
   })
 
-  test('writes what the LZ4 and Snappy library reads', () => {
+  test('produces output that the LZ4 and Snappy library can read', () => {
     const bytes = Uint8Array.from({ length: 20_000 }, (_, i) => (i * i) >> 5)
     const lz4 = compression.compress('lz4', bytes)
     expect(Buffer.compare(lz4Decompress(Buffer.from(lz4)), bytes)).toBe(0)
@@ -79,13 +80,7 @@ describe('createCompression()', () => {
     (level) => {
       const bytes = Uint8Array.from({ length: 300_000 }, (_, i) => (i * i) >> 7)
       for (const flag of [0, 1]) {
-        const packed = zstdCompressSync(bytes, {
-          params: {
-            [constants.ZSTD_c_compressionLevel]: level,
-            [constants.ZSTD_c_contentSizeFlag]: flag,
-            [constants.ZSTD_c_checksumFlag]: flag,
-          },
-        })
+        const packed = zstdFrame(bytes, level, flag)
         const plain = compression.decompress('zstd', packed, bytes.length)
         expect(Buffer.compare(plain, bytes)).toBe(0)
       }

@@ -144,6 +144,14 @@ const epochAndStart = {
   replicaDirectoryId: fc.constant(ZERO_UUID),
 }
 
+const aclFilterNames = {
+  resourceTypeFilter: 'resourceType',
+  resourceNameFilter: 'resourceName',
+  patternTypeFilter: 'resourcePatternType',
+  principalFilter: 'principal',
+  hostFilter: 'host',
+}
+
 const callings: Readonly<Record<string, readonly Calling[]>> = {
   Fetch: [
     { to: 12, draw: epochAndStart, names: { topic: 'topicId', topicId: 'unused' } },
@@ -204,29 +212,8 @@ const callings: Readonly<Record<string, readonly Calling[]>> = {
       ],
     },
   ],
-  DescribeAcls: [
-    {
-      names: {
-        resourceTypeFilter: 'resourceType',
-        resourceNameFilter: 'resourceName',
-        patternTypeFilter: 'resourcePatternType',
-        principalFilter: 'principal',
-        hostFilter: 'host',
-      },
-      args: (v) => [v],
-    },
-  ],
-  DeleteAcls: [
-    {
-      names: {
-        resourceTypeFilter: 'resourceType',
-        resourceNameFilter: 'resourceName',
-        patternTypeFilter: 'resourcePatternType',
-        principalFilter: 'principal',
-        hostFilter: 'host',
-      },
-    },
-  ],
+  DescribeAcls: [{ names: aclFilterNames, args: (v) => [v] }],
+  DeleteAcls: [{ names: aclFilterNames }],
   DescribeLogDirs: [{ names: { topic: 'name' } }],
   AlterClientQuotas: [{ names: { entity: 'entities' } }],
   UpdateFeatures: [{ to: 0, draw: { allowDowngrade: fc.constant(false) } }],

@@ -98,15 +98,17 @@ describe('DescribeConfigs', () => {
       ['log.retention.ms=9@4', 'log.retention.hours=2@4', 'log.retention.hours=168@5'],
     ],
   ]
-  it.each(sources)('tells the sources of retention.ms: %s [A5]', async (...row) => {
+  it.each(sources)('reports the sources of retention.ms: %s [A5]', async (...row) => {
     const [, statics, value, configSource, synonyms] = row
     const { describing, create } = await start({ 'node.id': '1', ...statics })
     await create('plain')
     const settingOf = async (type: number, name: string, key: string) => {
       const body = { ...resource(type, name, [key]), includeSynonyms: true }
       const setting = (await ask(describing, 4, body)).results[0]?.configs[0]
-      const told = setting?.synonyms.map((one) => `${one.name}=${String(one.value)}@${one.source}`)
-      return { value: setting?.value, configSource: setting?.configSource, synonyms: told }
+      const actual = setting?.synonyms.map(
+        (one) => `${one.name}=${String(one.value)}@${one.source}`,
+      )
+      return { value: setting?.value, configSource: setting?.configSource, synonyms: actual }
     }
     const topic = await settingOf(TOPIC, 'plain', 'retention.ms')
     expect(topic).toEqual({ value, configSource, synonyms })
