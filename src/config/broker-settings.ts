@@ -223,7 +223,7 @@ const tier: readonly Setting[] = [
   long('tier.cache.memory.bytes', 16 * MiB, 'Memory cache size for archived blocks.', {
     min: MiB,
   }),
-  long('tier.read.bytes', 32 * MiB, 'Memory for archive reads in flight, including read-ahead.', {
+  long('tier.read.bytes', 32 * MiB, 'Memory for archive reads, and as much for read-ahead.', {
     min: 4 * MiB,
     max: 4096 * MiB,
   }),
