@@ -1,5 +1,6 @@
 // Tests the records, order and offsets that clients see in compacted topics, during concurrent use
 // and after a restart.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
@@ -33,7 +34,7 @@ const eager = { 'segment.ms': '1', 'min.cleanable.dirty.ratio': '0', 'retention.
 const compactedTopic = (configs: Record<string, string> = {}): Promise<TopicRef> =>
   createTopic(client, { configs: { 'cleanup.policy': 'compact', ...eager, ...configs } })
 
-/** Record timestamps increase so that every append rolls a segment. */
+/** Timestamp of the latest record. */
 let clock = Date.now() - 1_000_000
 async function put(
   topic: TopicRef,
@@ -41,6 +42,8 @@ async function put(
   value: string | null,
   options: Parameters<typeof batchOf>[1] = {},
 ): Promise<number> {
+  // Segments roll by the broker's clock, so two appends must not share a millisecond.
+  await sleep(2)
   clock += 10
   const batch = batchOf([value], { key, timestampMs: clock, ...options })
   const answer = await produce(client, topic, batch)
