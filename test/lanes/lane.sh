@@ -96,10 +96,10 @@ lane_stop() {
 }
 
 lane_end() {
-  if [ -s "$WORK/broker.err" ] && grep -q '"level":[56]0' "$WORK/broker.err"; then
+  if [ -s "$WORK/broker.err" ] && grep -Eq '"level":"(error|fatal)"' "$WORK/broker.err"; then
     failed=$((failed + 1))
     echo 'FAIL  the broker logged errors:'
-    grep '"level":[56]0' "$WORK/broker.err" | head -n 5
+    grep -E '"level":"(error|fatal)"' "$WORK/broker.err" | head -n 5
   fi
   if [ -n "$broker_pid" ]; then lane_stop; fi
   echo "$passed passed, $failed failed, $skipped skipped"
