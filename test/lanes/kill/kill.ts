@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
-import { BrokerProcess, Load, cli, freePort } from '../support/durability.ts'
+import { BrokerProcess, freePort } from '../support/durability.ts'
+import { Workload } from '../support/workload.ts'
 
 const { values } = parseArgs({
   options: {
@@ -20,41 +21,27 @@ const { values } = parseArgs({
 const rounds = Number(values.rounds)
 const checkEvery = Number(values['check-every'])
 const prng = new Prng(Number(values.seed))
-const MODES = ['fsync', 'write', 'memory'] as const
 
 const directory = mkdtempSync(join(tmpdir(), 'stratalog-kill-'))
 const broker = new BrokerProcess(join(directory, 'data'), await freePort())
-const loads = MODES.map((mode) => new Load(`kill-${mode}`))
+const workload = new Workload(broker.bootstrap, 'kill', {
+  durable: ['fsync', 'write'],
+  lossy: ['memory'],
+})
 let broken = 0
-let report: object[] = []
-
-async function verify(): Promise<void> {
-  report = []
-  for (const [i, load] of loads.entries()) {
-    const mode = MODES[i] ?? 'fsync'
-    const found = await load.verify(broker.bootstrap)
-    report.push({ mode, ...found })
-    if (mode !== 'memory') broken += found.lost + found.twice + found.renamed
-  }
-}
 
 let done = 0
 try {
   await broker.start()
-  for (const [i, load] of loads.entries()) {
-    const small = ['--config', 'segment.bytes=1048576', '--partitions', '3']
-    const config = ['--config', `ack.after=${MODES[i] ?? 'fsync'}`, ...small]
-    await cli(broker.bootstrap, ['topic', 'create', load.topic, ...config])
-    await load.start(broker.bootstrap, 2, MODES[i] !== 'memory')
-  }
+  await workload.start()
   for (; done < rounds && broken === 0; done++) {
     await pause(50 + prng.below(1_500))
     await broker.stop('SIGKILL')
     await broker.start()
-    if ((done + 1) % checkEvery === 0) await verify()
+    if ((done + 1) % checkEvery === 0) broken += await workload.verify()
   }
-  await Promise.all(loads.map((load) => load.stop()))
-  await verify()
+  await workload.stop()
+  broken += await workload.verify()
   const code = await broker.stop('SIGTERM')
   if (code !== 0) throw new Error(`A clean stop ends with ${String(code)}: ${broker.errors}`)
 } catch (error) {
@@ -67,6 +54,12 @@ try {
   else console.error(`The data is kept in ${directory}`)
 }
 console.info(
-  JSON.stringify({ lane: 'kill', rounds: done, seed: values.seed, broken, topics: report }),
+  JSON.stringify({
+    lane: 'kill',
+    rounds: done,
+    seed: values.seed,
+    broken,
+    topics: workload.report,
+  }),
 )
 process.exit(broken === 0 ? 0 : 1)

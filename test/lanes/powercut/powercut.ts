@@ -22,7 +22,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
-import { BrokerProcess, Load, cli, freePort } from '../support/durability.ts'
+import { BrokerProcess, freePort } from '../support/durability.ts'
+import { Workload } from '../support/workload.ts'
 
 const { values } = parseArgs({
   options: {
@@ -58,24 +59,12 @@ const mount = (): void => run('mount', '-o', 'loop', image, mountPoint)
 const unmount = (): void => run('umount', mountPoint)
 
 const broker = new BrokerProcess(join(mountPoint, 'data'), await freePort())
-const sure = new Load('cut-fsync')
-const weak = new Load('cut-write')
+const workload = new Workload(broker.bootstrap, 'cut', { durable: ['fsync'], lossy: ['write'] })
 let broken = 0
 let done = 0
-let report: object[] = []
 let mounted = false
 
 const survived = (path: string): boolean => existsSync(path) && statSync(path).size > 0
-
-async function verify(): Promise<void> {
-  const found = await sure.verify(broker.bootstrap)
-  const counted = await weak.verify(broker.bootstrap)
-  report = [
-    { mode: 'fsync', ...found },
-    { mode: 'write', ...counted },
-  ]
-  broken += found.lost + found.twice + found.renamed
-}
 
 try {
   makeFileSystem()
@@ -83,15 +72,7 @@ try {
   mounted = true
   writeFileSync(join(mountPoint, 'canary'), 'not synced')
   await broker.start()
-  const small = ['--config', 'segment.bytes=1048576', '--partitions', '3']
-  for (const [load, mode] of [
-    [sure, 'fsync'],
-    [weak, 'write'],
-  ] as const) {
-    const config = ['--config', `ack.after=${mode}`, ...small]
-    await cli(broker.bootstrap, ['topic', 'create', load.topic, ...config])
-    await load.start(broker.bootstrap, 2, mode === 'fsync')
-  }
+  await workload.start()
   for (; done < rounds && broken === 0; done++) {
     await pause(200 + prng.below(1_500))
     run('python3', shutdown, mountPoint)
@@ -99,14 +80,13 @@ try {
     unmount()
     mount()
     if (done === 0 && survived(join(mountPoint, 'canary'))) {
-      throw new Error('What was never synced has survived: this power cut cuts nothing')
+      throw new Error('An unsynced file survived, so the simulated power cut has no effect')
     }
     await broker.start()
-    if ((done + 1) % checkEvery === 0) await verify()
+    if ((done + 1) % checkEvery === 0) broken += await workload.verify()
   }
-  await sure.stop()
-  await weak.stop()
-  await verify()
+  await workload.stop()
+  broken += await workload.verify()
 } catch (error) {
   broken++
   console.error(error instanceof Error ? error.stack : String(error))
@@ -117,6 +97,6 @@ try {
   if (broken === 0) rmSync(directory, { recursive: true, force: true })
   else console.error(`The disk image is kept in ${directory}`)
 }
-const counts = { rounds: done, seed: values.seed, broken, topics: report }
+const counts = { rounds: done, seed: values.seed, broken, topics: workload.report }
 console.info(JSON.stringify({ lane: 'powercut', fileSystem, ...counts }))
 process.exit(broken === 0 ? 0 : 1)

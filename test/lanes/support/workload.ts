@@ -1,0 +1,53 @@
+// The workload of the kill and powercut lanes: one topic under load for each `ack.after` mode.
+import { Load, cli } from './durability.ts'
+
+/** The `ack.after` modes under test. */
+interface Modes {
+  /** Modes that must keep every acknowledged record. */
+  readonly durable: readonly string[]
+  /** Modes whose losses are only reported. */
+  readonly lossy: readonly string[]
+}
+
+/** Produces to topics named `PREFIX-MODE` and verifies their acknowledged records. */
+export class Workload {
+  /** Per-topic results of the latest `verify`. */
+  report: object[] = []
+  readonly #bootstrap: string
+  readonly #topics: readonly { mode: string; isDurable: boolean; load: Load }[]
+
+  constructor(bootstrap: string, prefix: string, { durable, lossy }: Modes) {
+    this.#bootstrap = bootstrap
+    this.#topics = [...durable, ...lossy].map((mode) => ({
+      mode,
+      isDurable: durable.includes(mode),
+      load: new Load(`${prefix}-${mode}`),
+    }))
+  }
+
+  /** Creates the topics and starts two producers on each. */
+  async start(): Promise<void> {
+    for (const { mode, isDurable, load } of this.#topics) {
+      const config = ['--config', `ack.after=${mode}`, '--config', 'segment.bytes=1048576']
+      await cli(this.#bootstrap, ['topic', 'create', load.topic, ...config, '--partitions', '3'])
+      await load.start(this.#bootstrap, 2, isDurable)
+    }
+  }
+
+  /** Stops the producers after their pending requests are acknowledged. */
+  async stop(): Promise<void> {
+    await Promise.all(this.#topics.map(({ load }) => load.stop()))
+  }
+
+  /** Reads all topics and returns the number of violations in the durable ones. */
+  async verify(): Promise<number> {
+    let violations = 0
+    this.report = []
+    for (const { mode, isDurable, load } of this.#topics) {
+      const found = await load.verify(this.#bootstrap)
+      this.report.push({ mode, ...found })
+      if (isDurable) violations += found.lost + found.twice + found.renamed
+    }
+    return violations
+  }
+}
