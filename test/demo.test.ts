@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
 
-it('npm run demo tells the whole story', { timeout: 180_000 }, () => {
+it('npm run demo completes every step', { timeout: 180_000 }, () => {
   const cwd = fileURLToPath(new URL('..', import.meta.url))
   const { status, stdout } = spawnSync('npm', ['run', '--silent', 'demo'], {
     ...{ cwd, encoding: 'utf8' },

@@ -145,7 +145,7 @@ describe('startBroker() in memory', () => {
     }
   })
 
-  test('closes at once after a consumer over HTTP was left', async () => {
+  test('closes promptly after an HTTP consumer stops iterating', async () => {
     const broker = await startBroker({ memory: true })
     const log = connect({ url: `http://127.0.0.1:${broker.http.port}` })
     await log.createTopic('left', { partitions: 1 })

@@ -1,7 +1,6 @@
-// The README is executed: its examples run in a clean clone of what is committed, in order, against
-// the broker that its own first example starts. Ports are picked by the system, so that the test
-// runs beside anything. `npm ci` is answered by a link to the modules that are here, unless
-// STRATALOG_README=full asks for the real one (see test/lanes/clone).
+// Runs the README's examples in order in a clean clone, against the broker that the first example
+// starts on free ports. A link to this checkout's modules replaces `npm ci`, unless
+// STRATALOG_README=full is set (see test/lanes/clone).
 import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
@@ -31,7 +30,7 @@ describe('README.md', () => {
     expect(listed).toEqual(Object.keys(dependencies).sort())
   })
 
-  test('names only commands that there are', async () => {
+  test('names only existing commands', async () => {
     const section = readme.slice(readme.indexOf('## Command line'), readme.indexOf('## Settings'))
     const rows = [...section.matchAll(/^\| `([a-z]+)( [a-z]+)?[^`]*` \|/gm)]
     expect(rows.length).toBeGreaterThan(10)
@@ -83,7 +82,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
   })
 
   function environment(): Record<string, string> {
-    // As a user's shell: nothing of this test run's own npm and vitest in it.
+    // Imitate a user's shell by omitting the environment of npm and vitest.
     const path = process.env['PATH'] ?? ''
     const outside = path.split(':').filter((place) => !place.includes('node_modules'))
     return {
@@ -105,7 +104,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
         return
       }
       const done = await runExample(example, clone, environment())
-      // A client's library may warn on stderr; ours says nothing there unless it fails.
+      // Client libraries may warn on stderr. The command line writes there only on failure.
       if (block.language === 'sh') expect(done.err).toBe('')
       expect(done.code, done.err).toBe(0)
       if (example.output !== null) expect(done.out).toBe(example.output)
@@ -128,7 +127,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
   })
 })
 
-/** Stands in for npm: `npm ci` has been done. Everything else is the real one's. */
+/** An npm wrapper that skips `npm ci` and forwards all other commands. */
 const NPM_WITHOUT_CI = `#!/bin/sh
 [ "$1" = ci ] && exit 0
 PATH=\${PATH#*:}
@@ -170,9 +169,9 @@ async function startBroker(
     void exited.then(() => reject(new Error(`the broker ended:\n${out}${err}`)))
   })
   const stop = (): Promise<number | null> => {
-    // The broker alone, below npm and its shells: their exit code is then its exit code.
+    // Signal only the broker, so that npm and its shells pass on its exit code.
     if (shell.pid !== undefined && shell.exitCode === null) {
-      process.kill(youngestBelow(shell.pid), 'SIGTERM')
+      process.kill(deepestDescendant(shell.pid), 'SIGTERM')
     }
     return exited
   }
@@ -184,18 +183,15 @@ async function startBroker(
   }
 }
 
-/**
- * The last process of the chain that `pid` has started; all of its group (-pid) where
- * the system does not tell.
- */
-function youngestBelow(pid: number): number {
-  let youngest = pid
+/** Returns the deepest descendant of `pid`, or its process group (-pid) without /proc. */
+function deepestDescendant(pid: number): number {
+  let deepest = pid
   for (;;) {
-    const children = `/proc/${String(youngest)}/task/${String(youngest)}/children`
+    const children = `/proc/${String(deepest)}/task/${String(deepest)}/children`
     if (!existsSync(children)) return -pid
     const [child] = readFileSync(children, 'utf8').trim().split(' ').map(Number)
-    if (child === undefined || child === 0) return youngest
-    youngest = child
+    if (child === undefined || child === 0) return deepest
+    deepest = child
   }
 }
 

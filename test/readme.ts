@@ -1,6 +1,6 @@
-// Reads a Markdown file's fenced blocks. A block whose info string says `run` is an example to be
-// executed; `background` in it means that it stays up; a block `text output` states what the one
-// before it prints. Knows nothing of what is in them.
+// Parses the fenced blocks of a Markdown file. In an info string, `run` marks an executable example
+// and `background` one that keeps running. A `text output` block holds the expected output of the
+// preceding example.
 
 /** One fenced block. */
 export interface Block {
@@ -11,7 +11,7 @@ export interface Block {
   readonly line: number
 }
 
-/** An example with what it should print, if that is stated. */
+/** An example and its expected output, if any. */
 export interface Example {
   readonly block: Block
   readonly output: string | null

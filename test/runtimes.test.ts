@@ -12,7 +12,7 @@ import { services } from '../src/cli/wiring.ts'
 import { runCli } from './cli/harness.ts'
 
 const launcher = fileURLToPath(new URL('../bin/stratalog', import.meta.url))
-/** A runtime that has nothing cached yet, on a machine that is busy. */
+/** Allows for a cold runtime cache on a busy machine. */
 const START_MS = 30_000
 let folder: string
 
@@ -26,14 +26,14 @@ interface Running {
   readonly bootstrap: string
   readonly http: string
   readonly child: ChildProcess
-  /** Resolves with exit code, signal and what it said on standard error. */
+  /** Resolves with the exit code, signal and stderr. */
   readonly ended: Promise<{ code: number | null; signal: string | null; err: string }>
 }
 
 function start(runtime: string, dataDir: string): Promise<Running> {
-  const words = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
+  const args = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const env = { ...process.env, STRATALOG_RUNTIME: runtime }
-  const child = spawn(launcher, words, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(launcher, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   let out = ''
   let err = ''
   child.stderr.on('data', (chunk: Uint8Array) => (err += String(chunk)))
@@ -111,8 +111,8 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       expect(await runCli(create, { services })).toMatchObject({ code: 0, err: '' })
       const bytes = binaryLines()
       for (const codec of ['none', 'zstd']) {
-        const words = ['produce', 'bytes', '--partition', '0', '--compression', codec, ...at]
-        expect(await runCli(words, { services, input: [bytes] })).toMatchObject({
+        const args = ['produce', 'bytes', '--partition', '0', '--compression', codec, ...at]
+        expect(await runCli(args, { services, input: [bytes] })).toMatchObject({
           code: 0,
           err: '',
         })
@@ -128,11 +128,11 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       const again = await runCli([...consume, '--bootstrap', second.bootstrap], { services })
       expect(Buffer.compare(again.bytes, whole)).toBe(0)
       expect(await consumeAsGroup(second, 'others')).toEqual(values)
-      const told = await runCli(
+      const described = await runCli(
         ['group', 'describe', 'readers', '--json', '--bootstrap', second.bootstrap],
         { services },
       )
-      expect(told.out).toContain(`"lag": 0`)
+      expect(described.out).toContain(`"lag": 0`)
 
       second.child.kill('SIGTERM')
       expect(await second.ended).toMatchObject({ code: 0, signal: null })

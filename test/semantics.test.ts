@@ -42,7 +42,7 @@ test('idsIn() finds one id, several, and nothing else', () => {
   ])
 })
 
-test('statements and gaps have each an id of their own and a text', () => {
+test('statements and gaps each have a unique id and a text', () => {
   for (const rows of [statements, gaps]) {
     expect(new Set(rows.map(([id]) => id)).size).toBe(rows.length)
     for (const [id, text] of rows) {
@@ -53,9 +53,9 @@ test('statements and gaps have each an id of their own and a text', () => {
   expect(statements).toHaveLength(206)
 })
 
-test('every statement is named by a test or stands among the gaps', () => {
-  const given = new Set(gaps.map(([id]) => id))
-  expect([...known].filter((id) => !named.has(id) && !given.has(id))).toEqual([])
+test('every statement is named by a test or listed as a gap', () => {
+  const gapIds = new Set(gaps.map(([id]) => id))
+  expect([...known].filter((id) => !named.has(id) && !gapIds.has(id))).toEqual([])
 })
 
 test('no gap is named by a test, and none is unknown', () => {

@@ -40,7 +40,7 @@ describe('the tree', () => {
     expect(cycleProblems(parsed)).toEqual([])
   })
 
-  test('touches clocks, timers, chance and the process only at the edges', () => {
+  test('touches clocks, timers, randomness and the process only at the edges', () => {
     expect(globalProblems(parsed)).toEqual([])
   })
 
@@ -49,7 +49,7 @@ describe('the tree', () => {
     expect(sizeProblems(files)).toEqual([])
   })
 
-  test('opens each file with its idea', () => {
+  test('opens each file with a comment', () => {
     expect(headerProblems(files)).toEqual([])
   })
 
@@ -74,18 +74,18 @@ describe('layerProblems()', () => {
     expect(problem('src/raft/a.ts', "import { b } from '../wire/b.ts'")).toContain('layer 2')
   })
 
-  test('refuses a dynamic import and an export-from that climb', () => {
+  test('refuses an upward dynamic import or export-from', () => {
     expect(problem('src/base/a.ts', "const b = await import('../log/b.ts')")).toContain('layer 0')
     expect(problem('src/base/a.ts', "export { b } from '../log/b.ts'")).toContain('layer 0')
   })
 
-  test('refuses node:* and platform in pure code, and lets platform have the former', () => {
+  test('refuses node:* and platform in pure code, and allows node:* in platform', () => {
     expect(problem('src/log/a.ts', "import { open } from 'node:fs'")).toContain('port')
     expect(problem('src/log/a.ts', "import { d } from '../platform/disk.ts'")).toContain('port')
     expect(problem('src/platform/a.ts', "import { open } from 'node:fs'")).toBe('')
   })
 
-  test('refuses a package outside its place, and one nobody has placed', () => {
+  test('refuses a misplaced or unlisted package', () => {
     expect(problem('src/log/a.ts', "import { z } from 'zod'")).toContain('only in')
     expect(problem('src/config/a.ts', "import x from 'left-pad'")).toContain('not in the table')
   })
@@ -95,7 +95,7 @@ describe('layerProblems()', () => {
     expect(problem('src/log/a.ts', "import { b } from './b'")).toContain('.ts ending')
   })
 
-  test('keeps the client to itself', () => {
+  test('isolates the client', () => {
     expect(problem('edge/client/a.ts', "import { b } from '../query.ts'")).toContain('only itself')
     expect(problem('edge/a.ts', "import { b } from './client/b.ts'")).toContain('edge/client')
     expect(problem('edge/client/a.ts', "import { b } from './b.ts'")).toBe('')
@@ -139,7 +139,7 @@ describe('globalProblems()', () => {
     expect(problem('src/platform/a.ts', `export const x = ${use}`)).toBe('')
   })
 
-  test('lets the client fetch, and nothing beside what it needs', () => {
+  test('allows the client only its listed globals', () => {
     expect(problem('edge/client/a.ts', 'fetch(crypto.x, setTimeout)')).toBe('')
     expect(problem('edge/client/a.ts', 'process.exit()')).toContain('banned in edge/client')
     expect(problem('edge/a.ts', 'fetch(url)')).toContain('banned in edge')

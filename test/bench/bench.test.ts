@@ -33,7 +33,7 @@ describe('the load generator', () => {
     )
   })
 
-  test('understands the words that it is started with', () => {
+  test('parses its command-line arguments', () => {
     const options = {
       ...LOAD_DEFAULTS,
       port: 9092,
@@ -60,14 +60,14 @@ test('comparisonLines() shows a worse median as a ratio below 100 %', () => {
 })
 
 describe('Histogram', () => {
-  test('tells quantiles to within two percent, whoever counted', () => {
+  test('reports quantiles within two percent after a merge', () => {
     fc.assert(
       fc.property(
         fc.array(fc.double({ min: 0.001, max: 1e5, noNaN: true }), { minLength: 1 }),
         (ms) => {
           const half = new Histogram()
           const whole = new Histogram()
-          ms.forEach((one, index) => (index % 2 === 0 ? half : whole).add(one))
+          ms.forEach((latency, index) => (index % 2 === 0 ? half : whole).add(latency))
           whole.merge(half.toJSON())
           const sorted = [...ms].sort((a, b) => a - b)
           const exact = (sorted[Math.floor(sorted.length / 2)] ?? 0) * 1000
@@ -95,10 +95,10 @@ describe('the bare server', () => {
     await rm(directory, { recursive: true, force: true })
   })
 
-  test.each(['write', 'fsync'] as const)('answers every request after %s', async (ackAfter) => {
+  test.each(['write', 'fsync'] as const)('responds to every request after %s', async (ackAfter) => {
     const port = await serve(ackAfter)
     const load = { ...LOAD_DEFAULTS, port, connections: 3, partitions: 5, warmup: 0, seconds: 0.2 }
-    // Each answer is checked for its order and its error by the generator.
+    // The generator checks the order and error code of each response.
     const share = { first: 0, count: 3, rate: 0 }
     const histogram = new Histogram()
     const produced = await runProduce(load, share, histogram)
@@ -106,7 +106,7 @@ describe('the bare server', () => {
     expect(histogram.quantileUs(0.5)).toBeGreaterThan(0)
   })
 
-  test.skipIf(!hasCompiler)('answers the native generator as well', async () => {
+  test.skipIf(!hasCompiler)('serves the native generator', async () => {
     const port = await serve('write')
     const client = await openLoadClient('native')
     const load = { port, connections: 3, depth: 2, records: 1, warmup: 0, seconds: 0.2 }
@@ -115,11 +115,11 @@ describe('the bare server', () => {
     expect(result.max_us).toBeGreaterThanOrEqual(result.p50_us)
   })
 
-  test('lets go of a peer whose batch fails its checksum', async () => {
+  test('disconnects a peer whose batch fails its checksum', async () => {
     const port = await serve('write')
     const { bytes } = encodeProduce(LOAD_DEFAULTS, encodeBatch({ records: 2, bytes: 9 }))
     bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1
-    const answered = await new Promise<boolean>((resolve, reject) => {
+    const responded = await new Promise<boolean>((resolve, reject) => {
       const handler = {
         onBytes: () => resolve(true),
         onDrain: () => undefined,
@@ -130,7 +130,7 @@ describe('the bare server', () => {
         .connect(address, () => handler)
         .then((connection) => connection.write([bytes]), reject)
     })
-    expect(answered).toBe(false)
+    expect(responded).toBe(false)
   })
 })
 

@@ -26,7 +26,7 @@ export interface Plan {
 /** The context of one benchmark run. */
 export interface Bench {
   readonly plan: Plan
-  /** The systems that were asked for. */
+  /** The selected systems. */
   readonly systems: readonly System[]
   readonly load: LoadClient
   readonly kafka: KafkaHome | null
@@ -63,7 +63,7 @@ export function startSystem(
 
 let topics = 0
 
-/** Makes a topic of a new name, hands it to `work`, and deletes it. */
+/** Runs `work` on a new topic and then deletes the topic. */
 export async function withTopic<T>(
   target: Target,
   topic: Omit<TopicSpec, 'name'>,

@@ -11,9 +11,9 @@ const CLOCK_TICKS = 100
 
 const children = new Set<ChildProcess>()
 const directories = new Set<string>()
-const kept = new Set<string>()
+const programDirectories = new Set<string>()
 
-/** Ends all programs and removes all directories of rows: after one that failed half-way. */
+/** Kills all child processes and removes all data directories, as needed after a failed row. */
 export function sweep(): void {
   for (const child of children) child.kill('SIGKILL')
   children.clear()
@@ -22,39 +22,39 @@ export function sweep(): void {
 
 process.on('exit', () => {
   sweep()
-  for (const directory of kept) rmSync(directory, { recursive: true, force: true })
+  for (const directory of programDirectories) rmSync(directory, { recursive: true, force: true })
 })
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(130))
 
 /** A program that was started. */
 export interface Running {
   readonly pid: number
-  /** Ends it and waits; SIGKILL at once when `kill`, else after a minute. */
+  /** Stops the process and waits. Sends SIGKILL after a minute, or immediately if `kill`. */
   stop(how?: { readonly kill: boolean }): Promise<void>
 }
 
 /**
- * Starts a program and waits for a line of its output that matches `ready`; throws with what it
- * printed when it ends first or when `timeoutMs` pass.
+ * Starts a program and waits for output that matches `ready`. Throws with the output if the program
+ * exits first or `timeoutMs` elapses.
  */
 export async function start(
-  words: readonly string[],
+  argv: readonly string[],
   options: { readonly ready: RegExp; readonly timeoutMs?: number; readonly cwd?: string },
 ): Promise<{ readonly running: Running; readonly match: RegExpExecArray }> {
-  const child = launch(words, options.cwd)
+  const child = launch(argv, options.cwd)
   let printed = ''
   const match = await new Promise<RegExpExecArray>((resolve, reject) => {
-    const fail = (why: string): void => reject(new Error(`${words.join(' ')} ${why}\n${printed}`))
+    const fail = (why: string): void => reject(new Error(`${argv.join(' ')} ${why}\n${printed}`))
     const timer = setTimeout(() => fail('is not ready in time'), options.timeoutMs ?? 60_000)
-    const look = (chunk: unknown): void => {
+    const onOutput = (chunk: unknown): void => {
       printed = (printed + String(chunk)).slice(-20_000)
       const found = options.ready.exec(printed)
       if (found === null) return
       clearTimeout(timer)
       resolve(found)
     }
-    child.stdout?.on('data', look)
-    child.stderr?.on('data', look)
+    child.stdout?.on('data', onOutput)
+    child.stderr?.on('data', onOutput)
     child.on('error', reject)
     child.on('exit', (code, signal) => {
       clearTimeout(timer)
@@ -65,8 +65,8 @@ export async function start(
 }
 
 /** Starts a program and waits until something listens on `port` of loopback. */
-export async function startListening(words: readonly string[], port: number): Promise<Running> {
-  const child = launch(words)
+export async function startListening(argv: readonly string[], port: number): Promise<Running> {
+  const child = launch(argv)
   let printed = ''
   for (const stream of [child.stdout, child.stderr]) {
     stream?.on('data', (chunk) => (printed = (printed + String(chunk)).slice(-20_000)))
@@ -74,7 +74,7 @@ export async function startListening(words: readonly string[], port: number): Pr
   const deadline = performance.now() + 60_000
   while (!(await listens(port))) {
     if (child.exitCode !== null || performance.now() > deadline) {
-      throw new Error(`${words.join(' ')} does not serve\n${printed}`)
+      throw new Error(`${argv.join(' ')} does not serve\n${printed}`)
     }
     await sleep(20)
   }
@@ -92,14 +92,14 @@ function listens(port: number): Promise<boolean> {
   })
 }
 
-/** Runs a program to its end; returns its standard output, throws with all when it fails. */
-export function run(words: readonly string[], cwd?: string): Promise<string> {
-  return outputOf(launch(words, cwd))
+/** Runs a program and returns its stdout. Throws with stdout and stderr if it fails. */
+export function run(argv: readonly string[], cwd?: string): Promise<string> {
+  return outputOf(launch(argv, cwd))
 }
 
 /** Runs a program like `run`. Returns its peak resident memory in MiB, or NaN without /proc. */
-export async function runForPeakMib(words: readonly string[]): Promise<number> {
-  const child = launch(words)
+export async function runForPeakMib(argv: readonly string[]): Promise<number> {
+  const child = launch(argv)
   let peakMib = NaN
   const timer = setInterval(() => (peakMib = peakResidentMib(child.pid ?? 0) ?? peakMib), 20)
   await outputOf(child).finally(() => clearInterval(timer))
@@ -107,7 +107,7 @@ export async function runForPeakMib(words: readonly string[]): Promise<number> {
 }
 
 async function outputOf(child: ChildProcess): Promise<string> {
-  const words = child.spawnargs
+  const argv = child.spawnargs
   let out = ''
   let all = ''
   child.stdout?.on('data', (chunk) => (out += String(chunk)))
@@ -118,7 +118,7 @@ async function outputOf(child: ChildProcess): Promise<string> {
     child.on('error', reject)
     child.on('close', resolve)
   })
-  if (code !== 0) throw new Error(`${words.join(' ')} failed with ${String(code)}\n${all}`)
+  if (code !== 0) throw new Error(`${argv.join(' ')} failed with ${String(code)}\n${all}`)
   return out
 }
 
@@ -128,7 +128,7 @@ export async function exists(name: string, versionFlag: string): Promise<boolean
     await run([name, versionFlag])
     return true
   } catch {
-    return false // absent or broken: the wall where an optional program ends
+    return false // The program is missing or broken.
   }
 }
 
@@ -164,7 +164,7 @@ export function makeDirectory(parent: string): string {
 /** A new directory for programs, removed with the run. */
 export function makeProgramDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'stratalog-bench-'))
-  kept.add(directory)
+  programDirectories.add(directory)
   return directory
 }
 
@@ -187,10 +187,10 @@ export function freePort(): Promise<number> {
 }
 
 /** Returns the ids of a process and its descendants. */
-function family(pid: number): number[] {
+function processTree(pid: number): number[] {
   const below = read(`/proc/${String(pid)}/task/${String(pid)}/children`) ?? ''
   const ids = below.split(' ').filter((id) => id !== '')
-  return [pid, ...ids.flatMap((id) => family(Number(id)))]
+  return [pid, ...ids.flatMap((id) => processTree(Number(id)))]
 }
 
 /** Resident memory of a process and its children in MiB. */
@@ -201,7 +201,7 @@ export const peakResidentMib = (pid: number): number | null => statusMib(pid, /V
 
 function statusMib(pid: number, field: RegExp): number | null {
   let kib = 0
-  for (const id of family(pid)) {
+  for (const id of processTree(pid)) {
     const found = field.exec(read(`/proc/${String(id)}/status`) ?? '')
     if (found === null) return null
     kib += Number(found[1])
@@ -212,7 +212,7 @@ function statusMib(pid: number, field: RegExp): number | null {
 /** Seconds of CPU that a process and its children have used. */
 export function cpuSeconds(pid: number): number | null {
   let ticks = 0
-  for (const id of family(pid)) {
+  for (const id of processTree(pid)) {
     const stat = read(`/proc/${String(id)}/stat`)
     if (stat === null) return null
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')

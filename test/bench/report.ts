@@ -30,7 +30,7 @@ export interface RowReport {
   readonly title: string
   readonly figures: Partial<Record<System, Figures>>
   readonly checks: readonly Check[]
-  /** Set when the row could not be run: why. */
+  /** The reason why the row did not run. */
   readonly skipped?: string
 }
 
@@ -44,18 +44,18 @@ export function median(values: readonly number[]): number {
 
 /** The median of each figure on its own. */
 export function medianFigures(all: readonly Figures[]): Figures {
-  const of = (value: (one: Figures) => number | null): number | null => {
-    const known = all.map(value).filter((one) => one !== null)
+  const of = (value: (entry: Figures) => number | null): number | null => {
+    const known = all.map(value).filter((entry) => entry !== null)
     return known.length === 0 ? null : median(known)
   }
   return {
-    perSecond: of((one) => one.perSecond) ?? 0,
-    mibPerS: of((one) => one.mibPerS) ?? 0,
-    p50Us: of((one) => one.p50Us) ?? 0,
-    p99Us: of((one) => one.p99Us) ?? 0,
-    cpuMsPerMib: of((one) => one.cpuMsPerMib),
-    idleMib: of((one) => one.idleMib),
-    loadedMib: of((one) => one.loadedMib),
+    perSecond: of((entry) => entry.perSecond) ?? 0,
+    mibPerS: of((entry) => entry.mibPerS) ?? 0,
+    p50Us: of((entry) => entry.p50Us) ?? 0,
+    p99Us: of((entry) => entry.p99Us) ?? 0,
+    cpuMsPerMib: of((entry) => entry.cpuMsPerMib),
+    idleMib: of((entry) => entry.idleMib),
+    loadedMib: of((entry) => entry.loadedMib),
   }
 }
 
@@ -87,11 +87,11 @@ export function markdown(reports: readonly RowReport[]): string {
 
 function cells(report: RowReport): string[] {
   const { bare, ours, kafka } = report.figures
-  const three = (value: (one: Figures) => number | null): string =>
+  const three = (value: (entry: Figures) => number | null): string =>
     [bare, ours, kafka]
-      .map((one) => formatNumber(one === undefined ? null : value(one)))
+      .map((entry) => formatNumber(entry === undefined ? null : value(entry)))
       .join(' · ')
-  const speed = (one?: Figures): string => formatNumber(one?.perSecond ?? null)
+  const speed = (entry?: Figures): string => formatNumber(entry?.perSecond ?? null)
   const ratio = (other?: Figures): number | null =>
     ours === undefined || other === undefined ? null : ours.perSecond / other.perSecond
   const share = ratio(bare)
@@ -101,7 +101,11 @@ function cells(report: RowReport): string[] {
     ...[speed(bare), speed(ours), speed(kafka)],
     share === null ? '–' : `${formatNumber(share * 100)} %`,
     times === null ? '–' : `${formatNumber(times)}`,
-    ...[three((one) => one.p50Us), three((one) => one.p99Us), three((one) => one.cpuMsPerMib)],
+    ...[
+      three((entry) => entry.p50Us),
+      three((entry) => entry.p99Us),
+      three((entry) => entry.cpuMsPerMib),
+    ],
     `${formatNumber(ours?.idleMib ?? null)} → ${formatNumber(ours?.loadedMib ?? null)}`,
     report.skipped === undefined
       ? report.checks.map(checkText).join('; ')
@@ -122,7 +126,7 @@ export function checkText(check: Check): string {
   return `${verdict} ${check.what} ${show(check.value)} (${sign} ${show(check.limit)})`
 }
 
-/** Three figures are enough of any measurement. */
+/** Formats a measurement with at least three significant digits and at most four decimals. */
 export function formatNumber(value: number | null): string {
   if (value === null || !Number.isFinite(value)) return '–'
   if (value === 0) return '0'

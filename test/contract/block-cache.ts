@@ -23,7 +23,7 @@ export const blockCacheContract = (
   make: (bytesMax: number) => Promise<BlockCacheRig>,
 ): void => {
   keptBlocksContract(name, () => make(8 * MiB))
-  describe(`${name} holds the BlockCache contract`, () => {
+  describe(`${name} satisfies the BlockCache contract`, () => {
     let rig: BlockCacheRig
     beforeEach(async () => {
       rig = await make(8 * MiB)
@@ -66,11 +66,11 @@ export const blockCacheContract = (
 
     spec('a borrowed buffer is stored intact and released once', async (cache) => {
       const lent = Array.from({ length: 24 }, (_, i) => ({ bytes: blockOf(i, 50_000), done: 0 }))
-      for (const [i, one] of lent.entries()) {
+      for (const [i, buffer] of lent.entries()) {
         // The last puts overwrite keys whose disk write may still be in flight.
-        cache.put(`k#${i % 20}`, one.bytes, () => {
-          one.done++
-          one.bytes.fill(0xdb)
+        cache.put(`k#${i % 20}`, buffer.bytes, () => {
+          buffer.done++
+          buffer.bytes.fill(0xdb)
         })
         if (i === 7) cache.drop('k#5')
         if (i === 11) await rig.idle()
@@ -151,9 +151,9 @@ export const blockCacheContract = (
 
     it('returns only the latest value under random operations', async () => {
       for (let seed = 1; seed <= 20; seed++) {
-        const life = await make(6 * MiB)
-        await life.run(runRandomOperations(life, new Prng(seed)))
-        await life.close()
+        const seededRig = await make(6 * MiB)
+        await seededRig.run(runRandomOperations(seededRig, new Prng(seed)))
+        await seededRig.close()
       }
     })
   })

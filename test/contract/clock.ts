@@ -11,7 +11,7 @@ export interface ClockRig {
 
 /** Declares the suite for one implementation. */
 export const clockContract = (name: string, makeRig: () => ClockRig): void => {
-  describe(`${name} holds the Clock contract`, () => {
+  describe(`${name} satisfies the Clock contract`, () => {
     let rig: ClockRig
     let clock: Clock
     beforeEach(() => {

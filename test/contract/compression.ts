@@ -173,9 +173,9 @@ export function compressionContract(name: string, make: () => Compression): void
     })
 
     test.each(['gzip', 'lz4', 'zstd'] as const)('%s accepts concatenated frames', (codec) => {
-      const one = compression.compress(codec, text.encode('first, '))
-      const two = compression.compress(codec, text.encode('second'))
-      const both = new Uint8Array([...one, ...two])
+      const first = compression.compress(codec, text.encode('first, '))
+      const second = compression.compress(codec, text.encode('second'))
+      const both = new Uint8Array([...first, ...second])
       const plain = compression.decompress(codec, both, 13)
       expect(new TextDecoder().decode(plain)).toBe('first, second')
       // Like Kafka, the decoder ignores a malformed LZ4 frame after the first.
@@ -204,7 +204,7 @@ export function compressionContract(name: string, make: () => Compression): void
     })
 
     test.each([
-      ['a raw Snappy size that lies', 'snappy', hex('ffffff7f 00 61')],
+      ['a wrong raw Snappy size', 'snappy', hex('ffffff7f 00 61')],
       ['a raw Snappy size of five bytes', 'snappy', hex('ffffffff0f 00 61')],
       ['a Snappy copy before the beginning', 'snappy', hex('08 0061 1d02')],
       [
@@ -212,7 +212,7 @@ export function compressionContract(name: string, make: () => Compression): void
         'snappy',
         hex('82534e4150505900 00000001 00000001 ffffffff'),
       ],
-      ['an LZ4 size that lies', 'lz4', hex('04224d18 68 40 ffffff7f00000000 00 00000000')],
+      ['a wrong LZ4 size', 'lz4', hex('04224d18 68 40 ffffff7f00000000 00 00000000')],
       [
         'an LZ4 match before the beginning',
         'lz4',

@@ -34,7 +34,7 @@ const readAll = async (disk: Disk, path: string): Promise<Uint8Array> => {
 
 /** Declares the suite for one implementation. */
 export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): void => {
-  describe(`${name} holds the Disk contract`, () => {
+  describe(`${name} satisfies the Disk contract`, () => {
     let rig: DiskRig
     beforeEach(async () => {
       rig = await makeRig()
@@ -132,7 +132,7 @@ export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): voi
       await file.close()
     })
 
-    spec('direct files take aligned writes and reads where `direct` says so', async (disk) => {
+    spec('direct files support aligned writes and reads', async (disk) => {
       const file = await disk.open('f', { mode: 'create', direct: true })
       const memory = pageAlignedMemory(128 * 1024)
       memory.set(bytes(128 * 1024, 7))
@@ -213,7 +213,7 @@ export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): voi
       expect(await kindOf(disk.rename('d/three', 'no/where'))).toBe('absent')
     })
 
-    spec('remove() takes files and whole trees, and an absent path is no error', async (disk) => {
+    spec('remove() deletes files and trees, and ignores a missing path', async (disk) => {
       await disk.makeDirectory('a/b')
       await (await disk.open('a/b/f', { mode: 'create' })).close()
       await disk.remove('a')

@@ -82,10 +82,10 @@ export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksR
 
     spec('a borrowed buffer is stored intact and released once', async (cache) => {
       const lent = Array.from({ length: 8 }, (_, i) => ({ bytes: blockOf(i, 50_000), done: 0 }))
-      for (const [i, one] of lent.entries()) {
-        cache.put(`k#${i}`, one.bytes, () => {
-          one.done++
-          one.bytes.fill(0xdb)
+      for (const [i, buffer] of lent.entries()) {
+        cache.put(`k#${i}`, buffer.bytes, () => {
+          buffer.done++
+          buffer.bytes.fill(0xdb)
         })
       }
       await rig.idle()

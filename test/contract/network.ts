@@ -17,15 +17,15 @@ export interface NetworkRig {
 /** A promise and its resolver. */
 interface Signal<T> {
   readonly promise: Promise<T>
-  readonly give: (value: T) => void
+  readonly fire: (value: T) => void
 }
 
 const signal = <T>(): Signal<T> => {
-  let give: (value: T) => void = () => {}
+  let fire: (value: T) => void = () => {}
   const promise = new Promise<T>((resolve) => {
-    give = resolve
+    fire = resolve
   })
-  return { promise, give }
+  return { promise, fire }
 }
 
 const quiet: ConnectionHandler = { onBytes: () => {}, onDrain: () => {}, onClose: () => {} }
@@ -42,7 +42,7 @@ const echo = (connection: Connection): ConnectionHandler => ({
 
 /** Declares the suite for one implementation. */
 export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>): void => {
-  describe(`${name} holds the Network contract`, () => {
+  describe(`${name} satisfies the Network contract`, () => {
     let rig: NetworkRig
     let listeners: Listener[]
     let accepted: Connection[]
@@ -82,10 +82,10 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
           onBytes: (view) => {
             back.set(view, got)
             got += view.length
-            if (got === sent.length) all.give()
+            if (got === sent.length) all.fire()
           },
           onDrain: () => {},
-          onClose: () => all.give(),
+          onClose: () => all.fire(),
         }))
         for (let at = 0; at < sent.length;) {
           const parts: Uint8Array[] = []
@@ -115,7 +115,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
           if (view.buffer !== frame.buffer) frame.set(view, got)
           else expect(view.byteOffset).toBe(got)
           got += view.length
-          if (got === sent.length) all.give()
+          if (got === sent.length) all.fire()
         },
         onDrain: () => {},
         onClose: () => {},
@@ -137,7 +137,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
       connection.write([], () => calls.push(3))
       connection.write([new Uint8Array(1)], () => {
         calls.push(4)
-        last.give()
+        last.fire()
       })
       expect(calls).toEqual([])
       await last.promise
@@ -153,11 +153,11 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
       const all = signal<void>()
       const address = await listen((connection) => {
         connection.pause()
-        far.give(connection)
+        far.fire(connection)
         return {
           onBytes: (view) => {
             got += view.length
-            if (got === total) all.give()
+            if (got === total) all.fire()
           },
           onDrain: () => {},
           onClose: () => {},
@@ -169,7 +169,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
         onBytes: () => {},
         onDrain: () => {
           drains++
-          drained.give()
+          drained.fire()
         },
         onClose: () => {},
       }))
@@ -196,7 +196,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
           got += view.length
           connection.pause()
           queueMicrotask(() => connection.resume())
-          if (got === sent.length) all.give()
+          if (got === sent.length) all.fire()
         },
         onDrain: () => {},
         onClose: () => {},
@@ -222,7 +222,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
         onDrain: () => {},
         onClose: (error) => {
           closes.push(`far ${String(error)}`)
-          farClosed.give()
+          farClosed.fire()
         },
       }))
       const connection = await rig.network.connect(address, () => ({
@@ -230,25 +230,25 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
         onDrain: () => {},
         onClose: (error) => {
           closes.push(`near ${String(error)}`)
-          nearClosed.give()
+          nearClosed.fire()
         },
       }))
       connection.write([new Uint8Array(5_000_000)])
       connection.end()
       connection.end()
-      let told = false
+      let isWritten = false
       const late = signal<void>()
       connection.write([new Uint8Array(10)], () => {
-        told = true
-        late.give()
+        isWritten = true
+        late.fire()
       })
       await Promise.all([farClosed.promise, nearClosed.promise, late.promise])
       expect(got).toBe(5_000_000)
-      expect(told).toBe(true)
+      expect(isWritten).toBe(true)
       expect(closes.toSorted()).toEqual(['far undefined', 'near undefined'])
     })
 
-    spec('an answer that is queued when the peer ends still reaches it', async () => {
+    spec('a queued response is delivered after end() despite unread input', async () => {
       const address = await listen((connection) => ({
         onBytes: () => {
           connection.write([new Uint8Array(3_000_000)])
@@ -264,7 +264,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
           got += view.length
         },
         onDrain: () => {},
-        onClose: closed.give,
+        onClose: closed.fire,
       }))
       // The peer never reads this byte. Its close must not cause a reset that drops the response.
       connection.write([new Uint8Array(1)])
@@ -288,17 +288,17 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
         },
         onClose: () => {
           closes++
-          closed.give()
+          closed.fire()
         },
       }))
       const written = Array.from({ length: 5 }, () => signal<void>())
-      for (const { give } of written) connection.write([new Uint8Array(5_000_000)], give)
+      for (const { fire } of written) connection.write([new Uint8Array(5_000_000)], fire)
       connection.destroy()
       connection.destroy()
       await closed.promise
       await Promise.all(written.map(({ promise }) => promise))
       const late = signal<void>()
-      connection.write([new Uint8Array(1)], late.give)
+      connection.write([new Uint8Array(1)], late.fire)
       await late.promise
       expect([closes, drains, connection.queuedBytes]).toEqual([1, 0, 0])
     })
@@ -312,7 +312,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
           connection.destroy()
         },
         onDrain: () => {},
-        onClose: () => closed.give(),
+        onClose: () => closed.fire(),
       }))
       const connection = await rig.network.connect(address, () => quiet)
       connection.write([new Uint8Array(2_000_000)])
@@ -328,7 +328,7 @@ export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>
       })
       const got = signal<number[]>()
       const connection = await rig.network.connect(address, () => ({
-        onBytes: (view) => got.give([...view]),
+        onBytes: (view) => got.fire([...view]),
         onDrain: () => {},
         onClose: () => {},
       }))

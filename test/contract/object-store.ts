@@ -108,7 +108,7 @@ const keysOf = async (store: ObjectStore, prefix: string, limit: number): Promis
 
 /** Declares the suite for one implementation. */
 export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRig>): void => {
-  describe(`${name} holds the ObjectStore contract`, () => {
+  describe(`${name} satisfies the ObjectStore contract`, () => {
     let rig: StoreRig
     let store: ObjectStore
     let tests = 0
@@ -132,10 +132,10 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
     spec('get() and head() return a stored object', async (at) => {
       const body = patterned(100_000, 1)
       const put = await store.put(`${at}a`, body)
-      const got = must(await store.get(`${at}a`), 'it is there')
+      const got = must(await store.get(`${at}a`), 'the object')
       expect(same(got.bytes, body)).toBe(true)
       expect(got.token).toBe(tokenOf(put))
-      const info = must(await store.head(`${at}a`), 'it is there')
+      const info = must(await store.head(`${at}a`), 'the object')
       expect(info).toMatchObject({ size: 100_000, token: tokenOf(put) })
       expect(Math.abs(info.modifiedMs - Date.now())).toBeLessThan(60_000)
     })
@@ -147,7 +147,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(await store.head(`${at}none`)).toBeNull()
     })
 
-    spec('get() takes ranges: inside, cut at the end, behind the end, empty', async (at) => {
+    spec('get() supports inner, truncated, out-of-bounds and empty ranges', async (at) => {
       const body = patterned(10_000, 2)
       const token = tokenOf(await store.put(`${at}a`, body))
       for (const [from, to] of [
@@ -166,7 +166,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
           [123_456, 200_000],
         ],
       ] as const) {
-        const got = must(await store.get(`${at}a`, { range: { from, to } }), 'it is there')
+        const got = must(await store.get(`${at}a`, { range: { from, to } }), 'the object')
         expect(same(got.bytes, body.subarray(from, to)), `${from}-${to}`).toBe(true)
         expect(got.token).toBe(token)
       }
@@ -186,9 +186,9 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       const body = patterned(5_000, 3)
       await store.put(`${at}a`, body)
       body.fill(0)
-      const first = must(await store.get(`${at}a`), 'it is there')
+      const first = must(await store.get(`${at}a`), 'the object')
       first.bytes.fill(1)
-      const second = must(await store.get(`${at}a`), 'it is there')
+      const second = must(await store.get(`${at}a`), 'the object')
       expect(same(second.bytes, patterned(5_000, 3))).toBe(true)
     })
 
@@ -306,7 +306,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       const body = patterned(size, 7)
       const source = watched(body)
       const result = await store.put(`${at}a`, source)
-      const got = must(await store.get(`${at}a`), 'it is there')
+      const got = must(await store.get(`${at}a`), 'the object')
       expect(same(got.bytes, body)).toBe(true)
       expect(got.token).toBe(tokenOf(result))
       const firsts = source.reads.filter(([from], i) => {
@@ -364,7 +364,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
 
     spec('dropUploads() keeps recent and completed uploads', async (at, { skip }) => {
       if (store.dropUploads === undefined) {
-        skip('the store forgets uploads by itself')
+        skip('the store expires incomplete uploads')
         return
       }
       await store.put(`${at}a`, watched(patterned(LARGE, 1)))
@@ -515,18 +515,18 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(ends.filter((_, i) => i % 2 === 0)).toEqual([true, true, true, true])
     })
 
-    spec('sign() gives a URL that reads, and that cannot be altered', async (at, { skip }) => {
+    spec('sign() returns a read-only URL that cannot be altered', async (at, { skip }) => {
       if (store.sign === undefined) {
-        skip('the store signs nothing')
+        skip('the store cannot sign URLs')
         return
       }
       const body = patterned(1_000, 5)
       await store.put(`${at}a.b_c-d`, body)
       await store.put(`${at}other`, body)
       const url = await store.sign(`${at}a.b_c-d`, 60_000)
-      const answer = await fetch(url)
-      expect(answer.status).toBe(200)
-      expect(same(new Uint8Array(await answer.arrayBuffer()), body)).toBe(true)
+      const response = await fetch(url)
+      expect(response.status).toBe(200)
+      expect(same(new Uint8Array(await response.arrayBuffer()), body)).toBe(true)
       const ranged = await fetch(url, { headers: { range: 'bytes=10-19' } })
       expect(same(new Uint8Array(await ranged.arrayBuffer()), body.subarray(10, 20))).toBe(true)
       if (rig.signed === 'unchecked') return
@@ -582,7 +582,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
           const whole = await store.put(`${at}a`, body)
           const parts = new Uint8Array(LARGE).fill(0x2a)
           const cut = await store.put(`${at}b`, watched(parts))
-          for (const [name, bytes, honest] of [
+          for (const [name, bytes, untampered] of [
             ['c', body, whole],
             ['d', watched(parts), cut],
           ] as const) {
@@ -590,7 +590,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
             const put = await tampered.put(`${at}${name}`, bytes).catch((error: unknown) => error)
             expect(altered()).toBeGreaterThan(before)
             const { outcome } = put as PutResult
-            if (honest.outcome === 'ok' && honest.checked) {
+            if (untampered.outcome === 'ok' && untampered.checked) {
               expect(outcome, name).toBeUndefined()
               expect(await store.head(`${at}${name}`)).toBeNull()
             } else expect(outcome, name).toBe('ok')
@@ -603,7 +603,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
 
     spec('a missing bucket is refused with an explanation', async (at, { skip }) => {
       if (rig.openAbsent === undefined) {
-        skip('the store makes its own')
+        skip('the store creates its bucket')
         return
       }
       const absent = await rig.openAbsent()

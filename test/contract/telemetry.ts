@@ -18,13 +18,13 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
 
   describe(`Telemetry contract: ${name}`, () => {
     test('counter() gives the same counter for the same name and labels, in any order', () => {
-      const at = make()
-      const one = at.telemetry.counter('a_total', 'A.', { x: '1', y: '2' })
-      one.value += 2
-      at.telemetry.counter('a_total', 'A.', { y: '2', x: '1' }).value += 3
-      at.telemetry.counter('a_total', 'A.').value++
-      expect(at.telemetry.counter('a_total', 'A.', { x: '1', y: '2' })).toBe(one)
-      const family = read(at).get('a_total')
+      const rig = make()
+      const first = rig.telemetry.counter('a_total', 'A.', { x: '1', y: '2' })
+      first.value += 2
+      rig.telemetry.counter('a_total', 'A.', { y: '2', x: '1' }).value += 3
+      rig.telemetry.counter('a_total', 'A.').value++
+      expect(rig.telemetry.counter('a_total', 'A.', { x: '1', y: '2' })).toBe(first)
+      const family = read(rig).get('a_total')
       expect(family?.type).toBe('counter')
       expect(family?.samples).toEqual([
         { name: 'a_total', labels: { x: '1', y: '2' }, value: 5 },
@@ -33,16 +33,16 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
     })
 
     test('an unused counter is exported as 0', () => {
-      const at = make()
-      at.telemetry.counter('b_total', 'B.')
-      expect(read(at).get('b_total')?.samples).toEqual([{ name: 'b_total', labels: {}, value: 0 }])
+      const rig = make()
+      rig.telemetry.counter('b_total', 'B.')
+      expect(read(rig).get('b_total')?.samples).toEqual([{ name: 'b_total', labels: {}, value: 0 }])
     })
 
     test('histogram() counts an observation in every bucket at or above it', () => {
-      const at = make()
-      const histogram = at.telemetry.histogram('h_seconds', 'H.', [0.1, 1, 5], { api: 'x' })
+      const rig = make()
+      const histogram = rig.telemetry.histogram('h_seconds', 'H.', [0.1, 1, 5], { api: 'x' })
       for (const value of [0.1, 0.100001, 1, 7, 5, 0]) histogram.observe(value)
-      const samples = read(at).get('h_seconds')?.samples ?? []
+      const samples = read(rig).get('h_seconds')?.samples ?? []
       expect(samples.map(({ name, labels, value }) => [name, labels['le'], value])).toEqual([
         ['h_seconds_bucket', '0.1', 2],
         ['h_seconds_bucket', '1', 4],
@@ -55,43 +55,43 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
     })
 
     test('gauge() is computed when scraped, and the last registration wins', () => {
-      const at = make()
+      const rig = make()
       let value = 1
-      at.telemetry.gauge('g', 'Old.', () => -1)
-      at.telemetry.gauge('g', 'New.', () => value)
+      rig.telemetry.gauge('g', 'Old.', () => -1)
+      rig.telemetry.gauge('g', 'New.', () => value)
       value = 2.5
-      expect(read(at).get('g')).toMatchObject({ type: 'gauge', help: 'New.' })
-      expect(read(at).get('g')?.samples).toEqual([{ name: 'g', labels: {}, value: 2.5 }])
+      expect(read(rig).get('g')).toMatchObject({ type: 'gauge', help: 'New.' })
+      expect(read(rig).get('g')?.samples).toEqual([{ name: 'g', labels: {}, value: 2.5 }])
     })
 
     test('gauge() supports many series, no series and non-finite values', () => {
-      const at = make()
-      at.telemetry.gauge('many', 'M.', () => [
+      const rig = make()
+      rig.telemetry.gauge('many', 'M.', () => [
         [{ p: '0' }, Infinity],
         [{ p: '1' }, -Infinity],
         [{ p: '2' }, NaN],
         [{ p: '3' }, 1e-9],
         [{ p: '4' }, 2 ** 80],
       ])
-      at.telemetry.gauge('none', 'N.', () => [])
-      const values = read(at)
+      rig.telemetry.gauge('none', 'N.', () => [])
+      const values = read(rig)
         .get('many')
         ?.samples.map(({ value }) => value)
       expect(values).toEqual([Infinity, -Infinity, NaN, 1e-9, 2 ** 80])
-      expect(read(at).get('none')?.samples).toEqual([])
+      expect(read(rig).get('none')?.samples).toEqual([])
     })
 
     test('a gauge that throws does not affect other metrics', () => {
-      const at = make()
-      at.telemetry.gauge('bad', 'B.', () => {
+      const rig = make()
+      rig.telemetry.gauge('bad', 'B.', () => {
         throw new Error('no')
       })
-      at.telemetry.gauge('half', 'H.', function* () {
+      rig.telemetry.gauge('half', 'H.', function* () {
         yield [{ p: '0' }, 1] as const
         throw new Error('no')
       })
-      at.telemetry.gauge('good', 'G.', () => 7)
-      const families = read(at)
+      rig.telemetry.gauge('good', 'G.', () => 7)
+      const families = read(rig)
       expect(families.has('bad') || families.has('half')).toBe(false)
       expect(families.get('good')?.samples[0]?.value).toBe(7)
     })
@@ -106,12 +106,12 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
           }),
           text,
           (values, help) => {
-            const at = make()
+            const rig = make()
             const labels = Object.fromEntries(values.map((value, i) => [`l${i}`, value]))
-            at.telemetry.counter('c_total', help, labels).value = 1
-            at.telemetry.gauge('d', help, () => [[labels, 2]])
+            rig.telemetry.counter('c_total', help, labels).value = 1
+            rig.telemetry.gauge('d', help, () => [[labels, 2]])
             for (const format of ['text', 'openmetrics'] as const) {
-              const families = parseMetrics(at.render(format), format)
+              const families = parseMetrics(rig.render(format), format)
               const counter = families.get(format === 'text' ? 'c_total' : 'c')
               expect(counter).toMatchObject({ help })
               expect(counter?.samples[0]?.labels).toEqual(labels)

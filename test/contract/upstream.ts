@@ -49,7 +49,7 @@ const LONG = { ...READ, waitMs: 30_000 }
 
 /** Declares the suite for one implementation. */
 export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>): void => {
-  describe(`${name} holds the Upstream contract`, () => {
+  describe(`${name} satisfies the Upstream contract`, () => {
     let rig: UpstreamRig
     let upstream: Upstream
     const orders: Place = { topic: 'orders', partition: 0 }
@@ -146,17 +146,17 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
     })
 
     it('append() rejects a malformed batch and appends nothing', async () => {
-      const sound = batchOf(['a'])
-      const rotten = Uint8Array.from(sound)
-      rotten[rotten.length - 1] = (rotten.at(-1) ?? 0) ^ 1
-      await expect(upstream.append(orders, rotten)).rejects.toEqual(
+      const valid = batchOf(['a'])
+      const corrupt = Uint8Array.from(valid)
+      corrupt[corrupt.length - 1] = (corrupt.at(-1) ?? 0) ^ 1
+      await expect(upstream.append(orders, corrupt)).rejects.toEqual(
         kafka(ErrorCode.CORRUPT_MESSAGE),
       )
-      const two = new Uint8Array(2 * sound.length)
-      two.set(sound)
-      two.set(sound, sound.length)
-      const control = altered(sound, (view) => view.setInt16(header.Field.attributes, 0x20))
-      for (const bytes of [two, control, sound.subarray(0, 65), utf8('[{"value":1}]')]) {
+      const two = new Uint8Array(2 * valid.length)
+      two.set(valid)
+      two.set(valid, valid.length)
+      const control = altered(valid, (view) => view.setInt16(header.Field.attributes, 0x20))
+      for (const bytes of [two, control, valid.subarray(0, 65), utf8('[{"value":1}]')]) {
         await expect(upstream.append(orders, bytes)).rejects.toBeInstanceOf(KafkaError)
       }
       expect((await upstream.bounds(orders)).end).toBe(0)
@@ -219,12 +219,12 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
 
     it('read() ends when it is aborted or the topic is deleted', async () => {
       const abort = new AbortController()
-      const given = upstream.read(orders, LONG, { signal: abort.signal })
+      const aborted = upstream.read(orders, LONG, { signal: abort.signal })
       const waiting = upstream.read(orders, LONG)
-      const outcomes = Promise.allSettled([given, waiting])
+      const outcomes = Promise.allSettled([aborted, waiting])
       await upstream.bounds(orders)
       abort.abort()
-      await expect(given).rejects.toEqual(operating('closed'))
+      await expect(aborted).rejects.toEqual(operating('closed'))
       await expect(upstream.read(orders, LONG, { signal: abort.signal })).rejects.toEqual(
         operating('closed'),
       )
@@ -251,12 +251,12 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       const second = { topic: 'orders', partition: 1, offset: 0, metadata: '' }
       const other = { topic: 'a', partition: 0, offset: 7, metadata: '' }
       await upstream.commitOffsets(group, [second, first, other])
-      const told = [
+      const expected = [
         { ...first, end: 3 },
         { ...second, end: 0 },
       ]
-      expect(await upstream.groupOffsets(group, 'orders')).toEqual(told)
-      expect(await upstream.groupOffsets(group, null)).toEqual([{ ...other, end: 0 }, ...told])
+      expect(await upstream.groupOffsets(group, 'orders')).toEqual(expected)
+      expect(await upstream.groupOffsets(group, null)).toEqual([{ ...other, end: 0 }, ...expected])
       expect(await upstream.groupOffsets('other', null)).toEqual([])
       await upstream.commitOffsets(group, [{ ...first, offset: 1 }])
       expect((await upstream.groupOffsets(group, 'orders'))[0]?.offset).toBe(1)

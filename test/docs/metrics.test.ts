@@ -21,12 +21,12 @@ const rows = text
   .filter((line) => /^\| `\w+(\{\w+\})?` \| (counter|gauge|histogram)/.test(line))
 const documented = rows.map((row) => row.match(NAME)?.[0] ?? '')
 
-test('docs/metrics.md has a row for each metric, and one only', () => {
+test('docs/metrics.md has exactly one row per metric', () => {
   expect(registered.size).toBeGreaterThan(30)
   expect([...documented].sort()).toEqual([...registered].sort())
 })
 
-test('docs/metrics.md says counter of counters alone', () => {
+test('docs/metrics.md lists exactly the _total metrics as counters', () => {
   for (const row of rows) expect(/_total/.test(row)).toBe(/\| counter \|/.test(row))
 })
 

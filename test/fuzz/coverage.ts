@@ -15,7 +15,7 @@ export class Coverage {
     this.#post('Profiler.startPreciseCoverage', { callCount: true, detailed: true })
   }
 
-  /** Blocks that ran since the last call, each as one number that stays the same within a run. */
+  /** Returns the ids of the blocks executed since the last call. Ids are stable within a run. */
   take(): Set<number> {
     const blocks = new Set<number>()
     const result = this.#post('Profiler.takePreciseCoverage') as
@@ -25,10 +25,10 @@ export class Coverage {
       const id = this.#idOf(script.url)
       for (const { ranges } of script.functions) {
         for (const { startOffset, endOffset, count } of ranges) {
-          // A block with its own count: which start, which end, and about how often.
-          const often = count === 0 ? 0 : 1 + Math.min(3, Math.floor(Math.log2(count) / 3))
+          // The id encodes the block's range and a bucket of its execution count.
+          const bucket = count === 0 ? 0 : 1 + Math.min(3, Math.floor(Math.log2(count) / 3))
           if (count > 0)
-            blocks.add(((id * 65536 + startOffset) * 65536 + endOffset) * 4 + often - 1)
+            blocks.add(((id * 65536 + startOffset) * 65536 + endOffset) * 4 + bucket - 1)
         }
       }
     }
@@ -51,11 +51,11 @@ export class Coverage {
   }
 
   #post(method: string, params: object = {}): unknown {
-    let answer: unknown
+    let response: unknown
     this.#session.post(method, params, (error: Error | null, result: unknown) => {
       if (error !== null) throw error
-      answer = result
+      response = result
     })
-    return answer
+    return response
   }
 }

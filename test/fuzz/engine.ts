@@ -22,7 +22,7 @@ export interface Finding {
   readonly input: Uint8Array
 }
 
-/** When a run ends, and what drives it. */
+/** The seed and limits of a run. */
 export interface FuzzLimits {
   readonly seed: number
   readonly executions: number
@@ -50,14 +50,14 @@ const MEMORY_BYTES_MAX = 1 << 30
 const FINDINGS_MAX = 20
 const TRIM_TRIES = 24
 
-/** Fuzzes `target`; `kept` are inputs of earlier runs that must stay good. */
+/** Fuzzes `target`. `saved` holds regression inputs from earlier runs. */
 export async function fuzz(
   target: FuzzTarget,
   limits: FuzzLimits,
-  kept: readonly Uint8Array[] = [],
+  saved: readonly Uint8Array[] = [],
 ): Promise<FuzzReport> {
   const run = new Run(target, limits)
-  return run.all([...kept, ...(target.seeds?.() ?? []), new Uint8Array(0)])
+  return run.all([...saved, ...(target.seeds?.() ?? []), new Uint8Array(0)])
 }
 
 class Run {
@@ -91,7 +91,7 @@ class Run {
         const left = this.#limits.executions - this.#executions
         if (left <= 0 || performance.now() >= until) break
         const before = this.#known.size
-        await this.#batch(this.#draw(Math.min(this.#batchSize, left)))
+        await this.#batch(this.#generate(Math.min(this.#batchSize, left)))
         if (this.#known.size > before) this.#fruitless = 0
         else if (++this.#fruitless % FRUITLESS_MAX === 0) this.#batchSize *= 2
         this.#batchSize = Math.min(this.#batchSize, BATCH_MAX)
@@ -109,7 +109,7 @@ class Run {
     }
   }
 
-  #draw(count: number): Uint8Array[] {
+  #generate(count: number): Uint8Array[] {
     const prng = this.#prng
     const corpus = this.#corpus
     return Array.from({ length: count }, () => {
@@ -130,11 +130,11 @@ class Run {
     if (fresh.size > 0) await this.#search(inputs)
     for (const block of fresh) this.#known.add(block)
     if (process.memoryUsage.rss() - this.#rssAtStart > MEMORY_BYTES_MAX) {
-      this.#find('memory', 'Memory grows without bound', inputs[0] ?? new Uint8Array(0))
+      this.#report('memory', 'Memory grows without bound', inputs[0] ?? new Uint8Array(0))
     }
   }
 
-  /** Finds the inputs that reached something new, half by half. */
+  /** Bisects `inputs` to find those that add coverage. */
   async #search(inputs: readonly Uint8Array[]): Promise<void> {
     if (inputs.length === 0) return
     const fresh = await this.#reached(inputs)
@@ -159,7 +159,7 @@ class Run {
     return new Set([...blocks].filter((block) => !this.#known.has(block)))
   }
 
-  /** The input without pieces that its new blocks do not need. */
+  /** Minimises an input while preserving its new coverage. */
   async #trimmed(input: Uint8Array, wanted: Set<number>): Promise<Uint8Array> {
     let best = input
     let tries = 0
@@ -188,7 +188,7 @@ class Run {
       const used = process.cpuUsage(cpu)
       if ((used.user + used.system) / 1000 < HANG_MS) return
     }
-    this.#find('hang', `Takes more than ${HANG_MS} ms`, input)
+    this.#report('hang', `Takes more than ${HANG_MS} ms`, input)
   }
 
   async #guarded(input: Uint8Array): Promise<void> {
@@ -197,11 +197,11 @@ class Run {
       if (running !== undefined) await running
     } catch (error) {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-      this.#find('exception', text.split('\n').slice(0, 4).join('\n'), input)
+      this.#report('exception', text.split('\n').slice(0, 4).join('\n'), input)
     }
   }
 
-  #find(kind: Finding['kind'], message: string, input: Uint8Array): void {
+  #report(kind: Finding['kind'], message: string, input: Uint8Array): void {
     const known = this.#findings.get(message)
     if (known !== undefined && known.input.length <= input.length) return
     this.#findings.set(message, { kind, message, input: Uint8Array.from(input) })

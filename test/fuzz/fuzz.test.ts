@@ -11,7 +11,7 @@ import { Reader } from '../../src/base/reader.ts'
 const targets = await loadTargets()
 
 describe('fuzz()', () => {
-  /** Wrong only behind four steps that only coverage leads to. */
+  /** Has a bug behind four conditions, which requires coverage guidance to reach. */
   const planted: FuzzTarget = {
     name: 'planted',
     run: (bytes) => {
@@ -31,7 +31,7 @@ describe('fuzz()', () => {
     expect(report.findings.map((finding) => finding.kind)).toContain('exception')
   })
 
-  it('repeats itself in another process for the same seed', () => {
+  it('is deterministic across processes for the same seed', () => {
     const run = fileURLToPath(new URL('run.ts', import.meta.url))
     const args = [run, '--target', 'raft-storage', '--executions', '500', '--seed', '9']
     const traces = [1, 2].map(() => {

@@ -72,7 +72,7 @@ const addInt: Step = (prng, bytes) => {
   return bytes
 }
 
-/** Makes four bytes count exactly what follows them. */
+/** Writes a 32-bit length prefix for the remaining bytes. */
 const fitLength: Step = (prng, bytes) => {
   if (bytes.length < 4) return bytes
   const at = place(prng, bytes, 4)
@@ -107,7 +107,7 @@ const insert: Step = (prng, bytes) => {
   return splice(bytes, place(prng, bytes, 0), 0, added)
 }
 
-/** A piece of another input at the same place, or anywhere. */
+/** Splices in part of another input, at its original position or a random one. */
 const cross: Step = (prng, bytes, other) => {
   if (other.length === 0) return bytes
   const from = prng.below(other.length)

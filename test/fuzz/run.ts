@@ -1,9 +1,8 @@
-// The fuzzer from the command line:
+// Command-line entry point of the fuzzer:
 //   node test/fuzz/run.ts --seconds N | --executions N [--target NAME] [--seed S]
 //   node test/fuzz/run.ts --target NAME --replay FILE
-// Executions and seconds are for all chosen targets together. Prints one JSON line per target and
-// exits 1 when something was found; each finding is left in a file, beside the command that repeats
-// it.
+// The limits are split among the selected targets. Prints one JSON line per target. Saves each
+// finding to a file, prints its replay command and exits with 1.
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -3,14 +3,14 @@ import { randomUUID } from 'node:crypto'
 import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
 
-/** Starts a broker in memory on ports of its own. */
+/** Starts an in-memory broker on free ports. */
 export const brokerForTests = (): Promise<RunningBroker> => startBroker({ memory: true })
 
 /** `127.0.0.1:PORT`, as clients take it. */
 export const addressOf = ({ kafka }: RunningBroker): string => `${kafka.host}:${kafka.port}`
 
-/** A name that is used once. */
-export const uniqueName = (what: string): string => `${what}-${randomUUID().slice(0, 8)}`
+/** Returns a unique name with the given prefix. */
+export const uniqueName = (prefix: string): string => `${prefix}-${randomUUID().slice(0, 8)}`
 
 /** A record in client-independent form. */
 export interface Sample {
@@ -21,7 +21,7 @@ export interface Sample {
 
 const every = Buffer.from(Array.from({ length: 1024 }, (_, i) => i & 0xff))
 
-/** Records that differ in all that a record can differ in. */
+/** Records with null, empty, binary and large fields. */
 export const samples: readonly Sample[] = [
   { key: Buffer.from('k'), value: Buffer.from('v'), headers: {} },
   { key: null, value: Buffer.from('no key'), headers: {} },
@@ -38,14 +38,14 @@ export const formatSample = ({ key, value, headers }: Sample): string =>
     value === null
       ? null
       : value.length > 200
-        ? `${value.length} ${sum(value)}`
+        ? `${value.length} ${checksum(value)}`
         : value.toString('hex'),
     Object.entries(headers).map(([name, bytes]) => [name, bytes.toString('hex')]),
   ])
 
-const sum = (bytes: Buffer): number => bytes.reduce((all, byte) => (all * 31 + byte) >>> 0, 7)
+const checksum = (bytes: Buffer): number => bytes.reduce((all, byte) => (all * 31 + byte) >>> 0, 7)
 
-/** Waits until `done` holds; the test's own time limit ends it. */
+/** Waits until `done` returns true. Relies on the test's timeout. */
 export async function until(done: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await done())) await new Promise((resolve) => setImmediate(resolve))
 }

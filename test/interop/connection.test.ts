@@ -22,7 +22,7 @@ const tools = { compression: createCompression(), crypto: createCrypto() }
 const three = [1, 2, 3].map((n) => ({ timestampMs: n, key: null, value: Uint8Array.of(n) }))
 
 beforeAll(async () => {
-  // A disk that takes its time, so that a client may be gone before a partition is open.
+  // A real disk is slow enough for a client to disconnect before a partition opens.
   dataDir = await mkdtemp(join(tmpdir(), 'stratalog-interop-'))
   broker = await startBroker({ dataDir, kafka: free, http: free, settings: small })
 })
@@ -44,22 +44,22 @@ const admin = async <T>(use: (admin: ReturnType<Kafka['admin']>) => Promise<T>):
 }
 
 describe('KafkaConnection', () => {
-  test('skips bytes behind a body, as librdkafka 2.16 sends them for all topics', async () => {
-    // Its null list takes four bytes where one is meant; Kafka reads the first and skips the rest.
+  test('ignores the trailing bytes in a Metadata request of librdkafka 2.16', async () => {
+    // librdkafka encodes the null list in four bytes instead of one. Kafka ignores the excess.
     const body = Uint8Array.of(0, 0, 0, 0, 1, 0, 0)
-    const asked = frame({ key: 3, version: 13, flexible: true }, body)
-    const answer = { schema: metadataResponse, version: 13, flexible: true }
-    const { brokers } = await requestDecoded(broker.kafka.port, [asked], answer)
+    const request = frame({ key: 3, version: 13, flexible: true }, body)
+    const response = { schema: metadataResponse, version: 13, flexible: true }
+    const { brokers } = await requestDecoded(broker.kafka.port, [request], response)
     expect(brokers.map(({ port }) => port)).toEqual([broker.kafka.port])
   })
 
-  test('appends what was sent with acks=0 before a close, partition open or not', async () => {
+  test('appends acks=0 batches sent just before a close, even to unopened partitions', async () => {
     const topic = 'sent-and-gone'
     await admin((client) =>
       client.createTopics({ topics: [{ topic, numPartitions: 8 }], waitForLeaders: true }),
     )
     for (let index = 0; index < 8; index++) {
-      const one = frameOf(
+      const request = frameOf(
         produceRequest,
         { version: 7, flexible: false },
         {
@@ -71,7 +71,7 @@ describe('KafkaConnection', () => {
           ],
         },
       )
-      await sendAndClose(broker.kafka.port, [one, one])
+      await sendAndClose(broker.kafka.port, [request, request])
     }
     await expect
       .poll(async () => {

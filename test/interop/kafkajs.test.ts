@@ -68,7 +68,7 @@ const numbers = (count: number, partition = 0) =>
 
 const sampleMessages = samples.map((sample) => ({ ...sample, headers: { ...sample.headers } }))
 
-type Got = KafkaMessage & { readonly partition: number }
+type Received = KafkaMessage & { readonly partition: number }
 
 interface ReadOptions {
   readonly groupId?: string
@@ -77,9 +77,9 @@ interface ReadOptions {
 }
 
 /** Joins a group, reads `count` records, from an offset if asked, and leaves. */
-async function read(topic: string, { groupId, from, count }: ReadOptions): Promise<Got[]> {
+async function read(topic: string, { groupId, from, count }: ReadOptions): Promise<Received[]> {
   const consumer = kafka.consumer({ groupId: groupId ?? uniqueName('g'), maxWaitTimeInMs: 100 })
-  const got: Got[] = []
+  const got: Received[] = []
   await consumer.connect()
   try {
     await consumer.subscribe({ topics: [topic], fromBeginning: true })
@@ -100,7 +100,7 @@ async function read(topic: string, { groupId, from, count }: ReadOptions): Promi
   return got
 }
 
-const shownMessage = ({ key, value, headers }: KafkaMessage): string =>
+const formatMessage = ({ key, value, headers }: KafkaMessage): string =>
   formatSample({ key, value, headers: (headers ?? {}) as Record<string, Buffer> })
 
 describe('kafkajs', () => {
@@ -110,12 +110,12 @@ describe('kafkajs', () => {
     ['snappy', CompressionTypes.Snappy],
     ['lz4', CompressionTypes.LZ4],
     ['zstd', CompressionTypes.ZSTD],
-  ])('gets back what it sent with compression %s', async (_, compression) => {
+  ])('round-trips records with compression %s', async (_, compression) => {
     const topic = await topicOf()
     const [sent] = await send(topic, { messages: sampleMessages, compression })
     expect(sent).toMatchObject({ errorCode: 0, baseOffset: '0' })
     const got = await read(topic, { count: samples.length })
-    expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
+    expect(got.map(formatMessage)).toEqual(samples.map(formatSample))
     expect(got.map(({ offset }) => offset)).toEqual(samples.map((_sample, i) => String(i)))
   })
 
@@ -123,7 +123,7 @@ describe('kafkajs', () => {
     const topic = await topicOf()
     await send(topic, { messages: sampleMessages, acks })
     const got = await read(topic, { count: samples.length })
-    expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
+    expect(got.map(formatMessage)).toEqual(samples.map(formatSample))
   })
 
   test('sends idempotently, batch after batch', async () => {
@@ -138,7 +138,7 @@ describe('kafkajs', () => {
     expect(await admin.fetchTopicOffsets(topic)).toMatchObject([{ high: '100', low: '0' }])
   })
 
-  test('sends a record of 1 MiB, and is refused one above max.message.bytes by name', async () => {
+  test('sends a record of 1 MiB, and gets MESSAGE_TOO_LARGE above the limit', async () => {
     const topic = await topicOf()
     const value = Buffer.alloc((1 << 20) - 200, 'm')
     await send(topic, { messages: [{ value }] })
@@ -243,7 +243,7 @@ describe('kafkajs', () => {
     const topic = await topicOf()
     const groupId = uniqueName('g')
     await send(topic, { messages: numbers(10) })
-    // It deletes only where it knows the leaders, and asks for those with the offsets.
+    // kafkajs needs cached leaders to delete records. Fetching offsets loads them.
     expect(await admin.fetchTopicOffsets(topic)).toMatchObject([{ low: '0', high: '10' }])
     await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: '4' }] })
     expect(await admin.fetchTopicOffsets(topic)).toMatchObject([{ low: '4', high: '10' }])

@@ -61,7 +61,7 @@ async function send(topic: string, what: readonly Sample[] | number, options: Op
     topic,
     partition,
     timestamp: TIME_0 + BigInt(i),
-    // The client takes absence for null.
+    // The client encodes an omitted field as null.
     ...(key === null ? {} : { key }),
     ...(value === null ? {} : { value }),
     headers: new Map(Object.entries(headers).map(([name, bytes]) => [Buffer.from(name), bytes])),
@@ -73,7 +73,7 @@ async function send(topic: string, what: readonly Sample[] | number, options: Op
   }
 }
 
-type Got = Message<Buffer, Buffer, Buffer, Buffer>
+type Received = Message<Buffer, Buffer, Buffer, Buffer>
 
 interface ReadOptions {
   readonly groupId?: string
@@ -81,14 +81,14 @@ interface ReadOptions {
   readonly count: number
 }
 
-/** Reads `count` records from an offset, or from where the group stands, and commits them. */
-async function read(topic: string, { groupId, from, count }: ReadOptions): Promise<Got[]> {
+/** Reads `count` records from an offset. With a group, resumes and commits instead. */
+async function read(topic: string, { groupId, from, count }: ReadOptions): Promise<Received[]> {
   const consumer = new Consumer({
     ...base(),
     groupId: groupId ?? uniqueName('g'),
     maxWaitTime: 100,
   })
-  const got: Got[] = []
+  const got: Received[] = []
   try {
     const stream = await consumer.consume({
       topics: [topic],
@@ -111,8 +111,8 @@ async function read(topic: string, { groupId, from, count }: ReadOptions): Promi
   return got
 }
 
-/** The client says undefined, against its own types, where a key or a value is null. */
-const shownMessage = ({ key, value, headers }: Got): string =>
+/** The client returns undefined for a null key or value, contrary to its types. */
+const formatMessage = ({ key, value, headers }: Received): string =>
   formatSample({
     key: key ?? null,
     value: value ?? null,
@@ -121,13 +121,13 @@ const shownMessage = ({ key, value, headers }: Got): string =>
 
 describe('@platformatic/kafka', () => {
   test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
-    'gets back what it sent with compression %s',
+    'round-trips records with compression %s',
     async (compression) => {
       const topic = await topicOf()
       const { offsets } = await send(topic, samples, { compression })
       expect(offsets).toEqual([{ topic, partition: 0, offset: 0n }])
       const got = await read(topic, { count: samples.length })
-      expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
+      expect(got.map(formatMessage)).toEqual(samples.map(formatSample))
       expect(got.map(({ offset }) => Number(offset))).toEqual(samples.map((_, i) => i))
     },
   )
@@ -138,7 +138,7 @@ describe('@platformatic/kafka', () => {
       const topic = await topicOf()
       await send(topic, samples, { acks })
       const got = await read(topic, { count: samples.length })
-      expect(got.map(shownMessage)).toEqual(samples.map(formatSample))
+      expect(got.map(formatMessage)).toEqual(samples.map(formatSample))
     },
   )
 

@@ -4,7 +4,7 @@ import * as net from 'node:net'
 import { decodeBytes, encodeBytes } from '../wire/support.ts'
 import type { Input, Schema } from '../../src/wire/schema.ts'
 
-/** A frame whose header, of version 1, names no client. */
+/** Builds a request frame with a null client id. */
 export function frame(
   api: { readonly key: number; readonly version: number; readonly flexible: boolean },
   body: Uint8Array,
@@ -37,7 +37,7 @@ export async function sendAndClose(port: number, frames: readonly Uint8Array[]):
   await once(socket, 'close')
 }
 
-/** Sends frames and gives back the body of the first answer; throws if the broker closes before. */
+/** Sends frames and returns the first response body. Throws if the broker closes first. */
 export async function requestRaw(
   port: number,
   frames: readonly Uint8Array[],
@@ -60,12 +60,12 @@ export async function requestRaw(
   }
 }
 
-/** As `ask`, decoded. */
+/** Like `requestRaw`, but decodes the response. */
 export async function requestDecoded<T>(
   port: number,
   frames: readonly Uint8Array[],
-  answer: { readonly schema: Schema<T>; readonly version: number; readonly flexible: boolean },
+  response: { readonly schema: Schema<T>; readonly version: number; readonly flexible: boolean },
 ): Promise<T> {
-  const body = await requestRaw(port, frames, answer.flexible ? 5 : 4)
-  return decodeBytes(answer.schema, answer.version, body)
+  const body = await requestRaw(port, frames, response.flexible ? 5 : 4)
+  return decodeBytes(response.schema, response.version, body)
 }

@@ -38,7 +38,7 @@ const BILLION = 1_000_000_000
 let store: ObjectStore
 let broker: Broker
 let client: Client
-/** Goes through the restores: has ten records, and a gap for each of two. */
+/** Has ten records, followed by one offset gap for each of two restores. */
 let topic: TopicRef
 
 const address = (): string => `${broker.address.host}:${broker.address.port}`
@@ -53,7 +53,7 @@ async function stop(): Promise<void> {
   await broker.close()
 }
 
-/** Loses the disk, and goes on from the bucket. */
+/** Discards the disk and restores the broker from the bucket. */
 async function restore(): Promise<void> {
   await stop()
   const disk = createMemoryDisk(1 << 30)
@@ -86,15 +86,15 @@ beforeAll(async () => {
     return found !== null && decodeSnapshot(found.metadata).topicByName(topic.name) !== undefined
   })
   await restore()
-  // Nothing comes between this and the next: one gap follows the other.
+  // Restore again without writing, so that the two gaps are adjacent.
   await restore()
 })
 afterAll(stop)
 
 const OLD = Array.from({ length: 10 }, (_, i): [number, string] => [i, `v${i}`])
 
-describe('behind a restore', () => {
-  test('kafkajs reads across the gap, waits in it, and gets the first record behind', async () => {
+describe('after a restore', () => {
+  test('kafkajs reads across the gap, waits in it, and gets the next record', async () => {
     const kafka = new Kafka({ brokers: [address()], logLevel: logLevel.NOTHING })
     const consumer = kafka.consumer({ groupId: uniqueName('g'), maxWaitTimeInMs: 200 })
     const got: [number, string][] = []
@@ -114,7 +114,7 @@ describe('behind a restore', () => {
       await until(() => got.length === 10)
       const before = fetches
       await new Promise((resolve) => setTimeout(resolve, 1_000))
-      // It waits at the broker, and does not ask again and again.
+      // The consumer must long-poll instead of spinning.
       expect(fetches - before).toBeLessThan(10)
       const first = await put(topic, 'first')
       await put(topic, 'second')
@@ -126,7 +126,7 @@ describe('behind a restore', () => {
     }
   })
 
-  test('@platformatic/kafka does so too, from the start and from within', async () => {
+  test('@platformatic/kafka crosses the gap from any start offset', async () => {
     const { offset: end } = await listOffset(client, topic, -1)
     for (const from of [0, 10, 11, BILLION + 5, 2 * BILLION, 3 * BILLION - 1]) {
       const consumer = new Consumer({

@@ -2,8 +2,8 @@
 # run.sh sources this file and calls:
 #
 #   lane_start [start's flags]     sets BOOTSTRAP, WORK (scratch), CACHE (kept between runs)
-#   check NAME COMMAND...          runs it for at most CHECK_SECONDS, counts it, shows its end if it failed
-#   skip NAME REASON               counts what cannot be run here
+#   check NAME COMMAND...          runs a check within CHECK_SECONDS; prints its output on failure
+#   skip NAME REASON               records a skipped check
 #   lane_end                       prints the totals last and exits: 0, 1, or 77 when nothing ran
 lane_dir=$(cd "$(dirname "${BASH_SOURCE[1]}")" && pwd)
 root=$(cd "$lane_dir/../../.." && pwd)
@@ -54,7 +54,7 @@ check() {
   fi
 }
 
-# A program that prints `ok NAME`, `FAIL NAME` and `skip NAME` itself, a line for each of its checks.
+# Runs a program that prints `ok NAME`, `FAIL NAME` or `skip NAME` for each of its checks.
 check_program() {
   local name=$1 code=0
   shift
@@ -88,10 +88,10 @@ lane_stop() {
   broker_pid=
   if [ "$code" = 0 ]; then
     passed=$((passed + 1))
-    echo 'ok    the broker stops when told to'
+    echo 'ok    the broker stops on SIGTERM'
   else
     failed=$((failed + 1))
-    echo "FAIL  the broker stops when told to (exit $code)"
+    echo "FAIL  the broker stops on SIGTERM (exit $code)"
   fi
 }
 

@@ -23,13 +23,13 @@ interface Shown {
 /** Options of a BucketState. */
 export interface BucketOptions {
   readonly traits: StoreTraits
-  /** Listings show a put or a delete up to so many ms late. */
+  /** Maximum delay before listings show a put or delete. */
   readonly listLagMs: number
   /** Wall time of the store at virtual time 0. */
   readonly wallMs: number
 }
 
-/** Why a put was not done, or the object it made. */
+/** The stored object, or the reason why the put was rejected. */
 export type PutEffect = StoredObject | 'exists' | 'conflict' | 'rewrite'
 
 /** The creation, replacement or deletion of an object. */
@@ -68,7 +68,7 @@ export class BucketState {
     return Math.floor(this.#options.wallMs + atMs)
   }
 
-  /** Puts bytes, which are the bucket's from now on, if the condition holds. */
+  /** Stores an object if the condition holds. Takes ownership of `bytes`. */
   put(
     atMs: number,
     key: string,
@@ -106,7 +106,7 @@ export class BucketState {
     this.watcher?.({ atMs, key, before, after: null })
   }
 
-  /** A page of keys as listings show them at `atMs`, and whether anything of it is out of date. */
+  /** Returns a listing page as visible at `atMs`, and whether it is stale. */
   list(
     atMs: number,
     options: { readonly prefix: string; readonly cursor: string; readonly limit: number },
@@ -130,17 +130,20 @@ export class BucketState {
     return { page: { objects, next }, stale }
   }
 
-  /** Flips a bit of an object without changing its token, as a medium that rots does. */
+  /** Simulates bit rot. Flips one bit of an object without changing its token. */
   flip(key: string, at?: number): void {
     const object = must(this.#objects.get(key), 'Only bytes of an object rot')
     assert(object.bytes.length > 0, 'Only bytes of an object rot')
     const bytes = new Uint8Array(object.bytes)
     const index = at ?? this.#prng.below(bytes.length)
     bytes[index] = (bytes[index] ?? 0) ^ (1 << this.#prng.below(8))
-    const rotten = { ...object, bytes }
-    this.#objects.set(key, rotten)
-    const history = must(this.#shown.get(key), 'What is stored was shown')
-    history.push({ ...must(history.pop(), 'What is stored was shown'), object: rotten })
+    const corrupt = { ...object, bytes }
+    this.#objects.set(key, corrupt)
+    const history = must(this.#shown.get(key), 'A stored object has a listing history')
+    history.push({
+      ...must(history.pop(), 'A stored object has a listing history'),
+      object: corrupt,
+    })
   }
 
   #show(atMs: number, key: string, object: StoredObject | null): void {

@@ -15,7 +15,7 @@ clockContract('SimClock with drift', () => {
 })
 
 describe('Scheduler', () => {
-  it('lets promises settle between events, and turns run when the instant is through', async () => {
+  it('lets promises settle between events, and runs turns at the end of the instant', async () => {
     const scheduler = new Scheduler()
     const calls: string[] = []
     for (const name of ['a', 'b']) {
@@ -32,7 +32,7 @@ describe('Scheduler', () => {
     expect(calls).toEqual(['a', 'then a', 'b', 'then b', 'turn a', 'turn b', 'later'])
   })
 
-  it('pops events in order of time and of planning', async () => {
+  it('pops events in order of time and of scheduling', async () => {
     const prng = new Prng(3)
     const scheduler = new Scheduler()
     const seen: [number, number][] = []
@@ -57,7 +57,7 @@ describe('Scheduler', () => {
     expect(await order(1)).not.toBe(await order(2))
   })
 
-  it('settle() names a promise that nobody will settle', async () => {
+  it('settle() throws if the promise never settles', async () => {
     await expect(new Scheduler().settle(new Promise(() => {}))).rejects.toThrow('settled before')
   })
 
@@ -83,7 +83,7 @@ describe('SimClock', () => {
     expect(called).toBe(0)
   })
 
-  it('a stalled process runs what it missed, in order, once it is woken', async () => {
+  it('a stalled process runs its overdue timers, in order, once it is woken', async () => {
     const scheduler = new Scheduler()
     const clock = new SimClock(scheduler)
     const calls: number[] = []

@@ -16,7 +16,7 @@ interface Event {
 
 /** Options of a Scheduler. */
 export interface SchedulerOptions {
-  /** Given, it shuffles events of the same instant. */
+  /** If set, shuffles simultaneous events. */
   readonly shuffle?: Prng
   /** Event limit that stops a simulation that never becomes idle. */
   readonly eventsMax?: number
@@ -43,12 +43,12 @@ export class Scheduler {
     return this.#nowMs
   }
 
-  /** Events that are still to happen, turns not counted. */
+  /** The number of scheduled events, excluding turns. */
   get pending(): number {
     return this.#live
   }
 
-  /** Plans `run` for `delayMs` from now. */
+  /** Schedules `run` after `delayMs`. */
   schedule(delayMs: number, run: () => void): Cancel {
     assert(delayMs >= 0 && Number.isFinite(delayMs), 'An event is planned for now or later')
     const rank = this.#shuffle?.uint32() ?? 0
@@ -62,19 +62,19 @@ export class Scheduler {
     }
   }
 
-  /** Plans `run` for the end of this instant's events. */
+  /** Schedules `run` after the events of this instant. */
   turn(run: () => void): void {
     this.#turns.push(run)
   }
 
-  /** Runs everything up to `delayMs` from now, then stands at exactly that time. */
+  /** Advances time by exactly `delayMs` and runs all events that become due. */
   async advance(delayMs: number): Promise<void> {
     const untilMs = this.#nowMs + delayMs
     await this.#run(() => true, untilMs)
     this.#nowMs = untilMs
   }
 
-  /** Runs until nothing is planned any more. */
+  /** Runs until the queue is empty. */
   async runUntilIdle(): Promise<void> {
     await this.#run(() => true, Infinity)
   }
@@ -91,14 +91,14 @@ export class Scheduler {
     return promise
   }
 
-  async #run(goesOn: () => boolean, untilMs: number): Promise<void> {
+  async #run(shouldContinue: () => boolean, untilMs: number): Promise<void> {
     assert(!this.#running, 'A scheduler runs once at a time')
     this.#running = true
     try {
       for (let count = 0; ; count++) {
         assert(count < this.#eventsMax, 'A simulation comes to rest')
         await microtasks()
-        if (!goesOn()) return
+        if (!shouldContinue()) return
         if (!this.#step(untilMs)) return
       }
     } finally {
@@ -233,24 +233,24 @@ export class SimClock implements Clock {
     this.#scheduler.turn(guarded)
   }
 
-  /** Moves wall time, as an operator or a bad time server does. Monotonic time does not notice. */
+  /** Steps the wall clock without affecting monotonic time. */
   jumpWall(byMs: number): void {
     this.#wallOffsetMs += byMs
   }
 
-  /** Stops the process as SIGSTOP does; time goes on without it. */
+  /** Suspends the process like SIGSTOP. Time keeps advancing. */
   stall(): void {
     this.#held ??= []
   }
 
-  /** Continues a stalled process: everything that fell due meanwhile runs now. */
+  /** Resumes a stalled process and runs its overdue callbacks. */
   wake(): void {
     const held = this.#held ?? []
     this.#held = null
     for (const run of held) this.#scheduler.schedule(0, run)
   }
 
-  /** The process is gone: none of its timers and turns will run. */
+  /** Kills the process. Its timers and turns never run. */
   kill(): void {
     this.#dead = true
   }

@@ -34,7 +34,7 @@ export class SimConnection implements Connection {
   readonly #link: Link
   #handler: ConnectionHandler | null = null
   readonly #queue: Queued[] = []
-  /** Bytes of the queue's head that have left. */
+  /** Bytes already sent from the head of the queue. */
   #headDone = 0
   #queuedBytes = 0
   #windowLeft: number
@@ -61,12 +61,12 @@ export class SimConnection implements Connection {
     this.#windowLeft = link.options.windowBytes
   }
 
-  /** Names the other end. */
+  /** Sets the other end. */
   join(other: SimConnection): void {
     this.other = other
   }
 
-  /** Asks for the handler. */
+  /** Installs the handler that `accept` returns. */
   open(accept: (connection: Connection) => ConnectionHandler): void {
     this.#handler = accept(this)
   }
@@ -77,7 +77,7 @@ export class SimConnection implements Connection {
 
   write(parts: readonly Uint8Array[], written?: () => void): void {
     if (this.#ended || this.#closed) {
-      this.#tell(written)
+      this.#notifyWritten(written)
       return
     }
     const last = parts.length - 1
@@ -112,7 +112,7 @@ export class SimConnection implements Connection {
     this.#close(undefined)
   }
 
-  /** The connection breaks. */
+  /** Closes the connection with an error. */
   fail(error: Error): void {
     this.#close(error)
   }
@@ -128,7 +128,7 @@ export class SimConnection implements Connection {
   #toOther(arrive: (other: SimConnection) => void): void {
     const other = this.other
     if (other === null) return
-    // Whatever the delays are, what left first arrives first.
+    // Deliveries stay in order regardless of their delays.
     this.#deliveries.push(() => arrive(other))
     this.#link.carry(this.host, this.peerHost, () => this.#deliveries.shift()?.())
   }
@@ -139,7 +139,7 @@ export class SimConnection implements Connection {
       const head = this.#queue[0] as Queued
       const left = head.bytes.length - this.#headDone
       if (left > 0) {
-        // Small openings of the window are let pass (RFC 1122, silly window syndrome).
+        // Wait for a larger window to avoid silly window syndrome (RFC 1122).
         if (this.#windowLeft < Math.min(left, this.#link.options.windowBytes / 4)) return
         const count = this.#link.piece(Math.min(left, this.#windowLeft))
         const chunk = new Uint8Array(head.bytes.subarray(this.#headDone, this.#headDone + count))
@@ -151,11 +151,11 @@ export class SimConnection implements Connection {
       }
       this.#queue.shift()
       this.#headDone = 0
-      this.#tell(head.written)
+      this.#notifyWritten(head.written)
     }
   }
 
-  #tell(written: (() => void) | undefined): void {
+  #notifyWritten(written: (() => void) | undefined): void {
     if (written === undefined) return
     this.#writtenCallbacks.push(written)
     this.#link.soon(() => {
@@ -186,7 +186,7 @@ export class SimConnection implements Connection {
     const count = Math.min(chunk.length, memory.length)
     memory.set(chunk.subarray(0, count))
     if (count < chunk.length) this.#arrived.unshift(chunk.subarray(count))
-    // Room at this end is room in the other's window; the way back is not simulated.
+    // Reopen the sender's window. Window updates have no simulated latency.
     const other = this.other
     this.#link.soon(() => {
       if (other !== null) other.#granted(count)
@@ -233,7 +233,7 @@ export class SimConnection implements Connection {
     if (this.other !== null) this.other.other = null
     const handler = this.#handler
     this.#handler = null
-    for (const item of this.#queue.splice(0)) this.#tell(item.written)
+    for (const item of this.#queue.splice(0)) this.#notifyWritten(item.written)
     this.#queuedBytes = 0
     this.#arrived.length = 0
     this.#link.soon(() => {

@@ -1,4 +1,4 @@
-// The Crypto port with true checksums and hashes but seeded randomness, so that a run repeats.
+// A deterministic Crypto port, with real checksums and hashes and seeded randomness.
 import type { Prng } from '../../src/base/prng.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 

@@ -2,7 +2,7 @@
 // fault occurred.
 import type { Prng } from '../../src/base/prng.ts'
 
-/** A call of the Disk port, as faults see it. */
+/** A Disk call that may receive a fault. */
 export interface DiskCall {
   readonly kind: 'open' | 'read' | 'write' | 'sync' | 'entries' | 'syncDirectory'
   readonly path: string
@@ -35,7 +35,7 @@ export class DiskFaults {
     this.#prng = prng
   }
 
-  /** Asks `decide` about each call from now on, until it has answered with a fault once. */
+  /** Consults `decide` for each call until it returns a fault. */
   plan(decide: (call: DiskCall) => DiskFault | null): void {
     this.#plans.push(decide)
   }
@@ -64,7 +64,7 @@ export class DiskFaults {
 
   /** Returns the fault to inject into `call`, or null. */
   faultFor(call: DiskCall): DiskFault | null {
-    const fault = this.#planned(call) ?? this.#drawn(call)
+    const fault = this.#planned(call) ?? this.#randomFault(call)
     if (fault !== null) this.counts[fault]++
     return fault
   }
@@ -79,7 +79,7 @@ export class DiskFaults {
     return null
   }
 
-  #drawn(call: DiskCall): DiskFault | null {
+  #randomFault(call: DiskCall): DiskFault | null {
     const { rates } = this
     const prng = this.#prng
     if (call.kind === 'read') return prng.chance(rates.readEio ?? 0) ? 'EIO' : null

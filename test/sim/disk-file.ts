@@ -10,15 +10,15 @@ import type { FileNode } from './disk-nodes.ts'
 /** The disk operations that a file needs. */
 export interface FileHost {
   /** The number of the current process incarnation. */
-  readonly life: number
+  readonly incarnation: number
   /** Bytes that a write may still allocate. */
   readonly room: number
-  /** Resolves after a drawn time; never, if the process dies meanwhile. */
+  /** Resolves after a random delay. Never resolves if the process dies first. */
   delay(kind: 'transferMs' | 'syncMs' | 'entriesMs'): Promise<void>
   /** Throws if a fault is injected. Returns whether the call is misdirected. */
-  strike(call: DiskCall, action: string): boolean
+  injectFault(call: DiskCall, action: string): boolean
   /** An integer in [0, end). */
-  draw(end: number): number
+  randomBelow(end: number): number
   /** The file was closed. */
   forget(file: SimFile): void
 }
@@ -37,7 +37,7 @@ export class SimFile implements DiskFile {
   readonly #writable: boolean
   readonly #host: FileHost
   readonly #node: FileNode
-  readonly #life: number
+  readonly #incarnation: number
   #closed = false
   #running = 0
   #broken: OperatingError | null = null
@@ -45,7 +45,7 @@ export class SimFile implements DiskFile {
   constructor(host: FileHost, node: FileNode, options: SimFileOptions) {
     this.#host = host
     this.#node = node
-    this.#life = host.life
+    this.#incarnation = host.incarnation
     this.path = options.path
     this.direct = options.direct
     this.#writable = options.writable
@@ -53,7 +53,7 @@ export class SimFile implements DiskFile {
 
   writeNow(at: number, parts: readonly Uint8Array[]): void {
     assert(!this.direct, 'writeNow is not for direct files')
-    this.#mustBeSound()
+    this.#mustBeUsable()
     let position = at
     for (const part of parts) {
       this.#put(position, part)()
@@ -64,7 +64,7 @@ export class SimFile implements DiskFile {
   writeBehind(at: number, bytes: Uint8Array): Promise<void> {
     this.#mustBeAligned(at, bytes)
     return this.#run(async () => {
-      this.#mustBeSound()
+      this.#mustBeUsable()
       const before = new Uint8Array(bytes)
       const complete = this.#put(at, bytes)
       await this.#host.delay('transferMs')
@@ -77,7 +77,7 @@ export class SimFile implements DiskFile {
   writeThrough(at: number, bytes: Uint8Array): Promise<void> {
     assert(!this.direct, 'writeThrough is not for direct files')
     return this.#run(async () => {
-      this.#mustBeSound()
+      this.#mustBeUsable()
       const before = new Uint8Array(bytes)
       const size = at + bytes.length
       const complete = this.#put(at, bytes)
@@ -86,7 +86,7 @@ export class SimFile implements DiskFile {
       assert(Buffer.compare(before, bytes) === 0, 'The bytes of a write do not change')
       const call = { kind: 'sync', path: this.path, at, length: bytes.length } as const
       try {
-        this.#host.strike(call, 'write through to')
+        this.#host.injectFault(call, 'write through to')
       } catch (error) {
         throw this.#latched(error)
       }
@@ -95,26 +95,26 @@ export class SimFile implements DiskFile {
     })
   }
 
-  /** Changes the file, or throws after changing a part of it; returns the mark of completion. */
+  /** Applies a write and returns its completion callback. May throw after a partial write. */
   #put(at: number, bytes: Uint8Array): () => void {
     if (!this.#writable) throw failure('refused', 'write to', this.path, 'EBADF')
     const call = { kind: 'write', path: this.path, at, length: bytes.length } as const
     try {
       const needed = Math.max(0, at + bytes.length - this.#node.size)
       if (needed > this.#host.room) throw failure('full', 'write to', this.path, 'ENOSPC')
-      const elsewhere = this.#host.strike(call, 'write to')
+      const elsewhere = this.#host.injectFault(call, 'write to')
       const position = elsewhere ? this.#misdirected(at) : at
       return this.#node.write(position, bytes)
     } catch (error) {
-      // Some of it may have got through before the failure.
-      this.#node.write(at, bytes.subarray(0, this.#host.draw(bytes.length + 1)))()
+      // A failed write may be partially applied.
+      this.#node.write(at, bytes.subarray(0, this.#host.randomBelow(bytes.length + 1)))()
       throw this.#latched(error)
     }
   }
 
   #misdirected(at: number): number {
     const pages = Math.max(1, Math.floor(this.#node.size / PAGE))
-    const other = this.#host.draw(pages) * PAGE + (at % PAGE)
+    const other = this.#host.randomBelow(pages) * PAGE + (at % PAGE)
     return other === at ? other + PAGE : other
   }
 
@@ -124,7 +124,7 @@ export class SimFile implements DiskFile {
     await this.#run(async () => {
       await this.#host.delay('transferMs')
       const call = { kind: 'read', path: this.path, at, length: into.length } as const
-      this.#host.strike(call, 'read from')
+      this.#host.injectFault(call, 'read from')
       count = this.#node.read(at, into)
     })
     return count
@@ -132,11 +132,11 @@ export class SimFile implements DiskFile {
 
   sync(): Promise<void> {
     return this.#run(async () => {
-      this.#mustBeSound()
+      this.#mustBeUsable()
       const sync = this.#node.beginSync()
       await this.#host.delay('syncMs')
       try {
-        this.#host.strike({ kind: 'sync', path: this.path, at: 0, length: 0 }, 'sync')
+        this.#host.injectFault({ kind: 'sync', path: this.path, at: 0, length: 0 }, 'sync')
       } catch (error) {
         sync.fail()
         throw this.#latched(error)
@@ -148,7 +148,7 @@ export class SimFile implements DiskFile {
 
   truncate(size: number): Promise<void> {
     return this.#run(async () => {
-      this.#mustBeSound()
+      this.#mustBeUsable()
       this.#node.truncate(size)
       await this.#host.delay('entriesMs')
     })
@@ -166,7 +166,7 @@ export class SimFile implements DiskFile {
     this.#host.forget(this)
   }
 
-  /** Its process has died. */
+  /** Completes pending writes after the process dies. */
   endWrites(): void {
     this.#node.endWrites()
   }
@@ -182,11 +182,11 @@ export class SimFile implements DiskFile {
   }
 
   #mustBeAlive(): void {
-    assert(this.#life === this.#host.life, 'A dead process does not act')
+    assert(this.#incarnation === this.#host.incarnation, 'A dead process does not act')
     assert(!this.#closed, 'A closed file is used')
   }
 
-  #mustBeSound(): void {
+  #mustBeUsable(): void {
     this.#mustBeAlive()
     if (this.#broken !== null) throw this.#broken
   }
@@ -205,7 +205,7 @@ export class SimFile implements DiskFile {
   }
 }
 
-/** An OperatingError as the real disk words it. */
+/** Creates an OperatingError in the real disk's message format. */
 export const failure = (
   kind: 'absent' | 'refused' | 'broken' | 'full' | 'corrupt',
   action: string,

@@ -8,7 +8,7 @@
 import { assert } from '../../src/base/assert.ts'
 import type { Prng } from '../../src/base/prng.ts'
 
-/** Bytes of a page of the cache, and of a sector, the unit that a device writes whole. */
+/** Sizes of a cache page and of a sector, the unit of atomic writes. */
 export const PAGE = 4096
 export const SECTOR = 512
 
@@ -22,13 +22,13 @@ const zeros = new Uint8Array(PAGE)
 /** One change of a file that is not yet known to be durable. */
 interface FileChange {
   readonly sequence: number
-  /** Size of the file with it; that of a later change, once that is durable. */
+  /** File size after this change. A later durable change overrides it. */
   size: number
   /** Pages as they were after the change. */
   readonly pages: Pages
   /** A truncation: pages from here on are gone. */
   readonly cutFrom: number
-  /** False while an asynchronous write runs: no sync may take it for written. */
+  /** False while an asynchronous write is in flight, so that syncs exclude it. */
   complete: boolean
 }
 
@@ -40,7 +40,7 @@ export class FileNode {
   #durableSize: number
   #durablePages: Pages
   #changes: FileChange[] = []
-  readonly #underWay = new Set<FileChange>()
+  readonly #inFlight = new Set<FileChange>()
   #sequence = 0
 
   constructor(pages: Pages = new Map(), size = 0) {
@@ -50,7 +50,7 @@ export class FileNode {
     this.size = size
   }
 
-  /** Pages that hold data: what the file costs. */
+  /** The number of allocated pages. */
   get pageCount(): number {
     return this.#pages.size
   }
@@ -60,7 +60,7 @@ export class FileNode {
     return this.#changes.length
   }
 
-  /** Changes the content at `at`; returns the mark that says the write is over. */
+  /** Writes at `at` and returns a callback that marks the write complete. */
   write(at: number, bytes: Uint8Array): () => void {
     const pages: Pages = new Map()
     for (let done = 0; done < bytes.length;) {
@@ -77,7 +77,7 @@ export class FileNode {
     return this.#changed(pages, Infinity)
   }
 
-  /** Sets the size; what was beyond it reads as zeros if the file grows again. */
+  /** Sets the size. Truncated bytes read as zeros if the file grows again. */
   truncate(size: number): void {
     const pages: Pages = new Map()
     const cutFrom = Math.ceil(size / PAGE)
@@ -99,17 +99,17 @@ export class FileNode {
     const sequence = ++this.#sequence
     const change: FileChange = { sequence, size: this.size, pages, cutFrom, complete: false }
     this.#changes.push(change)
-    this.#underWay.add(change)
+    this.#inFlight.add(change)
     return () => {
-      this.#underWay.delete(change)
+      this.#inFlight.delete(change)
       change.complete = true
     }
   }
 
   /** Completes the pending writes of a dead process, as the kernel would. */
   endWrites(): void {
-    for (const change of this.#underWay) change.complete = true
-    this.#underWay.clear()
+    for (const change of this.#inFlight) change.complete = true
+    this.#inFlight.clear()
   }
 
   /** Copies content from `at`; returns how many bytes there were. */
@@ -125,7 +125,7 @@ export class FileNode {
     return length
   }
 
-  /** Begins a sync of the changes complete by now: returns what makes them durable, or fails. */
+  /** Begins a sync of all completed changes. Returns callbacks for its two outcomes. */
   beginSync(): { readonly succeed: () => void; readonly fail: () => void } {
     const caught = this.#changes.filter((change) => change.complete)
     return {
@@ -138,8 +138,8 @@ export class FileNode {
   }
 
   /**
-   * For the write that was just begun: what makes it durable once it is over, and nothing else but
-   * a size of at least `size`.
+   * Returns a callback that makes only the latest write durable, with a file size of at least
+   * `size`. Call it after the write completes.
    */
   settleLast(size: number): () => void {
     const last = this.#changes.at(-1)
@@ -167,7 +167,7 @@ export class FileNode {
       }
       for (const [index, page] of change.pages) {
         this.#durablePages.set(index, page)
-        // An older change still under way has lost this page to a newer, durable one.
+        // This durable page supersedes its versions in older unsynced changes.
         for (const older of kept) if (older.sequence < change.sequence) older.pages.delete(index)
       }
       this.#durableSize = change.size
@@ -205,7 +205,7 @@ export class FileNode {
       const page = versions.length === 1 ? versions[0] : mix(versions, choose)
       if (page !== null && page !== undefined) pages.set(index, page)
     }
-    if (garbage !== null) this.#litter(pages, size, garbage)
+    if (garbage !== null) this.#addGarbage(pages, size, garbage)
     const last = pages.get(Math.floor(size / PAGE))
     if (last !== undefined && size % PAGE !== 0) {
       pages.set(Math.floor(size / PAGE), new Uint8Array(last).fill(0, size % PAGE))
@@ -224,15 +224,15 @@ export class FileNode {
     return versions
   }
 
-  /** The same for pages that were never touched: holes that the grown size laid open. */
-  #litter(pages: Pages, size: number, garbage: Prng): void {
+  /** Fills some unwritten pages beyond the durable size with garbage. */
+  #addGarbage(pages: Pages, size: number, garbage: Prng): void {
     for (let index = Math.ceil(this.#durableSize / PAGE); index * PAGE < size; index++) {
       if (!pages.has(index) && garbage.chance(0.3)) pages.set(index, garbage.bytes(PAGE))
     }
   }
 }
 
-/** Takes a page from some version of it: whole, or every sector for itself. */
+/** Picks one version of a page, or a version for each of its sectors. */
 const mix = (versions: readonly (Uint8Array | null)[], choose: Choose): Uint8Array => {
   if (choose(2) === 0) return versions[choose(versions.length)] ?? zeros
   const page = new Uint8Array(PAGE)
@@ -246,7 +246,7 @@ const mix = (versions: readonly (Uint8Array | null)[], choose: Choose): Uint8Arr
 /** A file or directory. */
 export type Node = FileNode | DirectoryNode
 
-/** One change of a directory: names and what they stand for afterwards (null: nothing). */
+/** A directory change, mapping names to their new nodes. Null removes a name. */
 type EntryChange = ReadonlyMap<string, Node | null>
 
 /** A directory: its entries now, its durable entries, and the changes in between. */
@@ -266,13 +266,13 @@ export class DirectoryNode {
     return this.#changes.length
   }
 
-  /** Makes names stand for other nodes, in one step that a crash keeps or loses as a whole. */
+  /** Updates entries atomically with respect to crashes. */
   change(change: EntryChange): void {
     apply(this.entries, change)
     this.#changes.push(change)
   }
 
-  /** Begins a sync: returns what makes the changes made by now durable. */
+  /** Begins a sync. Returns a callback that makes the changes so far durable. */
   beginSync(): () => void {
     const caught = [...this.#changes]
     return () => {
@@ -285,7 +285,7 @@ export class DirectoryNode {
   /** A state in which a crash may leave the directory and all below it. */
   afterCrash(choose: Choose, garbage: Prng | null): DirectoryNode {
     const names = new Map(this.#durable)
-    // Each change is kept or lost for itself: the device owes them no order.
+    // Each change survives independently, because the device guarantees no order.
     for (const change of this.#changes) if (choose(2) === 1) apply(names, change)
     const entries = new Map<string, Node>()
     for (const [name, node] of names) entries.set(name, node.afterCrash(choose, garbage))

@@ -87,7 +87,7 @@ describe('SimDisk crash', () => {
       await disk.rename('new', 'old')
     }
     await scheduler.settle(work())
-    const look = async (): Promise<Set<string>> => {
+    const crashStates = async (): Promise<Set<string>> => {
       const seen = new Set<string>()
       for (const image of disk.crashImages(60)) {
         const names = await scheduler.settle(image.list(''))
@@ -95,11 +95,11 @@ describe('SimDisk crash', () => {
       }
       return seen
     }
-    expect((await look()).has('old=1')).toBe(true)
-    expect((await look()).has('old=2')).toBe(true)
-    expect((await look()).has('new=2 old=1')).toBe(true)
+    expect((await crashStates()).has('old=1')).toBe(true)
+    expect((await crashStates()).has('old=2')).toBe(true)
+    expect((await crashStates()).has('new=2 old=1')).toBe(true)
     await scheduler.settle(disk.syncDirectory(''))
-    expect(await look()).toEqual(new Set(['old=2']))
+    expect(await crashStates()).toEqual(new Set(['old=2']))
   })
 
   it('a file that was never synced may be there and empty', async () => {
@@ -114,7 +114,7 @@ describe('SimDisk crash', () => {
     expect(sizes).toEqual(new Set([0, 1]))
   })
 
-  it('covers by a sync only what was complete when it began', async () => {
+  it('a sync covers only writes that completed before it began', async () => {
     const { scheduler, disk } = make()
     const file = await scheduler.settle(durable(disk, 'f', new Uint8Array(4096 * 3)))
     file.writeNow(0, [new Uint8Array(4096).fill(1)])
@@ -134,7 +134,7 @@ describe('SimDisk crash', () => {
     expect(sectorsOf(lost?.peek('f') ?? new Uint8Array(0))).toBe('2222222200000000')
   })
 
-  it('a write still under way is not made durable by a sync', async () => {
+  it('a write in flight is not made durable by a sync', async () => {
     const latencies = { transferMs: [50, 50], syncMs: [1, 1], entriesMs: [0, 0] } as const
     const { scheduler, disk } = make(1, { latencies })
     const file = await scheduler.settle(durable(disk, 'f', new Uint8Array(4096)))
@@ -191,7 +191,7 @@ describe('SimDisk crash', () => {
     expect(lost?.peek('f')).toEqual(Uint8Array.of(1))
   })
 
-  it('kill() does not end a write that the system has been given: a later sync has it', async () => {
+  it('kill() completes a submitted write, and a later sync makes it durable', async () => {
     const { scheduler, disk } = make()
     const file = await scheduler.settle(durable(disk, 'f', Uint8Array.of(1)))
     void file.writeBehind(0, Uint8Array.of(2))
@@ -201,7 +201,7 @@ describe('SimDisk crash', () => {
     for (const image of disk.crashImages(10)) expect(image.peek('f')).toEqual(Uint8Array.of(2))
   })
 
-  it('a truncation may be lost, and unwritten room may hold garbage', async () => {
+  it('a truncation may be lost, and unwritten space may hold garbage', async () => {
     const { scheduler, disk } = make(3, { garbage: true })
     const file = await scheduler.settle(durable(disk, 'f', new Uint8Array(100).fill(1)))
     await scheduler.settle(file.truncate(0))
@@ -227,7 +227,7 @@ describe('SimDisk crash', () => {
 })
 
 describe('SimDisk faults', () => {
-  it('strike the chosen call, once, and are counted', async () => {
+  it('affect the chosen call, once, and are counted', async () => {
     const { scheduler, disk } = make()
     const file = await scheduler.settle(durable(disk, 'f', new Uint8Array(100)))
     disk.faults.failNth('read', 2, 'EIO')
@@ -270,7 +270,7 @@ describe('SimDisk faults', () => {
     expect(disk.peek('f')[5000]).not.toBe(0)
   })
 
-  it('drawn faults follow their rates', async () => {
+  it('random faults follow their rates', async () => {
     const { scheduler, disk } = make()
     disk.faults.rates = { readEio: 0.3 }
     const file = await scheduler.settle(durable(disk, 'f', new Uint8Array(10)))

@@ -25,7 +25,7 @@ export interface SimDiskOptions {
   readonly capacityBytes?: number
   /** Whether the file system has direct I/O. */
   readonly direct?: boolean
-  /** Whether room that a crash leaves unwritten may hold other data than zeros. */
+  /** Whether unwritten space may contain garbage after a crash. */
   readonly garbage?: boolean
 }
 
@@ -43,7 +43,7 @@ export class SimDisk implements Disk, FileHost {
   readonly #options: SimDiskOptions
   #root: DirectoryNode
   /** Counts process incarnations. Calls from an earlier one never complete. */
-  #life = 0
+  #incarnation = 0
   readonly #locks = new Set<string>()
   readonly #open = new Set<SimFile>()
 
@@ -133,7 +133,7 @@ export class SimDisk implements Disk, FileHost {
     assert(node.kind === 'directory', 'syncDirectory takes a directory')
     const succeed = node.beginSync()
     await this.delay('syncMs')
-    this.strike({ kind: 'syncDirectory', path, at: 0, length: 0 }, 'sync the directory')
+    this.injectFault({ kind: 'syncDirectory', path, at: 0, length: 0 }, 'sync the directory')
     succeed()
   }
 
@@ -146,10 +146,10 @@ export class SimDisk implements Disk, FileHost {
     await this.delay('entriesMs')
     if (this.#locks.has(path)) throw failure('refused', 'lock', path, 'held by process 1')
     this.#locks.add(path)
-    const life = this.#life
+    const incarnation = this.#incarnation
     let held = true
     return async () => {
-      if (held && life === this.#life) this.#locks.delete(path)
+      if (held && incarnation === this.#incarnation) this.#locks.delete(path)
       held = false
     }
   }
@@ -159,36 +159,36 @@ export class SimDisk implements Disk, FileHost {
     return this.#open.size
   }
 
-  /** Power fails: the process is dead, and the disk holds one legal state, drawn from the seed. */
+  /** Simulates a power cut. Kills the process and picks a random legal disk state. */
   crash(): void {
-    const root = this.#drawImage(this.#prng)
+    const root = this.#randomImage(this.#prng)
     this.kill()
     this.#root = root
   }
 
-  /** The process dies, the system does not: everything written stays, nothing it awaits settles. */
+  /** Kills only the process. Written data remains, and pending calls never settle. */
   kill(): void {
     for (const file of this.#open) file.endWrites()
-    this.#life++
+    this.#incarnation++
     this.#locks.clear()
     this.#open.clear()
   }
 
   /**
-   * Up to `count` disks as a power cut now might leave them: first everything unsynced lost, then
-   * everything kept, then mixtures from the seed. This disk is left as it is.
+   * Yields `count` possible states after a power cut, without changing this disk. The first loses
+   * all unsynced changes, the second keeps all, and the rest are random.
    */
   *crashImages(count: number): Generator<SimDisk> {
     const extremes: readonly Choose[] = [() => 0, (states) => states - 1]
     for (let i = 0; i < count; i++) {
       const choose = extremes[i]
       const prng = this.#prng.fork()
-      const root = choose ? this.#root.afterCrash(choose, null) : this.#drawImage(prng)
+      const root = choose ? this.#root.afterCrash(choose, null) : this.#randomImage(prng)
       yield new SimDisk(this.#scheduler, prng, this.#options, root)
     }
   }
 
-  /** Flips a random bit of a file, as a medium that rots does. */
+  /** Simulates bit rot by flipping a random bit of a file. */
   rot(path: string, at?: number): void {
     const node = this.#find(path)
     assert(node?.kind === 'file' && node.size > 0, 'Only bytes of a file rot')
@@ -196,12 +196,12 @@ export class SimDisk implements Disk, FileHost {
     this.faults.counts.rot++
   }
 
-  /** Whether there is such a file now, for checks that stand outside the process. */
+  /** Whether a file exists. Bypasses delays and faults. */
   has(path: string): boolean {
     return this.#find(path)?.kind === 'file'
   }
 
-  /** The bytes of a file now, for checks that stand outside the process. */
+  /** Returns a file's content. Bypasses delays and faults. */
   peek(path: string): Uint8Array {
     const node = this.#find(path)
     assert(node?.kind === 'file', 'Only files are peeked at')
@@ -211,23 +211,23 @@ export class SimDisk implements Disk, FileHost {
   }
 
   /** The number of the current process incarnation. */
-  get life(): number {
-    return this.#life
+  get incarnation(): number {
+    return this.#incarnation
   }
 
-  /** Resolves after a drawn time; never, if the process dies meanwhile. */
+  /** Resolves after a random delay. Never resolves if the process dies first. */
   delay(kind: keyof DiskLatencies): Promise<void> {
     const [least, most] = (this.#options.latencies ?? fastDevice)[kind]
-    const life = this.#life
+    const incarnation = this.#incarnation
     return new Promise((resolve) => {
       this.#scheduler.schedule(least + this.#prng.float() * (most - least), () => {
-        if (life === this.#life) resolve()
+        if (incarnation === this.#incarnation) resolve()
       })
     })
   }
 
   /** Throws if a fault is injected. Returns whether the call is misdirected. */
-  strike(call: DiskCall, action: string): boolean {
+  injectFault(call: DiskCall, action: string): boolean {
     const fault = this.faults.faultFor(call)
     const kind = call.kind === 'read' ? 'corrupt' : 'broken'
     if (fault === 'EIO') throw failure(kind, action, call.path, 'EIO')
@@ -242,7 +242,7 @@ export class SimDisk implements Disk, FileHost {
   }
 
   /** An integer in [0, end). */
-  draw(end: number): number {
+  randomBelow(end: number): number {
     return this.#prng.below(end)
   }
 
@@ -254,10 +254,10 @@ export class SimDisk implements Disk, FileHost {
   async #entries(kind: 'open' | 'entries', path: string): Promise<void> {
     assert(names(path).length > 0 || path === '' || path === '.', 'A path names something')
     await this.delay('entriesMs')
-    this.strike({ kind, path, at: 0, length: 0 }, 'reach')
+    this.injectFault({ kind, path, at: 0, length: 0 }, 'reach')
   }
 
-  #drawImage(prng: Prng): DirectoryNode {
+  #randomImage(prng: Prng): DirectoryNode {
     // Vary the images from nearly all changes lost to nearly all kept.
     const bias = prng.float()
     const choose: Choose = (count) => {

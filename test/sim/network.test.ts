@@ -67,7 +67,7 @@ const make = async (
 }
 
 describe('SimNetwork', () => {
-  it('cut() holds bytes up, and heal() lets them arrive in order', async () => {
+  it('cut() delays bytes, and heal() lets them arrive in order', async () => {
     const { scheduler, network, far, connection } = await make()
     network.cut('a', 'b')
     for (const letter of 'abcdefgh') say(connection, letter)
@@ -80,7 +80,7 @@ describe('SimNetwork', () => {
     expect(network.counts.cut).toBe(1)
   })
 
-  it('connect() across a cut gives up with `retry`', async () => {
+  it('connect() across a cut fails with `retry`', async () => {
     const { scheduler, network } = await make()
     network.cut('a', 'b', true)
     const late = network.host('a').connect({ host: 'b', port: 9 }, () => end().handler)
@@ -95,7 +95,7 @@ describe('SimNetwork', () => {
     expect(network.openConnections).toBe(0)
   })
 
-  it('a killed process is noticed by its peer, and hears nothing itself', async () => {
+  it('kill() resets the peer without notifying the killed process', async () => {
     const { scheduler, network, near, far } = await make()
     network.kill('b', 'killed')
     await scheduler.runUntilIdle()

@@ -15,9 +15,9 @@ export interface SimNetworkOptions {
   readonly latencyMs?: readonly [number, number]
   /** Chance that a chunk is cut into pieces at arbitrary places. */
   readonly chunking?: number
-  /** Bytes that may be under way or unread before the sender must queue. */
+  /** Maximum bytes in flight or unread before the sender must queue. */
   readonly windowBytes?: number
-  /** How long an attempt to connect waits for an answer. */
+  /** The connect timeout. */
   readonly connectMs?: number
 }
 
@@ -46,7 +46,7 @@ export class SimNetwork implements Link {
   /** Deliveries blocked by a partition, by direction. */
   readonly #waiting = new Map<string, (() => void)[]>()
   /** Counts each host's process deaths, so that old operations cannot reach a new process. */
-  readonly #lives = new Map<string, number>()
+  readonly #incarnations = new Map<string, number>()
   #nextPort = 40_000
 
   constructor(scheduler: Scheduler, prng: Prng, options: SimNetworkOptions = {}) {
@@ -66,14 +66,14 @@ export class SimNetwork implements Link {
     }
   }
 
-  /** Holds up everything from `from` to `to`; both ways unless `oneWay`. Nothing is lost yet. */
+  /** Blocks traffic between two hosts without dropping it, in both directions unless `oneWay`. */
   cut(from: string, to: string, oneWay = false): void {
     this.counts.cut++
     this.#cuts.add(`${from}>${to}`)
     if (!oneWay) this.#cuts.add(`${to}>${from}`)
   }
 
-  /** Ends every cut; what was held up arrives. */
+  /** Removes all partitions and delivers the blocked traffic. */
   heal(): void {
     this.#cuts.clear()
     const waiting = [...this.#waiting.values()].flat()
@@ -82,9 +82,9 @@ export class SimNetwork implements Link {
   }
 
   /** Breaks every connection between two hosts with an error at both ends. */
-  reset(one: string, other: string): void {
+  reset(host: string, other: string): void {
     for (const connection of [...this.#connections]) {
-      if (connection.host !== one || connection.peerHost !== other) continue
+      if (connection.host !== host || connection.peerHost !== other) continue
       this.counts.reset++
       connection.fail(new Error('read ECONNRESET'))
       connection.other?.fail(new Error('read ECONNRESET'))
@@ -96,7 +96,7 @@ export class SimNetwork implements Link {
    * half open until the host is restored.
    */
   kill(host: string, how: 'killed' | 'powered off'): void {
-    this.#lives.set(host, this.#life(host) + 1)
+    this.#incarnations.set(host, this.#incarnation(host) + 1)
     for (const key of [...this.#listeners.keys()]) {
       if (key.startsWith(`${host}|`)) this.#listeners.delete(key)
     }
@@ -129,7 +129,7 @@ export class SimNetwork implements Link {
     return this.#connections.size
   }
 
-  /** Calls `arrive` after the way from one host to the other, unless a silent host loses it. */
+  /** Calls `arrive` after the link's latency, unless either host is powered off. */
   carry(from: string, to: string, arrive: () => void): void {
     const direction = `${from}>${to}`
     this.#scheduler.schedule(this.#latencyMs(), () => {
@@ -156,8 +156,8 @@ export class SimNetwork implements Link {
     this.#connections.delete(connection)
   }
 
-  #life(host: string): number {
-    return this.#lives.get(host) ?? 0
+  #incarnation(host: string): number {
+    return this.#incarnations.get(host) ?? 0
   }
 
   #latencyMs(): number {
@@ -183,18 +183,20 @@ export class SimNetwork implements Link {
     to: { readonly host: string; readonly port: number },
     open: Accept,
   ): Promise<Connection> {
-    const life = this.#life(from)
+    const incarnation = this.#incarnation(from)
     return new Promise((resolve, reject) => {
       let over = false
       const refuse = (why: string): void => {
-        if (over || life !== this.#life(from)) return
+        if (over || incarnation !== this.#incarnation(from)) return
         over = true
-        giveUp()
+        cancelTimeout()
         this.counts.refused++
         const text = `Cannot connect to ${to.host}:${to.port}: ${why}`
         reject(new OperatingError('retry', text))
       }
-      const giveUp = this.#scheduler.schedule(this.options.connectMs, () => refuse('ETIMEDOUT'))
+      const cancelTimeout = this.#scheduler.schedule(this.options.connectMs, () =>
+        refuse('ETIMEDOUT'),
+      )
       this.carry(from, to.host, () => {
         const key = `${to.host}|${to.port}`
         const accept = this.#listeners.get(key)
@@ -203,12 +205,13 @@ export class SimNetwork implements Link {
           return
         }
         this.carry(to.host, from, () => {
-          const gone = life !== this.#life(from) || this.#listeners.get(key) !== accept
+          const gone =
+            incarnation !== this.#incarnation(from) || this.#listeners.get(key) !== accept
           if (over || gone) return
           over = true
-          giveUp()
+          cancelTimeout()
           const [near, far] = this.#pair(from, to)
-          // The far side knows of the connection first, as the near one's first bytes come later.
+          // Open the server's end first, so that it is ready for the client's first bytes.
           far.open(accept)
           near.open(open)
           resolve(near)

@@ -20,7 +20,7 @@ const match = (token: string) => ({ condition: { kind: 'match', token } }) as co
 const tokenOf = (result: PutResult): string => (result.outcome === 'ok' ? result.token : '-')
 
 describe('SimObjectStore without faults', () => {
-  it('puts, reads, tells, lists and deletes', async () => {
+  it('supports put, get, head, list and delete', async () => {
     const { scheduler, bucket } = make()
     const store = bucket.connect()
     const run = async (): Promise<void> => {
@@ -52,7 +52,7 @@ describe('SimObjectStore without faults', () => {
     expect(bucket.keys()).toEqual(['a/2', 'b'])
   })
 
-  it('gives a racing create to one, and a racing swap too', async () => {
+  it('lets exactly one racing create or swap win', async () => {
     const { scheduler, bucket } = make()
     const stores = Array.from({ length: 8 }, () => bucket.connect())
     const race = (options: Parameters<ObjectStore['put']>[2]): Promise<PutResult[]> =>
@@ -66,7 +66,7 @@ describe('SimObjectStore without faults', () => {
     expect(swapped.filter(({ outcome }) => outcome === 'ok')).toHaveLength(1)
   })
 
-  it('brings an ETag back with its content on S3, and a generation never on GCS', async () => {
+  it('repeats an S3 ETag for equal content, but never a GCS generation', async () => {
     for (const kind of ['s3', 'gcs'] as const) {
       const { scheduler, bucket } = make({ traits: { kind } })
       const store = bucket.connect()
@@ -79,7 +79,7 @@ describe('SimObjectStore without faults', () => {
     }
   })
 
-  it('does not hold conditions that it has not, and refuses quick rewrites', async () => {
+  it('ignores unsupported conditions, and refuses quick rewrites', async () => {
     const traits = { createsOnlyIfAbsent: false, swapsByToken: false, rewriteMs: 1000 }
     const { scheduler, bucket } = make({ traits })
     const store = bucket.connect()
@@ -115,7 +115,7 @@ describe('SimObjectStore without faults', () => {
 })
 
 describe('SimObjectStore with faults', () => {
-  it.each(['put', 'delete'] as const)('%s may happen though it failed, or not', async (kind) => {
+  it.each(['put', 'delete'] as const)('%s may or may not apply when it fails', async (kind) => {
     for (const [fault, happens] of [
       ['before', false],
       ['mute', false],
@@ -134,7 +134,7 @@ describe('SimObjectStore with faults', () => {
     }
   })
 
-  it('a swap whose answer was lost is refused when it is repeated', async () => {
+  it('a swap whose response was lost is refused when it is repeated', async () => {
     const { scheduler, bucket } = make()
     const store = bucket.connect()
     const token = tokenOf(await scheduler.settle(store.put('k', text('1'))))
@@ -145,7 +145,7 @@ describe('SimObjectStore with faults', () => {
     expect(bucket.peek('k')).toEqual(text('2'))
   })
 
-  it('an abort ends a request at once, which may happen later all the same', async () => {
+  it('an abort fails a request immediately, but it may still apply', async () => {
     for (const late of [0, 1]) {
       const { scheduler, bucket } = make()
       bucket.faults.rates = { late }
@@ -175,7 +175,7 @@ describe('SimObjectStore with faults', () => {
     expect(await scheduler.settle(store.get('k10'))).toBe(null)
   })
 
-  it('cuts pages short and goes on from there', async () => {
+  it('continues a listing after a short page', async () => {
     const { scheduler, bucket } = make({ shortPages: 0.7 })
     const store = bucket.connect()
     const keys = Array.from({ length: 40 }, (_, i) => `k${10 + i}`)
@@ -193,7 +193,7 @@ describe('SimObjectStore with faults', () => {
     expect(bucket.faults.counts.short).toBeGreaterThan(0)
   })
 
-  it('lets nothing through in a window, and everything after it', async () => {
+  it('fails all requests during an outage window and recovers afterwards', async () => {
     const { scheduler, bucket } = make()
     const store = bucket.connect()
     bucket.faults.window('outage', 0, 1000)
@@ -210,7 +210,7 @@ describe('SimObjectStore with faults', () => {
     expect(bucket.faults.counts).toMatchObject({ outage: 1, refusal: 1, silence: 1 })
   })
 
-  it('harms the bytes of a get when asked to, and never those of the bucket', async () => {
+  it('corrupts get responses without changing the stored object', async () => {
     const { scheduler, bucket } = make()
     const store = bucket.connect()
     const whole = new Prng(5).bytes(10_000)
@@ -228,7 +228,7 @@ describe('SimObjectStore with faults', () => {
     expect((await scheduler.settle(store.get('k')))?.bytes).not.toEqual(whole)
   })
 
-  it('kill() settles nothing, and what was on its way arrives', async () => {
+  it('kill() settles nothing, and requests in flight still apply', async () => {
     const { scheduler, bucket } = make()
     const store = bucket.connect()
     let settled = false
@@ -241,7 +241,7 @@ describe('SimObjectStore with faults', () => {
     expect([settled, bucket.keys()]).toEqual([false, ['k']])
   })
 
-  it('close() ends what runs and what comes', async () => {
+  it('close() rejects pending and new requests', async () => {
     const { scheduler, bucket } = make()
     const store = bucket.connect()
     const put = kindOf(store.put('k', text('1')))
@@ -252,8 +252,8 @@ describe('SimObjectStore with faults', () => {
     expect([store.inFlight, bucket.keys()]).toEqual([0, []])
   })
 
-  it('meets every fault at its rate, and the same seed gives the same trace', async () => {
-    const life = async (seed: number): Promise<{ trace: string[]; bucket: SimBucket }> => {
+  it('injects every fault at its rate, and the same seed gives the same trace', async () => {
+    const simulate = async (seed: number): Promise<{ trace: string[]; bucket: SimBucket }> => {
       const traced = { traced: true, listLagMs: 500, shortPages: 0.3, requestMs: [1, 9] } as const
       const { scheduler, bucket } = make({ ...traced, traits: { rewriteMs: 30 } }, seed)
       const chances = ['before', 'throttle', 'lost', 'hang', 'mute', 'conflict', 'drop', 'flip']
@@ -286,12 +286,12 @@ describe('SimObjectStore with faults', () => {
       await scheduler.runUntilIdle()
       return { trace: bucket.trace, bucket }
     }
-    const one = await life(7)
-    for (const [name, count] of Object.entries(one.bucket.faults.counts)) {
+    const first = await simulate(7)
+    for (const [name, count] of Object.entries(first.bucket.faults.counts)) {
       expect([name, count > 0]).toEqual([name, true])
     }
-    expect(one.trace.length).toBeGreaterThan(500)
-    expect((await life(7)).trace).toEqual(one.trace)
-    expect((await life(8)).trace).not.toEqual(one.trace)
+    expect(first.trace.length).toBeGreaterThan(500)
+    expect((await simulate(7)).trace).toEqual(first.trace)
+    expect((await simulate(8)).trace).not.toEqual(first.trace)
   })
 })

@@ -27,19 +27,19 @@ import type { FaultDecision, StoreOperation, StoreRequest } from './store-faults
 export interface SimBucketOptions {
   /** Capabilities of the store. The default is all of them, like S3. */
   readonly traits?: Partial<StoreTraits>
-  /** Milliseconds of a request without its bytes: uniform in [least, most). */
+  /** Request latency excluding transfer time, uniform in [least, most). */
   readonly requestMs?: readonly [number, number]
   /** Bytes that a connection carries in a millisecond. */
   readonly bytesPerMs?: number
   /** Extra latency of a slow request, uniform in [least, most). */
   readonly slowMs?: readonly [number, number]
-  /** When the store closes a connection on which it never answers. */
+  /** Time after which the store closes a hung connection. */
   readonly hangMs?: number
-  /** Listings show a put or a delete up to so many ms late. */
+  /** Maximum delay before listings show a put or delete. */
   readonly listLagMs?: number
   /** Chance that a page of a listing ends before its limit. */
   readonly shortPages?: number
-  /** Whether puts answer that the store compared a checksum. */
+  /** Whether puts report a verified checksum. */
   readonly checked?: boolean
   /** Whether `trace` is kept. */
   readonly traced?: boolean
@@ -47,7 +47,7 @@ export interface SimBucketOptions {
   readonly wallMs?: number
 }
 
-/** Bytes of one part of an upload; a source that is larger goes up in several. */
+/** The part size of multipart uploads. */
 const PART_BYTES = 8 * 1024 * 1024
 
 const DEFAULT_TRAITS: StoreTraits = {
@@ -70,15 +70,15 @@ const DEFAULTS = {
   wallMs: Date.UTC(2026, 0, 1),
 } as const
 
-type Settled = Required<Omit<SimBucketOptions, 'traits'>>
+type ResolvedOptions = Required<Omit<SimBucketOptions, 'traits'>>
 
-/** One bucket, and all that happens to it. */
+/** A simulated bucket with its faults, counters and trace. */
 export class SimBucket {
   readonly faults: StoreFaults
   readonly traits: StoreTraits
-  readonly options: Settled
+  readonly options: ResolvedOptions
   readonly state: BucketState
-  /** Requests that reached the store, or would have. */
+  /** Attempted requests by operation. */
   readonly requests: Record<StoreOperation, number> = {
     put: 0,
     get: 0,
@@ -87,7 +87,7 @@ export class SimBucket {
     delete: 0,
     dropUploads: 0,
   }
-  /** Every effect and answer, with its time; empty unless asked for. */
+  /** Timestamped effects and responses. Empty unless `traced` is set. */
   readonly trace: string[] = []
   readonly scheduler: Scheduler
   readonly prng: Prng
@@ -116,7 +116,7 @@ export class SimBucket {
     return Object.values(this.requests).reduce((sum, count) => sum + count, 0)
   }
 
-  /** The keys there are, in order. */
+  /** Returns the sorted keys under `prefix`. */
   keys(prefix = ''): string[] {
     return [...this.state.objects.keys()].filter((key) => key.startsWith(prefix)).sort()
   }
@@ -134,18 +134,18 @@ export class SimBucket {
     )
   }
 
-  /** Loses an object, as an operator does with a wrong command. */
+  /** Deletes an object out of band, like an operator's mistake. */
   lose(key: string): void {
     assert(this.state.objects.has(key), 'Only an object is lost')
     this.state.delete(this.scheduler.nowMs, key)
   }
 
-  /** Flips a bit of an object, as a medium that rots does. */
+  /** Simulates bit rot by flipping a bit of an object. */
   flip(key: string, at?: number): void {
     this.state.flip(key, at)
   }
 
-  /** Notes what happened, if asked to. */
+  /** Appends to the trace if tracing is enabled. */
   note(what: string): void {
     if (this.options.traced) this.trace.push(`${this.scheduler.nowMs.toFixed(3)} ${what}`)
   }
@@ -169,7 +169,7 @@ export class SimObjectStore implements ObjectStore {
     return this.#bucket.traits
   }
 
-  /** Requests that have not been answered. */
+  /** The number of pending requests. */
   get inFlight(): number {
     return this.#ends.size
   }
@@ -194,17 +194,17 @@ export class SimObjectStore implements ObjectStore {
       throw error
     }
     const conditional = options.condition !== undefined
-    return this.#request('put', key, bytes.length, { ...options, conditional }, (fate) => {
+    return this.#request('put', key, bytes.length, { ...options, conditional }, (decision) => {
       if (body instanceof Uint8Array && options.signal?.aborted !== true) {
         const same = Buffer.compare(bytes, body) === 0
         assert(same, 'The bytes of a put do not change before it settles')
       }
-      // Either way the store forgets the parts; if it has already, there is nothing to join.
+      // Completion discards the parts whatever its outcome. A dropped upload cannot complete.
       if (upload && !state.uploads.delete(id)) {
         throw new OperatingError('retry', `Cannot put ${key}: there is no such upload`)
       }
       const refusal = options.condition?.kind === 'absent' ? 'exists' : 'conflict'
-      if (fate.fault === 'conflict') return { outcome: refusal }
+      if (decision.fault === 'conflict') return { outcome: refusal }
       const effect = state.put(scheduler.nowMs, key, bytes, options.condition)
       if (effect === 'exists' || effect === 'conflict') return { outcome: effect }
       if (effect !== 'rewrite') {
@@ -218,18 +218,18 @@ export class SimObjectStore implements ObjectStore {
   get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
     checkKey(key)
     const { range } = options
-    assert(range === undefined || (range.from >= 0 && range.to >= range.from), 'A range is one')
+    assert(range === undefined || (range.from >= 0 && range.to >= range.from), 'A range is valid')
     const wanted = range === undefined ? Infinity : range.to - range.from
     const size = Math.min(wanted, this.#bucket.state.objects.get(key)?.bytes.length ?? 0)
-    return this.#request('get', key, size, options, (fate) => {
+    return this.#request('get', key, size, options, (decision) => {
       const object = this.#bucket.state.objects.get(key)
       if (object === undefined) return null
-      const asked = object.bytes.subarray(range?.from ?? 0, range?.to)
-      let bytes = options.memory?.take(asked.length) ?? new Uint8Array(asked.length)
-      bytes.set(asked)
+      const requested = object.bytes.subarray(range?.from ?? 0, range?.to)
+      let bytes = options.memory?.take(requested.length) ?? new Uint8Array(requested.length)
+      bytes.set(requested)
       const { prng } = this.#bucket
-      if (fate.fault === 'truncate') bytes = bytes.subarray(0, prng.below(bytes.length + 1))
-      if (fate.fault === 'flip' && bytes.length > 0) {
+      if (decision.fault === 'truncate') bytes = bytes.subarray(0, prng.below(bytes.length + 1))
+      if (decision.fault === 'flip' && bytes.length > 0) {
         const at = prng.below(bytes.length)
         bytes[at] = (bytes[at] ?? 0) ^ (1 << prng.below(8))
       }
@@ -264,8 +264,9 @@ export class SimObjectStore implements ObjectStore {
   async delete(keys: readonly string[], call: StoreCall = {}): Promise<void> {
     for (const key of keys) checkKey(key)
     if (keys.length === 0) return
-    await this.#request('delete', keys[0] ?? '', 0, call, (fate) => {
-      const count = fate.fault === 'lost' ? 1 + this.#bucket.prng.below(keys.length) : keys.length
+    await this.#request('delete', keys[0] ?? '', 0, call, (decision) => {
+      const count =
+        decision.fault === 'lost' ? 1 + this.#bucket.prng.below(keys.length) : keys.length
       for (const key of keys.slice(0, count)) {
         this.#bucket.state.delete(this.#bucket.scheduler.nowMs, key)
       }
@@ -311,8 +312,8 @@ export class SimObjectStore implements ObjectStore {
       const abandon = (): void => end(closed('put', key))
       this.#ends.add(end)
       signal?.addEventListener('abort', abandon)
-      const goesOn = (): boolean => this.#ends.has(end)
-      readAll(source, goesOn).then(
+      const shouldContinue = (): boolean => this.#ends.has(end)
+      readAll(source, shouldContinue).then(
         (bytes) => settle(() => resolve(bytes)),
         (error: unknown) => settle(() => reject(asError(error))),
       )
@@ -325,7 +326,7 @@ export class SimObjectStore implements ObjectStore {
     key: string,
     bytes: number,
     call: StoreCall & { readonly conditional?: boolean },
-    effect: (fate: FaultDecision) => T,
+    effect: (decision: FaultDecision) => T,
   ): Promise<T> {
     const { signal, conditional = false } = call
     const bucket = this.#bucket
@@ -333,12 +334,12 @@ export class SimObjectStore implements ObjectStore {
     if (this.#closed || signal?.aborted === true) return Promise.reject(closed(operation, key))
     bucket.requests[operation]++
     const request: StoreRequest = { operation, key, conditional, atMs: scheduler.nowMs }
-    const fate = faults.decide(request)
+    const decision = faults.decide(request)
     const [least, most] = options.requestMs
     const restMs = least + prng.float() * (most - least) + bytes / options.bytesPerMs
     const [slowLeast, slowMost] = options.slowMs
     const slowMs = slowLeast + prng.float() * (slowMost - slowLeast)
-    const totalMs = restMs + (fate.slow ? slowMs : 0)
+    const totalMs = restMs + (decision.slow ? slowMs : 0)
     const line = `${operation} ${key} by ${this.#client}`
 
     return new Promise((resolve, reject) => {
@@ -352,50 +353,51 @@ export class SimObjectStore implements ObjectStore {
       }
       const end = (error: OperatingError): void => settle(error.kind, () => reject(error))
       const abandon = (): void => {
-        const isLate = fate.late && !arrived && happens(operation, fate)
+        const isLate = decision.late && !arrived && takesEffect(operation, decision)
         end(closed(operation, key))
         if (!isLate) return
         // The request was in flight when the client aborted, so the store still applies it.
         scheduler.schedule(slowMs, () => {
           faults.counts.late++
           bucket.note(`${line}: late`)
-          attempt(() => effect(fate))
+          attempt(() => effect(decision))
         })
       }
       let arrived = false
       this.#ends.add(end)
       signal?.addEventListener('abort', abandon)
 
-      const answer = (delayMs: number, how: string, act: () => void): void => {
+      const respond = (delayMs: number, how: string, act: () => void): void => {
         cancel = scheduler.schedule(delayMs, () => settle(how, act))
       }
       const fail = (delayMs: number, kind: OperatingErrorKind, why: string): void => {
         const error = new OperatingError(kind, `Cannot ${operation} ${key}: ${why}`)
-        answer(delayMs, why, () => reject(error))
+        respond(delayMs, why, () => reject(error))
       }
       const arrive = (): void => {
         arrived = true
-        const { window, fault } = fate
-        if (window === 'outage') return fail(totalMs / 2, 'retry', 'answer 503')
-        if (window === 'refusal') return fail(totalMs / 2, 'refused', 'answer 403')
+        const { window, fault } = decision
+        if (window === 'outage') return fail(totalMs / 2, 'retry', 'status 503')
+        if (window === 'refusal') return fail(totalMs / 2, 'refused', 'status 403')
         if (window === 'silence') {
           const untilMs = Math.max(faults.windowEndMs(scheduler.nowMs) - scheduler.nowMs, 0)
           return fail(Math.min(untilMs, options.hangMs), 'retry', 'connection reset')
         }
         if (fault === 'mute') return fail(options.hangMs, 'retry', 'connection reset')
-        if (!happens(operation, fate)) return fail(totalMs / 2, 'retry', `answer 500, ${fault}`)
-        const result = attempt(() => effect(fate))
+        if (!takesEffect(operation, decision))
+          return fail(totalMs / 2, 'retry', `status 500, ${fault}`)
+        const result = attempt(() => effect(decision))
         bucket.note(`${line}: done`)
-        if (fault === 'lost') return fail(totalMs / 2, 'retry', 'answer 500')
+        if (fault === 'lost') return fail(totalMs / 2, 'retry', 'status 500')
         if (fault === 'hang') return fail(options.hangMs, 'retry', 'connection reset')
         if (fault === 'drop') return fail(prng.float() * totalMs, 'retry', 'connection reset')
-        if ('error' in result) return answer(totalMs / 2, 'error', () => reject(result.error))
-        return answer(totalMs / 2, 'ok', () => resolve(result.value))
+        if ('error' in result) return respond(totalMs / 2, 'error', () => reject(result.error))
+        return respond(totalMs / 2, 'ok', () => resolve(result.value))
       }
       cancel = scheduler.schedule(totalMs / 2, () => {
         if (!this.#dead) return arrive()
-        // The process is gone, its request is not.
-        if (happens(operation, fate)) attempt(() => effect(fate))
+        // The request of a killed process may still apply.
+        if (takesEffect(operation, decision)) attempt(() => effect(decision))
       })
     })
   }
@@ -403,16 +405,16 @@ export class SimObjectStore implements ObjectStore {
 
 const readAll = async (
   source: ObjectSource,
-  goesOn: () => boolean,
+  shouldContinue: () => boolean,
 ): Promise<Uint8Array<ArrayBuffer>> => {
   const whole = new Uint8Array(source.size)
-  for (let at = 0; at < source.size && goesOn(); at += 2 * PART_BYTES) {
+  for (let at = 0; at < source.size && shouldContinue(); at += 2 * PART_BYTES) {
     const parts = [at, at + PART_BYTES].filter((from) => from < source.size)
     await Promise.all(
       parts.map(async (from) => {
         const to = Math.min(from + PART_BYTES, source.size)
         const part = await source.read(from, to)
-        assert(part.length === to - from, 'A source gives what it is asked for')
+        assert(part.length === to - from, 'A source returns the requested length')
         whole.set(part, from)
       }),
     )
@@ -420,8 +422,8 @@ const readAll = async (
   return whole
 }
 
-/** Whether a request does what it asks for, whatever is answered. */
-const happens = (operation: StoreOperation, { fault, window }: FaultDecision): boolean => {
+/** Whether a request takes effect, regardless of its response. */
+const takesEffect = (operation: StoreOperation, { fault, window }: FaultDecision): boolean => {
   if (window !== null || (fault === 'drop' && operation === 'put')) return false
   return fault !== 'before' && fault !== 'throttle' && fault !== 'mute'
 }
@@ -436,7 +438,7 @@ const attempt = <T>(act: () => T): { readonly value: T } | { readonly error: Err
 }
 
 const closed = (action: string, what: string): OperatingError =>
-  new OperatingError('closed', `Cannot ${action} ${what}: it was given up`)
+  new OperatingError('closed', `Cannot ${action} ${what}: it was aborted`)
 
 /** Keys are ASCII, with no `/` in front, no `.` and no `..`. */
 const checkKey = (key: string): void => {

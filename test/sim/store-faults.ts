@@ -6,7 +6,7 @@ import type { Prng } from '../../src/base/prng.ts'
 /** Operations of the ObjectStore port that go to the store. */
 export type StoreOperation = 'put' | 'get' | 'head' | 'list' | 'delete' | 'dropUploads'
 
-/** A request, as faults see it. */
+/** A request that may receive a fault. */
 export interface StoreRequest {
   readonly operation: StoreOperation
   /** The key, the first of several, or a prefix. */
@@ -19,13 +19,13 @@ export interface StoreRequest {
 /**
  * A fault of one request.
  *
- * - `before`: a 5xx, and nothing happened; `throttle` is the same by another name.
- * - `lost`: it happened, and the answer is a 5xx. Of several keys to delete, some are.
- * - `hang`: it happened, and no answer comes, for minutes.
- * - `mute`: it did not happen, and no answer comes, for minutes.
- * - `conflict`: a put with a condition is refused though its condition holds, as S3 does with 409.
- * - `drop`: the connection ends in the middle of the bytes.
- * - `truncate`, `flip`: a get answers with fewer bytes, with a wrong bit, and reports success.
+ * - `before`, `throttle`: the request fails with a 5xx and has no effect.
+ * - `lost`: the request applies but fails with a 5xx. A bulk delete may apply partially.
+ * - `hang`: the request applies and gets no response for minutes.
+ * - `mute`: the request has no effect and gets no response for minutes.
+ * - `conflict`: a conditional put fails although its condition holds, like S3's 409.
+ * - `drop`: the connection closes during the transfer.
+ * - `truncate`, `flip`: a get succeeds with missing bytes or a flipped bit.
  */
 export type StoreFault =
   'before' | 'throttle' | 'lost' | 'hang' | 'mute' | 'conflict' | 'drop' | 'truncate' | 'flip'
@@ -95,7 +95,7 @@ export class StoreFaults {
     this.#prng = prng
   }
 
-  /** Asks `decide` about each request from now on, until it has answered with a fault once. */
+  /** Consults `decide` for each request until it returns a fault. */
   plan(decide: (request: StoreRequest) => StoreFault | null): void {
     this.#plans.push(decide)
   }
@@ -108,12 +108,12 @@ export class StoreFaults {
     )
   }
 
-  /** Lets nothing through in virtual time `[fromMs, toMs)`. */
+  /** Fails all requests during virtual time `[fromMs, toMs)`. */
   window(kind: StoreWindow, fromMs: number, toMs = Infinity): void {
     this.#windows.push({ kind, fromMs, toMs })
   }
 
-  /** Ends every window, now and in future. */
+  /** Removes all current and scheduled windows. */
   clear(): void {
     this.#windows.length = 0
   }
@@ -121,11 +121,11 @@ export class StoreFaults {
   /** Chooses the faults of `request`. Delayed faults are counted when they occur. */
   decide(request: StoreRequest): FaultDecision {
     const planned = this.#planned(request)
-    const drawn = this.#drawn(request)
+    const random = this.#randomFault(request)
     const slow = this.#prng.float() < (this.rates.slow ?? 0)
     const late = this.#prng.float() < (this.rates.late ?? 0)
     const window = this.#window(request.atMs)
-    const fault = window === null ? (planned ?? drawn) : null
+    const fault = window === null ? (planned ?? random) : null
     if (window !== null) this.counts[window]++
     if (fault !== null) this.counts[fault]++
     if (slow && window === null) this.counts.slow++
@@ -158,20 +158,20 @@ export class StoreFaults {
     return null
   }
 
-  /** One draw for all of them: their rates are shares of the same whole. */
-  #drawn(request: StoreRequest): StoreFault | null {
-    let draw = this.#prng.float()
+  /** Picks at most one fault with a single random number, so the rates add up. */
+  #randomFault(request: StoreRequest): StoreFault | null {
+    let sample = this.#prng.float()
     for (const fault of FAULTS) {
       const rate = this.rates[fault] ?? 0
-      if (draw < rate) return befalls(fault, request) ? fault : null
-      draw -= rate
+      if (sample < rate) return appliesTo(fault, request) ? fault : null
+      sample -= rate
     }
     return null
   }
 }
 
-/** Whether a fault is one that a request of this kind can meet. */
-const befalls = (fault: StoreFault, { operation, conditional }: StoreRequest): boolean => {
+/** Whether a fault applies to this kind of request. */
+const appliesTo = (fault: StoreFault, { operation, conditional }: StoreRequest): boolean => {
   if (fault === 'conflict') return conditional
   if (fault === 'drop') return operation === 'get' || operation === 'put'
   if (fault === 'truncate' || fault === 'flip') return operation === 'get'

@@ -49,19 +49,19 @@ interface Topic {
 export class SimUpstream implements Upstream {
   readonly #options: SimUpstreamOptions
   readonly #topics = new Map<string, Topic>()
-  /** Committed offsets by group, then by place. */
+  /** Committed offsets by group, then by `topic/partition`. */
   readonly #groups = new Map<string, Map<string, GroupOffset>>()
-  #made = 0
+  #topicsCreated = 0
   #isClosed = false
   /** Sizes, in records, of all batches that were appended, in order. */
   readonly appends: number[] = []
   /** Reads so far. */
   reads = 0
-  /** Batches lent and not given back. */
+  /** The number of read results that have not been released. */
   lent = 0
-  /** Whether topics are made by naming them, as `auto.create.topics.enable` says. */
+  /** The equivalent of `auto.create.topics.enable`. */
   autoCreates = false
-  /** Given, each append waits for it before it is judged. */
+  /** If set, each append awaits it before validation. */
   gate: (() => Promise<void>) | null = null
 
   constructor(options: SimUpstreamOptions) {
@@ -69,23 +69,25 @@ export class SimUpstream implements Upstream {
   }
 
   async topics(): Promise<readonly TopicInfo[]> {
-    await this.#answer()
+    await this.#checkOpen()
     const infos = Array.from(this.#topics.values(), ({ info }) => info)
     return infos.sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   async topic(name: string): Promise<TopicInfo | null> {
-    await this.#answer()
+    await this.#checkOpen()
     return this.#topics.get(name)?.info ?? null
   }
 
   async autoCreateTopic(name: string): Promise<TopicInfo | null> {
-    const there = await this.topic(name)
-    return there === null && this.autoCreates ? this.createTopic({ name, settings: {} }) : there
+    const existing = await this.topic(name)
+    return existing === null && this.autoCreates
+      ? this.createTopic({ name, settings: {} })
+      : existing
   }
 
   async createTopic({ name, partitions = 1, settings }: NewTopicInfo): Promise<TopicInfo> {
-    await this.#answer()
+    await this.#checkOpen()
     if (this.#topics.has(name)) {
       throw new KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, 'The topic exists')
     }
@@ -96,7 +98,7 @@ export class SimUpstream implements Upstream {
     if (!/^(?:-1|\d+)$/.test(settings['retention.ms'] ?? '0')) {
       throw new KafkaError(ErrorCode.INVALID_CONFIG, 'A time is a number')
     }
-    const id = `00000000-0000-4000-8000-${String(++this.#made).padStart(12, '0')}`
+    const id = `00000000-0000-4000-8000-${String(++this.#topicsCreated).padStart(12, '0')}`
     const info = { id, name, partitions, settings }
     const made = Array.from({ length: partitions }, newPartition)
     this.#topics.set(name, { info, partitions: made })
@@ -104,22 +106,22 @@ export class SimUpstream implements Upstream {
   }
 
   async deleteTopic(name: string): Promise<void> {
-    await this.#answer()
+    await this.#checkOpen()
     const topic = this.#topics.get(name)
     if (topic === undefined) throw unknown()
     this.#topics.delete(name)
     for (const known of this.#groups.values()) {
-      for (const [key, one] of known) if (one.topic === name) known.delete(key)
+      for (const [key, commit] of known) if (commit.topic === name) known.delete(key)
     }
     for (const { waiting } of topic.partitions) for (const wake of waiting) wake()
   }
 
   async append(to: Place, batch: Uint8Array): Promise<Appended> {
     await (this.gate === null ? this.#turn() : this.gate())
-    await this.#answer()
+    await this.#checkOpen()
     const topic = this.#topics.get(to.topic)
     const partition = this.#partition(to)
-    const verdict = this.#judge(topic?.info.settings ?? {}, batch)
+    const verdict = this.#validate(topic?.info.settings ?? {}, batch)
     const count = verdict.lastOffsetDelta + 1
     if (verdict.producerId >= 0) {
       const found = partition.producers.check(verdict, false)
@@ -143,14 +145,14 @@ export class SimUpstream implements Upstream {
 
   async read(from: Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
     this.reads++
-    await this.#answer()
+    await this.#checkOpen()
     const partition = this.#partition(from)
     if (request.from < partition.start || request.from > partition.end) {
       throw new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, 'There is no such offset')
     }
     if (request.from === partition.end && request.waitMs > 0) {
       await this.#wait(partition, request.waitMs, call.signal)
-      await this.#answer()
+      await this.#checkOpen()
       this.#partition(from)
     }
     const parts: Uint8Array[] = []
@@ -168,13 +170,13 @@ export class SimUpstream implements Upstream {
   }
 
   async bounds(of: Place): Promise<Bounds> {
-    await this.#answer()
+    await this.#checkOpen()
     const { start, end } = this.#partition(of)
     return { start, end }
   }
 
   async offsetAt(of: Place, timestampMs: number): Promise<number> {
-    await this.#answer()
+    await this.#checkOpen()
     const { batches, end } = this.#partition(of)
     const source = { ...this.#options, decompressedMax: DECOMPRESSED_MAX }
     for (const batch of batches) {
@@ -185,20 +187,20 @@ export class SimUpstream implements Upstream {
   }
 
   async groupOffsets(group: string, topic: string | null): Promise<readonly GroupPosition[]> {
-    await this.#answer()
+    await this.#checkOpen()
     if (topic !== null && !this.#topics.has(topic)) throw unknown()
     return Array.from(this.#groups.get(group)?.values() ?? [])
-      .filter((one) => topic === null || one.topic === topic)
+      .filter((commit) => topic === null || commit.topic === topic)
       .sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition)
-      .map((one) => ({ ...one, end: this.#partition(one).end }))
+      .map((commit) => ({ ...commit, end: this.#partition(commit).end }))
   }
 
   async commitOffsets(group: string, offsets: readonly GroupOffset[]): Promise<void> {
-    await this.#answer()
-    for (const one of offsets) this.#partition(one)
+    await this.#checkOpen()
+    for (const commit of offsets) this.#partition(commit)
     const known = this.#groups.get(group) ?? new Map<string, GroupOffset>()
     this.#groups.set(group, known)
-    for (const one of offsets) known.set(`${one.topic}/${one.partition}`, one)
+    for (const commit of offsets) known.set(`${commit.topic}/${commit.partition}`, commit)
   }
 
   /** Shuts down like a broker. Notifies waiters and serves no further requests. */
@@ -217,19 +219,19 @@ export class SimUpstream implements Upstream {
     this.#topics.set(name, { info: { ...topic.info, partitions: partitions.length }, partitions })
   }
 
-  /** Forgets the records before `start`, which is where a batch begins. */
+  /** Deletes the records before `start`, which must be a batch boundary. */
   trim(of: Place, start: number): void {
     const partition = this.#partition(of)
     partition.batches.splice(0, indexOf(partition, start))
     partition.start = start
   }
 
-  async #answer(): Promise<void> {
+  async #checkOpen(): Promise<void> {
     await Promise.resolve()
     if (this.#isClosed) throw new OperatingError('closed', 'The brokers have stopped')
   }
 
-  #judge(settings: TopicInfo['settings'], batch: Uint8Array): BatchVerdict {
+  #validate(settings: TopicInfo['settings'], batch: Uint8Array): BatchVerdict {
     const verdict = new BatchVerdict()
     const rules = {
       maxBytes: Number(settings['max.message.bytes'] ?? 1_048_588),
@@ -266,7 +268,8 @@ export class SimUpstream implements Upstream {
         settle()
       }
       const wake = (): void => end(resolve)
-      const abort = (): void => end(() => reject(new OperatingError('closed', 'Nobody waits')))
+      const abort = (): void =>
+        end(() => reject(new OperatingError('closed', 'The read was aborted')))
       const cancel = this.#options.clock.after(waitMs, wake)
       partition.waiting.add(wake)
       signal?.addEventListener('abort', abort)
@@ -283,7 +286,7 @@ const newPartition = (): Partition => ({
   end: 0,
 })
 
-/** Index of the first batch with the offset or behind it. */
+/** Index of the first batch that contains or follows the offset. */
 function indexOf({ batches }: Partition, at: number): number {
   let low = 0
   let high = batches.length

@@ -56,7 +56,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@node-rs/crc32': ['src/platform', 'adapters'],
   '@platformatic/wasm-utils': ['src/platform'],
   aws4fetch: ['adapters'],
-  // Not of npm: the runtime of Workers has it.
+  // Built into the Workers runtime.
   'cloudflare:workers': ['edge/entry'],
   commander: ['src/cli'],
   ioredis: ['adapters'],
@@ -99,7 +99,7 @@ const GLOBALS: ReadonlySet<string> = new Set([
   'setTimeout',
 ])
 
-/** The part of the layer table a path belongs to; null when it is outside the plan. */
+/** Returns the layer table key for a path, or null if it has none. */
 export function partOf(path: string): string | null {
   if (path === 'src/main.ts') return path
   const [first, second] = path.split('/')
@@ -171,7 +171,7 @@ function packageProblem(from: string, specifier: string): string | null {
     : `package ${name} may be imported only in ${places.join(', ')}; act through a port`
 }
 
-/** Globals that would tie pure code to a runtime, a clock or chance. */
+/** Finds globals that tie pure code to a runtime, a clock or randomness. */
 export function globalProblems(files: readonly Parsed[]): string[] {
   const problems: string[] = []
   for (const parsed of files) {

@@ -29,7 +29,7 @@ const BANNED_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^(<{7}|>{7}|={7})( |$)/, 'a merge conflict was left behind'],
 ]
 
-/** Files that may hold a banned word, because naming it is their work. */
+/** Files that may contain banned words. */
 const WORD_EXEMPT: ReadonlySet<string> = new Set([
   'package-lock.json',
   'LICENSE',
@@ -37,7 +37,7 @@ const WORD_EXEMPT: ReadonlySet<string> = new Set([
   'test/tidy.test.ts',
 ])
 
-/** Banned words, and trailing blanks. */
+/** Finds banned words. */
 export function wordProblems(files: readonly SourceFile[]): string[] {
   const problems: string[] = []
   for (const file of files) {
@@ -54,7 +54,7 @@ export function wordProblems(files: readonly SourceFile[]): string[] {
   return problems
 }
 
-/** Files too long, lines too wide, folders too full. */
+/** Finds files, lines and folders that exceed their size limits. */
 export function sizeProblems(files: readonly SourceFile[]): string[] {
   const problems: string[] = []
   const folders = new Map<string, number>()
@@ -66,7 +66,7 @@ export function sizeProblems(files: readonly SourceFile[]): string[] {
       const count = lineCount(file)
       if (count > FILE_LINES_MAX) {
         const most = String(FILE_LINES_MAX)
-        const what = `${String(count)} lines, at most ${most}; split it by idea`
+        const what = `${String(count)} lines, at most ${most}; split it`
         problems.push(`${file.path}: ${what}`)
       }
     }
@@ -82,13 +82,13 @@ export function sizeProblems(files: readonly SourceFile[]): string[] {
     // One file per Kafka API: as many files as there are APIs.
     if (count > FOLDER_FILES_MAX && folder !== 'src/broker/handlers') {
       const most = String(FOLDER_FILES_MAX)
-      problems.push(`${folder}: ${String(count)} files, at most ${most}; split it by idea`)
+      problems.push(`${folder}: ${String(count)} files, at most ${most}; split it`)
     }
   }
   return problems
 }
 
-/** Files between the advised and the allowed length: no failure, but worth a look. */
+/** Lists files above the advised length but within the limit. */
 export function longFiles(files: readonly SourceFile[]): string[] {
   return files
     .filter((file) => isProduction(file.path) && !isTable(file.path))
@@ -100,16 +100,14 @@ function lineCount(file: SourceFile): number {
   return file.lines.at(-1) === '' ? file.lines.length - 1 : file.lines.length
 }
 
-/** Files that do not open with a comment (after a hash-bang). A test file's name says its idea. */
+/** Finds files without an opening comment. Test files are exempt. */
 export function headerProblems(files: readonly SourceFile[]): string[] {
   const problems: string[] = []
   for (const file of files) {
     if (!isCode(file.path) || isTable(file.path) || file.path.endsWith('.test.ts')) continue
     const start = file.lines[0]?.startsWith('#!') === true ? 1 : 0
     if (file.lines[start]?.startsWith('//') !== true) {
-      problems.push(
-        `${file.path}: open with a // comment: the idea, its place, what it refuses to know`,
-      )
+      problems.push(`${file.path}: open with a // comment that states the file's purpose`)
     }
   }
   return problems
@@ -173,7 +171,7 @@ function docProblems(file: SourceFile, tree: ts.SourceFile): string[] {
   return problems
 }
 
-/** A long address, or the title of a test: a sentence that no formatter can break. */
+/** Whether a line holds a long URL or a test title, which the formatter cannot wrap. */
 const isUnbreakable = (path: string, line: string): boolean =>
   /https?:\/\/\S{60}/.test(line) ||
   (path.startsWith('test/') && /^\s*(test|it|describe)(\.\w+)*\(['"`]/.test(line))

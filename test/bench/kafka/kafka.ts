@@ -12,7 +12,7 @@ import type { Target } from '../targets/target.ts'
 
 const VERSION = '4.3.1'
 const HEAP = '1G'
-const GARBAGE = [
+const GC_FLAGS = [
   ...['-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20'],
   '-XX:InitiatingHeapOccupancyPercent=35',
 ]
@@ -27,7 +27,7 @@ export class KafkaHome {
     this.#home = home
   }
 
-  /** Fetches the packages unless they are there; null without Java or Maven. */
+  /** Downloads the packages unless they are cached. Returns null without Java or Maven. */
   static async open(): Promise<KafkaHome | null> {
     if (!(await exists('java', '-version'))) return null
     const home = join(tmpdir(), `stratalog-bench-kafka-${VERSION}`)
@@ -44,9 +44,9 @@ export class KafkaHome {
     return new KafkaHome(home)
   }
 
-  /** Runs one of Kafka's programs to its end; returns what it printed. */
-  tool(main: string, words: readonly string[]): Promise<string> {
-    return run([...this.#java(['-Xmx512M']), main, ...words])
+  /** Runs a Kafka tool and returns its output. */
+  tool(main: string, args: readonly string[]): Promise<string> {
+    return run([...this.#java(['-Xmx512M']), main, ...args])
   }
 
   /** Starts a broker; `settings` go into its properties. */
@@ -64,7 +64,7 @@ export class KafkaHome {
     ])
     const began = performance.now()
     const running = await startListening(
-      [...this.#java([`-Xms${HEAP}`, `-Xmx${HEAP}`, ...GARBAGE]), 'kafka.Kafka', properties],
+      [...this.#java([`-Xms${HEAP}`, `-Xmx${HEAP}`, ...GC_FLAGS]), 'kafka.Kafka', properties],
       port,
     )
     const readyMs = performance.now() - began

@@ -1,4 +1,4 @@
-<!-- Where the bench takes Apache Kafka from: its broker, its tools and what they need. -->
+<!-- The Apache Kafka broker and tools that the benchmark runs. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>stratalog.bench</groupId>

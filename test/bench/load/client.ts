@@ -19,12 +19,12 @@ const RETRY_MS = 250
 
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
-/** The native generator where `wanted` is not 'node' and a C compiler is there. */
+/** Opens the requested generator. The default is the native one if it compiles. */
 export async function openLoadClient(wanted?: 'native' | 'node'): Promise<LoadClient> {
   if (wanted !== 'node') {
     const compiled = await compile()
     if (compiled !== null) return clientOf('native', [compiled])
-    if (wanted === 'native') throw new Error('--load native wants a C compiler called cc')
+    if (wanted === 'native') throw new Error('--load native requires a C compiler called cc')
   }
   const quiet = '--disable-warning=ExperimentalWarning'
   return clientOf('node', [process.execPath, quiet, here('generator.ts')])

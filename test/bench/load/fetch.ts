@@ -9,7 +9,7 @@ import type { LoadOptions } from './options.ts'
 import { ProduceConnection } from './produce.ts'
 
 const POLL_MS = 500
-const GIVE_UP_MS = 10_000
+const DELIVERY_TIMEOUT_MS = 10_000
 
 /** Read totals of one process. */
 export interface Read {
@@ -31,7 +31,7 @@ class FetchConnection implements ConnectionHandler {
   #have = 0
   #want = 4
   #offset = 0
-  #askedMs = 0
+  #sentMs = 0
   #resolve: (fetched: Fetched & { readonly ms: number }) => void = () => undefined
 
   constructor(options: LoadOptions, partition: number) {
@@ -57,7 +57,7 @@ class FetchConnection implements ConnectionHandler {
     this.#want = 4
     return new Promise((resolve) => {
       this.#resolve = resolve
-      this.#askedMs = performance.now()
+      this.#sentMs = performance.now()
       this.#connection?.write([request])
     })
   }
@@ -77,10 +77,10 @@ class FetchConnection implements ConnectionHandler {
     this.#have += bytes.length
     if (this.#want === 4 && this.#have >= 4) {
       this.#want = 4 + this.#view.getUint32(0)
-      if (this.#want > this.#memory.length) throw new Error('An answer is larger than it may be')
+      if (this.#want > this.#memory.length) throw new Error('A response exceeds the receive buffer')
     }
     if (this.#want === 4 || this.#have < this.#want) return
-    const ms = performance.now() - this.#askedMs
+    const ms = performance.now() - this.#sentMs
     const view = new DataView(this.#memory.buffer, 4, this.#want - 4)
     this.#resolve({ ...walkFetch(view, this.#offset), ms })
   }
@@ -104,11 +104,12 @@ export async function runFetch(
   const start = performance.now()
   const end = start + options.seconds * 1000
   const usage = process.cpuUsage()
-  const draw = (): number => options.from + Math.floor(Math.random() * (options.to - options.from))
+  const randomOffset = (): number =>
+    options.from + Math.floor(Math.random() * (options.to - options.from))
   const read = async (index: number): Promise<void> => {
     const connection = new FetchConnection(options, index % options.partitions)
     await connection.open()
-    let offset = share.random ? draw() : options.from
+    let offset = share.random ? randomOffset() : options.from
     while (performance.now() < end) {
       const fetched = await connection.fetch(offset, 0)
       histogram.add(fetched.ms)
@@ -117,7 +118,7 @@ export async function runFetch(
       total.bytes += fetched.bytes
       if (share.random) {
         if (fetched.next === offset) throw new Error(`Nothing was read at offset ${String(offset)}`)
-        offset = draw()
+        offset = randomOffset()
       } else if (fetched.next !== offset) offset = fetched.next
       else if (options.loop && offset > options.from) offset = options.from
       else break
@@ -131,7 +132,7 @@ export async function runFetch(
   return { ...total, seconds, cpu: (user + system) / 1e6 / seconds }
 }
 
-/** Sends at a rate on one connection and reads by long poll on another; returns how many came. */
+/** Produces at a fixed rate and long-polls on a second connection. Returns the batches read. */
 export async function runTail(options: LoadOptions, histogram: Histogram): Promise<number> {
   let base = -1
   let known: () => void = () => undefined
@@ -151,7 +152,7 @@ export async function runTail(options: LoadOptions, histogram: Histogram): Promi
   )
   const reader = new FetchConnection(options, 0)
   await Promise.all([writer.open(), reader.open()])
-  // The first answer tells where the partition ends.
+  // The first response provides the partition's end offset.
   writer.issue(performance.now())
   writer.flush()
   await ended
@@ -169,13 +170,13 @@ export async function runTail(options: LoadOptions, histogram: Histogram): Promi
   }
   step()
   let got = 0
-  const giveUp = dueOf(total) + GIVE_UP_MS
+  const deadlineMs = dueOf(total) + DELIVERY_TIMEOUT_MS
   for (let offset = base; got < total;) {
-    if (performance.now() > giveUp) throw new Error(`${String(total - got)} were not delivered`)
+    if (performance.now() > deadlineMs) throw new Error(`${String(total - got)} were not delivered`)
     offset = (await reader.fetch(offset, POLL_MS)).next
     const now = performance.now()
     const upTo = Math.floor((offset - base) / options.records)
-    if (upTo > sent) throw new Error('Someone else writes to the partition')
+    if (upTo > sent) throw new Error('Another producer writes to the partition')
     for (; got < upTo; got++) {
       if (got === skipped) histogram.clear()
       histogram.add(now - dueOf(got))

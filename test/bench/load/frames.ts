@@ -91,17 +91,18 @@ export function encodeProduce(
   return { bytes: withLength(frame), partitionAt }
 }
 
-/** Bytes of the answer to a Produce v7 request of one partition, without its prefix. */
+/** Size of a single-partition Produce v7 response, without its length prefix. */
 export const produceResponseBytes = (topic: string): number =>
   4 + 4 + 2 + new TextEncoder().encode(topic).length + 4 + 4 + 2 + 8 + 8 + 8 + 4
 
-/** Checks the answer at [at, at + length); returns its base offset. */
+/** Validates the response at [at, at + length) and returns its base offset. */
 export function checkResponse(
   view: DataView,
   at: number,
   expected: { readonly length: number; readonly correlation: number },
 ): number {
-  if (view.getUint32(at) !== expected.correlation) throw new Error('An answer came out of order')
+  if (view.getUint32(at) !== expected.correlation)
+    throw new Error('A response arrived out of order')
   const errorAt = at + expected.length - 4 - 24 - 2
   const code = view.getInt16(errorAt)
   if (code !== 0) throw new Error(`Produce was refused with error code ${String(code)}`)
@@ -126,9 +127,7 @@ export interface Fetched {
   readonly bytes: number
 }
 
-/**
- * Walks the batches of a whole Fetch v11 answer (without its prefix) that was asked at `offset`.
- */
+/** Counts the records from `offset` in a Fetch v11 response without its length prefix. */
 export function walkFetch(view: DataView, offset: number): Fetched {
   let at = 4 + 4
   const check = (code: number): void => {

@@ -27,14 +27,14 @@ interface WorkerResult {
 /** The last argument of a worker. It carries the worker's share of the load as JSON. */
 const SHARE = '--share='
 
-const [mode = '', ...words] = process.argv.slice(2)
-const last = words.at(-1) ?? ''
+const [mode = '', ...args] = process.argv.slice(2)
+const last = args.at(-1) ?? ''
 if (last.startsWith(SHARE)) {
   const share = JSON.parse(last.slice(SHARE.length)) as Share
-  process.send?.(await runShare(mode as LoadMode, parseLoadArgs(words.slice(0, -1)), share))
+  process.send?.(await runShare(mode as LoadMode, parseLoadArgs(args.slice(0, -1)), share))
   process.disconnect()
 } else {
-  const result = await runAll(mode as LoadMode, parseLoadArgs(words))
+  const result = await runAll(mode as LoadMode, parseLoadArgs(args))
   const rounded = JSON.stringify(result, (_key, value: unknown) =>
     typeof value === 'number' ? Math.round(value * 1000) / 1000 : value,
   )
@@ -63,51 +63,51 @@ async function runAll(mode: LoadMode, options: LoadOptions): Promise<LoadResult>
     const first = Math.floor((options.connections * i) / processes)
     return { first, count: Math.floor((options.connections * (i + 1)) / processes) - first }
   })
-  const told = await Promise.all(
+  const results = await Promise.all(
     shares.length === 1
       ? shares.map((share) => runShare(mode, options, share))
       : shares.map((share) => inChild(share)),
   )
-  return addUp(mode, options, told)
+  return addUp(mode, options, results)
 }
 
 function inChild(share: Share): Promise<WorkerResult> {
   const child = fork(fileURLToPath(import.meta.url), [
     mode,
-    ...words,
+    ...args,
     `${SHARE}${JSON.stringify(share)}`,
   ])
   return new Promise((resolve, reject) => {
-    let told: WorkerResult | null = null
+    let result: WorkerResult | null = null
     child.on('message', (message) => {
-      told = message as WorkerResult
+      result = message as WorkerResult
     })
     child.on('error', reject)
     child.on('exit', (code) => {
-      if (told === null) reject(new Error(`A load process ended with code ${String(code)}`))
-      else resolve(told)
+      if (result === null) reject(new Error(`A load process ended with code ${String(code)}`))
+      else resolve(result)
     })
   })
 }
 
-function addUp(mode: LoadMode, options: LoadOptions, told: readonly WorkerResult[]): LoadResult {
+function addUp(mode: LoadMode, options: LoadOptions, results: readonly WorkerResult[]): LoadResult {
   const histogram = new Histogram()
-  for (const one of told) histogram.merge(one.histogram)
-  const figures = told.map((one) => one.figures)
-  const sum = (value: (one: Produced | Read) => number): number =>
-    figures.reduce((total, one) => total + value(one), 0)
-  const requests = sum((one) => one.requests / one.seconds)
+  for (const worker of results) histogram.merge(worker.histogram)
+  const figures = results.map((worker) => worker.figures)
+  const sum = (value: (worker: Produced | Read) => number): number =>
+    figures.reduce((total, worker) => total + value(worker), 0)
+  const requests = sum((worker) => worker.requests / worker.seconds)
   const common = {
     op: mode,
     client: 'node' as const,
-    seconds: Math.max(...figures.map((one) => one.seconds)),
+    seconds: Math.max(...figures.map((worker) => worker.seconds)),
     requests_per_s: requests,
     ...histogram.result(),
-    client_cpu: sum((one) => one.cpu),
+    client_cpu: sum((worker) => worker.cpu),
   }
   const [first] = figures
   if (first !== undefined && 'requestBytes' in first) {
-    const late = Math.max(...figures.map((one) => ('lateMs' in one ? one.lateMs : 0)))
+    const late = Math.max(...figures.map((worker) => ('lateMs' in worker ? worker.lateMs : 0)))
     return {
       ...common,
       records_per_s: requests * options.records,
@@ -115,13 +115,13 @@ function addUp(mode: LoadMode, options: LoadOptions, told: readonly WorkerResult
       late_us: late * 1000,
     }
   }
-  const read = (value: (one: Read) => number): number =>
-    sum((one) => ('next' in one ? value(one) : 0))
+  const read = (value: (worker: Read) => number): number =>
+    sum((worker) => ('next' in worker ? value(worker) : 0))
   return {
     ...common,
-    records_per_s: read((one) => one.records / one.seconds),
-    mib_per_s: read((one) => one.bytes / one.seconds) / 1024 ** 2,
-    records: read((one) => one.records),
+    records_per_s: read((worker) => worker.records / worker.seconds),
+    mib_per_s: read((worker) => worker.bytes / worker.seconds) / 1024 ** 2,
+    records: read((worker) => worker.records),
     next_offset: first !== undefined && 'next' in first ? first.next : 0,
   }
 }

@@ -33,7 +33,7 @@ export class Histogram {
     this.#count = this.#maxNs = 0
   }
 
-  /** Adds what another process counted. */
+  /** Adds the counts of another histogram. */
   merge(other: { readonly counts: readonly number[]; readonly maxNs: number }): void {
     other.counts.forEach((count, index) => {
       this.#counts[index] = (this.#counts[index] ?? 0) + count
@@ -42,12 +42,12 @@ export class Histogram {
     this.#maxNs = Math.max(this.#maxNs, other.maxNs)
   }
 
-  /** For `merge`. */
+  /** Serialises the histogram for `merge`. */
   toJSON(): { counts: number[]; maxNs: number } {
     return { counts: [...this.#counts], maxNs: this.#maxNs }
   }
 
-  /** The latency that `share` of all are below, in microseconds; the middle of its step. */
+  /** Returns the quantile `share` in microseconds, as the midpoint of its bucket. */
   quantileUs(share: number): number {
     let seen = 0
     for (const [index, count] of this.#counts.entries()) {

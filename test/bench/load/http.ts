@@ -16,16 +16,16 @@ export interface HttpLoad {
   readonly method: 'GET' | 'POST'
   readonly path: string
   readonly headers: Readonly<Record<string, string>>
-  /** A file with the body; none, if absent. */
+  /** Path of a file with the request body, if any. */
   readonly bodyFile?: string
   readonly connections: number
   readonly seconds: number
   readonly warmup: number
-  /** Requests a second in all; 0 is as fast as they are answered. */
+  /** Total requests per second. 0 means unthrottled. */
   readonly rate: number
   /**
-   * The answers never end: latency is from the time in each event, `"value":"<ms since 1970>"`,
-   * to its arrival, and events are counted.
+   * Counts server-sent events instead of responses. Latency runs from the timestamp in each event,
+   * `"value":"<ms since 1970>"`, to its arrival.
    */
   readonly events?: boolean
 }
@@ -33,7 +33,7 @@ export interface HttpLoad {
 /** Results of the measured interval. */
 export interface HttpResult {
   readonly perSecond: number
-  /** Bytes of answers, with their headers. */
+  /** Response throughput, including headers. */
   readonly mibPerS: number
   readonly p50_us: number
   readonly p99_us: number
@@ -47,10 +47,10 @@ const OPENED_AT_ONCE = 200
 
 const load = JSON.parse(process.argv[2] ?? '{}') as HttpLoad
 const histogram = new Histogram()
-let answers = 0
+let responses = 0
 let bytes = 0
 
-/** One connection with at most one request under way. */
+/** A connection with at most one request in flight. */
 class Client {
   readonly #request: Uint8Array
   #socket: Socket | null = null
@@ -94,7 +94,7 @@ class Client {
       const end = this.#head.indexOf(END)
       if (end < 0) return
       const head = this.#head.slice(0, end).toLowerCase()
-      if (!/^http\/1\.1 20\d/.test(head)) fail(`The answer is ${this.#head}`)
+      if (!/^http\/1\.1 20\d/.test(head)) fail(`Unexpected response: ${this.#head}`)
       const length = /content-length: *(\d+)/.exec(head)?.[1]
       this.#left = head.startsWith('http/1.1 204') ? 0 : length === undefined ? -2 : Number(length)
       view = chunk.subarray(chunk.length - (this.#head.length - end - END.length))
@@ -107,7 +107,7 @@ class Client {
     this.isBusy = false
     const nowMs = performance.now()
     histogram.add(nowMs - this.#dueMs)
-    answers++
+    responses++
     if (load.rate === 0) this.send(nowMs)
   }
 }
@@ -118,7 +118,7 @@ function onEvents(chunk: Buffer): void {
   const text = chunk.toString('latin1')
   for (let at = text.indexOf('"value":"'); at >= 0; at = text.indexOf('"value":"', at + 9)) {
     histogram.add(nowMs - Number.parseFloat(text.slice(at + 9, at + 32)))
-    answers++
+    responses++
   }
 }
 
@@ -127,7 +127,7 @@ function fail(why: string): never {
   process.exit(1)
 }
 
-/** Sends when due, in turn over the connections. */
+/** Sends requests on schedule, round-robin over the connections. */
 function pace(clients: readonly Client[], startMs: number): void {
   let planned = 0
   let turn = 0
@@ -165,12 +165,12 @@ if (load.rate > 0) pace(clients, performance.now())
 else for (const client of clients) client.send(performance.now())
 await sleep(load.warmup * 1000)
 histogram.clear()
-answers = bytes = 0
+responses = bytes = 0
 const startMs = performance.now()
 await sleep(load.seconds * 1000)
 const seconds = (performance.now() - startMs) / 1000
 const { p50_us, p99_us, max_us } = histogram.result()
 const mibPerS = bytes / seconds / 1024 ** 2
 for (const client of clients) client.close()
-const result: HttpResult = { perSecond: answers / seconds, mibPerS, p50_us, p99_us, max_us }
+const result: HttpResult = { perSecond: responses / seconds, mibPerS, p50_us, p99_us, max_us }
 process.stdout.write(`${JSON.stringify(result)}\n`, () => process.exit(0))

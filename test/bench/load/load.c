@@ -196,7 +196,7 @@ static void put_header(Bytes *b, int api_key, int api_version) {
 
 #define HEAD_CORRELATION 8
 
-// A Produce v7 request up to its batch. The partition stands 8 bytes before the head's end.
+// A Produce v7 request up to its batch. The partition is 8 bytes before the head's end.
 static Bytes produce_head(size_t batch_length) {
   Bytes b = {0};
   put_header(&b, 0, 7);
@@ -268,7 +268,7 @@ static void forget_latencies(void) {
 
 typedef struct {
   int fd, index;
-  // produce: requests [done, issued) wait for an answer; below `sent` they are wholly written, and
+  // produce: requests [done, issued) wait for a response; below `sent` they are wholly written, and
   // `sent_bytes` of the next one.
   uint32_t done, sent, issued;
   size_t sent_bytes;
@@ -335,13 +335,13 @@ static void send_all(Connection *c, const Bytes *request) {
 // ---- produce ---------------------------------------------------------------------------------
 
 static Bytes head, batch;
-static size_t answer_length; // of a Produce v7 answer for one partition, without its prefix
-static uint64_t answered;
+static size_t response_length; // of a Produce v7 response for one partition, without its prefix
+static uint64_t responseed;
 
 static void prepare_produce(void) {
   batch = make_batch();
   head = produce_head(batch.length);
-  answer_length = 4 + 4 + 2 + strlen(opt.topic) + 4 + 4 + 2 + 8 + 8 + 8 + 4;
+  response_length = 4 + 4 + 2 + strlen(opt.topic) + 4 + 4 + 2 + 8 + 8 + 8 + 4;
   for (int i = 0; i < opt.connections; i++) {
     Connection *c = all + i;
     c->due = calloc((size_t)opt.depth, sizeof *c->due);
@@ -399,22 +399,22 @@ static void flush(Connection *c) {
     c->awaits_room = false;
   }
   if (opt.acks == 0) {
-    answered += c->sent - c->done;
+    responseed += c->sent - c->done;
     c->done = c->sent;
   }
 }
 
-// Base offset of one answer.
-static int64_t check_answer(const uint8_t *at, size_t length, uint32_t correlation) {
-  size_t error_at = answer_length - 4 - 24 - 2;
-  if (length != answer_length) die("a produce answer of %zu bytes is not one of v7", length);
-  if (load(at, 4) != correlation) die("an answer came out of order");
+// Base offset of one response.
+static int64_t check_response(const uint8_t *at, size_t length, uint32_t correlation) {
+  size_t error_at = response_length - 4 - 24 - 2;
+  if (length != response_length) die("a produce response of %zu bytes is not one of v7", length);
+  if (load(at, 4) != correlation) die("a response came out of order");
   int error = (int16_t)load(at + error_at, 2);
   if (error != 0) die("produce was refused with error code %d", error);
   return (int64_t)load(at + error_at + 2, 8);
 }
 
-static void take_answers(Connection *c) {
+static void take_responses(Connection *c) {
   static uint8_t in[65536 + 256];
   static uint8_t *kept;
   if (kept == NULL) kept = calloc((size_t)opt.connections, 256);
@@ -424,12 +424,12 @@ static void take_answers(Connection *c) {
   uint64_t t = now_ns();
   while (end - at >= 4) {
     size_t length = load(in + at, 4);
-    if (length > 240) die("a produce answer of %zu bytes is not one of v7", length);
+    if (length > 240) die("a produce response of %zu bytes is not one of v7", length);
     if (end - at < 4 + length) break;
-    check_answer(in + at + 4, length, c->done);
+    check_response(in + at + 4, length, c->done);
     record_latency(t - c->due[c->done % (uint32_t)opt.depth]);
     c->done++;
-    answered++;
+    responseed++;
     at += 4 + length;
   }
   c->have = end - at;
@@ -437,7 +437,7 @@ static void take_answers(Connection *c) {
 }
 
 static void report_produce(double seconds, double cpu, uint64_t late_ns) {
-  double each = (double)answered / seconds, frame = (double)(head.length + batch.length);
+  double each = (double)responseed / seconds, frame = (double)(head.length + batch.length);
   printf("{\"op\":\"produce\",\"client\":\"native\",\"connections\":%d,\"depth\":%d,"
          "\"request_bytes\":%.0f,\"seconds\":%.3f,\"requests_per_s\":%.1f,\"records_per_s\":%.0f,"
          "\"mib_per_s\":%.2f,\"p50_us\":%.1f,\"p99_us\":%.1f,\"p999_us\":%.1f,\"max_us\":%.1f,"
@@ -461,14 +461,14 @@ static void run_produce(void) {
       counting = true;
       from = t;
       forget_latencies();
-      answered = late = 0;
+      responseed = late = 0;
       cpu = cpu_seconds();
     }
     if (counting && t >= end) {
       counting = false;
       seconds = (double)(t - from) / 1e9;
       cpu = (cpu_seconds() - cpu) / seconds;
-      measured = answered;
+      measured = responseed;
     }
     if (t >= end) {
       // Drain requests in flight without counting them, so the next run finds an idle broker.
@@ -509,7 +509,7 @@ static void run_produce(void) {
     int count = wait_for_events(events, 64, wait);
     for (int i = 0; i < count; i++) {
       Connection *c = events[i].data.ptr;
-      if (events[i].events & ~(uint32_t)EPOLLOUT) take_answers(c);
+      if (events[i].events & ~(uint32_t)EPOLLOUT) take_responses(c);
       if (opt.rate == 0 && opt.acks != 0 && t < end) {
         uint64_t sent_at = now_ns();
         while (has_slot(c)) issue(c, sent_at);
@@ -517,7 +517,7 @@ static void run_produce(void) {
       if (c->sent != c->issued || c->awaits_room) flush(c);
     }
   }
-  answered = measured;
+  responseed = measured;
   report_produce(seconds, cpu, late);
 }
 
@@ -525,8 +525,8 @@ static void run_produce(void) {
 
 static uint64_t records_read, bytes_read, fetches;
 
-// Takes a whole Fetch v11 answer (without its prefix); returns the next offset to read, which is
-// `offset` when nothing came.
+// Takes a whole Fetch v11 response (without its prefix); returns the next offset to read, which is
+// `offset` if the response is empty.
 static int64_t walk_fetch(const uint8_t *p, size_t length, int64_t offset) {
   size_t at = 4 + 4;
   int error = (int16_t)load(p + at, 2);
@@ -542,7 +542,7 @@ static int64_t walk_fetch(const uint8_t *p, size_t length, int64_t offset) {
   at += 4;
   if (size <= 0) return offset;
   size_t end = at + (size_t)size;
-  if (end > length) die("a fetch answer is shorter than it says");
+  if (end > length) die("a fetch response is shorter than it says");
   bytes_read += (uint64_t)size;
   while (at + 61 <= end) {
     size_t batch_length = 12 + load(p + at + 8, 4);
@@ -558,7 +558,7 @@ static int64_t walk_fetch(const uint8_t *p, size_t length, int64_t offset) {
   return offset;
 }
 
-static size_t answer_room(void) { return (size_t)opt.max_bytes + (17 << 20); }
+static size_t response_room(void) { return (size_t)opt.max_bytes + (17 << 20); }
 
 static void ask(Connection *c, int wait_ms) {
   Bytes request = fetch_request(c->index % opt.partitions, c->offset, wait_ms);
@@ -568,10 +568,10 @@ static void ask(Connection *c, int wait_ms) {
   free(request.at);
 }
 
-// Whether the answer is complete in c->in.
+// Whether the response is complete in c->in.
 static bool gather(Connection *c) {
-  size_t want = c->have < 4 ? answer_room() : 4 + load(c->in, 4);
-  if (want > answer_room()) die("a fetch answer is larger than it may be");
+  size_t want = c->have < 4 ? response_room() : 4 + load(c->in, 4);
+  if (want > response_room()) die("a fetch response is larger than it may be");
   c->have += receive(c, c->in + c->have, want - c->have);
   return c->have >= 4 && c->have == 4 + load(c->in, 4);
 }
@@ -597,7 +597,7 @@ static void report_fetch(double seconds, double cpu, int64_t next) {
 static void run_fetch(bool single) {
   if (single && opt.to <= opt.from) die("random wants --to above --from");
   for (int i = 0; i < opt.connections; i++) {
-    all[i].in = malloc(answer_room());
+    all[i].in = malloc(response_room());
     all[i].offset = single ? random_offset() : opt.from;
   }
   uint64_t start = now_ns(), end = start + (uint64_t)(opt.seconds * 1e9);
@@ -633,24 +633,24 @@ static void run_fetch(bool single) {
 }
 
 // Sends on one connection at a rate, reads by long poll on another. Records are delivered in order
-// and the partition is ours alone, so that an offset tells when its batch was due.
+// and there is no other producer, so an offset determines its batch's scheduled send time.
 static void run_tail(void) {
   if (opt.rate <= 0) die("tail wants --rate");
   Connection *writer = all, *reader = all + 1;
   prepare_produce();
-  reader->in = malloc(answer_room());
+  reader->in = malloc(response_room());
   reader->index = 0;
-  // The first answer tells where the partition ends.
+  // The first response provides the partition's end offset.
   uint8_t in[4096];
   size_t have = 0;
   struct epoll_event events[2];
   issue(writer, now_ns());
   flush(writer);
-  while (have < 4 + answer_length) {
+  while (have < 4 + response_length) {
     wait_for_events(events, 2, 100000000);
     have += receive(writer, in + have, sizeof in - have);
   }
-  int64_t base = check_answer(in + 4, load(in, 4), 0) + opt.records;
+  int64_t base = check_response(in + 4, load(in, 4), 0) + opt.records;
   writer->done++;
   reader->offset = base;
   uint64_t total = (uint64_t)(opt.rate * (opt.warmup + opt.seconds)), sent = 0, got = 0;
@@ -671,7 +671,7 @@ static void run_tail(void) {
     int count = wait_for_events(events, 2, wait);
     for (int i = 0; i < count; i++) {
       if (events[i].data.ptr == writer) {
-        take_answers(writer);
+        take_responses(writer);
         if (writer->awaits_room) flush(writer);
       } else if (gather(reader)) {
         t = now_ns();

@@ -13,13 +13,13 @@ export interface LoadOptions {
   readonly connections: number
   /** Requests in flight on each connection. */
   readonly depth: number
-  /** Records of a batch, and bytes of the value of each. */
+  /** Records per batch, and bytes per record value. */
   readonly records: number
   readonly bytes: number
   readonly acks: number
   readonly seconds: number
   readonly warmup: number
-  /** Requests a second in all; 0 is as fast as they are acknowledged. */
+  /** Total requests per second. 0 means unthrottled. */
   readonly rate: number
   readonly maxBytes: number
   readonly from: number
@@ -47,7 +47,7 @@ export const LOAD_DEFAULTS: LoadOptions = {
   loop: false,
 }
 
-/** The line of JSON that a generator prints; what does not apply to a mode is absent. */
+/** The JSON output of a generator. Fields that do not apply to the mode are omitted. */
 export interface LoadResult {
   readonly op: LoadMode
   readonly client: 'native' | 'node'
@@ -55,7 +55,7 @@ export interface LoadResult {
   readonly requests_per_s?: number
   readonly records_per_s?: number
   readonly mib_per_s?: number
-  /** Records read in all, and the offset behind the last of connection 0. */
+  /** Total records read, and the next offset of connection 0. */
   readonly records?: number
   readonly next_offset?: number
   readonly delivered?: number
@@ -63,7 +63,7 @@ export interface LoadResult {
   readonly p99_us: number
   readonly p999_us: number
   readonly max_us: number
-  /** How late the generator itself sent at worst, at a rate. */
+  /** The generator's largest delay against its schedule, at a fixed rate. */
   readonly late_us?: number
   /** Cores that the generator used. */
   readonly client_cpu?: number
@@ -80,7 +80,7 @@ export function loadArgs(options: Partial<LoadOptions>): string[] {
   for (const name of NAMES) {
     const value = options[name]
     if (value === undefined || value === false) continue
-    // One word each: a value may begin with a dash.
+    // Use `--flag=value`, because a value may begin with a dash.
     words.push(value === true ? `--${flagOf(name)}` : `--${flagOf(name)}=${String(value)}`)
   }
   return words

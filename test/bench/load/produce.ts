@@ -20,9 +20,9 @@ export interface Produced {
 }
 
 /** Receives each response's scheduled send time, arrival time and base offset. */
-type OnAnswer = (times: { readonly dueMs: number; readonly nowMs: number }, base: number) => void
+type OnResponse = (times: { readonly dueMs: number; readonly nowMs: number }, base: number) => void
 
-/** One connection with its requests; numbers count up for ever, slots are numbers modulo depth. */
+/** A pipelined connection. A request's slot is its sequence number modulo the depth. */
 export class ProduceConnection implements ConnectionHandler {
   readonly #options: LoadOptions
   readonly #index: number
@@ -30,33 +30,33 @@ export class ProduceConnection implements ConnectionHandler {
   readonly #view: DataView
   readonly #frameBytes: number
   readonly #partitionAt: number
-  readonly #answerBytes: number
+  readonly #responseBytes: number
   readonly #due: Float64Array
-  readonly #onAnswer: OnAnswer
+  readonly #onResponse: OnResponse
   #connection: Connection | null = null
   #done = 0
   #written = 0
   #issued = 0
-  #kept = new Uint8Array(0)
+  #partial = new Uint8Array(0)
 
   constructor(
     options: LoadOptions,
     index: number,
     request: { readonly bytes: Uint8Array; readonly partitionAt: number },
-    onAnswer: OnAnswer,
+    onResponse: OnResponse,
   ) {
     this.#options = options
     this.#index = index
     this.#frameBytes = request.bytes.length
     this.#partitionAt = request.partitionAt
-    this.#answerBytes = produceResponseBytes(options.topic)
+    this.#responseBytes = produceResponseBytes(options.topic)
     this.#memory = new Uint8Array(options.depth * request.bytes.length)
     for (let slot = 0; slot < options.depth; slot++) {
       this.#memory.set(request.bytes, slot * request.bytes.length)
     }
     this.#view = new DataView(this.#memory.buffer)
     this.#due = new Float64Array(options.depth)
-    this.#onAnswer = onAnswer
+    this.#onResponse = onResponse
   }
 
   async open(): Promise<void> {
@@ -76,7 +76,7 @@ export class ProduceConnection implements ConnectionHandler {
     return this.#issued === this.#done
   }
 
-  /** Makes one request ready that was due at `dueMs`. */
+  /** Prepares a request that was scheduled for `dueMs`. */
   issue(dueMs: number): void {
     const { depth, connections, partitions } = this.#options
     const slot = this.#issued % depth
@@ -88,7 +88,7 @@ export class ProduceConnection implements ConnectionHandler {
     this.#issued++
   }
 
-  /** Writes all that was issued: one piece of memory, or two where the slots wrap. */
+  /** Sends all issued requests in one write, or two if the slots wrap around. */
   flush(): void {
     const { depth, acks } = this.#options
     while (this.#written < this.#issued) {
@@ -99,8 +99,8 @@ export class ProduceConnection implements ConnectionHandler {
         (slot + count) * this.#frameBytes,
       )
       this.#written += count
-      // Without answers a slot is free once its bytes are gone.
-      if (acks === 0) this.#connection?.write([bytes], () => this.#answered(count))
+      // With acks=0, a slot is free as soon as its bytes are written.
+      if (acks === 0) this.#connection?.write([bytes], () => this.#complete(count))
       else this.#connection?.write([bytes])
     }
   }
@@ -113,30 +113,30 @@ export class ProduceConnection implements ConnectionHandler {
 
   onBytes(bytes: Uint8Array): void {
     let view = bytes
-    if (this.#kept.length > 0) {
-      view = new Uint8Array(this.#kept.length + bytes.length)
-      view.set(this.#kept)
-      view.set(bytes, this.#kept.length)
+    if (this.#partial.length > 0) {
+      view = new Uint8Array(this.#partial.length + bytes.length)
+      view.set(this.#partial)
+      view.set(bytes, this.#partial.length)
     }
     const data = new DataView(view.buffer, view.byteOffset, view.length)
-    const size = 4 + this.#answerBytes
+    const size = 4 + this.#responseBytes
     const nowMs = performance.now()
     let at = 0
     while (view.length - at >= size) {
-      if (data.getUint32(at) !== this.#answerBytes)
-        throw new Error('This is no answer of Produce v7')
+      if (data.getUint32(at) !== this.#responseBytes)
+        throw new Error('Unexpected length of a Produce v7 response')
       const correlation = this.#done >>> 0
-      const base = checkResponse(data, at + 4, { length: this.#answerBytes, correlation })
-      this.#onAnswer({ dueMs: this.#dueOf(this.#done), nowMs }, base)
+      const base = checkResponse(data, at + 4, { length: this.#responseBytes, correlation })
+      this.#onResponse({ dueMs: this.#dueOf(this.#done), nowMs }, base)
       this.#done++
       at += size
     }
-    this.#kept = Uint8Array.from(view.subarray(at))
-    this.onAnswers(this)
+    this.#partial = Uint8Array.from(view.subarray(at))
+    this.onResponses(this)
   }
 
-  /** Called after the answers of one read; the owner sends on. */
-  onAnswers: (connection: ProduceConnection) => void = () => undefined
+  /** Called after the responses of one socket read, so that the owner can send more. */
+  onResponses: (connection: ProduceConnection) => void = () => undefined
 
   onDrain(): void {
     // The pipeline depth bounds the bytes queued in the socket.
@@ -150,20 +150,17 @@ export class ProduceConnection implements ConnectionHandler {
     return this.#due[request % this.#options.depth] ?? 0
   }
 
-  #answered(count: number): void {
+  #complete(count: number): void {
     const nowMs = performance.now()
     for (let i = 0; i < count; i++) {
-      this.#onAnswer({ dueMs: this.#dueOf(this.#done), nowMs }, -1)
+      this.#onResponse({ dueMs: this.#dueOf(this.#done), nowMs }, -1)
       this.#done++
     }
-    this.onAnswers(this)
+    this.onResponses(this)
   }
 }
 
-/**
- * Runs the load of `options` on the connections [first, first + count) of it; `rate` is this
- * process's share.
- */
+/** Runs the load on connections [first, first + count). `rate` is this process's share. */
 export async function runProduce(
   options: LoadOptions,
   share: { readonly first: number; readonly count: number; readonly rate: number },
@@ -171,13 +168,13 @@ export async function runProduce(
 ): Promise<Produced> {
   const request = encodeProduce(options, encodeBatch(options))
   let requests = 0
-  const onAnswer: OnAnswer = ({ dueMs, nowMs }) => {
+  const onResponse: OnResponse = ({ dueMs, nowMs }) => {
     histogram.add(nowMs - dueMs)
     requests++
   }
   const all = Array.from(
     { length: share.count },
-    (_, i) => new ProduceConnection(options, share.first + i, request, onAnswer),
+    (_, i) => new ProduceConnection(options, share.first + i, request, onResponse),
   )
   for (const connection of all) await connection.open()
   const start = performance.now()
@@ -191,7 +188,7 @@ export async function runProduce(
     connection.flush()
   }
   for (const connection of all) {
-    connection.onAnswers = fill
+    connection.onResponses = fill
     fill(connection)
   }
   const pace = share.rate > 0 ? paced(all, { start, end, rate: share.rate }) : null
@@ -207,7 +204,8 @@ export async function runProduce(
   const counted = requests
   const frozen = histogram.toJSON()
   if (pace !== null) lateMs = pace.lateMs()
-  while (!all.every((one) => one.isIdle) && performance.now() < end + DRAIN_MS) await sleep(5)
+  while (!all.every((connection) => connection.isIdle) && performance.now() < end + DRAIN_MS)
+    await sleep(5)
   histogram.clear()
   histogram.merge(frozen)
   for (const connection of all) connection.close()
@@ -215,7 +213,7 @@ export async function runProduce(
   return { requests: counted, seconds, requestBytes, lateMs, cpu: (user + system) / 1e6 / seconds }
 }
 
-/** Sends when due, in turn over the connections; spins until `end`. */
+/** Sends requests on schedule, round-robin over the connections. Spins until `end`. */
 function paced(
   connections: readonly ProduceConnection[],
   plan: { readonly start: number; readonly end: number; readonly rate: number },

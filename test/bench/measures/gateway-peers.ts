@@ -25,7 +25,7 @@ const SNAPSHOTS = { 'tier.snapshot.interval.ms': '100' }
 const READERS = 4
 const READ_BYTES = 8 * MiB
 
-/** A gateway with nothing but the bucket, from which nothing was read before. */
+/** Cold reads through a gateway that has a bucket and no brokers. */
 export const coldGateway: Row = {
   name: 'gateway-cold',
   title: `an archive over HTTP, ${String(READERS)} readers, against the SDK alone`,
@@ -92,7 +92,7 @@ export const streamsPeer: Row = {
     try {
       await run(['npm', 'install', '--prefix', folder, '--no-audit', '--no-fund', REFERENCE])
     } catch (error) {
-      const skipped = `npm does not give ${REFERENCE}: ${String(error).split('\n')[0] ?? ''}`
+      const skipped = `npm cannot install ${REFERENCE}: ${String(error).split('\n')[0] ?? ''}`
       return { figures: {}, checks: [], skipped }
     }
     const servers = [
@@ -108,8 +108,8 @@ export const streamsPeer: Row = {
       const url = `http://127.0.0.1:${String(at.http)}${STREAM}`
       for (const name of ['-new', '-old']) await fetch(url + name, { method: 'PUT', headers })
       for (let i = 0; i < HISTORY_MIB; i++) {
-        const answer = await fetch(`${url}-old`, { method: 'POST', headers, body: piece })
-        if (!answer.ok) throw new Error(await answer.text())
+        const response = await fetch(`${url}-old`, { method: 'POST', headers, body: piece })
+        if (!response.ok) throw new Error(await response.text())
       }
     }
     for (let round = 0; round < bench.plan.rounds; round++) {

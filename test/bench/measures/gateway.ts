@@ -92,8 +92,8 @@ const batches: Row = {
     const by: { readonly http: Figures[]; readonly kafka: Figures[] } = { http: [], kafka: [] }
     for (let round = 0; round < bench.plan.rounds; round++) {
       by.http.push(await loadHttp(bench, load))
-      const one = { ...batch, topic: 'bench', connections: 4, depth: 2 }
-      by.kafka.push((await measure(bench, kafka, 'produce', one)).figures)
+      const kafkaLoad = { ...batch, topic: 'bench', connections: 4, depth: 2 }
+      by.kafka.push((await measure(bench, kafka, 'produce', kafkaLoad)).figures)
     }
     await target.stop()
     const [ours, other] = [medianFigures(by.http), medianFigures(by.kafka)]
@@ -114,19 +114,19 @@ const events: Row = {
     const load = { port, path: '/v1/topics/bench/tail', connections: SUBSCRIBERS, events: true }
     const ours = await rounds(bench, async () => {
       let isOver = false
-      const telling = (async (): Promise<void> => {
+      const publishing = (async (): Promise<void> => {
         for (let dueMs = performance.now(); !isOver; dueMs += 1000 / EVENTS_PER_S) {
           const body = String(performance.timeOrigin + performance.now())
           const headers = { 'content-type': 'text/plain' }
           const url = `http://127.0.0.1:${String(port)}${RECORDS}`
-          const answer = await fetch(url, { method: 'POST', headers, body })
-          await answer.arrayBuffer()
+          const response = await fetch(url, { method: 'POST', headers, body })
+          await response.arrayBuffer()
           await pause(Math.max(0, dueMs + 1000 / EVENTS_PER_S - performance.now()))
         }
       })()
       const figures = await loadHttp(bench, { ...load, method: 'GET', warmup: 4 })
       isOver = true
-      await telling
+      await publishing
       return figures
     })
     await stop()

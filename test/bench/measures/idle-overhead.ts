@@ -15,7 +15,7 @@ const PARTITIONS = 10_000
 const OPENED_AT_ONCE = 200
 const LOSS_MAX = 0.2
 
-/** Opens that many connections and sends nothing on them. */
+/** Opens `count` idle connections. */
 async function openIdle(port: number, count: number): Promise<Socket[]> {
   const sockets: Socket[] = []
   while (sockets.length < count) {
@@ -32,20 +32,20 @@ function openOne(port: number): Promise<Socket> {
   })
 }
 
-/** A row beside 10,000 idle connections. */
+/** Runs a row with 10,000 idle connections. */
 export const withIdleConnections = (row: ProduceRow): Row => ({
   name: `connections-${row.name}`,
   title: `${row.title} beside 10,000 idle connections`,
   run: (bench) =>
     compare(bench, row, async (target) => {
       const sockets = await openIdle(target.port, bench.plan.isQuick ? 1000 : CONNECTIONS)
-      const one = await produceOnce(bench, target, row)
+      const figures = await produceOnce(bench, target, row)
       for (const socket of sockets) socket.destroy()
-      return one
+      return figures
     }),
 })
 
-/** A row beside 10,000 partitions that nobody writes to. */
+/** Runs a row with 10,000 idle partitions. */
 export const withIdlePartitions = (row: ProduceRow): Row => ({
   name: `partitions-${row.name}`,
   title: `${row.title} beside 10,000 partitions`,
@@ -53,9 +53,9 @@ export const withIdlePartitions = (row: ProduceRow): Row => ({
     compare(bench, row, async (target) => {
       const partitions = bench.plan.isQuick ? 1000 : PARTITIONS
       await target.makeTopic({ name: 'bench-idle', partitions, ackAfter: row.ackAfter })
-      const one = await produceOnce(bench, target, row)
+      const figures = await produceOnce(bench, target, row)
       await target.dropTopic('bench-idle')
-      return one
+      return figures
     }),
 })
 

@@ -21,7 +21,7 @@ export const peakMemoryRow: Row = {
     if (idle === null) return { figures: {}, checks: [], skipped: 'no /proc on this system' }
     const loaded = bench.reports
       .map((report) => ({ name: report.name, mib: report.figures.ours?.loadedMib ?? 0 }))
-      .reduce((most, one) => (one.mib > most.mib ? one : most), { name: 'none', mib: 0 })
+      .reduce((most, row) => (row.mib > most.mib ? row : most), { name: 'none', mib: 0 })
     const most = { bound: 'most', unit: 'MiB' } as const
     const heaviest = {
       what: `in ${loaded.name}`,

@@ -38,11 +38,11 @@ export interface ProduceRow {
   readonly ackAfter: AckAfter
   readonly load: Partial<LoadOptions>
   readonly targets: ProduceTargets
-  /** Systems that cannot hold the load, or have no such level. */
+  /** Systems to skip, because they cannot sustain the load or lack the durability level. */
   readonly without?: readonly System[]
 }
 
-/** A row of the table from its data. */
+/** Builds a benchmark row from its definition. */
 export function produceRow(row: ProduceRow): Row {
   return {
     name: row.name,
@@ -54,7 +54,7 @@ export function produceRow(row: ProduceRow): Row {
   }
 }
 
-/** Starts the systems of a row, lets them take turns, and returns the medians of each. */
+/** Measures the systems of a row in alternation and returns the medians of each. */
 export async function produceFigures(
   bench: Bench,
   row: Pick<ProduceRow, 'ackAfter' | 'load' | 'without'>,
@@ -92,7 +92,7 @@ async function warmUp(
   }
 }
 
-/** One measurement on a topic of its own. */
+/** Runs one measurement on a new topic. */
 export function produceOnce(
   bench: Bench,
   target: Target,
@@ -116,15 +116,20 @@ export function checksOf(targets: ProduceTargets, figures: RowReport['figures'])
   const add = (
     limit: number | undefined,
     other: Figures | undefined,
-    check: { what: string; unit: string; bound: Check['bound']; value: (one: Figures) => number },
+    check: {
+      what: string
+      unit: string
+      bound: Check['bound']
+      value: (system: Figures) => number
+    },
   ): void => {
     if (limit === undefined || other === undefined) return
     const value = check.value(other)
     checks.push({ what: check.what, unit: check.unit, bound: check.bound, value, limit })
   }
-  const speed = (one: Figures): number => ours.perSecond / one.perSecond
-  const p99 = (one: Figures): number => ours.p99Us / one.p99Us
-  const p50 = (one: Figures): number => ours.p50Us / one.p50Us
+  const speed = (system: Figures): number => ours.perSecond / system.perSecond
+  const p99 = (system: Figures): number => ours.p99Us / system.p99Us
+  const p50 = (system: Figures): number => ours.p50Us / system.p50Us
   const least = { bound: 'least' } as const
   const most = { bound: 'most' } as const
   add(targets.ofBare, bare, { what: 'of bare', unit: '%', ...least, value: speed })
@@ -132,8 +137,8 @@ export function checksOf(targets: ProduceTargets, figures: RowReport['figures'])
   add(targets.p50OfKafka, kafka, { what: "p50 of Kafka's", unit: 'x', ...most, value: p50 })
   add(targets.p99OfKafka, kafka, { what: "p99 of Kafka's", unit: 'x', ...most, value: p99 })
   add(targets.p99OfBare, bare, { what: "p99 of bare's", unit: 'x', ...most, value: p99 })
-  add(targets.p50Us, ours, { what: 'p50', unit: 'µs', ...most, value: (one) => one.p50Us })
-  add(targets.p99Us, ours, { what: 'p99', unit: 'µs', ...most, value: (one) => one.p99Us })
+  add(targets.p50Us, ours, { what: 'p50', unit: 'µs', ...most, value: (system) => system.p50Us })
+  add(targets.p99Us, ours, { what: 'p99', unit: 'µs', ...most, value: (system) => system.p99Us })
   add(targets.perSecond, ours, { what: 'rate', unit: '/s', ...least, value: (o) => o.perSecond })
   return checks
 }

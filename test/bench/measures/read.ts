@@ -57,7 +57,7 @@ export const fetchFromCache: Row = {
   },
 }
 
-/** Fetching from the device: the broker was started anew and the page cache was emptied. */
+/** Fetches from disk after a broker restart, with an empty page cache. */
 export const fetchFromDisk: Row = {
   name: 'fetch-disk',
   title: 'fetch from the device, MiB/s',
@@ -100,7 +100,7 @@ async function deviceReadMibPerS(parent: string, mib: number): Promise<number> {
   return (JSON.parse(printed) as { readMibPerS: number }).readMibPerS
 }
 
-/** Reads at random offsets of 1 GiB against reading through to them, and the size of the index. */
+/** Compares random reads in 1 GiB with a sequential scan, and measures the index size. */
 export const randomReads: Row = {
   name: 'random',
   title: 'single reads at random offsets of 1 GiB',
@@ -125,7 +125,7 @@ export const randomReads: Row = {
     await target.stop()
     const index = indexShare(target.directory, scan.result.mib_per_s ?? 0, scanMs / 1000)
     await target.remove()
-    // Without an index half of the log is read on the way to an offset.
+    // Without an index, a lookup scans half of the log on average.
     const times = scanMs / 2 / (ours.p50Us / 1000)
     const checks: Check[] = [
       { what: 'against a scan', value: times, bound: 'least', limit: 100, unit: 'x' },
@@ -162,11 +162,11 @@ export const deliveryRow: Row = {
       if (target === null) continue
       const all: Figures[] = []
       for (let round = 0; round <= bench.plan.rounds; round++) {
-        const one = await withTopic(target, TOPIC, (topic) =>
+        const measured = await withTopic(target, TOPIC, (topic) =>
           measure(bench, target, 'tail', { ...load, topic }),
         )
         // The first is a warm-up.
-        if (round > 0) all.push({ ...one.figures, perSecond: load.rate })
+        if (round > 0) all.push({ ...measured.figures, perSecond: load.rate })
       }
       figures[system] = medianFigures(all)
       await target.remove()

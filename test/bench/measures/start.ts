@@ -9,7 +9,7 @@ import { filesBelow } from './read.ts'
 
 const SEGMENTS = 10_000
 const PARTITIONS = 1000
-/** Rounds of writing until the segments must be there. */
+/** Maximum write rounds for creating the segments. */
 const ROUNDS_MAX = 60
 const EMPTY_MS_MAX = 500
 const FULL_MS_MAX = 1000
@@ -27,7 +27,7 @@ const row = (name: string, title: string, limit: number, prepare: Prepare): Row 
     const isUnclean = name === 'start-unclean'
     await first.stop({ kill: isUnclean })
     const times: number[] = []
-    // Once only after a kill: the start that was measured has cleaned up.
+    // Measure only once after a kill, because the first start completes recovery.
     for (let round = 0; round < (isUnclean ? 1 : bench.plan.rounds); round++) {
       const { parent } = bench.plan
       const again = { parent, directory: first.directory, settings: OUR_SETTINGS }

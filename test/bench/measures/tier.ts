@@ -30,7 +30,7 @@ const SETTINGS = {
 }
 const DEADLINE_MS = 120_000
 
-/** Starts a broker that archives to `store` as soon as it may. */
+/** Starts a broker that archives to `store` with short check intervals. */
 export const startTiered = (
   bench: Bench,
   store: BenchStore,
@@ -80,7 +80,7 @@ export async function archive(
   const began = performance.now()
   await setCopying(target, topic, true)
   while (segmentsHere(target) > 2) {
-    if (performance.now() - began > DEADLINE_MS) throw new Error('It is not archived in time')
+    if (performance.now() - began > DEADLINE_MS) throw new Error('Archiving timed out')
     await sleep(50)
   }
   const seconds = (performance.now() - began) / 1000
@@ -89,7 +89,7 @@ export async function archive(
   return { seconds, mb, cpuPer100Mb }
 }
 
-/** Archiving, and reading back, on a server of the same machine, against the SDK alone. */
+/** Compares archive and replay throughput on a local S3 server with the plain SDK. */
 export const tierThroughput: Row = {
   name: 'tier-local',
   title: 'archive and replay on a local S3 server, against the SDK alone',
@@ -142,8 +142,8 @@ export const tierHighLatency: Row = {
     const firsts: Figures[] = []
     for (let round = 0; round < bench.plan.rounds; round++) {
       const again = await startTiered(bench, store, target.directory)
-      const one = { topic: 'bench-tier', seconds: 60, maxBytes: 4 * 1024 * 1024, depth: 1 }
-      replays.push((await measure(bench, again, 'fetch', one)).figures)
+      const sequential = { topic: 'bench-tier', seconds: 60, maxBytes: 4 * 1024 * 1024, depth: 1 }
+      replays.push((await measure(bench, again, 'fetch', sequential)).figures)
       await again.stop()
       const other = await startTiered(bench, store, target.directory)
       const to = Math.floor((mib / 2) * 1024 * 8)
@@ -167,10 +167,10 @@ export const tierHighLatency: Row = {
 
 const READERS = 16
 
-/** Processes that only use half a processor each: about what archive, store and readers use. */
+/** Each burner uses half a core. Together they match the uploads, store and readers. */
 const BURNERS = 2
 
-/** Lets that many programs use half a processor each while `work` runs. */
+/** Runs `work` while the burner processes load the CPU. */
 async function besideBurners<T>(seconds: number, work: () => Promise<T>): Promise<T> {
   const words = ['nice', '-n', '19', process.execPath, 'test/bench/tier/burn.ts', String(seconds)]
   const burning = Array.from({ length: BURNERS }, () => run(words, ROOT))
@@ -203,8 +203,8 @@ export const tierInterference: Row = {
       await fill(bench, target, uploaded, bench.plan.isQuick ? 128 : 1024)
       alone.push((await measure(bench, target, 'produce', load)).figures)
       const whole = bench.plan.seconds + bench.plan.warmup + 1
-      const one = await besideBurners(whole, () => measure(bench, target, 'produce', load))
-      burned.push(one.figures)
+      const loaded = await besideBurners(whole, () => measure(bench, target, 'produce', load))
+      burned.push(loaded.figures)
       const before = residentMib(target.pid) ?? 0
       const seconds = bench.plan.seconds + 3
       const cold = { topic: 'bench-old', connections: READERS, loop: true, rate: 64 }
@@ -221,18 +221,18 @@ export const tierInterference: Row = {
     }
     await target.remove()
     await store.stop()
-    const [one, two] = [medianFigures(alone), medianFigures(beside)]
+    const [baseline, contended] = [medianFigures(alone), medianFigures(beside)]
     const busy = medianFigures(burned)
     bench.say(
-      `  p99 ${one.p99Us.toFixed(0)} µs alone, ${busy.p99Us.toFixed(0)} on a busy machine, ` +
-        `${two.p99Us.toFixed(0)} beside uploads and readers`,
+      `  p99 ${baseline.p99Us.toFixed(0)} µs alone, ${busy.p99Us.toFixed(0)} on a busy machine, ` +
+        `${contended.p99Us.toFixed(0)} beside uploads and readers`,
     )
     return {
-      figures: { ours: two },
+      figures: { ours: contended },
       checks: [
-        atLeast('throughput, of without', two.perSecond / one.perSecond, 0.7, '%'),
-        atMost('p99, of without', two.p99Us / one.p99Us, 1.5, 'x'),
-        atMost('p99, of a machine as busy', two.p99Us / busy.p99Us, 1.5, 'x'),
+        atLeast('throughput, of without', contended.perSecond / baseline.perSecond, 0.7, '%'),
+        atMost('p99, of without', contended.p99Us / baseline.p99Us, 1.5, 'x'),
+        atMost('p99, of a machine as busy', contended.p99Us / busy.p99Us, 1.5, 'x'),
         atMost('memory of the readers', heldMib, 64, 'MiB'),
       ],
     }

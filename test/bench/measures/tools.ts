@@ -1,5 +1,5 @@
-// Kafka's own clients against both brokers: ProducerPerformance and ConsumerPerformance with
-// records of 100 bytes. Here the client is half of the machine's work, on both sides alike.
+// Runs Kafka's ProducerPerformance and ConsumerPerformance against both brokers with 100-byte
+// records. The client uses about half of the machine in both cases.
 import { startSystem, withTopic } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
 import type { KafkaHome } from '../kafka/kafka.ts'
@@ -76,10 +76,10 @@ const row = (
     }
     for (let round = 0; round <= bench.plan.rounds; round++) {
       for (const { target, all } of targets) {
-        const one = await work(bench, kafka, target)
-        bench.say(`  ${target.system}: ${one.perSecond.toFixed(0)} records/s`)
+        const measured = await work(bench, kafka, target)
+        bench.say(`  ${target.system}: ${measured.perSecond.toFixed(0)} records/s`)
         // The first is a warm-up.
-        if (round > 0) all.push(one)
+        if (round > 0) all.push(measured)
       }
     }
     for (const { target } of targets) await target.remove()

@@ -4,7 +4,7 @@ import { makeDirectory, removeDirectory, start } from '../process.ts'
 import { ROOT, STRATALOG } from './target.ts'
 import type { AckAfter, Target } from './target.ts'
 
-/** Starts a bare server that answers after `ackAfter`. */
+/** Starts a bare server with the durability level `ackAfter`. */
 export async function startBare(ackAfter: AckAfter, parent: string): Promise<Target> {
   const directory = makeDirectory(parent)
   const began = performance.now()

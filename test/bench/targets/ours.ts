@@ -3,7 +3,7 @@ import { makeDirectory, removeDirectory, run, start } from '../process.ts'
 import { ROOT, STRATALOG } from './target.ts'
 import type { Target, TopicSpec } from './target.ts'
 
-/** How a broker is started; a directory that is given is used again and never removed here. */
+/** Broker options. An explicit `directory` is reused and never removed. */
 export interface OurOptions {
   readonly parent: string
   readonly directory?: string
@@ -41,7 +41,7 @@ export async function startOurs(options: OurOptions): Promise<Target> {
   }
 }
 
-/** Makes a topic on any broker of the Kafka protocol. */
+/** Creates a topic on any Kafka-compatible broker. */
 export async function makeTopic(
   port: number,
   topic: TopicSpec,
@@ -60,7 +60,7 @@ export async function makeTopic(
   )
 }
 
-/** Deletes a topic on any broker of the Kafka protocol. */
+/** Deletes a topic on any Kafka-compatible broker. */
 export async function dropTopic(port: number, name: string): Promise<void> {
   const words = [STRATALOG, 'topic', 'delete', name]
   await run([...words, '--bootstrap', `127.0.0.1:${String(port)}`], ROOT)

@@ -10,20 +10,20 @@ export const SYSTEMS = ['bare', 'ours', 'kafka'] as const
 /** The name of one system. */
 export type System = (typeof SYSTEMS)[number]
 
-/** A server that runs. */
+/** A running server. */
 export interface Target {
   readonly system: System
   readonly port: number
   readonly pid: number
   /** The data directory. */
   readonly directory: string
-  /** Milliseconds from its start until it served. */
+  /** Startup time in milliseconds. */
   readonly readyMs: number
   makeTopic(topic: TopicSpec): Promise<void>
   dropTopic(name: string): Promise<void>
-  /** Ends it; its files stay until `remove`. */
+  /** Stops the server and keeps its files. */
   stop(how?: { readonly kill: boolean }): Promise<void>
-  /** Ends it and removes its files. */
+  /** Stops the server and removes its files. */
   remove(): Promise<void>
 }
 

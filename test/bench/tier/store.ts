@@ -7,14 +7,14 @@ export const KEYS = { accessKeyId: 'access-for-tests', secretAccessKey: 'secret-
 
 const NODE = [process.execPath, '--disable-warning=ExperimentalWarning']
 
-/** A store that runs. */
+/** A running S3 server. */
 export interface BenchStore {
   readonly url: string
   readonly endpoint: string
   stop(): Promise<void>
 }
 
-/** Starts an S3 server whose answers take `delayMs` longer. */
+/** Starts an S3 server that delays each response by `delayMs`. */
 export async function startStore(delayMs: number): Promise<BenchStore> {
   const script = 'test/bench/tier/store-process.ts'
   const { running, match } = await start(
@@ -35,7 +35,7 @@ export interface SdkFigures {
   readonly cpuPer100Mb: number
 }
 
-/** Writes, or reads, `mib` MiB in objects of 64 MiB by the SDK alone, in a process of its own. */
+/** Writes or reads `mib` MiB in 64 MiB objects with the plain SDK, in a child process. */
 export async function measureSdkBaseline(
   store: BenchStore,
   what: 'write' | 'read',

@@ -9,7 +9,7 @@ export const name = 'compression'
 const compression = createCompression()
 const LIMIT = 1 << 20
 
-/** One input. */
+/** Runs one input. */
 export function run(bytes: Uint8Array): void {
   const codec = CODECS[(bytes[0] ?? 0) % CODECS.length] ?? 'none'
   const packed = bytes.subarray(1)

@@ -23,13 +23,13 @@ export function seeds(): Uint8Array[] {
   })
 }
 
-interface Cut {
+interface Parsed {
   readonly frames: Uint8Array[]
   readonly refused: boolean
 }
 
 /** The reference parser, which reads the whole stream at once. */
-function plainly(stream: Uint8Array): Cut {
+function parseWhole(stream: Uint8Array): Parsed {
   const view = new DataView(stream.buffer, stream.byteOffset, stream.length)
   const frames: Uint8Array[] = []
   for (let at = 0; at + 4 <= stream.length;) {
@@ -42,7 +42,7 @@ function plainly(stream: Uint8Array): Cut {
   return { frames, refused: false }
 }
 
-function inPieces(stream: Uint8Array, prng: Prng): Cut {
+function parseChunked(stream: Uint8Array, prng: Prng): Parsed {
   const memory = new FrameMemory(1 << 20)
   const frames: Uint8Array[] = []
   const input = new FrameInput(memory, FRAME_BYTES_MAX, (bytes, at, end) => {
@@ -72,15 +72,15 @@ function inPieces(stream: Uint8Array, prng: Prng): Cut {
   }
 }
 
-/** One input; throws only when an oracle is broken. */
+/** Runs one input. Throws if an invariant is violated. */
 export function run(bytes: Uint8Array): void {
   if (bytes.length < 4) return
   const seed = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0)
   const stream = bytes.subarray(4)
-  const expected = plainly(stream)
-  const got = inPieces(stream, new Prng(seed))
+  const expected = parseWhole(stream)
+  const got = parseChunked(stream, new Prng(seed))
   if (got.refused !== expected.refused) throw new Error('A bad length is judged differently')
-  if (got.frames.length !== expected.frames.length) throw new Error('Frames are lost or made up')
+  if (got.frames.length !== expected.frames.length) throw new Error('The frame count differs')
   for (const [i, frame] of expected.frames.entries()) {
     if (Buffer.compare(frame, got.frames[i] as Uint8Array) !== 0) throw new Error('A frame differs')
   }

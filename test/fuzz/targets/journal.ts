@@ -20,18 +20,17 @@ export const name = 'journal'
 const topicIdBytes = uuidBytes('00000000-0000-4000-8000-0000000000aa')
 const FILE_BYTES = 8_192
 
-/** A journal of two files, and where each frame ends. */
 const SALT = 0x5a17
 
 const valid = makeJournal()
 
-interface Made {
+interface ValidJournal {
   readonly files: readonly Uint8Array[]
   /** For each frame: its file, its end in the file, its first offset. */
   readonly frames: readonly { file: number; end: number; offset: number }[]
 }
 
-function makeJournal(): Made {
+function makeJournal(): ValidJournal {
   const files: Uint8Array[] = []
   const frames: { file: number; end: number; offset: number }[] = []
   let base = 0
@@ -79,7 +78,7 @@ function addFrame(
   bytes.set(batch, at + FRAME_HEADER_BYTES)
 }
 
-/** The valid journal's files, and damages to it. */
+/** Returns the files of the valid journal and some corruptions of it. */
 export function seeds(): Uint8Array[] {
   const damages = [[], [0, 0, 0], [16, 200, 1], [24, 0, 9, 40, 7, 1]]
   return [
@@ -88,7 +87,7 @@ export function seeds(): Uint8Array[] {
   ]
 }
 
-/** One input; throws only when an oracle is broken. */
+/** Runs one input. Throws if an invariant is violated. */
 export async function run(bytes: Uint8Array): Promise<void> {
   const mode = (bytes[0] ?? 0) % 3
   const rest = bytes.subarray(1)
@@ -99,7 +98,7 @@ export async function run(bytes: Uint8Array): Promise<void> {
   await replay(files)
 }
 
-/** Three bytes are one damage: where (two) and what is written there. */
+/** Replays a corrupted journal. Each corruption is a two-byte position and a one-byte value. */
 async function damaged(rest: Uint8Array): Promise<void> {
   const files = valid.files.map((file) => Uint8Array.from(file))
   let first = Infinity
@@ -117,7 +116,7 @@ async function damaged(rest: Uint8Array): Promise<void> {
     // Replay skips a file with a damaged header. The partition detects the missing frames.
     if (offset !== (offsets[0] ?? 0) + i) throw new Error('Frames come out of order')
   })
-  // A header's padding is no data; the first 64 bytes of each file are.
+  // Damage to a file header may discard the whole file.
   const header = first % FILE_BYTES < FILE_HEADER_BYTES
   if (header) return
   const whole = valid.frames.filter((frame) => frame.file * FILE_BYTES + frame.end <= first)
@@ -151,7 +150,7 @@ async function replay(files: readonly Uint8Array[]): Promise<number[] | null> {
   }
 }
 
-/** Makes checksums right: of the header, and of every frame that its length leads to. */
+/** Repairs the checksums of the file header and of every reachable frame. */
 function repair(file: Uint8Array): void {
   if (file.length < FILE_HEADER_BYTES) return
   const view = new DataView(file.buffer, file.byteOffset, file.length)

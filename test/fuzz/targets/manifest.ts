@@ -28,13 +28,13 @@ export function seeds(): Uint8Array[] {
   ]
 }
 
-/** One input; throws only when an oracle is broken. */
+/** Runs one input. Throws if an invariant is violated. */
 export function run(bytes: Uint8Array): void {
   const mode = (bytes[0] ?? 0) % MODES
   const content = bytes.slice(1)
   try {
-    if (mode < 2) head(mode === 0 ? content : mended(content, 0x53544844, 8))
-    else page(mode === 2 ? content : mended(content, 0x53545047, 12))
+    if (mode < 2) head(mode === 0 ? content : repaired(content, 0x53544844, 8))
+    else page(mode === 2 ? content : repaired(content, 0x53545047, 12))
   } catch (error) {
     if (!(error instanceof FormatError || error instanceof OperatingError)) throw error
   }
@@ -42,7 +42,7 @@ export function run(bytes: Uint8Array): void {
 
 function head(bytes: Uint8Array): void {
   const manifest = decodeHead(crypto, bytes)
-  for (const entry of manifest.entries) usable(entry)
+  for (const entry of manifest.entries) checkLookups(entry)
   const again = encodeHead(crypto, manifest)
   const other = encodeHead(crypto, decodeHead(crypto, again))
   if (Buffer.compare(again, other) !== 0) throw new Error('A manifest changes when it is read')
@@ -52,11 +52,11 @@ function page(bytes: Uint8Array): void {
   const opened = Page.open(crypto, bytes)
   opened.floor(offset(1_000))
   opened.firstReaching(1_000)
-  for (let i = 0; i < opened.length; i++) usable(opened.at(i))
+  for (let i = 0; i < opened.length; i++) checkLookups(opened.at(i))
 }
 
-/** Every look-up that a reader may make with the entry. */
-function usable({ blocks, base, end, objectBase, dataLength }: SegmentEntry): void {
+/** Checks that every lookup in the entry stays within the segment's data. */
+function checkLookups({ blocks, base, end, objectBase, dataLength }: SegmentEntry): void {
   if (blocks.length === 0) return
   for (const at of [base, Math.floor((base + end) / 2), end - 1]) {
     const start = blocks.startAt(blocks.floor(at - objectBase))
@@ -69,7 +69,7 @@ function usable({ blocks, base, end, objectBase, dataLength }: SegmentEntry): vo
 }
 
 /** Repairs the magic, version, length and CRC. */
-function mended(bytes: Uint8Array, magic: number, lengthAt: number): Uint8Array {
+function repaired(bytes: Uint8Array, magic: number, lengthAt: number): Uint8Array {
   if (bytes.length < lengthAt + 8) return bytes
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   view.setUint32(0, magic)

@@ -9,7 +9,7 @@ import { crc32c } from '../../cluster/crash-disk.ts'
 /** The target's name on the command line and in reports. */
 export const name = 'raft-storage'
 
-/** One input: its first byte chooses the reader. */
+/** Runs one input. Its first byte chooses the reader. */
 export function run(bytes: Uint8Array): void {
   const target = TARGETS[(bytes[0] ?? 0) % TARGETS.length]
   try {
@@ -24,7 +24,7 @@ const TARGETS: readonly ((bytes: Uint8Array) => void)[] = [
   (bytes) => format.decodeStateHeader(crc32c, 'fuzz', bytes),
   (bytes) => format.decodeStateHeader(crc32c, 'fuzz', withHeader(bytes, 0x53525354, 24)),
   (bytes) => format.decodeSlot(crc32c, bytes),
-  (bytes) => format.decodeSlot(crc32c, withSum(bytes, 44)),
+  (bytes) => format.decodeSlot(crc32c, withChecksum(bytes, 44)),
   (bytes) => format.decodeLogHeader(crc32c, 'fuzz', withHeader(bytes, 0x53524c47, 52)),
   (bytes) => batches(bytes, false),
   (bytes) => batches(bytes, true),
@@ -36,8 +36,8 @@ const TARGETS: readonly ((bytes: Uint8Array) => void)[] = [
 const viewOf = (bytes: Uint8Array): DataView =>
   new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 
-/** Makes the checksum in the last four of the first `length` bytes right. */
-function withSum(bytes: Uint8Array, length: number): Uint8Array {
+/** Repairs the checksum in bytes [length - 4, length). */
+function withChecksum(bytes: Uint8Array, length: number): Uint8Array {
   if (bytes.length < length) return bytes
   viewOf(bytes).setUint32(length - 4, crc32c(bytes.subarray(0, length - 4)))
   return bytes
@@ -47,7 +47,7 @@ function withHeader(bytes: Uint8Array, magic: number, length: number): Uint8Arra
   if (bytes.length < length) return bytes
   viewOf(bytes).setUint32(0, magic)
   viewOf(bytes).setUint16(4, 1)
-  return withSum(bytes, length)
+  return withChecksum(bytes, length)
 }
 
 function batches(bytes: Uint8Array, repaired: boolean): void {

@@ -24,9 +24,9 @@ const rules = {
   produceVersion: 13,
 } as const
 
-/** One input: as it is, and again with length, magic and checksum made right. */
+/** Runs one input unchanged, and again with its length, magic and checksum repaired. */
 export function run(bytes: Uint8Array): void {
-  judge(bytes)
+  check(bytes)
   if (bytes.length < HEADER_BYTES) return
   const repaired = Uint8Array.from(bytes)
   const view = new DataView(repaired.buffer)
@@ -34,18 +34,18 @@ export function run(bytes: Uint8Array): void {
   view.setInt32(Field.length, repaired.length - LOG_OVERHEAD_BYTES)
   view.setInt8(Field.magic, 2)
   view.setUint32(Field.crc, crc32cRange(repaired, Field.attributes, repaired.length))
-  judge(repaired)
+  check(repaired)
 }
 
-function judge(bytes: Uint8Array): void {
+function check(bytes: Uint8Array): void {
   const verdict = new BatchVerdict()
   const accepted = validateBatch(bytes, rules, tools, verdict)
-  if (accepted !== (verdict.code === 0)) throw new Error('Answer and code disagree')
+  if (accepted !== (verdict.code === 0)) throw new Error('Result and code disagree')
   const read = readCount(bytes)
   if (accepted && read !== verdict.lastOffsetDelta + 1) throw new Error('Accepted but not read')
 }
 
-/** How many records a reader finds; -1 when it refuses. */
+/** Returns the number of records, or -1 if the reader rejects the batch. */
 function readCount(bytes: Uint8Array): number {
   let count = 0
   try {

@@ -20,7 +20,7 @@ export const name = 'segment'
 
 const LIMITS = { producersMax: 1_000, expirationMs: 1 }
 
-/** One input: its first byte chooses the reader. */
+/** Runs one input. Its first byte chooses the reader. */
 export function run(bytes: Uint8Array): void {
   const target = TARGETS[(bytes[0] ?? 0) % TARGETS.length]
   try {
@@ -60,7 +60,7 @@ function scan(bytes: Uint8Array): void {
   }
 }
 
-/** Makes the CRC of every batch right that its lengths lead to. */
+/** Repairs the CRC of every reachable batch. */
 function withBatchCrcs(bytes: Uint8Array): Uint8Array {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at + 61 <= bytes.length;) {

@@ -28,7 +28,7 @@ export function seeds(): Uint8Array[] {
   })
 }
 
-/** One input; throws only when an oracle is broken. */
+/** Runs one input. Throws if an invariant is violated. */
 export async function run(bytes: Uint8Array): Promise<void> {
   const file = new MemoryFile(bytes.subarray(1))
   if ((bytes[0] ?? 0) % 2 === 1) repair(file.bytes)
@@ -51,7 +51,7 @@ export async function run(bytes: Uint8Array): Promise<void> {
   }
 }
 
-/** Makes the checksum of each block right that the lengths lead to. */
+/** Repairs the checksum of every reachable block. */
 function repair(bytes: Uint8Array): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   for (let at = 0; at + TAIL_HEADER_BYTES <= bytes.length;) {

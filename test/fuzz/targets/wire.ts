@@ -53,7 +53,7 @@ function checkFast(
   if (!agreed) throw new Error('The straight-line code and the tables disagree')
 }
 
-/** Runs one input; throws only when an oracle is broken. */
+/** Runs one input. Throws if an invariant is violated. */
 export function run(bytes: Uint8Array): void {
   if (bytes.length < 3) return
   const [choice = 0, turn = 0, side = 0] = bytes

@@ -16,7 +16,7 @@ import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { Client, openBroker } from '../../broker/harness.ts'
 import type { GoldenState } from './state.ts'
 
-/** Nothing is compacted or deleted while a test looks at it. */
+/** Disables compaction, so that records do not change during a test. */
 const SETTINGS = {
   listeners: 'PLAINTEXT://127.0.0.1:0',
   'journal.file.bytes': '1048576',
@@ -31,7 +31,7 @@ const SETTINGS = {
 export const GOLDEN = ['stopped', 'killed'] as const
 
 /** The release reported fractions verbatim. Later versions format them as Kafka does. */
-const asToldNow = (name: string, value: unknown): unknown =>
+const toCurrentFormat = (name: string, value: unknown): unknown =>
   name === 'min.cleanable.dirty.ratio' && value === '0' ? '0.0' : value
 
 /** A golden data directory with its bucket, unpacked into a folder of its own. */
@@ -47,7 +47,7 @@ export class Golden {
     const archive = fileURLToPath(new URL(`${name}.tar.gz`, import.meta.url))
     execFileSync('tar', ['-xzf', archive, '-C', this.root])
     const state = fs.readFileSync(path.join(this.root, 'state.json'), 'utf8')
-    this.state = JSON.parse(state, asToldNow) as GoldenState
+    this.state = JSON.parse(state, toCurrentFormat) as GoldenState
     const platform = createClock()
     const laterMs = this.state.madeMs - platform.wallMs()
     this.clock = {

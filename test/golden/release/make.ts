@@ -38,25 +38,25 @@ const SETTINGS = {
   'log.cleaner.backoff.ms': '20',
   'group.initial.rebalance.delay.ms': '0',
 }
-/** Every append may begin a segment: the time of its records decides. */
+/** Rolls a segment whenever the record timestamp advances. */
 const ROLLING = { 'segment.ms': '1', 'retention.ms': '-1' }
 const EARLIEST_LOCAL = -4
-const NOBODY = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
+const NO_MEMBER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
 /** The longest session that a member may ask for by default. */
 const SESSION_MS = 1_800_000
 
-interface Life {
+interface RunningBroker {
   readonly child: ChildProcess
   readonly client: Client
 }
 
-async function start(root: string, offsetsPartitions: number): Promise<Life> {
+async function start(root: string, offsetsPartitions: number): Promise<RunningBroker> {
   const settings = { ...SETTINGS, 'offsets.topic.num.partitions': String(offsetsPartitions) }
-  const words = ['start', '--data-dir', path.join(root, 'data')]
-  words.push('--store', `file://${path.join(root, 'bucket')}`)
-  words.push('--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0')
-  for (const [name, value] of Object.entries(settings)) words.push('--set', `${name}=${value}`)
-  const child = spawn(path.join(checkout, 'bin/stratalog'), words, {
+  const args = ['start', '--data-dir', path.join(root, 'data')]
+  args.push('--store', `file://${path.join(root, 'bucket')}`)
+  args.push('--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0')
+  for (const [name, value] of Object.entries(settings)) args.push('--set', `${name}=${value}`)
+  const child = spawn(path.join(checkout, 'bin/stratalog'), args, {
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   const port = await new Promise<number>((resolve, reject) => {
@@ -71,7 +71,7 @@ async function start(root: string, offsetsPartitions: number): Promise<Life> {
   return { child, client: await Client.connect({ host: '127.0.0.1', port }) }
 }
 
-async function end({ child, client }: Life, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+async function end({ child, client }: RunningBroker, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
   const ended = new Promise((resolve) => child.once('exit', resolve))
   child.kill(signal)
   await ended
@@ -95,15 +95,15 @@ async function put(
     value: value === null ? null : utf8(value),
     headers: i % 2 === 0 ? [] : [{ key: utf8('trace'), value: utf8(String(i)) }],
   }))
-  const answer = await produce(client, topic, buildBatch(records, batch, tools), { partition })
-  if (answer.errorCode !== 0) throw new Error(`Not produced: ${String(answer.errorCode)}`)
-  return answer.baseOffset
+  const response = await produce(client, topic, buildBatch(records, batch, tools), { partition })
+  if (response.errorCode !== 0) throw new Error(`Not produced: ${String(response.errorCode)}`)
+  return response.baseOffset
 }
 
 /** The latest acknowledged commits of each group. */
 type Ledger = Record<string, Record<string, string>>
 
-async function commit(client: Client, told: Ledger, group: string, at: Record<string, number>) {
+async function commit(client: Client, ledger: Ledger, group: string, at: Record<string, number>) {
   const topics = Object.entries(at).map(([place, committedOffset]) => {
     const [name = '', index = ''] = place.split('/')
     const committedMetadata = `${group} at ${String(committedOffset)}`
@@ -112,10 +112,10 @@ async function commit(client: Client, told: Ledger, group: string, at: Record<st
   })
   await client.call(Api.findCoordinator, 4, { keyType: 0, coordinatorKeys: [group] })
   await until(
-    () => client.call(Api.offsetCommit, 8, { groupId: group, ...NOBODY, topics }),
-    (answer) => answer.topics.every(({ partitions }) => partitions[0]?.errorCode === 0),
+    () => client.call(Api.offsetCommit, 8, { groupId: group, ...NO_MEMBER, topics }),
+    (response) => response.topics.every(({ partitions }) => partitions[0]?.errorCode === 0),
   )
-  const known = (told[group] ??= {})
+  const known = (ledger[group] ??= {})
   for (const [place, offset] of Object.entries(at)) {
     known[place] = `${String(offset)} ${group} at ${String(offset)}`
   }
@@ -169,31 +169,31 @@ async function makeTopics(client: Client) {
   return { plain, stamped, compacted, tiered }
 }
 
-/** A setting of all brokers, given while they run. */
+/** Sets a dynamic cluster-wide broker default. */
 async function setDefault(client: Client, name: string, value: string): Promise<void> {
   const configs = [{ name, configOperation: 0, value }]
   const resources = [{ resourceType: BROKER, resourceName: '', configs }]
-  const answer = await client.call(Api.incrementalAlterConfigs, 1, { resources })
-  if (answer.responses[0]?.errorCode !== 0) throw new Error('The setting was refused')
+  const response = await client.call(Api.incrementalAlterConfigs, 1, { resources })
+  if (response.responses[0]?.errorCode !== 0) throw new Error('The setting was refused')
 }
 
 type Topics = Awaited<ReturnType<typeof makeTopics>>
 
-async function fill(client: Client, { plain, stamped, compacted, tiered }: Topics, life: string) {
+async function fill(client: Client, { plain, stamped, compacted, tiered }: Topics, phase: string) {
   for (const [i, codec] of CODECS.entries()) {
     const entries = Array.from({ length: 5 }, (_, n): [string | null, string | null] => [
       n === 0 ? null : `key ${String(n)}`,
-      n === 4 ? null : `${life} ${codec} ${String(n)} `.repeat(20),
+      n === 4 ? null : `${phase} ${codec} ${String(n)} `.repeat(20),
     ])
     await put(client, plain, entries, { codec, partition: i % 3 })
     await put(client, stamped, entries, { codec })
     await put(client, tiered, entries, { codec, partition: i % 2 })
   }
   for (let i = 0; i < 12; i++) {
-    const value = i === 7 ? null : `${life} ${String(i)}`
+    const value = i === 7 ? null : `${phase} ${String(i)}`
     await put(client, compacted, [[`key ${String(i % 4)}`, value]])
   }
-  await deleteRecords(client, plain, life === 'first' ? 3 : 6)
+  await deleteRecords(client, plain, phase === 'first' ? 3 : 6)
 }
 
 /** Waits until old segments of the tiered topic are only in the bucket. */
@@ -205,7 +205,7 @@ async function archived(client: Client): Promise<void> {
         ...{ replicaId: -1, isolationLevel: 0 },
         topics: [{ name: 'tiered', partitions }],
       }),
-    (answer) => (answer.topics[0]?.partitions[0]?.offset ?? 0) > 0,
+    (response) => (response.topics[0]?.partitions[0]?.offset ?? 0) > 0,
   )
 }
 
@@ -217,33 +217,33 @@ async function make(name: 'stopped' | 'killed'): Promise<void> {
   const groups: Ledger = {}
   const members: Record<string, string[]> = {}
 
-  let life = await start(root, 50)
-  const topics = await makeTopics(life.client)
-  await setDefault(life.client, 'log.retention.ms', '12345678901')
-  await fill(life.client, topics, 'first')
+  let broker = await start(root, 50)
+  const topics = await makeTopics(broker.client)
+  await setDefault(broker.client, 'log.retention.ms', '12345678901')
+  await fill(broker.client, topics, 'first')
   for (const group of ['billing', 'reports', 'audit', 'search', 'mailer', 'fraud']) {
-    await commit(life.client, groups, group, { 'plain/0': 4, 'plain/1': 1, 'tiered/0': 5 })
+    await commit(broker.client, groups, group, { 'plain/0': 4, 'plain/1': 1, 'tiered/0': 5 })
   }
-  await commit(life.client, groups, 'forgotten', { 'plain/0': 4 })
-  const deleted = await life.client.call(Api.deleteGroups, 2, { groupsNames: ['forgotten'] })
+  await commit(broker.client, groups, 'forgotten', { 'plain/0': 4 })
+  const deleted = await broker.client.call(Api.deleteGroups, 2, { groupsNames: ['forgotten'] })
   if (deleted.results[0]?.errorCode !== 0) throw new Error('The group was not deleted')
   groups['forgotten'] = {}
-  const id = await newProducer(life.client)
+  const id = await newProducer(broker.client)
   const own = { producerId: id, producerEpoch: 0 }
-  await put(life.client, topics.plain, [['k', 'once']], { ...own, baseSequence: 0 })
-  await end(life, 'SIGTERM')
+  await put(broker.client, topics.plain, [['k', 'once']], { ...own, baseSequence: 0 })
+  await end(broker, 'SIGTERM')
 
   if (name === 'killed') {
-    // The released version looks for groups by the setting: these commits go elsewhere.
-    life = await start(root, 7)
+    // The release locates groups by this setting, so these commits go to other partitions.
+    broker = await start(root, 7)
     for (const group of ['billing', 'reports', 'audit', 'late']) {
-      await commit(life.client, groups, group, { 'plain/0': 5, 'tiered/1': 2 })
+      await commit(broker.client, groups, group, { 'plain/0': 5, 'tiered/1': 2 })
     }
-    await end(life, 'SIGKILL')
+    await end(broker, 'SIGKILL')
   }
 
-  life = await start(root, 50)
-  const { client } = life
+  broker = await start(root, 50)
+  const { client } = broker
   await fill(client, topics, 'last')
   for (const group of ['billing', 'search']) {
     await commit(client, groups, group, { 'plain/2': 3, 'plain/0': 7 })
@@ -252,7 +252,7 @@ async function make(name: 'stopped' | 'killed'): Promise<void> {
     members[group] = [await join(client, group)]
   }
   await archived(client)
-  // Time for compaction, for the snapshot in the bucket and for what they replace to go.
+  // Wait for compaction, the bucket snapshot and the deletion of replaced files.
   await pause(3000)
   const records: [string, string][] = [['k', 'twice']]
   const offset = await put(client, topics.plain, records, { ...own, baseSequence: 1 })
@@ -264,7 +264,7 @@ async function make(name: 'stopped' | 'killed'): Promise<void> {
     members,
     producer: { id, sequence: 1, offset },
   }
-  await end(life, name === 'killed' ? 'SIGKILL' : 'SIGTERM')
+  await end(broker, name === 'killed' ? 'SIGKILL' : 'SIGTERM')
   fs.writeFileSync(path.join(root, 'state.json'), JSON.stringify(state, null, 1))
   const target = path.join(here, `${name}.tar.gz`)
   const tar = ['--sort=name', '--owner=0', '--group=0', '--use-compress-program=gzip -9']

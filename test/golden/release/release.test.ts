@@ -49,7 +49,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
     expect(await membersOf(client, Object.keys(state.members))).toEqual(state.members)
   })
 
-  test('is written on: producers, records and groups go on where they were', async () => {
+  test('accepts new writes and continues sequences, offsets and commits', async () => {
     golden = new Golden(name)
     let client = await golden.open()
     const { producer } = golden.state
@@ -73,15 +73,15 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
         expect([topic, errorCode, baseOffset]).toEqual([topic, 0, at])
       }
     }
-    const nobody = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
+    const noMember = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
     const committed = { partitionIndex: 0, committedOffset: 8, committedMetadata: 'on' }
     const topics = [{ name: 'plain', partitions: [committed] }]
     for (const groupId of Object.keys(golden.state.groups)) {
-      const answer = await until(
-        () => client.call(Api.offsetCommit, 8, { groupId, ...nobody, topics }),
-        (one) => one.topics[0]?.partitions[0]?.errorCode !== 14,
+      const response = await until(
+        () => client.call(Api.offsetCommit, 8, { groupId, ...noMember, topics }),
+        (attempt) => attempt.topics[0]?.partitions[0]?.errorCode !== 14,
       )
-      expect(answer.topics[0]?.partitions[0]?.errorCode).toBe(0)
+      expect(response.topics[0]?.partitions[0]?.errorCode).toBe(0)
     }
 
     client = await golden.open()
@@ -117,7 +117,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
     }
     await served
     expect(copies.length).toBeGreaterThan(3)
-    // The last ones are from the time when groups move.
+    // The last copies were taken during group migration.
     for (const copy of copies.slice(-6)) {
       const client = await golden.open({ disk: await openDisk(copy), bucket: false })
       expect(await groupsOf(client, Object.keys(groups))).toEqual(groups)
@@ -125,7 +125,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
     }
   })
 
-  test('comes back from its bucket: settings, archived records and groups', async () => {
+  test('restores settings, archived records and groups from its bucket', async () => {
     golden = new Golden(name)
     const disk = createMemoryDisk(1 << 28)
     const ports = {
@@ -133,9 +133,9 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
       compression: createCompression(),
       telemetry: createTelemetry({ level: 'error', processMetrics: false }),
     }
-    const told: string[] = []
-    await restoreCluster(ports, golden.settings(), (sentence) => told.push(sentence))
-    expect(told).toEqual([])
+    const warnings: string[] = []
+    await restoreCluster(ports, golden.settings(), (warning) => warnings.push(warning))
+    expect(warnings).toEqual([])
     const client = await golden.open({ disk })
     const { topics, groups, members, defaults } = golden.state
     expect(await defaultsOf(client)).toEqual(defaults)
@@ -147,7 +147,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
     for (const [index, { batches }] of must(topics['tiered'], 'tiered').partitions.entries()) {
       const back = must(restored['tiered']?.partitions[index], 'restored').batches
       expect(back.length).toBeGreaterThan(1)
-      // The active segment was on the lost disk alone; an empty batch stands for what it had.
+      // The active segment was not archived. An empty batch covers its offsets.
       expect(batches.slice(0, back.length - 1)).toEqual(back.slice(0, -1))
     }
     // Offsets in restored topics survive. Topics that were not archived start empty.

@@ -14,7 +14,7 @@ export interface PartitionState {
   readonly batches: readonly string[]
 }
 
-/** One topic with the settings that were given to it. */
+/** A topic and its overridden settings. */
 export interface TopicState {
   readonly id: string
   readonly configs: Readonly<Record<string, string | null>>
@@ -28,19 +28,19 @@ export type GroupOffsets = Readonly<Record<string, Readonly<Record<string, strin
 export interface GoldenState {
   /** Wall time at which the last broker ended. */
   readonly madeMs: number
-  /** Settings that were given to all brokers while they ran. */
+  /** Dynamic cluster-wide broker defaults. */
   readonly defaults: Readonly<Record<string, string | null>>
   readonly topics: Readonly<Record<string, TopicState>>
   readonly groups: GroupOffsets
   /** Member ids of the groups that were stable, by group. */
   readonly members: Readonly<Record<string, readonly string[]>>
-  /** The last batch of an idempotent producer: sent again it is a duplicate. */
+  /** The last batch of an idempotent producer, for testing deduplication. */
   readonly producer: { readonly id: number; readonly sequence: number; readonly offset: number }
 }
 
 const OFFSETS = '__consumer_offsets'
 const TOPIC = 2
-/** Kind of a resource whose settings are those of brokers. */
+/** Kafka's config resource type for brokers. */
 export const BROKER = 4
 const SOURCE_TOPIC = 1
 const SOURCE_ALL_BROKERS = 3
@@ -52,8 +52,12 @@ const hash = (bytes: Uint8Array): string =>
 
 async function boundOf(client: Client, name: string, index: number, timestamp: number) {
   const topics = [{ name, partitions: [{ partitionIndex: index, timestamp }] }]
-  const answer = await client.call(Api.listOffsets, 7, { replicaId: -1, isolationLevel: 0, topics })
-  const { errorCode, offset } = must(answer.topics[0]?.partitions[0], 'bound')
+  const response = await client.call(Api.listOffsets, 7, {
+    replicaId: -1,
+    isolationLevel: 0,
+    topics,
+  })
+  const { errorCode, offset } = must(response.topics[0]?.partitions[0], 'bound')
   if (errorCode !== 0) throw new Error(`No bound of ${name}-${String(index)}: ${String(errorCode)}`)
   return offset
 }
@@ -87,15 +91,15 @@ async function configsOf(
 ): Promise<Record<string, string | null>> {
   const resources = [{ ...resource, configurationKeys: null }]
   const { results } = await client.call(Api.describeConfigs, 4, { resources })
-  const given = (results[0]?.configs ?? []).filter((one) => one.configSource === source)
-  return Object.fromEntries(given.map((one) => [one.name, one.value]))
+  const overrides = (results[0]?.configs ?? []).filter((config) => config.configSource === source)
+  return Object.fromEntries(overrides.map((config) => [config.name, config.value]))
 }
 
-/** Settings given to all brokers while they run. */
+/** Returns the dynamic cluster-wide broker defaults. */
 export const defaultsOf = (client: Client): Promise<Record<string, string | null>> =>
   configsOf(client, { resourceType: BROKER, resourceName: '' }, SOURCE_ALL_BROKERS)
 
-/** Every topic; of the one that keeps groups only the settings, for its records may move. */
+/** Captures every topic. Omits the records of the offsets topic, which may migrate. */
 export async function topicStates(client: Client): Promise<Record<string, TopicState>> {
   const { topics } = await client.call(Api.metadata, 12, { topics: null })
   const states: Record<string, TopicState> = {}
@@ -126,7 +130,7 @@ export async function offsetsOf(client: Client, group: string): Promise<Record<s
         groups: [{ groupId: group, topics: null }],
         requireStable: true,
       }),
-    (answer) => answer.groups[0]?.errorCode === ErrorCode.NONE,
+    (response) => response.groups[0]?.errorCode === ErrorCode.NONE,
   )
   const found: Record<string, string> = {}
   for (const { name, partitions } of groups[0]?.topics ?? []) {

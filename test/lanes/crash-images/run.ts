@@ -1,5 +1,5 @@
 // Recovers many legal crash states of the log store, on all cores: `node run.ts [IMAGES] [SEED]`.
-// Exits with 1 and the seeds when one of them loses, invents or refuses what was acknowledged.
+// Prints the seed and exits with 1 if a recovery fails, loses acknowledged records or invents any.
 import { execFile } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
@@ -8,8 +8,8 @@ import { promisify } from 'node:util'
 const run = promisify(execFile)
 const script = fileURLToPath(new URL('images.ts', import.meta.url))
 const [images = 100_000, seed = 1] = process.argv.slice(2).map(Number)
-// All of them take some ten minutes on two cores. As one lane of many it takes a share of the time
-// that is left, and says how far it came.
+// A full run takes about ten minutes on two cores. Under LANE_SECONDS, the lane uses a fraction of
+// the remaining time and reports its progress.
 const SHARE = 8
 const seconds = Number(process.env['LANE_SECONDS'] ?? 7200 * SHARE) / SHARE
 const workers = availableParallelism()
@@ -32,16 +32,16 @@ const outcomes = await Promise.all(
     return JSON.parse(stdout) as Outcome
   }),
 )
-const sum = (of: (one: Outcome) => number): number =>
-  outcomes.reduce((total, one) => total + of(one), 0)
+const sum = (of: (outcome: Outcome) => number): number =>
+  outcomes.reduce((total, outcome) => total + of(outcome), 0)
 for (const { failed } of outcomes) for (const line of failed) console.log(`FAILED ${line}`)
 console.log(
-  `${sum((one) => one.images)} crash images recovered (${images} asked for), ` +
-    `${sum((one) => one.acked)} acknowledged records checked, ` +
-    `${sum((one) => one.lost)} partitions ended below what was appended, ` +
-    `${sum((one) => one.rounds)} rounds of compaction removed ` +
-    `${sum((one) => one.removed)} records`,
+  `${sum((outcome) => outcome.images)} crash images recovered (${images} asked for), ` +
+    `${sum((outcome) => outcome.acked)} acknowledged records checked, ` +
+    `${sum((outcome) => outcome.lost)} partitions ended below what was appended, ` +
+    `${sum((outcome) => outcome.rounds)} rounds of compaction removed ` +
+    `${sum((outcome) => outcome.removed)} records`,
 )
-const failures = sum((one) => one.failed.length)
+const failures = sum((outcome) => outcome.failed.length)
 console.log(`${failures === 0 ? 1 : 0} passed, ${failures === 0 ? 0 : 1} failed, 0 skipped`)
 process.exitCode = failures === 0 ? 0 : 1

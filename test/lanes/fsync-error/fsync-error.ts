@@ -18,7 +18,7 @@ for (let round = 0; round < rounds && broken === 0; round++) {
   const directory = mkdtempSync(join(tmpdir(), 'stratalog-fsync-'))
   const port = await freePort()
   const data = join(directory, 'data')
-  const sound = new BrokerProcess(data, port)
+  const healthy = new BrokerProcess(data, port)
   const error = round % 2 === 0 ? 'EIO' : 'ENOSPC'
   const when = 60 + round * 37
   const inject = `inject=fdatasync:error=${error}:when=${when}`
@@ -35,19 +35,19 @@ for (let round = 0; round < rounds && broken === 0; round++) {
   const failing = new BrokerProcess(data, port, ['strace', ...options])
   const load = new Load('failing')
   try {
-    await sound.start()
+    await healthy.start()
     const topic = ['topic', 'create', load.topic, '--partitions', '3']
-    await cli(sound.bootstrap, [...topic, '--config', 'ack.after=fsync'])
-    await sound.stop('SIGTERM')
+    await cli(healthy.bootstrap, [...topic, '--config', 'ack.after=fsync'])
+    await healthy.stop('SIGTERM')
     await failing.start()
     await load.start(failing.bootstrap, 2)
     const code = await failing.ended(STOP_WITHIN_MS)
     if (code === null || code === 0) throw new Error(`After a failed sync: exit ${String(code)}`)
-    if (failing.errors.trim() === '') throw new Error('It stopped without a word')
+    if (failing.errors.trim() === '') throw new Error('The broker exited without an error message')
     stopped++
-    await sound.start()
+    await healthy.start()
     await load.stop()
-    const found = await load.verify(sound.bootstrap)
+    const found = await load.verify(healthy.bootstrap)
     console.info(JSON.stringify({ round, error, when, code, ...found }))
     broken += found.lost + found.twice
   } catch (failure) {
@@ -57,7 +57,7 @@ for (let round = 0; round < rounds && broken === 0; round++) {
     load.abandon()
   } finally {
     await failing.stop('SIGKILL')
-    await sound.stop('SIGKILL')
+    await healthy.stop('SIGKILL')
     rmSync(directory, { recursive: true, force: true })
   }
 }

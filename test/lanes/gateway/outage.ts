@@ -18,11 +18,11 @@ const PRODUCERS = 6
 const ARCHIVED = 1_000
 const WAIT_MS = 120_000
 /**
- * Between two records of a producer: the store has to keep up with all of them. These two emulators
- * search all that they have whenever one object comes or goes, which takes longer and longer.
+ * Delay between a producer's records, so that the store keeps up. These two emulators scan all
+ * objects on every put and delete, so they slow down over time.
  */
 const PAUSE_MS = ['azurite', 'fake-gcs-server'].includes(store) ? 300 : 40
-const LOOKS_AT_ONCE = 8
+const CONCURRENT_POLLS = 8
 
 const server = await startStoreServer(store as StoreServerName)
 const directory = mkdtempSync(join(tmpdir(), 'stratalog-outage-'))
@@ -38,8 +38,8 @@ const broker = new BrokerProcess(join(directory, 'data'), await freePort(), [], 
 await broker.start()
 
 const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
-const words = ['--store', server.url, '--brokers', `http://127.0.0.1:${String(httpPort)}`]
-const gateway = spawn(launcher, ['gateway', ...words, '--http', '127.0.0.1:0'], {
+const args = ['--store', server.url, '--brokers', `http://127.0.0.1:${String(httpPort)}`]
+const gateway = spawn(launcher, ['gateway', ...args, '--http', '127.0.0.1:0'], {
   stdio: ['ignore', 'pipe', 'inherit'],
   env: { ...process.env, ...server.environment },
 })
@@ -47,14 +47,14 @@ const [ready] = (await once(gateway.stdout, 'data')) as [Uint8Array]
 const url = `http://${/http=(\S+)/.exec(String(ready))?.[1] ?? ''}/v1`
 
 const results: boolean[] = []
-function tell(what: string, isSo: boolean, saw: string): void {
-  results.push(isSo)
-  console.log(`${isSo ? 'ok  ' : 'FAIL'} ${what} on ${store}: ${saw}`)
+function report(what: string, passed: boolean, detail: string): void {
+  results.push(passed)
+  console.log(`${passed ? 'ok  ' : 'FAIL'} ${what} on ${store}: ${detail}`)
 }
 
-async function until(what: string, look: () => Promise<boolean>): Promise<void> {
+async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
   const deadline = performance.now() + WAIT_MS
-  while (!(await look().catch(() => false))) {
+  while (!(await condition().catch(() => false))) {
     if (performance.now() > deadline) throw new Error(`${what} has not happened in time`)
     await pause(50)
   }
@@ -63,7 +63,7 @@ async function until(what: string, look: () => Promise<boolean>): Promise<void> 
 let isOver = false
 const receipts: string[] = []
 const sent = new Map<string, number>()
-const answers = { appended: 0, taken: 0, again: 0 }
+const responses = { appended: 0, taken: 0, again: 0 }
 
 /** Sends numbered records in order, retrying each until it is accepted. */
 async function produce(name: string): Promise<void> {
@@ -74,15 +74,15 @@ async function produce(name: string): Promise<void> {
       const response = await fetch(`${url}/topics/live/records?partition=0`, init).catch(() => null)
       if (response?.status === 202) {
         receipts.push(((await response.json()) as { receipt: string }).receipt)
-        answers.taken++
+        responses.taken++
         break
       }
       await response?.arrayBuffer()
       if (response?.status === 200) {
-        answers.appended++
+        responses.appended++
         break
       }
-      answers.again++
+      responses.again++
       await pause(50)
     }
     sent.set(name, seq + 1)
@@ -128,7 +128,7 @@ try {
   const old = Array.from({ length: ARCHIVED }, (_, i) => `old ${String(i)}`).join('\n')
   const headers = { 'content-type': 'application/x-ndjson' }
   await fetch(`${url}/topics/old/records`, { method: 'POST', headers, body: old })
-  // The bucket knows both topics, and has all of one, before anything goes wrong.
+  // Before the first kill, wait until the bucket has both topics and all of `old`.
   const archive = spawn(launcher, ['gateway', '--store', server.url, '--http', '127.0.0.1:0'], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, ...server.environment },
@@ -149,14 +149,14 @@ try {
     await pause(300 + Math.random() * 1_200)
     await broker.start()
     const seconds = (performance.now() / 1000).toFixed(0)
-    console.log(`round ${String(round + 1)} after ${seconds} s: ${JSON.stringify(answers)}`)
+    console.log(`round ${String(round + 1)} after ${seconds} s: ${JSON.stringify(responses)}`)
   }
   await pause(500)
   isOver = true
   await Promise.all(working)
   let pending = 0
-  await forEachConcurrent(receipts, LOOKS_AT_ONCE, async (receipt) => {
-    await until('taking in', async () => {
+  await forEachConcurrent(receipts, CONCURRENT_POLLS, async (receipt) => {
+    await until('the drain', async () => {
       const response = await fetch(`${url}/receipts/${receipt}`)
       return ((await response.json()) as { state: string }).state === 'committed'
     }).catch(() => pending++)
@@ -167,16 +167,16 @@ try {
     const count = sent.get(name) ?? 0
     return own.length !== count || own.some((value, i) => value !== `${name} ${String(i)}`)
   })
-  const { appended, taken, again } = answers
+  const { appended, taken, again } = responses
   const total = `${String(values.length)} records, ${String(ROUNDS)} kills`
-  tell('every record is there once and in order', wrong.length === 0, `${total} ${wrong.join()}`)
-  tell(
-    'both ways were taken',
+  report('every record is there once and in order', wrong.length === 0, `${total} ${wrong.join()}`)
+  report(
+    'both the broker and the intake accepted records',
     appended > 0 && taken > 0,
     JSON.stringify({ appended, taken, again }),
   )
-  tell('every receipt resolves', pending === 0, `${String(receipts.length)} receipts`)
-  tell('the archive reads all the time', reads.bad === 0, JSON.stringify(reads))
+  report('every receipt resolves', pending === 0, `${String(receipts.length)} receipts`)
+  report('the archive stays readable', reads.bad === 0, JSON.stringify(reads))
 } finally {
   gateway.kill()
   await broker.stop('SIGTERM')

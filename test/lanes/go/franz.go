@@ -227,7 +227,7 @@ func franzAdmin(adm *kadm.Client) error {
 		found = found || c.Key == "retention.ms" && c.MaybeValue() == value
 	}
 	if !found {
-		return errors.New("the configuration that was set is not told")
+		return errors.New("the configuration that was set is not reported")
 	}
 	cl := client()
 	defer cl.Close()

@@ -27,13 +27,13 @@ const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url
 let failures = 0
 let passes = 0
 
-function say(what: string, ok: boolean, numbers: string): void {
+function report(what: string, ok: boolean, numbers: string): void {
   if (ok) passes++
   else failures++
   process.stdout.write(`${ok ? 'ok  ' : 'FAIL'} ${what}: ${numbers}\n`)
 }
 
-/** Starts a broker; its port once it serves. */
+/** Starts a broker and waits until it is ready. */
 async function start(): Promise<{ readonly child: ChildProcess; readonly port: number }> {
   const settings = ['max.connections=30000', 'connections.max.idle.ms=-1']
   const child = spawn(
@@ -74,10 +74,10 @@ async function closeAll(clients: readonly HostileClient[]): Promise<void> {
   await Promise.all(clients.map(({ closed }) => closed))
 }
 
-/** Milliseconds of produce, half and worst, and whether all were accepted. */
+/** Measures median and maximum produce latency in ms, and whether all requests succeeded. */
 async function latency(
   client: HostileClient,
-): Promise<{ half: number; worst: number; ok: boolean }> {
+): Promise<{ median: number; worst: number; ok: boolean }> {
   const times: number[] = []
   let ok = true
   for (let i = 0; i < 100; i++) {
@@ -86,20 +86,20 @@ async function latency(
     times.push(performance.now() - beganMs)
   }
   times.sort((a, b) => a - b)
-  return { half: times[50] ?? 0, worst: times[99] ?? 0, ok }
+  return { median: times[50] ?? 0, worst: times[99] ?? 0, ok }
 }
 
 const { child, port } = await start()
-const honest = await HostileClient.connect(port)
-await honest.ask(createTopicsRequest, createTopicsResponse, 7, {
+const normal = await HostileClient.connect(port)
+await normal.ask(createTopicsRequest, createTopicsResponse, 7, {
   topics: [{ name: TOPIC, numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }],
   timeoutMs: 10_000,
 })
-for (let i = 0; i < 400; i++) await produce(honest, TOPIC, BATCH)
-const calm = await latency(honest)
+for (let i = 0; i < 400; i++) await produce(normal, TOPIC, BATCH)
+const baseline = await latency(normal)
 
-/** Presses on the broker, then holds memory and the honest client's latency against bounds. */
-async function press(
+/** Applies a load, then checks broker memory and a normal client's latency against limits. */
+async function stress(
   what: string,
   count: number,
   boundMiB: number,
@@ -108,14 +108,15 @@ async function press(
   const before = residentMiB(child)
   const clients = await connectMany(port, count)
   await act(clients)
-  const during = await latency(honest)
+  const during = await latency(normal)
   const grown = residentMiB(child) - before
-  const isCalm = during.half < calm.half * 5 + 20 && during.worst < calm.worst * 5 + 500
+  const isResponsive =
+    during.median < baseline.median * 5 + 20 && during.worst < baseline.worst * 5 + 500
   const held = clients.filter(({ isClosed }) => !isClosed).length
-  say(
+  report(
     what,
-    during.ok && isCalm && grown <= boundMiB,
-    `${held} open, memory +${grown} MiB of ${boundMiB}, produce ${during.half.toFixed(1)} ms, ` +
+    during.ok && isResponsive && grown <= boundMiB,
+    `${held} open, memory +${grown} MiB of ${boundMiB}, produce ${during.median.toFixed(1)} ms, ` +
       `worst ${during.worst.toFixed(1)} ms`,
   )
   await closeAll(clients)
@@ -132,9 +133,13 @@ function announcement(sent: number): Uint8Array {
 }
 
 try {
-  say('calm', calm.ok, `produce ${calm.half.toFixed(1)} ms, worst ${calm.worst.toFixed(1)} ms`)
-  await press(`${IDLE} idle connections`, IDLE, per(IDLE, 16 * KiB) + 64, nothing)
-  await press(
+  report(
+    'calm',
+    baseline.ok,
+    `produce ${baseline.median.toFixed(1)} ms, worst ${baseline.worst.toFixed(1)} ms`,
+  )
+  await stress(`${IDLE} idle connections`, IDLE, per(IDLE, 16 * KiB) + 64, nothing)
+  await stress(
     `${ANNOUNCERS} announce 100 MiB`,
     ANNOUNCERS,
     64 + per(ANNOUNCERS, 16 * KiB),
@@ -143,19 +148,19 @@ try {
       return nothing()
     },
   )
-  await press(`${SLOW} slow writers`, SLOW, 64 + per(SLOW, 16 * KiB), async (clients) => {
+  await stress(`${SLOW} slow writers`, SLOW, 64 + per(SLOW, 16 * KiB), async (clients) => {
     for (const client of clients) client.send(announcement(100))
     for (let round = 0; round < 3; round++) {
       for (const client of clients) client.send(new Uint8Array(500))
       await new Promise((resolve) => setTimeout(resolve, 500))
     }
   })
-  // Half frames of 128 KiB each are four times the memory that all half frames may have.
-  await press('2000 half frames', 2000, 64 + 256 + 100 + per(2000, 16 * KiB), (clients) => {
+  // These partial frames of 128 KiB total four times the memory budget for partial frames.
+  await stress('2000 half frames', 2000, 64 + 256 + 100 + per(2000, 16 * KiB), (clients) => {
     for (const client of clients) client.send(announcement(128 * KiB))
     return new Promise((resolve) => setTimeout(resolve, 2000))
   })
-  await press(
+  await stress(
     `${STUCK} stuck consumers`,
     STUCK,
     64 + 48 + per(STUCK, 64 * KiB),
@@ -166,18 +171,18 @@ try {
         for (let n = 0; n < 3; n++) client.send(fetchFrame(TOPIC, { offset, maxBytes: 16 * MiB }))
       }
       await new Promise((resolve) => setTimeout(resolve, 2000))
-      for (let i = 0; i < 200; i++) await produce(honest, TOPIC, BATCH)
+      for (let i = 0; i < 200; i++) await produce(normal, TOPIC, BATCH)
     },
   )
-  const read = await fetchOnce(honest, TOPIC, { offset: 0, maxBytes: MiB, maxWaitMs: 15_000 })
-  say('a reader afterwards', (read?.bytes ?? 0) > 0, `${read?.bytes} bytes`)
+  const read = await fetchOnce(normal, TOPIC, { offset: 0, maxBytes: MiB, maxWaitMs: 15_000 })
+  report('a reader afterwards', (read?.bytes ?? 0) > 0, `${read?.bytes} bytes`)
 } finally {
   const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
   child.kill('SIGTERM')
   const code = await ended
-  say('the broker stops', code === 0, `exit code ${code}`)
+  report('the broker stops', code === 0, `exit code ${code}`)
   rmSync(directory, { recursive: true, force: true })
 }
-honest.close()
+normal.close()
 process.stdout.write(`${passes} passed, ${failures} failed, 0 skipped\n`)
 process.exitCode = failures === 0 ? 0 : 1

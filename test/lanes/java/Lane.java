@@ -1,4 +1,4 @@
-// Kafka's own Java clients against a broker. Prints one line for each check and exits 1 if any failed.
+// Tests Kafka's Java clients against a broker. Prints one line per check and exits 1 if any failed.
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -132,9 +132,9 @@ public final class Lane {
     List<Future<RecordMetadata>> sent = new ArrayList<>();
     for (ProducerRecord<byte[], byte[]> record : records) sent.add(producer.send(record));
     producer.flush();
-    List<RecordMetadata> told = new ArrayList<>();
-    for (Future<RecordMetadata> each : sent) told.add(each.get());
-    return told;
+    List<RecordMetadata> results = new ArrayList<>();
+    for (Future<RecordMetadata> each : sent) results.add(each.get());
+    return results;
   }
 
   static void numbers(String topic, int partition, int count) throws Exception {
@@ -187,7 +187,7 @@ public final class Lane {
     if (args.length > 1) only = args[1];
     admin = Admin.create(properties());
     for (String codec : List.of("none", "gzip", "snappy", "lz4", "zstd")) {
-      check("compression " + codec + " comes back as it went", () -> codec(codec));
+      check("compression " + codec + " round-trips", () -> codec(codec));
     }
     for (String acks : List.of("0", "1", "all")) check("acks " + acks, () -> acks(acks));
     check("an idempotent producer with many small batches in flight", Lane::idempotent);
@@ -196,7 +196,7 @@ public final class Lane {
     check("two classic members share, one takes over, commits resume", () -> group("range"));
     check("the same, cooperative", () -> group("cooperative"));
     check("a static member keeps its share across a restart", Lane::staticMember);
-    check("admin: topics, ids, partitions, and refusals by name", Lane::topics);
+    check("admin: topics, ids, partitions, and error codes", Lane::topics);
     check("admin: configs of topics and brokers", Lane::configs);
     check("admin: offsets of every kind, deleted records", Lane::offsets);
     check("admin: groups listed, described, altered, deleted", Lane::groups);
@@ -210,8 +210,8 @@ public final class Lane {
     String topic = topic(1);
     var sent = mixed(topic, 50);
     try (var producer = producer("compression.type", codec, "linger.ms", 20)) {
-      var told = send(producer, sent);
-      equal(told.get(sent.size() - 1).offset(), (long) sent.size() - 1);
+      var results = send(producer, sent);
+      equal(results.get(sent.size() - 1).offset(), (long) sent.size() - 1);
     }
     same(read(topic, 0, sent.size()), sent);
   }
@@ -463,8 +463,8 @@ public final class Lane {
     String topic = topic(1, "message.timestamp.type", "LogAppendTime");
     long before = System.currentTimeMillis();
     try (var producer = producer("compression.type", "lz4")) {
-      long told = send(producer, mixed(topic, 2)).get(11).timestamp();
-      equal(told >= before - 1000, true);
+      long appendTime = send(producer, mixed(topic, 2)).get(11).timestamp();
+      equal(appendTime >= before - 1000, true);
       for (var record : read(topic, 0, 12)) {
         equal(record.timestampType(), TimestampType.LOG_APPEND_TIME);
         equal(record.timestamp() >= before - 1000, true);

@@ -23,7 +23,7 @@ CHECK_SECONDS=40
   check 'metadata' bash -euo pipefail -c 'kcat -b $BOOTSTRAP -L | grep -q "1 brokers"'
   check 'metadata as JSON' bash -euo pipefail -c 'kcat -b $BOOTSTRAP -L -J | grep -q "\"controllerid\":1"'
   for codec in none gzip snappy lz4 zstd; do
-    check "compression $codec comes back as it went" bash -euo pipefail -c '
+    check "compression $codec round-trips" bash -euo pipefail -c '
       kcat -b $BOOTSTRAP -P -t codec-'$codec' -p 0 -z '$codec' -l $WORK/lines
       kcat -b $BOOTSTRAP -C -t codec-'$codec' -p 0 -e -q >$WORK/back
       cmp $WORK/lines $WORK/back'

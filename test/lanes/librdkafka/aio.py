@@ -33,9 +33,9 @@ async def round_trip(bootstrap, **config):
             for at, (key, value, headers) in enumerate(RECORDS * 20)
         ]
         await producer.flush()
-        told = [await each for each in sent]
+        results = [await each for each in sent]
         if config.get("acks") != 0:
-            equal([each.offset for each in told], list(range(len(sent))))
+            equal([each.offset for each in results], list(range(len(sent))))
     async with AIOKafkaConsumer(bootstrap_servers=bootstrap) as reader:
         part = TopicPartition(name, 0)
         reader.assign([part])
@@ -50,7 +50,7 @@ def codec_check(codec):
     def run(bootstrap):
         asyncio.run(round_trip(bootstrap, compression_type=codec))
 
-    run.__doc__ = f"compression {codec} comes back as it went"
+    run.__doc__ = f"compression {codec} round-trips"
     check(run)
 
 

@@ -43,12 +43,12 @@ def topic(bootstrap, partitions=1, **config):
 
 
 def produce(bootstrap, name, records, partition=0, **config):
-    """Sends (key, value, headers) and gives back the offsets in order."""
-    told = [None] * len(records)
+    """Sends (key, value, headers) and returns the offsets in order."""
+    results = [None] * len(records)
 
-    def heard(at):
+    def callback_for(at):
         def on_delivery(error, message):
-            told[at] = error if error is not None else message.offset()
+            results[at] = error if error is not None else message.offset()
 
         return on_delivery
 
@@ -56,10 +56,10 @@ def produce(bootstrap, name, records, partition=0, **config):
     for at, (key, value, headers) in enumerate(records):
         producer.produce(
             name, value, key, partition, headers=headers, timestamp=1_700_000_000_000 + at,
-            on_delivery=heard(at),
+            on_delivery=callback_for(at),
         )
     equal(producer.flush(30), 0)
-    return told
+    return results
 
 
 def consumer(bootstrap, group=None, **config):
@@ -124,7 +124,7 @@ def codec_check(codec):
         equal([message.offset() for message in found], list(range(len(records))))
         equal(found[5].timestamp()[1], 1_700_000_000_005)
 
-    run.__doc__ = f"compression {codec} comes back as it went"
+    run.__doc__ = f"compression {codec} round-trips"
     check(run)
 
 
@@ -158,7 +158,7 @@ def idempotent(bootstrap):
 
 @check
 def large(bootstrap):
-    """a record of nearly 1 MiB is taken, one above max.message.bytes is refused by name"""
+    """a record of nearly 1 MiB is accepted, and one above max.message.bytes is rejected"""
     name = topic(bootstrap)
     config = {"message.max.bytes": 3_000_000}
     equal(produce(bootstrap, name, [(None, b"a" * 1_000_000, [])], **config), [0])
@@ -200,8 +200,8 @@ def commits(bootstrap):
     first.subscribe([name])
     take(first, 5)
     first.commit(offsets=[TopicPartition(name, 0, 7, metadata="seven")], asynchronous=False)
-    (told,) = first.committed([TopicPartition(name, 0)], timeout=10)
-    equal((told.offset, told.metadata), (7, "seven"))
+    (committed,) = first.committed([TopicPartition(name, 0)], timeout=10)
+    equal((committed.offset, committed.metadata), (7, "seven"))
     first.close()
     second = consumer(bootstrap, group)
     second.subscribe([name])
@@ -244,7 +244,7 @@ for each in ("range", "roundrobin", "cooperative-sticky"):
 
 @check
 def static_member(bootstrap):
-    """a static member that comes back keeps its share; a second with its id fences the first"""
+    """a static member keeps its assignment on restart, and a duplicate id fences it"""
     name, group = topic(bootstrap, 2), f"g-{uuid.uuid4().hex[:8]}"
     produce(bootstrap, name, MIXED)
     config = {"group.instance.id": "one", "session.timeout.ms": 10000}
@@ -275,7 +275,7 @@ def static_member(bootstrap):
 
 @check
 def topics(bootstrap):
-    """admin: topics, partitions, ids, and the errors of each by name"""
+    """admin: topics, partitions, ids, and their error codes"""
     client, name = admin(bootstrap), f"adm-{uuid.uuid4().hex[:8]}"
 
     def error_of(future):
@@ -378,7 +378,7 @@ def offsets(bootstrap):
 
 @check
 def missing(bootstrap):
-    """a topic made by its first record, and one that is not there"""
+    """topic auto-creation and an unknown topic"""
     name = f"auto-{uuid.uuid4().hex[:8]}"
     equal(produce(bootstrap, name, MIXED), list(range(len(MIXED))))
     reader = consumer(bootstrap, **{"allow.auto.create.topics": False})

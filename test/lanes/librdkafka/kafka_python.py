@@ -1,4 +1,4 @@
-"""kafka-python: pure Python, a protocol of its own."""
+"""kafka-python: an independent protocol implementation in pure Python."""
 import uuid
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
@@ -49,7 +49,7 @@ def codec_check(codec):
     def run(bootstrap):
         round_trip(bootstrap, compression_type=codec)
 
-    run.__doc__ = f"compression {codec} comes back as it went"
+    run.__doc__ = f"compression {codec} round-trips"
     check(run)
 
 

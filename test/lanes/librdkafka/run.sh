@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Clients of Python against a broker: confluent-kafka (a current librdkafka in a wheel), kafka-python
-# and aiokafka, each an implementation of its own. Needs python3 with venv, and PyPI on the first run.
+# Tests three independent Python clients: confluent-kafka (a current librdkafka), kafka-python
+# and aiokafka. Needs python3 with venv, and PyPI on the first run.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 

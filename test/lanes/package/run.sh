@@ -16,7 +16,7 @@ echo '{ "name": "app", "version": "1.0.0", "private": true, "type": "module" }' 
 pack() { cd "$WORK/clone" && npm pack --silent --pack-destination "$WORK"; }
 install_it() { cd "$app" && npm install --silent --no-audit --no-fund "$WORK"/stratalog-*.tgz; }
 
-only_what_is_meant() {
+check_contents() {
   tar -tzf "$WORK"/stratalog-*.tgz | sed 's,^package/,,' >"$WORK/list"
   ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
 }
@@ -31,8 +31,8 @@ JS
   cd "$app" && node use.mjs && [ ! -e data ]
 }
 
-# The client comes without anything else of the package.
-fetch_it() {
+# The client has its own entry point.
+use_client() {
   cat >"$app/client.mjs" <<'JS'
 import { startBroker } from 'stratalog'
 import { connect } from 'stratalog/client'
@@ -87,12 +87,12 @@ serve() {
 }
 
 export root WORK app
-export -f pack install_it only_what_is_meant embed fetch_it typed serve
+export -f pack install_it check_contents embed use_client typed serve
 check 'npm pack builds' bash -euc pack
-check 'the package holds what is meant' bash -euc only_what_is_meant
+check 'the package contains only the expected files' bash -euc check_contents
 check 'npm install' bash -euc install_it
 check "import { startBroker } from 'stratalog'" bash -euc embed
-check "import { connect } from 'stratalog/client'" bash -euc fetch_it
+check "import { connect } from 'stratalog/client'" bash -euc use_client
 check 'its types' bash -euc typed
 check 'stratalog start, produce, consume, SIGTERM' bash -euc serve
 lane_end

@@ -20,7 +20,7 @@ const FLAGS = [
 ]
 
 /** Unexpected messages in the browser console. */
-const complaints: string[] = []
+const consoleErrors: string[] = []
 
 async function send(path: string, method: string, body?: unknown): Promise<void> {
   const response = await fetch(`${base}/v1/topics/${path}`, {
@@ -49,7 +49,7 @@ const click = (id: number): unknown => ({
   value: { page: `/products/${id % 77}`, ms: id % 250 },
 })
 
-/** Seconds that a page has worked to draw, since the session began to count them. */
+/** Returns the seconds spent on scripts, layout and styles since the session began. */
 async function workOf(session: CDPSession): Promise<number> {
   const { metrics } = await session.send('Performance.getMetrics')
   const names = ['ScriptDuration', 'LayoutDuration', 'RecalcStyleDuration']
@@ -57,16 +57,16 @@ async function workOf(session: CDPSession): Promise<number> {
   return ours.reduce((sum, { value }) => sum + value, 0)
 }
 
-async function shoot(page: Page, name: string): Promise<void> {
+async function screenshot(page: Page, name: string): Promise<void> {
   if (SHOTS !== '') await page.screenshot({ path: join(SHOTS, `${name}.png`) })
 }
 
 async function open(context: BrowserContext, place: string): Promise<Page> {
   const page = await context.newPage()
   page.on('console', (message) => {
-    if (message.type() === 'error') complaints.push(message.text())
+    if (message.type() === 'error') consoleErrors.push(message.text())
   })
-  page.on('pageerror', (error) => complaints.push(String(error)))
+  page.on('pageerror', (error) => consoleErrors.push(String(error)))
   await page.goto(`${base}/${place}`)
   return page
 }
@@ -79,10 +79,10 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
   'a log without topics says how to make one': async (context) => {
     const page = await open(context, '')
     await page.getByText('No topics yet').waitFor()
-    await shoot(page, 'welcome')
+    await screenshot(page, 'welcome')
     await send('orders', 'PUT', { partitions: 1 })
     await page.getByText('No records yet').waitFor()
-    await shoot(page, 'empty')
+    await screenshot(page, 'empty')
     await page.close()
   },
   'records show as they arrive': async (context) => {
@@ -92,7 +92,7 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     await row(page, '"id":499').waitFor()
     await produce('orders', [{ key: 'late', value: 'one more', partition: 0 }])
     await row(page, 'one more').waitFor()
-    await shoot(page, 'live')
+    await screenshot(page, 'live')
     await page.close()
   },
   'markup in a record stays text': async (context) => {
@@ -117,10 +117,10 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     if (Math.min(...first.map(Number)) !== 123) throw new Error(`It begins at ${first.join()}`)
     await row(page, '"id":125').click()
     await page.getByText('"sku": "A-8"').waitFor()
-    await shoot(page, 'record')
+    await screenshot(page, 'record')
     await page.close()
   },
-  'a topic that is not there is told': async (context) => {
+  'an unknown topic shows an error': async (context) => {
     const page = await open(context, '#topic=ordres')
     await page.getByText('There is no topic ordres.').waitFor()
     await page.close()
@@ -134,17 +134,17 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     if (!page.url().includes('time=')) throw new Error(`The URL does not say so: ${page.url()}`)
     await page.close()
   },
-  'a filter finds what is far away': async (context) => {
+  'a filter finds records outside the viewport': async (context) => {
     const page = await open(context, '#topic=orders&from=start')
     await page.getByText('Live', { exact: true }).waitFor()
     await page.keyboard.press('/')
     await page.keyboard.type('t377')
     await row(page, '"id":377').waitFor()
     await page.getByText('1 of ').waitFor()
-    await shoot(page, 'filter')
+    await screenshot(page, 'filter')
     await page.close()
   },
-  'pausing holds the list, and going on misses nothing': async (context) => {
+  'pausing and resuming loses no records': async (context) => {
     const page = await open(context, '#topic=orders')
     await page.getByText('Live', { exact: true }).waitFor()
     await page.keyboard.press('Space')
@@ -155,20 +155,20 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     await row(page, '"id":9002').waitFor()
     await page.close()
   },
-  'a long log is read as far as somebody looks, and searched to its end': async (context) => {
+  'a long log loads on demand and is searched to its end': async (context) => {
     await send('long', 'PUT', { partitions: 1 })
     for (let from = 0; from < 30_000; from += 10_000) await produce('long', orders(from, 10_000))
     const page = await open(context, '#topic=long&offset=100')
     await page.getByText('Scroll down for more').waitFor()
     await row(page, '"id":100,').waitFor()
-    await shoot(page, 'long')
+    await screenshot(page, 'long')
     await page.getByRole('listbox').press('PageDown')
     await page.getByRole('listbox').press('Escape')
     await page.keyboard.press('/')
     await page.keyboard.type('t29998')
     await row(page, '"id":29998,').waitFor()
     await page.getByLabel('Show only').fill('')
-    // The search has come to the end, and stays there.
+    // The list stays at the end after the search.
     await row(page, '"id":29999,').waitFor()
     await page.getByRole('listbox').press('PageUp')
     await page.getByRole('button', { name: 'To the latest' }).click()
@@ -191,15 +191,15 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     await produce('clicks', [{ value: 'the last one', partition: 0 }])
     await row(page, 'the last one').waitFor()
     await page.getByText('5,001 records').waitFor()
-    await shoot(page, 'busy')
+    await screenshot(page, 'busy')
     const rows = await page.locator('#rows .row').count()
     const share = ((await workOf(session)) - before) / ((performance.now() - beganMs) / 1_000)
-    const told = `${Math.round(share * 100)} % of the time and ${rows} rows`
-    console.log(`      drawing took ${told}`)
-    if (share > 0.5 || rows > 100) throw new Error(`Drawing took ${told}`)
+    const summary = `${Math.round(share * 100)} % of the time and ${rows} rows`
+    console.log(`      drawing took ${summary}`)
+    if (share > 0.5 || rows > 100) throw new Error(`Drawing took ${summary}`)
     await page.close()
   },
-  'a gateway that does not answer is told, and found again': async (context) => {
+  'the page reports an unreachable gateway and reconnects': async (context) => {
     const page = await open(context, '#topic=orders')
     await page.getByText('Live', { exact: true }).waitFor()
     await page.getByRole('button', { name: 'Pause' }).click()
@@ -207,16 +207,16 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     await page.getByRole('button', { name: 'Resume' }).click()
     await page.getByText('The gateway does not answer').waitFor()
     await page.getByText('Trying again').waitFor()
-    await shoot(page, 'error')
+    await screenshot(page, 'error')
     await page.unroute('**/v1/**')
     await page.getByText('Live', { exact: true }).waitFor()
     await page.getByText('The gateway does not answer').waitFor({ state: 'hidden' })
     // The list still follows the end, though the notice has moved it twice.
     await page.getByRole('button', { name: 'To the latest' }).waitFor({ state: 'hidden' })
-    complaints.length = 0
+    consoleErrors.length = 0
     await page.close()
   },
-  'a gateway that asks for a key gets one': async (context) => {
+  'the page prompts for an API key': async (context) => {
     const key = 'sl_reader_0123456789abcdefghij'
     const sha256 = createHash('sha256').update(key).digest('hex')
     const gateway = await startGateway({
@@ -226,13 +226,13 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
       auth: parseAuthSettings('keys', { keys: [{ name: 'r', sha256, grants: ['read:orders'] }] }),
       cache: null,
       environment: {},
-      failed: (error) => complaints.push(String(error)),
-      log: (_, event) => complaints.push(event),
+      failed: (error) => consoleErrors.push(String(error)),
+      log: (_, event) => consoleErrors.push(event),
     })
     const page = await context.newPage()
     await page.goto(`http://127.0.0.1:${gateway.port}/`)
     await page.getByLabel('API key or token').waitFor()
-    await shoot(page, 'key')
+    await screenshot(page, 'key')
     await page.keyboard.type(key)
     await page.keyboard.press('Enter')
     await row(page, '"id":9002').waitFor()
@@ -243,29 +243,29 @@ const CHECKS: Readonly<Record<string, (context: BrowserContext) => Promise<void>
     const page = await open(context, '#topic=orders')
     await page.emulateMedia({ colorScheme: 'dark' })
     await row(page, '"id":9002').click()
-    await shoot(page, 'dark')
+    await screenshot(page, 'dark')
     await page.setViewportSize({ width: 420, height: 760 })
     await row(page, '"id":9002').waitFor()
     await page.getByRole('button', { name: 'Close' }).click()
     await row(page, '"id":490,').click()
-    // The panel opens below the list, and must not hide what it tells of.
+    // The detail panel opens below the list and must not hide the selected record.
     const chosen = await row(page, '"id":490,').boundingBox()
     const list = await page.locator('#list').boundingBox()
     if (chosen === null || list === null) throw new Error('The chosen record is gone')
     const above = chosen.y - list.y
     if (above < -1 || above + chosen.height > list.height + 1) throw new Error('It is hidden')
-    await shoot(page, 'narrow')
+    await screenshot(page, 'narrow')
     await page.close()
   },
   'the API is explained': async (context) => {
     const page = await open(context, 'docs')
     await page.getByText("Get a partition's start and end offsets").click()
     await page.getByText('First readable offset.').first().waitFor()
-    await shoot(page, 'docs')
+    await screenshot(page, 'docs')
     await page.close()
   },
-  'nothing complains in the console': async () => {
-    if (complaints.length > 0) throw new Error(complaints.join('\n'))
+  'the console has no errors': async () => {
+    if (consoleErrors.length > 0) throw new Error(consoleErrors.join('\n'))
   },
 }
 
@@ -283,7 +283,7 @@ for (const [name, check] of Object.entries(CHECKS)) {
     console.log(`ok    ${name}`)
   } catch (error) {
     console.log(`FAIL  ${name}\n      ${String(error).replaceAll('\n', '\n      ')}`)
-    for (const [index, page] of context.pages().entries()) await shoot(page, `failed-${index}`)
+    for (const [index, page] of context.pages().entries()) await screenshot(page, `failed-${index}`)
   }
 }
 await context.close()

@@ -58,16 +58,16 @@ async function start(runtime: string): Promise<Gateway> {
   return gateway
 }
 
-/** Reads records; returns them, and how many requests of the bucket that took. */
+/** Reads records. Returns the body and the number of bucket requests. */
 async function read({ url }: Gateway, from: number): Promise<[string, number]> {
   const before = requests
-  const answer = await fetch(`${url}/partitions/0/records?offset=${from}&limit=5`)
-  const text = await answer.text()
-  expect(answer.status, text).toBe(200)
+  const response = await fetch(`${url}/partitions/0/records?offset=${from}&limit=5`)
+  const text = await response.text()
+  expect(response.status, text).toBe(200)
   return [text, requests - before]
 }
 
-it('what one gateway has read costs the next only the head, on every runtime', async () => {
+it('gateways share cached blocks and fetch only the head, on every runtime', async () => {
   const [first, ...others] = [await start('node'), await start('deno'), await start('bun')]
   const [text, taken] = await read(first, 100)
   expect(taken).toBe(2)
@@ -75,7 +75,7 @@ it('what one gateway has read costs the next only the head, on every runtime', a
   expect(gateways.map(({ errors }) => errors)).toEqual(['', '', ''])
 })
 
-it('a Redis that falls silent costs some milliseconds and two lines', async () => {
+it('a hung Redis adds little latency and logs two lines', async () => {
   redis.kill('SIGSTOP')
   const slowest = await Promise.all(
     gateways.map(async (gateway) => {
@@ -88,7 +88,7 @@ it('a Redis that falls silent costs some milliseconds and two lines', async () =
       return most
     }),
   )
-  // Of ninety reads some wait for 30 ms; what else there is, is the machine's.
+  // Some reads wait for the 30 ms cache timeout. The rest of the limit allows for a busy machine.
   for (const ms of slowest) expect(ms).toBeLessThan(1_000)
   redis.kill('SIGCONT')
   const end = performance.now() + 30_000
@@ -103,7 +103,7 @@ it('a Redis that falls silent costs some milliseconds and two lines', async () =
   }
 })
 
-it('gateways end when they are told to, though Redis is there', async () => {
+it('gateways exit on SIGTERM while connected to Redis', async () => {
   for (const { child } of gateways) {
     child.kill('SIGTERM')
     expect(await once(child, 'exit')).toEqual([0, null])

@@ -33,8 +33,8 @@ afterAll(() => server.stop())
 const log = (level: string, event: string, fields?: object): void =>
   void lines.push(`${level} ${event} ${JSON.stringify(fields)}`)
 
-/** A get that a busy machine cannot make late. */
-async function patiently(blocks: SharedBlocks, key: string): Promise<Uint8Array | null> {
+/** Retries a get, which may time out on a busy machine. */
+async function getWithRetry(blocks: SharedBlocks, key: string): Promise<Uint8Array | null> {
   for (let i = 0; i < 5; i++) {
     const found = await blocks.get(key)
     if (found !== null) return found
@@ -42,7 +42,7 @@ async function patiently(blocks: SharedBlocks, key: string): Promise<Uint8Array 
   return null
 }
 
-/** Resolves once all that was put before is in Redis. */
+/** Resolves once all earlier puts are stored in Redis. */
 async function settled(blocks: SharedBlocks): Promise<void> {
   await until(
     async () => {
@@ -63,14 +63,14 @@ async function open(url = `redis://127.0.0.1:${server.port}`): Promise<RedisCach
 keptBlocksContract('Redis', async () => {
   const { blocks } = await open()
   return {
-    cache: { get: (key) => patiently(blocks, key), put: blocks.put },
+    cache: { get: (key) => getWithRetry(blocks, key), put: blocks.put },
     run: (promise) => promise,
     idle: () => settled(blocks),
     close: () => Promise.resolve(),
   }
 })
 
-it('blocks go after an hour, and nothing but our keys is there', async () => {
+it('blocks expire after an hour and use prefixed keys', async () => {
   const { blocks } = await open()
   blocks.put('bucket|k#0', blockOf(1))
   await settled(blocks)
@@ -81,7 +81,7 @@ it('blocks go after an hour, and nothing but our keys is there', async () => {
 
 const LIMITS = { requestsPerSecond: 10, bytesPerSecond: 1_000, burstSeconds: 2, principalsMax: 9 }
 
-/** Quotas of a gateway of `realm`, once they are shared. */
+/** Creates a gateway's quotas for `realm` and waits until Redis backs them. */
 async function quotasOf(realm: string, limits = LIMITS): Promise<Quotas> {
   const shared = (await open()).quotas(realm)
   await until(
@@ -91,7 +91,7 @@ async function quotasOf(realm: string, limits = LIMITS): Promise<Quotas> {
   return new Quotas(clock, limits, shared)
 }
 
-/** How many of `count` requests pass, taken in turns by the gateways. */
+/** Sends `count` requests round-robin and returns the number admitted. */
 async function passing(gateways: readonly Quotas[], name: string, count: number): Promise<number> {
   let passed = 0
   for (let i = 0; i < count; i++) {
@@ -101,8 +101,8 @@ async function passing(gateways: readonly Quotas[], name: string, count: number)
   return passed
 }
 
-it('quotas hold for all gateways together, and for each realm by itself', async () => {
-  // One token in a hundred seconds: how long this takes does not matter.
+it('quotas are shared by gateways and separate per realm', async () => {
+  // Refill one token per 100 seconds, so that the test's duration does not matter.
   const limits = { ...LIMITS, requestsPerSecond: 0.01, burstSeconds: 2_000 }
   const gateways = [await quotasOf('a', limits), await quotasOf('a', limits)]
   expect(await passing(gateways, 'ada', 60)).toBe(20)
@@ -111,7 +111,7 @@ it('quotas hold for all gateways together, and for each realm by itself', async 
   expect(gateways.map(({ size }) => size)).toEqual([0, 0])
 })
 
-it('quotas fill up again, and large requests are made up for', async () => {
+it('quotas refill, and a large request delays later ones', async () => {
   const quotas = await quotasOf('a')
   await quotas.spend('ada', 2_300)
   const refused = { problem: { status: 429, headers: { 'retry-after': '1' } } }
@@ -121,7 +121,7 @@ it('quotas fill up again, and large requests are made up for', async () => {
   expect(Number(server.cli('ttl', 'stratalog:quota:a|ada'))).toBeLessThanOrEqual(4)
 })
 
-it('a Redis that is full gives what it has, and says once that it takes no more', async () => {
+it('a full Redis still serves reads, and rejected writes are logged once', async () => {
   const { blocks, quotas } = await open()
   blocks.put('k#0', blockOf(1))
   await settled(blocks)
@@ -129,7 +129,7 @@ it('a Redis that is full gives what it has, and says once that it takes no more'
   for (let i = 1; i < 9; i++) blocks.put(`k#${i}`, blockOf(i))
   const shared = quotas('a')
   for (let i = 0; i < 9; i++) expect(await shared.spend('ada', 1, LIMITS)).toBe(null)
-  expect(same(await patiently(blocks, 'k#0'), blockOf(1))).toBe(true)
+  expect(same(await getWithRetry(blocks, 'k#0'), blockOf(1))).toBe(true)
   expect(await blocks.get('k#1')).toBe(null)
   server.cli('config', 'set', 'maxmemory', '0')
   expect(lines.filter((line) => line.includes('"use":"blocks"'))).toEqual([
@@ -137,7 +137,7 @@ it('a Redis that is full gives what it has, and says once that it takes no more'
   ])
 })
 
-it('a database that Redis does not have is told, and no other one is used', async () => {
+it('an unknown database is logged, and no other one is used', async () => {
   const cache = openRedis(`redis://127.0.0.1:${server.port}/99`, { clock, log })
   caches.push(cache)
   await until(
@@ -150,7 +150,7 @@ it('a database that Redis does not have is told, and no other one is used', asyn
   expect(server.cli('dbsize')).toBe('0')
 })
 
-it('rediss: and passwords work, and neither a wrong one nor a wrong certificate does', async () => {
+it('rediss: and passwords work, and a wrong password or certificate fails', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'stratalog-redis-'))
   const [key, cert] = [join(folder, 'key'), join(folder, 'cert')]
   const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost']
@@ -162,8 +162,8 @@ it('rediss: and passwords work, and neither a wrong one nor a wrong certificate 
   const secure = await startRedis([...files, '--requirepass', 'hunter2/#'])
   try {
     const url = `rediss://:hunter2%2F%23@localhost:${port}/3`
-    const away = openRedis(url, { clock, log })
-    caches.push(away)
+    const untrusted = openRedis(url, { clock, log })
+    caches.push(untrusted)
     await until(
       async () => lines,
       (all) => all.length > 0,
@@ -173,7 +173,7 @@ it('rediss: and passwords work, and neither a wrong one nor a wrong certificate 
     const { blocks } = await open(url)
     blocks.put('k#0', blockOf(1))
     await settled(blocks)
-    expect(same(await patiently(blocks, 'k#0'), blockOf(1))).toBe(true)
+    expect(same(await getWithRetry(blocks, 'k#0'), blockOf(1))).toBe(true)
     lines = []
     caches.push(openRedis(url.replace('2%2F', '1'), { clock, log }))
     await until(

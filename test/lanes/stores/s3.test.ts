@@ -5,7 +5,7 @@ import { rigOn } from '../../stores/rig.ts'
 import { startStoreServer, type StoreServer } from '../../stores/server.ts'
 
 for (const name of ['versitygw', 'rgw'] as const) {
-  // Both suites share a server: a cluster takes its time.
+  // Both suites share a server, because a cluster starts slowly.
   let server: Promise<StoreServer> | null = null
   const shared = async (): Promise<StoreServer> => {
     server ??= startStoreServer(name)

@@ -33,7 +33,7 @@ export class BrokerProcess {
   readonly bootstrap: string
   readonly #directory: string
   readonly #wrapper: readonly string[]
-  readonly #more: BrokerLaunchOptions
+  readonly #options: BrokerLaunchOptions
   #child: ChildProcess | null = null
   /** Standard error of the latest process. */
   errors = ''
@@ -45,10 +45,10 @@ export class BrokerProcess {
     directory: string,
     port: number,
     wrapper: readonly string[] = [],
-    more: BrokerLaunchOptions = {},
+    options: BrokerLaunchOptions = {},
   ) {
     this.#wrapper = wrapper
-    this.#more = more
+    this.#options = options
     this.#directory = directory
     this.bootstrap = `127.0.0.1:${port}`
   }
@@ -56,7 +56,7 @@ export class BrokerProcess {
   /** Starts it and waits for its ready line. */
   async start(): Promise<void> {
     const flags = ['--data-dir', this.#directory, '--kafka', this.bootstrap]
-    const { flags: others = [], environment = {} } = this.#more
+    const { flags: others = [], environment = {} } = this.#options
     const command = [...this.#wrapper, launcher, 'start', ...flags, '--http', '127.0.0.1:0']
     const child = spawn(command[0] ?? launcher, [...command.slice(1), ...others], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -79,7 +79,7 @@ export class BrokerProcess {
     throw new Error(`The broker does not start: ${this.errors}`)
   }
 
-  /** Waits at most `waitMs` for it to end by itself; its exit code, or null when it lives on. */
+  /** Waits up to `waitMs` for the broker to exit. Returns its exit code, or null on timeout. */
   async ended(waitMs: number): Promise<number | null> {
     const child = this.#child
     if (child === null) return null
@@ -89,7 +89,7 @@ export class BrokerProcess {
     return child.exitCode
   }
 
-  /** Ends it with `signal` and waits until it is gone; its exit code or signal. */
+  /** Sends `signal` and waits for the broker to exit. Returns its exit code or signal. */
   async stop(signal: NodeJS.Signals): Promise<number | string | null> {
     const child = this.#child
     this.#child = null
@@ -124,11 +124,11 @@ type Places = number[][]
 const PARTITIONS = 3
 const noPlaces = (): Places => Array.from({ length: PARTITIONS }, () => [])
 
-/** The `n`th record of a producer: so much of it is known that only its number need be kept. */
+/** The value of a producer's `n`th record. It is deterministic, so only the number is stored. */
 const valueOf = (producer: number, n: number): string =>
   `${producer}:${n}:${'x'.repeat(n % 7 === 0 ? 3_000 : 30)}`
 
-/** The number of a record, unlike that of any other; -1 for a value that nobody has sent. */
+/** Returns a record's unique number, or -1 for a value that no producer generates. */
 function numberOf(value: string): number {
   const [producer, n] = value.split(':', 2).map(Number)
   if (producer === undefined || n === undefined || value !== valueOf(producer, n)) return -1
@@ -149,7 +149,7 @@ export class Load {
   readonly topic: string
   readonly #acknowledged = noPlaces()
   /** Offsets that were acknowledged to two records. */
-  #toldTwice = 0
+  #reusedOffsets = 0
   readonly #producers: Producer[] = []
   #running: Promise<void>[] = []
   #stopping = false
@@ -161,8 +161,8 @@ export class Load {
   }
 
   /**
-   * Begins to produce with `count` producers. Where acknowledged records may be lost they are not
-   * idempotent: a broker that has forgotten some rightly refuses the next sequence number.
+   * Starts `count` producers. Disable `idempotent` if acknowledged records may be lost, because the
+   * broker then correctly rejects the next sequence number.
    */
   async start(bootstrap: string, count: number, idempotent = true): Promise<void> {
     for (let i = 0; i < count; i++) {
@@ -187,12 +187,12 @@ export class Load {
       const values = Array.from({ length: 1 + (n % 9) }, (_, i) => valueOf(id, n + i))
       n += values.length
       const messages = values.map((value) => ({ value, partition }))
-      const [told] = await producer.send({ topic: this.topic, acks: -1, messages })
-      const base = Number(told?.baseOffset ?? -1)
+      const [ack] = await producer.send({ topic: this.topic, acks: -1, messages })
+      const base = Number(ack?.baseOffset ?? -1)
       if (base < 0) throw new Error('An acknowledgement has no offset')
       const places = must(this.#acknowledged[partition], 'A partition')
       for (const [i, value] of values.entries()) {
-        if (places[base + i] !== undefined) this.#toldTwice++
+        if (places[base + i] !== undefined) this.#reusedOffsets++
         places[base + i] = numberOf(value)
       }
     }
@@ -206,7 +206,7 @@ export class Load {
     this.#running = []
   }
 
-  /** Ends the producers once what they have sent is acknowledged. */
+  /** Stops the producers after their pending requests are acknowledged. */
   async stop(): Promise<void> {
     this.#stopping = true
     await Promise.all(this.#running)
@@ -214,21 +214,21 @@ export class Load {
     this.#running = []
   }
 
-  /** Reads the topic and compares. */
+  /** Reads the topic and compares it with the acknowledged records. */
   async verify(bootstrap: string): Promise<Comparison> {
     const known = this.#acknowledged.map((places) => [...places])
-    const there = noPlaces()
+    const stored = noPlaces()
     const numbers = new Set<number>()
     let records = 0
     let twice = 0
-    let renamed = this.#toldTwice
+    let renamed = this.#reusedOffsets
     const args = ['consume', this.topic, '--format', 'json', '--from', 'start', '--until-end']
     await cli(bootstrap, args, (line) => {
       const record = JSON.parse(line) as { partition: number; offset: number; value: string }
       const { partition, offset } = record
       const number = numberOf(record.value)
       records++
-      must(there[partition], 'A partition')[offset] = number
+      must(stored[partition], 'A partition')[offset] = number
       if (numbers.has(number)) twice++
       numbers.add(number)
       const seen = must(this.#seen[partition], 'A partition')
@@ -242,7 +242,7 @@ export class Load {
         // Holes are offsets whose acknowledgement was lost.
         if (number === undefined) continue
         acknowledged++
-        if (there[partition]?.[offset] !== number) lost++
+        if (stored[partition]?.[offset] !== number) lost++
       }
     }
     return { records, acknowledged, lost, twice, renamed }

@@ -8,10 +8,10 @@ import { fileURLToPath } from 'node:url'
 import { text } from 'node:stream/consumers'
 import { addCounts, idle, noChaosCounts, type ChaosCounts } from '../../tier/chaos/counts.ts'
 
-const script = fileURLToPath(new URL('lives.ts', import.meta.url))
+const script = fileURLToPath(new URL('worker.ts', import.meta.url))
 const [wanted = 10_000, seed = 1] = process.argv.slice(2).map(Number)
-// All of them take half an hour on one core. As one lane of many it takes a share of the time that
-// is left, and says how far it came.
+// A full run takes half an hour on one core. Under LANE_SECONDS, the lane uses a fraction of the
+// remaining time and reports its progress.
 const SHARE = 8
 const seconds = Number(process.env['LANE_SECONDS'] ?? 7200 * SHARE) / SHARE
 const workers = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
@@ -19,7 +19,7 @@ const workers = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
 const ENOUGH = 200
 
 interface Outcome {
-  readonly lives: number
+  readonly runs: number
   readonly counts: ChaosCounts
   readonly failed: readonly string[]
 }
@@ -33,13 +33,13 @@ const outcomes = await Promise.all(
     return JSON.parse(printed) as Outcome
   }),
 )
-const lives = outcomes.reduce((total, one) => total + one.lives, 0)
+const runs = outcomes.reduce((total, outcome) => total + outcome.runs, 0)
 const total = noChaosCounts()
 for (const { counts } of outcomes) addCounts(total, counts)
-const failed = outcomes.flatMap((one) => one.failed)
-if (lives >= ENOUGH) for (const name of idle(total)) failed.push(`${name} never happened`)
+const failed = outcomes.flatMap((outcome) => outcome.failed)
+if (runs >= ENOUGH) for (const name of idle(total)) failed.push(`${name} never happened`)
 for (const line of failed) console.log(`FAILED ${line}`)
-console.log(`${lives} lives (${wanted} asked for): ${JSON.stringify(total)}`)
+console.log(`${runs} runs (${wanted} asked for): ${JSON.stringify(total)}`)
 console.log(
   `${failed.length === 0 ? 1 : 0} passed, ${failed.length === 0 ? 0 : 1} failed, 0 skipped`,
 )

@@ -1,7 +1,7 @@
 // KafkaJS admin calls for comparing group offsets and topic settings before and after a restore.
 import { Kafka, logLevel, type Admin } from 'kafkajs'
 
-/** Kafka's number of topics among the resources that have settings. */
+/** Kafka's config resource type for topics. */
 const TOPIC = 2
 
 async function withAdmin<T>(bootstrap: string, task: (admin: Admin) => Promise<T>): Promise<T> {
@@ -53,5 +53,5 @@ export const settingsOf = (
       includeSynonyms: false,
     })
     const entries = resources[0]?.configEntries ?? []
-    return names.map((name) => entries.find((one) => one.configName === name)?.configValue)
+    return names.map((name) => entries.find((entry) => entry.configName === name)?.configValue)
   })

@@ -26,34 +26,34 @@ export interface StubResponse {
   readonly text: string
 }
 
-/** Decides about a request: another one, or an answer. */
+/** Returns either the request to forward or a stub response. */
 export type Rule = (
-  passing: ProxiedRequest,
+  proxied: ProxiedRequest,
 ) => ProxiedRequest | StubResponse | Promise<ProxiedRequest | StubResponse>
 
-/** A middlebox towards one server of the loopback. */
+/** A proxy for one server on loopback. */
 export class Middlebox {
   /** The current rule. The default forwards requests unchanged. */
-  rule: Rule = (passing) => passing
-  readonly #towards: number
+  rule: Rule = (proxied) => proxied
+  readonly #targetPort: number
   readonly #sockets = new Set<Socket>()
   #server: Server | null = null
   #port = 0
 
-  constructor(towards: number) {
-    this.#towards = towards
+  constructor(targetPort: number) {
+    this.#targetPort = targetPort
   }
 
   /** Listens, on the same port each time. */
   async up(): Promise<number> {
-    const server = createServer((asked, response) => {
+    const server = createServer((incoming, response) => {
       const chunks: Uint8Array[] = []
-      asked.on('data', (chunk: Uint8Array) => chunks.push(chunk))
-      asked.on('error', () => response.destroy())
-      asked.on('end', () => {
-        const { method = 'GET', url = '/', headers } = asked
-        const passing = { method, url, headers, body: Buffer.concat(chunks) }
-        this.#pass(passing, response).catch(() => response.destroy())
+      incoming.on('data', (chunk: Uint8Array) => chunks.push(chunk))
+      incoming.on('error', () => response.destroy())
+      incoming.on('end', () => {
+        const { method = 'GET', url = '/', headers } = incoming
+        const proxied = { method, url, headers, body: Buffer.concat(chunks) }
+        this.#pass(proxied, response).catch(() => response.destroy())
       })
     })
     server.on('connection', (socket) => {
@@ -68,7 +68,7 @@ export class Middlebox {
     return this.#port
   }
 
-  /** Breaks every connection and takes no more. */
+  /** Closes all connections and stops listening. */
   async down(): Promise<void> {
     const server = this.#server
     this.#server = null
@@ -79,20 +79,20 @@ export class Middlebox {
     await closed
   }
 
-  async #pass(passing: ProxiedRequest, response: ServerResponse): Promise<void> {
-    const ruled = await this.rule(passing)
+  async #pass(proxied: ProxiedRequest, response: ServerResponse): Promise<void> {
+    const ruled = await this.rule(proxied)
     if ('status' in ruled) {
       response.writeHead(ruled.status, { 'content-type': ruled.type }).end(ruled.text)
       return
     }
     const { method, url: path, body } = ruled
     const { 'transfer-encoding': _, expect: __, connection: ___, ...headers } = ruled.headers
-    const out = request({ host: '127.0.0.1', port: this.#towards, method, path, headers })
+    const out = request({ host: '127.0.0.1', port: this.#targetPort, method, path, headers })
     response.on('close', () => out.destroy())
     out.on('error', () => response.destroy())
-    out.on('response', (answer) => {
-      response.writeHead(answer.statusCode ?? 502, answer.headers)
-      answer.pipe(response)
+    out.on('response', (upstream) => {
+      response.writeHead(upstream.statusCode ?? 502, upstream.headers)
+      upstream.pipe(response)
     })
     out.end(body)
   }

@@ -7,10 +7,10 @@ export const PARTITIONS = 3
 const VALUE_BYTES = 64 << 10
 /** A batch stays below message.max.bytes. */
 const VALUES_PER_BATCH = 15
-/** Longest that a replay may stand still. */
-const STILL_MS = 60_000
+/** Maximum time without progress during a replay. */
+const STALL_MS = 60_000
 
-/** Of each partition: how many records, and the SHA-256 of their values in order. */
+/** The record count and the SHA-256 of the values, per partition. */
 export type PartitionDigests = readonly { readonly records: number; readonly sha256: string }[]
 
 const kafkaAt = (bootstrap: string): Kafka =>
@@ -28,7 +28,7 @@ export class HashingProducer {
   readonly #topic: string
   readonly #hashes = Array.from({ length: PARTITIONS }, () => createHash('sha256'))
   readonly #counts = Array.from({ length: PARTITIONS }, () => 0)
-  /** Of values, which cannot be compressed. */
+  /** Total size of the acknowledged values, which are incompressible. */
   acknowledgedBytes = 0
 
   constructor(bootstrap: string, topic: string) {
@@ -54,8 +54,8 @@ export class HashingProducer {
         value.write(`${String(partition)}:${String(n + i)};`)
         return { value, partition }
       })
-      const [told] = await producer.send({ topic: this.#topic, acks: -1, messages })
-      const base = Number(told?.baseOffset ?? -1)
+      const [ack] = await producer.send({ topic: this.#topic, acks: -1, messages })
+      const base = Number(ack?.baseOffset ?? -1)
       if (base !== n) throw new Error(`record ${String(n)} was given offset ${String(base)}`)
       for (const { value } of messages) this.#hashes[partition]?.update(value)
       n += count
@@ -66,7 +66,7 @@ export class HashingProducer {
   }
 
   /** Returns the digests of the acknowledged records. Call it only once. */
-  sums(): PartitionDigests {
+  digests(): PartitionDigests {
     return this.#hashes.map((hash, i) => ({
       records: this.#counts[i] ?? 0,
       sha256: hash.digest('hex'),
@@ -75,9 +75,8 @@ export class HashingProducer {
 }
 
 /**
- * Reads a topic from its beginning to its end, as any consumer does. The end is where the log
- * ends, or, of a log whose end is a declared gap (after a restore), the offsets `upTo`: a gap has
- * no record to tell a consumer that it has read everything.
+ * Consumes a topic from its start to the log end, or to the offsets `upTo`. A restored log needs
+ * `upTo`, because it ends in an offset gap and no record marks its end.
  */
 export async function replay(
   bootstrap: string,
@@ -119,7 +118,10 @@ async function readTo(
   const next = ends.map(() => 0)
   const { promise: done, resolve, reject } = Promise.withResolvers<undefined>()
   const isDone = (): boolean => next.every((offset, partition) => offset >= (ends[partition] ?? 0))
-  const still = setTimeout(() => reject(new Error(`stands still at ${String(next)}`)), STILL_MS)
+  const stallTimer = setTimeout(
+    () => reject(new Error(`replay stalled at ${String(next)}`)),
+    STALL_MS,
+  )
   consumer.on('consumer.crash', ({ payload }) => reject(payload.error))
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({
@@ -133,7 +135,7 @@ async function readTo(
         hashes[batch.partition]?.update(value ?? '')
         next[batch.partition] = Number(offset) + 1
       }
-      still.refresh()
+      stallTimer.refresh()
       if (isDone()) resolve(undefined)
       return Promise.resolve()
     },
@@ -141,7 +143,7 @@ async function readTo(
   try {
     if (!isDone()) await done
   } finally {
-    clearTimeout(still)
+    clearTimeout(stallTimer)
   }
   return hashes.map((hash, i) => ({ records: next[i] ?? 0, sha256: hash.digest('hex') }))
 }

@@ -10,23 +10,23 @@ import type { StoreServer, StoreServerName } from '../../stores/server.ts'
 import type { StubResponse, ProxiedRequest, Rule } from './middlebox.ts'
 import type { Environment } from './stage.ts'
 
-/** The same bucket for somebody with fewer rights, or behind a worse store. */
+/** Credentials and a proxy rule that restrict or degrade a store. */
 export interface Refusal {
   readonly environment: Environment
   readonly rule: Rule
 }
 
-const pass: Rule = (passing) => passing
+const pass: Rule = (request) => request
 
 /** The endpoint of a server, which a store's URL has as a parameter. */
 export const endpointOf = ({ url }: StoreServer): URL =>
   new URL(new URL(url).searchParams.get('endpoint') ?? '')
 
-/** A URL of a bucket that is not there. */
+/** Rewrites a store URL to name a missing bucket. */
 export const absentBucket = (url: string): string =>
   url.replace(/^az:\/\/(\w+)\/\w+/, 'az://$1/absent').replace(/^(s3|gs):\/\/\w+/, '$1://absent')
 
-/** Azure's permissions for everything but what `without` names, as a token. */
+/** Creates an Azure SAS token with all permissions except `without`. */
 async function sasWithout(server: StoreServer, without: string): Promise<Environment> {
   const signer = new StorageSharedKeyCredential(
     new URL(server.url).host,
@@ -41,7 +41,7 @@ async function sasWithout(server: StoreServer, without: string): Promise<Environ
   return { AZURE_STORAGE_SAS_TOKEN: new URL(sas).search.replace('?', '') }
 }
 
-/** S3 refuses the removal of many keys one by one, in an answer that is a success. */
+/** S3 denies a bulk delete with status 200 and an error for each key. */
 function s3WithoutDelete({ method, url, body }: ProxiedRequest): StubResponse | null {
   const type = 'application/xml'
   if (method === 'DELETE') {
@@ -64,10 +64,10 @@ export async function withoutDelete(name: StoreServerName, server: StoreServer):
   const { environment } = server
   if (name === 'azurite') return { environment: await sasWithout(server, 'd'), rule: pass }
   const refuse = name === 'fake-gcs-server' ? gcsWithoutDelete : s3WithoutDelete
-  return { environment, rule: (passing) => refuse(passing) ?? passing }
+  return { environment, rule: (request) => refuse(request) ?? request }
 }
 
-/** A store that takes every write, whatever its condition. */
+/** A store that ignores write conditions. */
 export async function withoutConditions(
   name: StoreServerName,
   server: StoreServer,
@@ -75,12 +75,12 @@ export async function withoutConditions(
   if (name === 'azurite') {
     // A SAS signs no headers.
     const environment = await sasWithout(server, '')
-    return { environment, rule: (passing) => ({ ...passing, ...unconditional(passing) }) }
+    return { environment, rule: (request) => ({ ...request, ...unconditional(request) }) }
   }
   const { environment } = server
   if (name === 'fake-gcs-server') {
     const strip = (url: string): string => url.replace(/([?&])ifGenerationMatch=\d+&?/, '$1')
-    return { environment, rule: (passing) => ({ ...passing, url: strip(passing.url) }) }
+    return { environment, rule: (request) => ({ ...request, url: strip(request.url) }) }
   }
   const client = new AwsClient({
     accessKeyId: environment['AWS_ACCESS_KEY_ID'] ?? '',
@@ -88,7 +88,7 @@ export async function withoutConditions(
     service: 's3',
     region: new URL(server.url).searchParams.get('region') ?? '',
   })
-  return { environment, rule: (passing) => signedAnew(client, server, passing) }
+  return { environment, rule: (request) => signAgain(client, server, request) }
 }
 
 function unconditional({ headers }: ProxiedRequest): Pick<ProxiedRequest, 'headers'> {
@@ -96,19 +96,19 @@ function unconditional({ headers }: ProxiedRequest): Pick<ProxiedRequest, 'heade
   return { headers: others }
 }
 
-/** S3's signatures cover conditions: without them a write is signed anew. */
-async function signedAnew(
+/** Removes the conditions and signs the request again, because S3 signatures cover them. */
+async function signAgain(
   client: AwsClient,
   server: StoreServer,
-  passing: ProxiedRequest,
+  request: ProxiedRequest,
 ): Promise<ProxiedRequest> {
-  const { method, url, body, headers: sent } = passing
-  if (sent['if-match'] === undefined && sent['if-none-match'] === undefined) return passing
+  const { method, url, body, headers: sent } = request
+  if (sent['if-match'] === undefined && sent['if-none-match'] === undefined) return request
   const place = new URL(url, endpointOf(server))
   const signed = await client.sign(place.href, { method, body: Uint8Array.from(body) })
   const headers = Object.fromEntries(signed.headers)
   return {
-    ...passing,
+    ...request,
     headers: { ...headers, host: place.host, 'content-length': String(body.length) },
   }
 }

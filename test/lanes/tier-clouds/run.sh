@@ -1,21 +1,21 @@
 #!/usr/bin/env bash
 # Tests tiered storage on each kind of store. The `story` part produces, archives, kills, replays,
-# verifies and restores. The `trouble` part injects store failures. STORY_MIB sets the data size
+# verifies and restores. The `failures` part injects store failures. STORY_MIB sets the data size
 # (default 96, full run 5120). STORY_STORES and PARTS select stores and parts. Parts that exceed the
 # remaining time are skipped.
 set -euo pipefail
 export STORY_MIB=${STORY_MIB:-96}
-PARTS=${PARTS:-story trouble}
+PARTS=${PARTS:-story failures}
 # Estimated duration: a fixed cost plus one second per 3 MiB.
 story_s=$((60 + STORY_MIB / 3))
-trouble_s=200
-CHECK_SECONDS=${CHECK_SECONDS:-$((2 * (story_s > trouble_s ? story_s : trouble_s)))}
+failures_s=200
+CHECK_SECONDS=${CHECK_SECONDS:-$((2 * (story_s > failures_s ? story_s : failures_s)))}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$root/test/lanes/support/stores.sh"
 
-tell() {
+run_script() {
   cd "$root"
-  # KafkaJS sets timers in the past after a broker was away.
+  # KafkaJS sets timers in the past after a broker outage.
   node --disable-warning=TimeoutNegativeWarning "test/lanes/tier-clouds/$1.ts" "${@:2}"
 }
 
@@ -30,19 +30,19 @@ install_faketime() {
 part() { # PART STORE SECONDS
   [[ " $PARTS " = *" $1 "* ]] || return 0
   if [ $((${LANE_SECONDS:-1000000} - SECONDS)) -ge "$3" ]; then
-    check_program "$1 on $2" bash -euc "tell $1 $2"
+    check_program "$1 on $2" bash -euc "run_script $1 $2"
   else
     skip "$1 on $2" 'no time is left'
   fi
 }
 
 export root
-export -f tell install_faketime
+export -f run_script install_faketime
 install_stores
 check 'faketime is installed' bash -euc install_faketime
 for store in ${STORY_STORES:-azurite versitygw fake-gcs-server rgw}; do
   part story "$store" "$story_s"
   # A second server with the same protocol adds no coverage.
-  if [ "$store" != rgw ]; then part trouble "$store" "$trouble_s"; fi
+  if [ "$store" != rgw ]; then part failures "$store" "$failures_s"; fi
 done
 lane_end

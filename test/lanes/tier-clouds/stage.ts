@@ -41,24 +41,24 @@ export interface CommandResult {
 
 /** Polls every `everyMs` until the condition holds. */
 export async function until(
-  look: () => Promise<boolean> | boolean,
+  condition: () => Promise<boolean> | boolean,
   limitMs = 120_000,
   everyMs = 100,
 ): Promise<void> {
   const deadline = performance.now() + limitMs
-  while (!(await look())) {
-    if (performance.now() > deadline) throw new Error('it takes too long')
+  while (!(await condition())) {
+    if (performance.now() > deadline) throw new Error('timed out')
     await pause(everyMs)
   }
 }
 
 /** Runs the command line with `input`, for at most two minutes. */
 export async function run(
-  words: readonly string[],
+  args: readonly string[],
   environment: Environment = {},
   input = '',
 ): Promise<CommandResult> {
-  const child = spawn(launcher, words, { env: { ...process.env, ...environment }, stdio: 'pipe' })
+  const child = spawn(launcher, args, { env: { ...process.env, ...environment }, stdio: 'pipe' })
   let out = ''
   let errors = ''
   child.stdout.on('data', (data: Buffer) => (out += data.toString()))
@@ -71,12 +71,12 @@ export async function run(
 
 /** Runs a command that must succeed and returns its output. */
 export async function runOrThrow(
-  words: readonly string[],
+  args: readonly string[],
   environment: Environment = {},
   input = '',
 ): Promise<string> {
-  const { code, out, errors } = await run(words, environment, input)
-  if (code !== 0) throw new Error(`${words.join(' ')} ended with ${String(code)}: ${out}${errors}`)
+  const { code, out, errors } = await run(args, environment, input)
+  if (code !== 0) throw new Error(`${args.join(' ')} ended with ${String(code)}: ${out}${errors}`)
   return out
 }
 
@@ -93,7 +93,7 @@ export class Stage {
     this.directory = fs.mkdtempSync(join(tmpdir(), 'stratalog-clouds-'))
   }
 
-  /** Also ended, with all that runs on it, when this process is told to end. */
+  /** Starts the store server. The stage closes itself on SIGTERM and SIGINT. */
   static async open(name: StoreServerName): Promise<Stage> {
     const stage = new Stage(name, await startStoreServer(name))
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
@@ -102,7 +102,7 @@ export class Stage {
     return stage
   }
 
-  /** The bucket, or a prefix of it, by whom it lets in. */
+  /** Returns the URL and credentials of the bucket or one of its prefixes. */
   place(prefix = ''): BucketAccess {
     const { url, environment } = this.server
     return { store: prefix === '' ? url : url.replace('?', `/${prefix}?`), environment }
@@ -123,9 +123,9 @@ export class Stage {
   localBytes(dataDir: string): number {
     const topics = join(this.directory, dataDir, 'topics')
     const all = fs.readdirSync(topics, { recursive: true, withFileTypes: true })
-    const sizes = all.map((one) => {
-      // A segment may go while it is looked at.
-      const found = fs.statSync(join(one.parentPath, one.name), { throwIfNoEntry: false })
+    const sizes = all.map((entry) => {
+      // A segment may be deleted during the scan.
+      const found = fs.statSync(join(entry.parentPath, entry.name), { throwIfNoEntry: false })
       return found?.isFile() === true ? found.size : 0
     })
     return sizes.reduce((sum, size) => sum + size, 0)
@@ -136,13 +136,13 @@ export class Stage {
     return this.#brokers.map(({ errors }) => errors.slice(-6_000)).join('\n')
   }
 
-  /** Kills the brokers that still run, and forgets them. */
+  /** Kills all brokers. */
   async clear(): Promise<void> {
     for (const broker of this.#brokers) await broker.stop('SIGKILL')
     this.#brokers.length = 0
   }
 
-  /** Ends everything and removes what it left. */
+  /** Stops all processes and removes their data. */
   async close(): Promise<void> {
     await this.clear()
     await this.server.stop()
@@ -153,9 +153,9 @@ export class Stage {
   async scene(what: string, task: () => Promise<string>): Promise<boolean> {
     const begun = performance.now()
     try {
-      const saw = await task()
+      const detail = await task()
       const seconds = ((performance.now() - begun) / 1000).toFixed(1)
-      console.log(`ok ${this.name}: ${what}: ${saw} (${seconds} s)`)
+      console.log(`ok ${this.name}: ${what}: ${detail} (${seconds} s)`)
       return true
     } catch (error) {
       console.log(`FAIL ${this.name}: ${what}: ${String(error)}`)
@@ -166,7 +166,7 @@ export class Stage {
   }
 }
 
-/** Ends a broker as an operator does; it must end well. */
+/** Stops a broker with SIGTERM and requires exit code 0. */
 export async function stopCleanly(broker: BrokerProcess): Promise<void> {
   const code = await broker.stop('SIGTERM')
   if (code !== 0) throw new Error(`the broker ended with ${String(code)}: ${broker.errors}`)
@@ -196,11 +196,11 @@ export async function archivedOf(
   { store, environment }: BucketAccess,
   topic: string,
 ): Promise<readonly ArchivedPartition[]> {
-  const told = await run(['tier', 'ls', topic, '--json', '--store', store], environment)
-  return told.code === 0 ? (JSON.parse(told.out) as ArchivedPartition[]) : []
+  const result = await run(['tier', 'ls', topic, '--json', '--store', store], environment)
+  return result.code === 0 ? (JSON.parse(result.out) as ArchivedPartition[]) : []
 }
 
-/** Offsets that are archived, of all partitions together. */
+/** Returns the sum of the archived end offsets of all partitions. */
 export const archivedEnds = async (place: BucketAccess, topic: string): Promise<number> =>
   (await archivedOf(place, topic)).reduce((sum, { end }) => sum + end, 0)
 
@@ -210,21 +210,21 @@ export interface VerifyReport {
   readonly segments: number
 }
 
-/** Waits until nothing is wrong with a bucket, orphans included. */
+/** Waits until verification reports no findings, including orphans. */
 export async function waitUntilVerified(place: BucketAccess): Promise<void> {
   let report: VerifyReport | null = null
-  const look = async (): Promise<boolean> => {
+  const condition = async (): Promise<boolean> => {
     report = await verifyBucket(place)
     return report.findings.length === 0
   }
-  await until(look).catch((cause: unknown) => {
-    throw new Error(`not whole: ${JSON.stringify(report)}`, { cause })
+  await until(condition).catch((cause: unknown) => {
+    throw new Error(`verification failed: ${JSON.stringify(report)}`, { cause })
   })
 }
 
 /** Verifies a bucket. */
-export async function verifyBucket(place: BucketAccess, ...words: string[]): Promise<VerifyReport> {
-  const all = ['tier', 'verify', '--json', '--store', place.store, ...words]
+export async function verifyBucket(place: BucketAccess, ...args: string[]): Promise<VerifyReport> {
+  const all = ['tier', 'verify', '--json', '--store', place.store, ...args]
   return JSON.parse((await run(all, place.environment)).out) as VerifyReport
 }
 
@@ -233,8 +233,8 @@ export async function metric(broker: BrokerProcess, name: string, label = ''): P
   const text = await (await fetch(`http://${broker.http}/metrics`)).text()
   let sum = 0
   for (const line of text.split('\n')) {
-    const isOne = new RegExp(`^${name}[ {]`).test(line) && line.includes(label)
-    if (isOne) sum += Number(line.split(' ').at(-1))
+    const matches = new RegExp(`^${name}[ {]`).test(line) && line.includes(label)
+    if (matches) sum += Number(line.split(' ').at(-1))
   }
   return sum
 }

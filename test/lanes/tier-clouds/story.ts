@@ -46,12 +46,12 @@ const place = stage.place()
 /** Runs a step that later steps depend on. */
 async function step<T>(what: string, task: () => Promise<readonly [T, string]>): Promise<T> {
   const results: T[] = []
-  const isWell = await stage.scene(what, async () => {
-    const [result, saw] = await task()
+  const passed = await stage.scene(what, async () => {
+    const [result, detail] = await task()
     results.push(result)
-    return saw
+    return detail
   })
-  if (!isWell) throw new Error(`The story ends here: ${what}`)
+  if (!passed) throw new Error(`Step failed: ${what}`)
   return results[0] as T
 }
 
@@ -60,8 +60,8 @@ function expectSame(read: unknown, expected: unknown): void {
   throw new Error(`got ${JSON.stringify(read)}, not ${JSON.stringify(expected)}`)
 }
 
-const recordsOf = (sums: PartitionDigests): number =>
-  sums.reduce((sum, { records }) => sum + records, 0)
+const recordsOf = (digests: PartitionDigests): number =>
+  digests.reduce((sum, { records }) => sum + records, 0)
 
 /** Keys of the bucket's snapshots. */
 async function snapshots(): Promise<string> {
@@ -74,7 +74,7 @@ async function snapshots(): Promise<string> {
   }
 }
 
-async function tellIt(broker: BrokerProcess): Promise<void> {
+async function runSteps(broker: BrokerProcess): Promise<void> {
   await step('tier doctor', async () => {
     const out = await runOrThrow(['tier', 'doctor', '--store', place.store], place.environment)
     const [speed = ''] = out.split('\n').filter((line) => line.includes('large object'))
@@ -90,30 +90,30 @@ async function tellIt(broker: BrokerProcess): Promise<void> {
     const busy: number[] = []
     for (let kill = 1; kill <= KILLS; kill++) {
       const enough = (kill / (KILLS + 1)) * storyBytes
-      const look = async (): Promise<boolean> => {
+      const condition = async (): Promise<boolean> => {
         await Promise.race([all, Promise.resolve()])
         if (producing.acknowledgedBytes < enough) return false
         busy[kill - 1] = await metric(broker, 'stratalog_store_requests_running')
         return (busy[kill - 1] ?? 0) > 0
       }
-      await until(look, LIMIT_MS, 5)
+      await until(condition, LIMIT_MS, 5)
       await broker.stop('SIGKILL')
       await broker.start()
     }
     await all
-    const sums = producing.sums()
-    const kills = `${busy.join(', ')} requests under way when it was killed`
-    return [sums, `${recordsOf(sums)} records, ${storyBytes / MiB} MiB, ${kills}`]
+    const digests = producing.digests()
+    const kills = `${busy.join(', ')} requests in flight when it was killed`
+    return [digests, `${recordsOf(digests)} records, ${storyBytes / MiB} MiB, ${kills}`]
   })
 
-  await step('everything is archived, and the local copy goes', async () => {
+  await step('everything is archived, and local segments are deleted', async () => {
     let rows: readonly ArchivedPartition[] = []
-    const look = async (): Promise<boolean> => {
+    const condition = async (): Promise<boolean> => {
       rows = await archivedOf(place, TOPIC)
       return rows.reduce((sum, { end }) => sum + end, 0) === recordsOf(acknowledged)
     }
-    await until(look, LIMIT_MS, 1_000)
-    // A partition keeps local.retention.bytes, the segment that makes it full, the active one.
+    await until(condition, LIMIT_MS, 1_000)
+    // A partition keeps local.retention.bytes, one segment of overshoot and the active segment.
     const most = PARTITIONS * 4 * segmentBytes
     await until(() => stage.localBytes('data') <= most)
     const archived = rows.reduce((sum, row) => sum + row.segments, 0)
@@ -172,7 +172,7 @@ async function tellIt(broker: BrokerProcess): Promise<void> {
 }
 
 try {
-  await tellIt(await stage.broker('data', place))
+  await runSteps(await stage.broker('data', place))
   console.log(`${name}: ${((performance.now() - begun) / 1000).toFixed(0)} s`)
 } finally {
   await stage.close()

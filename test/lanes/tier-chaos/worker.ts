@@ -1,6 +1,6 @@
 // Worker process. Simulates seeds FIRST, FIRST + STEP, … until it has run WANTED or times out.
 // Prints the result as JSON and progress to stderr.
-// `node lives.ts WANTED FIRST STEP SECONDS`
+// `node worker.ts WANTED FIRST STEP SECONDS`
 import { simulate } from '../../tier/chaos/simulation.ts'
 import { noChaosCounts } from '../../tier/chaos/counts.ts'
 
@@ -8,16 +8,16 @@ const [wanted = 1, first = 1, step = 1, seconds = Infinity] = process.argv.slice
 const counts = noChaosCounts()
 const failed: string[] = []
 const endMs = performance.now() + seconds * 1000
-let lives = 0
-const TOLD_EVERY = 250
-for (let seed = first; lives < wanted && performance.now() < endMs; seed += step) {
-  lives++
+let runs = 0
+const PROGRESS_EVERY = 250
+for (let seed = first; runs < wanted && performance.now() < endMs; seed += step) {
+  runs++
   try {
     await simulate(seed, counts)
   } catch (error) {
     failed.push(`seed ${seed}: ${String(error)}`)
     console.error(`FAILED ${failed.at(-1)}`)
   }
-  if (lives % TOLD_EVERY === 0) console.error(`${lives} of ${wanted}, ${failed.length} failed`)
+  if (runs % PROGRESS_EVERY === 0) console.error(`${runs} of ${wanted}, ${failed.length} failed`)
 }
-console.log(JSON.stringify({ lives, counts, failed }))
+console.log(JSON.stringify({ runs, counts, failed }))
