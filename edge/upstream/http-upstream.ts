@@ -39,7 +39,7 @@ export interface HttpUpstreamOptions {
 export class HttpUpstream implements Upstream {
   readonly #brokers: Brokers
 
-  constructor({ urls, fetch, clock, hasFallback: hasFallback = false }: HttpUpstreamOptions) {
+  constructor({ urls, fetch, clock, hasFallback = false }: HttpUpstreamOptions) {
     this.#brokers = new Brokers(urls, fetch, clock, hasFallback)
   }
 

@@ -71,7 +71,7 @@ describe('openRedis()', () => {
       command === 'getrange' ? '-OOM no room for hunter2\r\n' : '+OK\r\n'
     for (let i = 0; i < 5; i++) expect(await blocks.get('k#0')).toBe(null)
     expect(lines).toEqual([
-      expect.stringMatching(/^warn shared cache rejected a command .*it says OOM/),
+      expect.stringMatching(/^warn shared cache rejected a command .*it replied OOM/),
     ])
     expect(lines.join()).not.toContain('hunter2')
   })

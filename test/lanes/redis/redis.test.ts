@@ -133,7 +133,7 @@ it('a full Redis still serves reads, and rejected writes are logged once', async
   expect(await blocks.get('k#1')).toBe(null)
   server.cli('config', 'set', 'maxmemory', '0')
   expect(lines.filter((line) => line.includes('"use":"blocks"'))).toEqual([
-    expect.stringMatching(/^warn shared cache rejected a command .*it says OOM/),
+    expect.stringMatching(/^warn shared cache rejected a command .*it replied OOM/),
   ])
 })
 
@@ -144,7 +144,7 @@ it('an unknown database is logged, and no other one is used', async () => {
     async () => lines,
     (all) => all.length > 0,
   )
-  expect(lines[0]).toMatch(/shared cache is unreachable .*it says ERR/)
+  expect(lines[0]).toMatch(/shared cache is unreachable .*it replied ERR/)
   cache.blocks.put('k#0', blockOf(1))
   expect(await cache.blocks.get('k#0')).toBe(null)
   expect(server.cli('dbsize')).toBe('0')
@@ -180,7 +180,7 @@ it('rediss: and passwords work, and a wrong password or certificate fails', asyn
       async () => lines,
       (all) => all.length > 0,
     )
-    expect(lines[0]).toMatch(/shared cache is unreachable .*it says WRONGPASS/)
+    expect(lines[0]).toMatch(/shared cache is unreachable .*it replied WRONGPASS/)
     expect(lines.join()).not.toContain('hunter')
   } finally {
     await secure.stop()
