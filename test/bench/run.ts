@@ -125,7 +125,9 @@ async function open(reports: readonly RowReport[]): Promise<Bench> {
   }
   const plan = makePlan()
   const systems = SYSTEMS.filter((system) => flags.systems.split(',').includes(system))
-  const isWanted = flags['no-kafka'] !== true && systems.includes('kafka')
+  // The tool rows use Kafka's clients even if its broker is not measured.
+  const usesTools = chosenRows(flags.row).some(({ name }) => name.endsWith('-tool'))
+  const isWanted = flags['no-kafka'] !== true && (usesTools || systems.includes('kafka'))
   const kafka = isWanted ? await KafkaHome.open() : null
   if (kafka === null) say('Kafka is left out')
   return { plan, systems, load: await openLoadClient(load), kafka, say, reports }
