@@ -168,6 +168,6 @@ export class RedisLink {
 /** Describes an error for the log. Replies can echo the password, so only their code is kept. */
 const reasonOf = (error: Error): string =>
   error.name === 'ReplyError'
-    ? `it replied ${/^[A-Z]{1,20}/.exec(error.message)?.[0] ?? 'no'}: check the user, password and ` +
-      'database in its URL, and its free memory'
+    ? `it replied ${/^[A-Z]{1,20}/.exec(error.message)?.[0] ?? 'no'}: check the user, password ` +
+      'and database in its URL, and its free memory'
     : error.message

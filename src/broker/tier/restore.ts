@@ -134,8 +134,8 @@ async function readSnapshot(
   if (owner === null) {
     throw new OperatingError(
       'absent',
-      `Cannot restore from ${url}: it has no cluster.json, so it is not an archive; check bucket and ` +
-        'prefix',
+      `Cannot restore from ${url}: it has no cluster.json, so it is not an archive; ` +
+        'check bucket and prefix',
     )
   }
   const snapshot = await newestSnapshot(store, crypto, (key, error) => {
