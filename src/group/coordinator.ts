@@ -8,6 +8,7 @@
 // with the wire format.
 import { assert, must } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
+import { sleep } from '../flow/backoff.ts'
 import { forEachConcurrent } from '../flow/for-each.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { joinFailed, syncFailed } from './classic/types.ts'
@@ -29,6 +30,10 @@ const MEMBER_SUFFIX_BYTES = 37
 
 /** Failed loads of one partition after which the others open without it. */
 const LOAD_ATTEMPTS_MAX = 10
+
+/** Maximum wait of `awaitLoad`, below the request timeouts of clients, and its poll interval. */
+const LOAD_WAIT_MS = 5_000
+const LOAD_POLL_MS = 10
 
 /** Maximum concurrent relocations. Bounds the memory for copied records. */
 const RELOCATION_CONCURRENCY = 8
@@ -143,6 +148,18 @@ export class GroupCoordinator {
     const slot = this.#slots.get(this.partitionFor(groupId))
     if (slot === undefined) return ErrorCode.NOT_COORDINATOR
     return slot.partition !== null && slot.isOpen ? slot.partition : unavailableCode(slot)
+  }
+
+  /** Resolves once none of the groups is loading, or after `LOAD_WAIT_MS`. */
+  async awaitLoad(groupIds: readonly string[]): Promise<void> {
+    const { clock } = this.#ports
+    const deadlineMs = clock.monotonicMs() + LOAD_WAIT_MS
+    for (const groupId of groupIds) {
+      while (this.locate(groupId) === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) {
+        if (clock.monotonicMs() >= deadlineMs) return
+        await sleep(clock, LOAD_POLL_MS)
+      }
+    }
   }
 
   /** The active coordinators of this broker. */

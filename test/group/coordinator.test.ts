@@ -108,6 +108,23 @@ async function toggle(broker: Broker, groupId: string): Promise<void> {
 }
 
 describe('GroupCoordinator', () => {
+  test('awaitLoad() resolves after the load, or after five seconds', async () => {
+    const broker = new Broker()
+    const { coordinator, clock, log } = broker
+    log.holdsReads = true
+    await broker.lead()
+    const resolved: string[] = []
+    void coordinator.awaitLoad(['g']).then(() => resolved.push('timed out'))
+    await clock.advance(4_900)
+    expect(resolved).toEqual([])
+    void coordinator.awaitLoad(['g']).then(() => resolved.push('loaded'))
+    await clock.advance(200)
+    expect(resolved).toEqual(['timed out'])
+    log.release()
+    await clock.advance(50)
+    expect(resolved).toEqual(['timed out', 'loaded'])
+  })
+
   test('rejects requests for partitions that it does not lead or is loading [G19]', async () => {
     const broker = new Broker()
     const { coordinator } = broker

@@ -4,8 +4,12 @@
 //
 // Transaction and share group keys get UNSUPPORTED_VERSION, which clients report immediately.
 // COORDINATOR_NOT_AVAILABLE would make them retry for a minute and then report a timeout.
+//
+// The response waits while this broker loads the group. The client's next request would otherwise
+// get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { partitionFor } from '../../group/hash.ts'
 import type {
   Coordinator,
@@ -29,6 +33,7 @@ export interface FindCoordinatorDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
   readonly creator: Pick<TopicCreator, 'create'>
+  readonly groups: Pick<GroupCoordinator, 'awaitLoad'>
 }
 
 const GROUP = 0
@@ -60,7 +65,10 @@ const findGroup = (image: ClusterImage, view: ListenerView, key: string): Coordi
 /** Handles FindCoordinator. */
 export const findCoordinator =
   (deps: FindCoordinatorDeps): Handler<FindCoordinatorRequest, Input<FindCoordinatorResponse>> =>
-  (request, { version, advertised }) => {
+  async (request, { version, advertised }) => {
+    if (request.keyType === GROUP) {
+      await deps.groups.awaitLoad(version >= 4 ? request.coordinatorKeys : [request.key])
+    }
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
     const find = (key: string): Coordinator => {
