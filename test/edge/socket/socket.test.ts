@@ -11,7 +11,7 @@ import { Client, eventsOf } from './client.ts'
 import { PLACES, openBroker, openPlace, type Place } from './places.ts'
 
 /** Enough records to overflow the 4 MiB send buffer and the client's receive buffer. */
-const LATE_COUNT = 224
+const LATE_COUNT = 448
 const LATE_BYTES = 48 * 1024
 
 let broker: Place
