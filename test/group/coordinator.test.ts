@@ -115,13 +115,13 @@ describe('GroupCoordinator', () => {
     await broker.lead()
     const resolved: string[] = []
     void coordinator.awaitLoad(['g']).then(() => resolved.push('timed out'))
-    await clock.advance(4_900)
+    await clock.pass(4_900)
     expect(resolved).toEqual([])
     void coordinator.awaitLoad(['g']).then(() => resolved.push('loaded'))
-    await clock.advance(200)
+    await clock.pass(200)
     expect(resolved).toEqual(['timed out'])
     log.release()
-    await clock.advance(50)
+    await clock.pass(50)
     expect(resolved).toEqual(['timed out', 'loaded'])
   })
 
