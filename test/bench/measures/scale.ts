@@ -19,11 +19,12 @@ const manyPartitions: Row = {
     const partitions = 10_000
     const target = await startOurs({ parent: bench.plan.parent, settings: OUR_SETTINGS })
     await target.makeTopic({ name: TOPIC, partitions, ackAfter: 'fsync' })
-    // No warm-up: the first write to each partition counts.
-    const { figures, result } = await measure(bench, target, 'produce', {
-      ...{ topic: TOPIC, partitions, connections: 8, depth: 256, records: 1, bytes: 100 },
-      ...{ rate: 5000, warmup: 0, seconds: bench.plan.isQuick ? 5 : 30 },
-    })
+    const load = { topic: TOPIC, partitions, connections: 8, depth: 256, records: 1, rate: 5000 }
+    const produceFor = (seconds: number) =>
+      measure(bench, target, 'produce', { ...load, seconds, warmup: 0 })
+    // The first write to each partition also opens it.
+    const opening = await produceFor(3)
+    const { figures, result } = await produceFor(bench.plan.isQuick ? 3 : 30)
     const stopAtMs = performance.now()
     await target.stop()
     const stopSeconds = (performance.now() - stopAtMs) / 1000
@@ -31,7 +32,8 @@ const manyPartitions: Row = {
     return {
       figures: { ours: figures },
       checks: [
-        atMost('longest wait', result.max_us / 1000, 200, 'ms'),
+        atMost('longest wait while opening', opening.result.max_us / 1000, 200, 'ms'),
+        atMost('longest wait afterwards', result.max_us / 1000, 200, 'ms'),
         atMost('shutdown', stopSeconds, 5, 's'),
       ],
     }
