@@ -93,3 +93,9 @@ test('a disk opens, lists and removes files while sockets have taken every descr
     console.log(told.length > 0, fs.readdirSync('/proc/self/fd').length < 40)`
   expect(limited(200, '-n', text)).toBe('true true')
 })
+
+test('shareDescriptors() gives HTTP the connections that Kafka cannot use', () => {
+  const wanted = { connectionsMax: 10_000, httpMax: 10_000, journalFilesMax: 16 }
+  expect(shareDescriptors(20_000, wanted)).toMatchObject({ connections: 10_000, http: 7_367 })
+  expect(shareDescriptors(32_768, wanted)).toMatchObject({ connections: 10_000, http: 10_000 })
+})

@@ -83,14 +83,16 @@ function reportedLimit(): number | null {
 /**
  * Divides `limit` descriptors. The journal and the runtime are served first. Segment files get at
  * least an eighth of the remainder. Connections get the rest up to their configured maximums, with
- * at most a sixth for HTTP.
+ * a sixth set aside for HTTP.
  */
 export function shareDescriptors(limit: number, demand: DescriptorDemand): DescriptorShares {
   const { connectionsMax, httpMax, journalFilesMax } = demand
   const fixed = RUNTIME + RESERVED + journalFilesMax + JOURNAL_EXTRA
   const rest = Math.max(Math.min(limit, LIMIT_MAX) - fixed, 0)
   const clients = rest - Math.max(Math.floor(rest / 8), SEGMENTS_MIN)
-  const http = Math.max(1, Math.min(httpMax, Math.floor(clients / 6)))
+  // HTTP also gets the descriptors that `max.connections` leaves unused.
+  const httpShare = Math.max(Math.floor(clients / 6), clients - connectionsMax)
+  const http = Math.max(1, Math.min(httpMax, httpShare))
   const connections = Math.max(1, Math.min(connectionsMax, clients - http))
   const segments = Math.max(SEGMENTS_MIN, rest - connections - http)
   return { connections, http, segments, reserved: RESERVED }
