@@ -295,7 +295,7 @@ export class Lab {
   async killedCopy(change: (directory: string) => void = () => undefined): Promise<Lab> {
     const from = must(this.directory, 'directory')
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
-    fs.cpSync(from, directory, { recursive: true })
+    copyLiveDirectory(from, directory)
     change(directory)
     const options = { ...this.#options, dataDir: directory }
     return new Lab(await startBroker(options), options, directory)
@@ -304,6 +304,20 @@ export class Lab {
   async close(): Promise<void> {
     await this.#stop()
     if (this.directory !== null) fs.rmSync(this.directory, { recursive: true, force: true })
+  }
+}
+
+/**
+ * Copies the directory of a broker in this process. File operations in flight may rename or delete
+ * a file during the copy. No new ones can start, so a repeated copy succeeds.
+ */
+export function copyLiveDirectory(from: string, to: string, retries = 10): void {
+  try {
+    fs.cpSync(from, to, { recursive: true })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || retries === 0) throw error
+    fs.rmSync(to, { recursive: true, force: true })
+    copyLiveDirectory(from, to, retries - 1)
   }
 }
 

@@ -13,7 +13,7 @@ import { openDisk } from '../../../src/platform/disk.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
-import { Client, openBroker } from '../../broker/harness.ts'
+import { Client, copyLiveDirectory, openBroker } from '../../broker/harness.ts'
 import type { GoldenState } from './state.ts'
 
 /** Disables compaction, so that records do not change during a test. */
@@ -84,7 +84,7 @@ export class Golden {
   /** A copy of the golden directory as it is now, as if the process had been killed. */
   killedCopy(name: string): string {
     const copy = path.join(this.root, name)
-    fs.cpSync(path.join(this.root, 'data'), copy, { recursive: true })
+    copyLiveDirectory(path.join(this.root, 'data'), copy)
     return copy
   }
 
