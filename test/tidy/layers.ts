@@ -12,6 +12,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/wire': 2,
   'src/raft': 2,
   'src/log': 3,
+  'src/peer': 3,
   'src/tier': 4,
   'src/replication': 5,
   'src/cluster': 6,
