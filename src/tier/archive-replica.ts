@@ -37,7 +37,8 @@ export class ArchiveReplica implements ScrubbedArchive {
     isPending: (key: string) => boolean,
   ) {
     const { clock, crypto, pages, graceMs } = context
-    const store = tierStore.storeOf(owner.topicId)
+    const unguarded = tierStore.storeOf(owner.topicId)
+    const store = context.permit?.guard(unguarded) ?? unguarded
     this.tierStore = tierStore
     this.owner = owner
     this.store = store

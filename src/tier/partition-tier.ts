@@ -4,6 +4,9 @@
 // The manifest is cached on local disk so that a broker that starts during a store outage knows
 // which offsets exist. That copy serves only reads. Local segments may be deleted only after this
 // process has loaded the manifest from the store.
+//
+// One object serves one leader epoch. In a cluster the previous leader may still be running, so the
+// new one fences it in the manifest before it uploads.
 import type { Offset } from '../base/units.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
@@ -22,8 +25,10 @@ import type { Mirror } from './mirror/mirror.ts'
 import { ArchiveReplicaSet } from './mirror/replica-set.ts'
 import type { Sweep } from './mirror/sweep.ts'
 import { AbortedLists } from './read/aborted.ts'
+import { readArchiveEnd, type ArchiveEnd } from './read/archive-end.ts'
 import { ColdReader, type ColdLimits } from './read/cold-reader.ts'
 import { findArchivedTime, newestArchivedMs } from './read/time-search.ts'
+import { WritePermit } from './store/write-permit.ts'
 import { expiredTo } from './upload/expiry.ts'
 import type { ArchiveReplica } from './archive-replica.ts'
 import type { PartitionArchive, ArchiveOwner } from './upload/partition-archive.ts'
@@ -57,6 +62,7 @@ export class PartitionTier {
   readonly log: PartitionLog
   readonly owner: ArchiveOwner
   readonly #context: TierContext
+  readonly #permit = new WritePermit()
   readonly #replicas: ArchiveReplicaSet
   readonly #reader: ColdReader
   readonly #aborted: AbortedLists
@@ -78,8 +84,8 @@ export class PartitionTier {
   private constructor(context: TierContext, owner: ArchiveOwner, log: PartitionLog) {
     this.log = log
     this.owner = owner
-    this.#context = context
-    this.#replicas = new ArchiveReplicaSet(context, owner, log)
+    this.#context = { ...context, permit: this.#permit }
+    this.#replicas = new ArchiveReplicaSet(this.#context, owner, log)
     this.#primary = this.#replicas.primary
     this.#uploader = this.#uploaderTo(this.#primary)
     this.#replicas.isUploading = (key) => this.#uploader.isPending(key)
@@ -116,7 +122,7 @@ export class PartitionTier {
   }
 
   #primaryTask(work: Pick<TierTask, 'isSerial' | 'hasWork' | 'step'>): TierTask {
-    const { log } = this
+    const isGone = (): boolean => this.isGone
     const primary = (): ArchiveReplica => this.#primary
     const manifest = (): Manifest | null => this.manifest
     return {
@@ -126,7 +132,7 @@ export class PartitionTier {
         return primary().tierStore
       },
       get isGone(): boolean {
-        return log.closed
+        return isGone()
       },
       get isUnwritten(): boolean {
         return (manifest()?.sequence ?? 0) === 0
@@ -147,6 +153,37 @@ export class PartitionTier {
     return tier
   }
 
+  /**
+   * Ends the leader epoch. Writes in flight are aborted, and this object no longer changes the
+   * stores, the log or its directory. Reads in flight complete. Idempotent.
+   */
+  resign(): void {
+    this.#permit.revoke()
+  }
+
+  /** Whether the epoch has ended or the log is closed. */
+  get isGone(): boolean {
+    return this.#permit.isRevoked || this.log.closed
+  }
+
+  /**
+   * Fences earlier leaders and returns the state at the archive's end, or null if no offset was ever
+   * archived. Throws `retry` while the bucket is unreachable or not claimed, `fenced` if a newer
+   * leader has written, and `closed` after `resign`.
+   */
+  async loadEnd(): Promise<ArchiveEnd | null> {
+    await this.#loadPrimary()
+    if (!(await this.#primary.tierStore.confirm())) {
+      throw new OperatingError(
+        'retry',
+        `Cannot read the end of ${this.name}: this broker has not claimed the bucket`,
+      )
+    }
+    const manifest = await this.archive.fencePredecessors()
+    if (archiveEnd(manifest) === 0) return null
+    return readArchiveEnd({ ...this.#context, store: this.#replicas.readStore }, manifest)
+  }
+
   /** The archive in the primary store. */
   get archive(): PartitionArchive {
     return this.#primary.archive
@@ -158,7 +195,7 @@ export class PartitionTier {
    */
   get archivedEnd(): Offset | null {
     const { manifest, isSuperseded } = this.archive
-    if (!this.#isLoaded || manifest === null || isSuperseded) return null
+    if (!this.#isLoaded || manifest === null || isSuperseded || this.isGone) return null
     const { listed } = this.#replicas
     const required = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
     const ends = [endOf(manifest)]
@@ -177,6 +214,7 @@ export class PartitionTier {
 
   /** All tasks of this partition, for the primary, the mirrors and the stores being emptied. */
   tasks(): TierTask[] {
+    if (this.#permit.isRevoked) return []
     const all = [...this.#primaryTasks]
     for (const mirror of this.#replicas.mirrors()) {
       all.push(
@@ -235,12 +273,12 @@ export class PartitionTier {
     const known = this.#mirrorTasks.get(worker)
     if (known !== undefined) return known
     const { tierStore: at, archive } = worker.replica
-    const { log } = this
+    const isGone = (): boolean => this.isGone
     const task: TierTask = {
       tier: this,
       tierStore: at,
       get isGone(): boolean {
-        return log.closed
+        return isGone()
       },
       get isUnwritten(): boolean {
         return (archive.manifest?.sequence ?? 0) === 0
@@ -261,9 +299,22 @@ export class PartitionTier {
   /** Whether `step` has something to do. */
   hasWork(limit: Offset): boolean {
     if (this.archive.fenced !== null || !this.#primary.tierStore.claimed) return false
-    if (this.archive.isSuperseded) return true
+    if (this.archive.isSuperseded || this.#mustFence(limit)) return true
     if (!this.#isLoaded || this.#startFor(limit) > this.log.logStart) return true
     return this.#replicas.canMove || this.#uploader.hasWork(limit)
+  }
+
+  /** Whether an earlier leader could still replace the head. An idle partition needs no head. */
+  #mustFence(limit: Offset): boolean {
+    const { manifest } = this.archive
+    if (manifest === null || !this.#hasPredecessor) return false
+    if (manifest.sequence === 0) return this.#uploader.hasWork(limit)
+    return manifest.writerEpoch < this.owner.epoch
+  }
+
+  /** Whether another broker may have led the partition. */
+  get #hasPredecessor(): boolean {
+    return this.owner.epoch > 0 && this.#context.hasPeers()
   }
 
   /** Whether this leader may change the archive, according to the last known manifest. */
@@ -303,6 +354,8 @@ export class PartitionTier {
     const { archive, garbage } = this.#primary
     // A deposed leader must get the `fenced` error even if it has nothing to upload.
     if (archive.isSuperseded) await archive.confirm()
+    if (this.#mustFence(limit)) await archive.fencePredecessors()
+    this.#permit.check()
     await this.log.advanceLogStart(this.#startFor(limit))
     // Move the primary only if the target is current. Until then its mirror task catches it up.
     const { canMove } = this.#replicas
@@ -329,7 +382,7 @@ export class PartitionTier {
   async #save(): Promise<void> {
     const { manifest } = this.archive
     // A closed log may belong to a deleted topic whose directory is being removed.
-    if (manifest === null || !this.#isUnsaved || this.log.closed) return
+    if (manifest === null || !this.#isUnsaved || this.isGone) return
     await saveLocalManifest(this.#context, manifest)
     this.#savedNonce = manifest.nonce
   }
@@ -341,7 +394,7 @@ export class PartitionTier {
 
   /** Finds the primary store and loads its manifest. */
   async #loadPrimary(): Promise<Manifest> {
-    await this.#replicas.resolvePrimary(this.#fallbackManifest !== null)
+    await this.#replicas.resolvePrimary(this.#fallbackManifest !== null || this.#hasPredecessor)
     this.#updatePrimary()
     const { archive } = this.#primary
     if (this.#fallbackManifest !== null) archive.seed(this.#fallbackManifest)

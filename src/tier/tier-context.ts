@@ -11,6 +11,7 @@ import type { BlockReader } from './read/block-reader.ts'
 import type { PartMemory } from './upload/part-memory.ts'
 import type { PageCache } from './read/page-cache.ts'
 import type { StoreHealth } from './store/failover.ts'
+import type { WritePermit } from './store/write-permit.ts'
 
 /** One of the stores of a broker. */
 export interface TierStore {
@@ -41,6 +42,8 @@ export interface ReplicaContext {
   readonly graceMs: number
   /** The number of times the cluster has been restored, or null if not yet known. */
   generation(): number | null
+  /** Guards the writes of a partition's leader. Absent outside a broker. */
+  readonly permit?: WritePermit
 }
 
 /** Shared resources needed to copy between stores. */
@@ -63,4 +66,6 @@ export interface TierContext extends MirrorContext {
   readonly blocks: BlockReader
   /** The broker's stores. The first is the default for topics that list none. */
   readonly stores: readonly TierStore[]
+  /** Whether the cluster has other brokers, which may have led the partitions before. */
+  hasPeers(): boolean
 }

@@ -45,6 +45,8 @@ export interface TierDeps {
   confirm(store: ObjectStore): Promise<void>
   /** The number of times the cluster has been restored, or null if not yet known. */
   generation(): number | null
+  /** Whether the cluster has other brokers. Defaults to false. */
+  hasPeers?(): boolean
   /** Whether producers are waiting. Background work is throttled while they are. */
   isBusy(): boolean
   /** Hands a promise to the supervisor. */
@@ -155,6 +157,7 @@ export class Tier {
       graceMs: options.graceMs,
       stores: this.#stores,
       generation: () => deps.generation(),
+      hasPeers: () => deps.hasPeers?.() ?? false,
       mirrored: mirrorMetrics(telemetry),
       log: (level, event, fields) => telemetry.log(level, event, fields),
     }
@@ -187,6 +190,11 @@ export class Tier {
   /** The stores. The first also holds the objects that belong to no topic. */
   get stores(): readonly ClaimedStore[] {
     return this.#stores
+  }
+
+  /** Whether this broker has verified that it sees the cluster's bucket. */
+  get isShared(): boolean {
+    return this.#stores.some(({ claimed }) => claimed)
   }
 
   /** Opens the archive of a partition. */
@@ -232,6 +240,7 @@ export class Tier {
     const waiting = new Map<TierStore, QueuedTask[]>()
     for (const partition of this.#partitions()) {
       const { tier } = partition
+      if (tier.isGone) continue
       rollIfOverdue(tier.log, wallMs)
       const limit = partition.limit()
       for (const task of tier.tasks()) {
@@ -290,11 +299,12 @@ export class Tier {
       this.#backoff.reset(task)
       // Repeating a step that made no progress would spin, so wait for the next poll.
       if (task.isSerial || (segments === 0 && tier.manifest === before)) return
-    } while (!this.#closed && !tier.log.closed && task.hasWork(limit()))
+    } while (!this.#closed && !task.isGone && task.hasWork(limit()))
   }
 
   /** Handles a failure. `fenced` may mean a restore elsewhere, so it rechecks bucket ownership. */
   async #handleError(task: TierTask, error: Error): Promise<void> {
+    if (task.isGone) return
     const isFenced = error instanceof OperatingError && error.kind === 'fenced'
     const ownsBucket = !isFenced || (await task.tierStore.confirm().catch(() => true))
     if (ownsBucket) this.#recordFailure(task, error)

@@ -217,6 +217,7 @@ async function openTier(
     graceMs: GRACE_MS,
     stores: Array.from(buckets, ([name, bucket]) => preclaimedStore(name, bucket.connect())),
     generation: () => 0,
+    hasPeers: () => false,
     log: () => undefined,
     mirrored: uncounted(),
   }

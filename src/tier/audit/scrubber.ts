@@ -22,6 +22,8 @@ export interface AuditedBytes {
 export interface ScrubbedArchive {
   /** Name used in log messages. */
   readonly name: string
+  /** True once this broker no longer leads the partition in the archive's epoch. */
+  readonly isGone?: boolean
   /** Checks that every referenced object exists with the right size, and reports orphans. */
   audit(segment: (entry: SegmentEntry) => void): AsyncIterable<AuditFinding>
   /**
@@ -59,6 +61,8 @@ const FAULTS: readonly AuditFault[] = ['missing', 'mismatched', 'orphaned', 'ove
 const LOGGED_MAX = 10_000
 /** Maximum segments read per partition and round. The next round continues from there. */
 const SEGMENTS_PER_ROUND = 10_000
+
+const isGone = (archive: ScrubbedArchive): boolean => archive.isGone === true
 
 /** Scrubs the archives of one broker. */
 export class Scrubber {
@@ -123,10 +127,12 @@ export class Scrubber {
     const faultCounts = new Map<AuditFault, number>()
     for (const archive of this.#deps.archives()) {
       if (this.#closed) return
+      if (isGone(archive)) continue
       try {
         await this.#scrub(archive, faultCounts)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
+        if (isGone(archive)) continue
         if (!this.#deps.isKnown(error)) {
           // Uploads and reads already warn about transient outages.
           const level = error.kind === 'retry' ? 'info' : 'warn'
@@ -172,6 +178,8 @@ export class Scrubber {
       first ??= entry.base
     })
     for await (const finding of audit) {
+      // The next leader may have deleted objects that the audited manifest references.
+      if (isGone(archive)) return
       if (finding.fault === 'orphaned') orphans.push(finding.key)
       this.#report(archive, finding, faultCounts)
     }
@@ -192,7 +200,7 @@ export class Scrubber {
     for (let count = 0; count < SEGMENTS_PER_ROUND && !this.#closed; count++) {
       const beganMs = clock.monotonicMs()
       const audited = await archive.auditBytes(at)
-      if (audited === null) {
+      if (audited === null || isGone(archive)) {
         this.#resumeOffsets.delete(archive.name)
         return
       }

@@ -4,31 +4,23 @@
 // 2. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
 // 3. Write the gap segment and the start offsets to local disk, as a running log would.
 import { hex } from '../../base/bytes.ts'
-import { FormatError, OperatingError } from '../../base/errors.ts'
+import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
-import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/units.ts'
+import { leaderEpoch, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { Directories } from '../../log/store/directories.ts'
 import { partitionDirectory } from '../../log/store/log-host.ts'
 import { saveLogStart } from '../../log/partition/log-start.ts'
 import { segmentPath } from '../../log/segment/segment.ts'
-import {
-  FOOTER_BYTES,
-  SectionKind,
-  decodeFooter,
-  sectionOf,
-} from '../../log/segment/segment-format.ts'
 import { decodeProducers } from '../../log/state/producer-snapshot.ts'
 import { Producers, type ProducerLimits } from '../../log/state/producers.ts'
-import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { headKey, segmentKey } from '../keys.ts'
 import { withLineage, withSegments } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, archiveSize, type Manifest } from '../manifest/manifest.ts'
-import { placeKey } from '../read/block-reader.ts'
-import { locateOffset } from '../read/locate.ts'
+import { readArchiveEnd } from '../read/archive-end.ts'
 import { PageCache } from '../read/page-cache.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
 import { PartitionArchive, readHead, type ArchiveOwner } from '../upload/partition-archive.ts'
@@ -104,7 +96,11 @@ async function takeOver(
     const before = await archive.load()
     const gap = new OffsetGap(archiveEnd(before))
     const { base: archivedEnd, end: nextOffset } = gap
-    const producers = await producersAt(store, crypto, before, pages)
+    const encoded = (await readArchiveEnd(deps, before)).producers
+    const producers =
+      encoded === null
+        ? new Producers(ANY_PRODUCERS)
+        : decodeProducers(new Reader(encoded), ANY_PRODUCERS)
     const segment = gap.segment(ports, epoch, producers)
     const entry = await putGap(ports, { ...owner, epoch }, segment)
     const manifest = await archive.change((current) => {
@@ -165,46 +161,4 @@ async function writeLocalFiles(
   // Syncs the directory as well.
   await saveLogStart(disk, directory, { log: manifest.logStart, local: base })
   await saveLocalManifest({ disk, crypto }, manifest)
-}
-
-/** Reads the producer state from the trailer of the last archived segment. */
-async function producersAt(
-  store: ObjectStore,
-  crypto: Crypto,
-  manifest: Manifest,
-  pages: PageCache,
-): Promise<Producers> {
-  if (manifest.pages.length + manifest.entries.length === 0) return new Producers(ANY_PRODUCERS)
-  const last = offset(archiveEnd(manifest) - 1)
-  const entry = await locateOffset(manifest, last, (ref) => pages.load(store, manifest, ref))
-  if (entry === null) throw new FormatError('No segment contains the last archived offset')
-  const key = placeKey({ store, identity: manifest, entry })
-  const range = { from: entry.dataLength, to: entry.objectBytes }
-  const trailer = (await store.get(key, { range }))?.bytes
-  try {
-    if (trailer?.length !== range.to - range.from) throw new FormatError('Trailer is truncated')
-    return decodeTrailer(crypto, trailer, entry)
-  } catch (error) {
-    if (!(error instanceof FormatError)) throw error
-    const message = `Cannot restore ${key}: its trailer is not what was archived`
-    throw new OperatingError('corrupt', message, error)
-  }
-}
-
-/** Decodes the producer state. Throws FormatError if any part of the trailer is corrupt. */
-function decodeTrailer(
-  crypto: Crypto,
-  trailer: Uint8Array,
-  { objectBase, end, dataLength, objectBytes }: SegmentEntry,
-): Producers {
-  const footer = decodeFooter(crypto, trailer, objectBytes)
-  const matches =
-    footer.baseOffset === objectBase &&
-    footer.endOffset === end &&
-    footer.dataLength === dataLength &&
-    footer.trailerCrc === crypto.crc32c(trailer.subarray(0, trailer.length - FOOTER_BYTES))
-  const place = sectionOf(footer, SectionKind.producers)
-  if (!matches || place === null) throw new FormatError('Trailer does not match the segment')
-  const at = place.position - dataLength
-  return decodeProducers(new Reader(trailer.subarray(at, at + place.length)), ANY_PRODUCERS)
 }

@@ -76,6 +76,10 @@ export class Mirror implements ScrubbedArchive {
     return this.replica.name
   }
 
+  get isGone(): boolean {
+    return this.#deps.context.permit?.isRevoked === true
+  }
+
   /** Whether the mirror matches the primary's last known manifest. */
   get isCurrent(): boolean {
     return this.#deps.primary().archive.manifest?.nonce === this.#mirroredNonce

@@ -87,7 +87,7 @@ export class ArchiveReplicaSet {
 
   /**
    * Reads the stores' manifests to find the primary, unless it is already known. `hadArchive` means
-   * that local disk has a record of an existing archive.
+   * that local disk has a record of an archive, or that another broker may have created one.
    */
   async resolvePrimary(hadArchive: boolean): Promise<void> {
     if (this.#isResolved) return

@@ -107,6 +107,12 @@ export class PartitionArchive {
     return manifest
   }
 
+  /** Rewrites the head in this leader's epoch, so that all writes of earlier leaders fail. */
+  fencePredecessors(): Promise<Manifest> {
+    const { epoch } = this.owner
+    return this.change((head) => (head.sequence > 0 && head.writerEpoch === epoch ? null : head))
+  }
+
   /**
    * Replaces the manifest with the result of `apply` and returns the stored manifest. `apply` runs
    * again after each conflict and may return null to change nothing. Throws `fenced` if a newer

@@ -15,6 +15,7 @@ import { segmentKey } from '../keys.ts'
 import { trimmed, withLineage, withMerged, withSegments, type Trimmed } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../manifest/manifest.ts'
+import type { WritePermit } from '../store/write-permit.ts'
 import type { PartMemory } from './part-memory.ts'
 import type { PartitionArchive } from './partition-archive.ts'
 import { mergeSegments, planMerge, type MergePlan } from './merger.ts'
@@ -29,6 +30,8 @@ export interface UploaderDeps extends PutDeps {
   readonly memory: PartMemory
   /** Buffer pool for merge inputs. Without it each read allocates. */
   readonly readMemory?: ObjectMemory
+  /** Once it is revoked, the log belongs to a follower and must not be read. */
+  readonly permit?: WritePermit
 }
 
 /** The amount uploaded by one step. */
@@ -98,6 +101,7 @@ export class Uploader {
   }
 
   #plan(manifest: Manifest, limit: Offset): UploadPlan {
+    this.#deps.permit?.check()
     const { segments, logStart } = this.#log
     const archivedEnd = endOf(trimmed(manifest, logStart).manifest)
     return planUpload(segments, { logStart, archivedEnd, limit, countMax: SEGMENTS_PER_STEP })
@@ -208,6 +212,7 @@ export class Uploader {
     const last = must(uploaded.at(-1), 'A last segment')
     let removed: Trimmed | null = null
     const after = await this.#archive.change((manifest) => {
+      this.#deps.permit?.check()
       // Reset on each attempt, because only the successful write trims anything.
       removed = null
       const start = trimmed(manifest, this.#log.logStart)
