@@ -1,0 +1,101 @@
+// The sending side of a stream. A leader streams its log to members and learners. A follower streams
+// its log to a new leader that lacks some of it. The driver sets the pace: it calls `sendStarts`,
+// reads the records that are due and passes them to `sendRecords`.
+//
+//   begun ──at──▶ flowing        begun ──behind──▶ resetting ──at──▶ flowing
+import type { Ack, At, Behind, Records } from './messages.ts'
+import type { Core, Stream } from './state.ts'
+import { streamTo } from './state.ts'
+
+/** Opens a stream to replica `to`. It replaces an existing one. */
+export function beginStream(core: Core, to: number): void {
+  const { state, log } = core
+  endStream(core, to)
+  state.streams.push({
+    to,
+    stage: 'begun',
+    lastEpoch: -1,
+    end: -1,
+    ackedEnd: -1,
+    ackedLogStart: 0,
+    confirmed: 0,
+  })
+  const { epoch } = state.assignment
+  const { end, localStart } = log
+  core.send(to, { kind: 'begin', epoch, lineage: log.lineage(), end, localStart })
+}
+
+/** Drops the stream to replica `to` with its acknowledgements. */
+export function endStream({ state }: Core, to: number): void {
+  state.streams = state.streams.filter((stream) => stream.to !== to)
+}
+
+/** Continues the stream at the receiver's position. */
+export function onAt({ state }: Core, from: number, message: At): void {
+  const stream = streamTo(state, from)
+  if (stream === undefined || stream.stage === 'flowing') return
+  stream.stage = 'flowing'
+  stream.lastEpoch = message.lastEpoch
+  stream.end = message.end
+}
+
+/** Tells a receiver without usable records where to begin. */
+export function onBehind(core: Core, from: number, message: Behind): void {
+  const stream = streamTo(core.state, from)
+  if (stream === undefined || stream.stage === 'resetting') return
+  stream.stage = 'resetting'
+  stream.ackedEnd = -1
+  const baseline = core.log.baseline(message.hasArchive)
+  core.send(from, { kind: 'reset', epoch: message.epoch, ...baseline })
+}
+
+/** Records an acknowledgement. */
+export function onAck({ state }: Core, from: number, message: Ack): void {
+  const stream = streamTo(state, from)
+  // An end that reaches the epoch's start offset does not prove that the start itself is held.
+  if (stream === undefined || message.lastEpoch !== state.assignment.epoch) return
+  stream.ackedEnd = Math.max(stream.ackedEnd, message.end)
+  stream.ackedLogStart = message.logStart
+}
+
+/**
+ * Sends the epoch starts that are due. Returns the offset up to which records may follow, or -1 if
+ * the stream is not flowing.
+ */
+export function sendStarts(core: Core, stream: Stream): number {
+  const { state, log } = core
+  if (stream.stage !== 'flowing') return -1
+  if (stream.end < log.localStart) {
+    // Retention has overtaken the receiver.
+    beginStream(core, stream.to)
+    return -1
+  }
+  if (stream.lastEpoch === log.lastEpoch) return log.end
+  const { epoch } = state.assignment
+  for (const next of log.lineage()) {
+    const { lastEpoch, end } = stream
+    if (next.epoch <= lastEpoch) continue
+    if (next.start > end && lastEpoch >= 0) return next.start
+    core.send(stream.to, { kind: 'start', epoch, lastEpoch, end, started: next.epoch })
+    stream.lastEpoch = next.epoch
+  }
+  return log.end
+}
+
+/** Sends the records that follow the stream's position, with the current offsets. */
+export function sendRecords(core: Core, stream: Stream, records: Records): void {
+  const { state, log } = core
+  core.send(stream.to, {
+    kind: 'append',
+    epoch: state.assignment.epoch,
+    lastEpoch: stream.lastEpoch,
+    end: stream.end,
+    to: records.to,
+    segmentBase: records.segmentBase,
+    parts: records.parts,
+    highWatermark: state.highWatermark,
+    logStart: log.logStart,
+    localStart: log.localStart,
+  })
+  stream.end = records.to
+}
