@@ -2,8 +2,14 @@
 // runs an instant's turns after its events. Simultaneous events run in scheduling order or in a
 // seeded random order. Each process has a SimClock that can drift, jump, stall and be killed.
 import { assert } from '../../src/base/assert.ts'
+import { asError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
+
+const RESOLVED = Promise.resolve()
+const IS_NODE = !('Deno' in globalThis || 'Bun' in globalThis)
+/** Events between two turns of the real event loop in a self-contained simulation. */
+const TICKS_MAX = 2048
 
 interface Event {
   readonly atMs: number
@@ -20,6 +26,8 @@ export interface SchedulerOptions {
   readonly shuffle?: Prng
   /** Event limit that stops a simulation that never becomes idle. */
   readonly eventsMax?: number
+  /** Set if no code waits for real I/O or timers. Events then run several times faster. */
+  readonly isSelfContained?: boolean
 }
 
 /** The event queue of a simulation. */
@@ -27,6 +35,7 @@ export class Scheduler {
   readonly #heap: Event[] = []
   readonly #shuffle: Prng | undefined
   readonly #eventsMax: number
+  readonly #usesTicks: boolean
   #turns: (() => void)[] = []
   #nowMs = 0
   #sequence = 0
@@ -36,6 +45,7 @@ export class Scheduler {
   constructor(options: SchedulerOptions = {}) {
     this.#shuffle = options.shuffle
     this.#eventsMax = options.eventsMax ?? 10_000_000
+    this.#usesTicks = IS_NODE && options.isSelfContained === true
   }
 
   /** Virtual milliseconds since the beginning. */
@@ -46,6 +56,11 @@ export class Scheduler {
   /** The number of scheduled events, excluding turns. */
   get pending(): number {
     return this.#live
+  }
+
+  /** The number of events ever scheduled. */
+  get scheduled(): number {
+    return this.#sequence
   }
 
   /** Schedules `run` after `delayMs`. */
@@ -95,12 +110,22 @@ export class Scheduler {
     assert(!this.#running, 'A scheduler runs once at a time')
     this.#running = true
     try {
-      for (let count = 0; ; count++) {
-        assert(count < this.#eventsMax, 'A simulation comes to rest')
-        await microtasks()
-        if (!shouldContinue()) return
-        if (!this.#step(untilMs)) return
-      }
+      await new Promise<void>((resolve, reject) => {
+        let count = 0
+        const next = (): void => {
+          try {
+            assert(count++ < this.#eventsMax, 'A simulation comes to rest')
+            if (!shouldContinue() || !this.#step(untilMs)) resolve()
+            else if (this.#usesTicks && count % TICKS_MAX !== 0) void RESOLVED.then(tick)
+            else setImmediate(next)
+          } catch (error) {
+            reject(asError(error))
+          }
+        }
+        // Node runs a tick that a microtask has queued only when no microtask is left.
+        const tick = (): void => process.nextTick(next)
+        setImmediate(next)
+      })
     } finally {
       this.#running = false
     }
@@ -168,12 +193,6 @@ const before = (a: Event, b: Event): boolean =>
     : a.rank !== b.rank
       ? a.rank < b.rank
       : a.sequence < b.sequence
-
-/** Resolves once every promise reaction that can run has run. */
-const microtasks = (): Promise<void> =>
-  new Promise((resolve) => {
-    setImmediate(resolve)
-  })
 
 /** How a simulated process sees time. */
 export interface SimClockOptions {

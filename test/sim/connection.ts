@@ -11,7 +11,7 @@ import type { Connection, ConnectionHandler } from '../../src/ports/network.ts'
 export interface Link {
   readonly options: { readonly windowBytes: number }
   carry(from: string, to: string, arrive: () => void): void
-  soon(run: () => void): void
+  soon(host: string, run: () => void): void
   piece(length: number): number
   forget(connection: SimConnection): void
 }
@@ -23,6 +23,8 @@ interface Queued {
 
 /** Size of the simulated transport's own receive buffer. */
 const RECEIVE_BYTES = 64 * 1024
+/** Deliveries never nest, so all connections share one receive buffer. */
+const RECEIVE_MEMORY = new Uint8Array(RECEIVE_BYTES)
 
 /** One end of a connection. */
 export class SimConnection implements Connection {
@@ -43,7 +45,6 @@ export class SimConnection implements Connection {
   /** Deliveries in flight to the peer, in order. */
   readonly #deliveries: (() => void)[] = []
   readonly #arrived: Uint8Array[] = []
-  readonly #memory = new Uint8Array(RECEIVE_BYTES)
   #paused = false
   #delivering = false
   #ended = false
@@ -97,13 +98,13 @@ export class SimConnection implements Connection {
   resume(): void {
     if (!this.#paused) return
     this.#paused = false
-    this.#link.soon(() => this.#deliver())
+    this.#soon(() => this.#deliver())
   }
 
   end(): void {
     if (this.#ended) return
     this.#ended = true
-    this.#link.soon(() => this.#finishIfSent())
+    this.#soon(() => this.#finishIfSent())
   }
 
   destroy(): void {
@@ -123,6 +124,10 @@ export class SimConnection implements Connection {
     this.#handler = null
     this.#queue.length = 0
     this.#close(undefined)
+  }
+
+  #soon(run: () => void): void {
+    this.#link.soon(this.host, run)
   }
 
   #toOther(arrive: (other: SimConnection) => void): void {
@@ -158,7 +163,7 @@ export class SimConnection implements Connection {
   #notifyWritten(written: (() => void) | undefined): void {
     if (written === undefined) return
     this.#writtenCallbacks.push(written)
-    this.#link.soon(() => {
+    this.#soon(() => {
       const next = this.#writtenCallbacks.shift()
       if (!this.#vanished) next?.()
     })
@@ -182,18 +187,19 @@ export class SimConnection implements Connection {
 
   #deliverOne(chunk: Uint8Array): void {
     const wanted = this.#ended ? null : (this.#handler?.receiveInto?.() ?? null)
-    const memory = wanted === null || wanted.length === 0 ? this.#memory : wanted
+    const memory = wanted === null || wanted.length === 0 ? RECEIVE_MEMORY : wanted
     const count = Math.min(chunk.length, memory.length)
     memory.set(chunk.subarray(0, count))
     if (count < chunk.length) this.#arrived.unshift(chunk.subarray(count))
     // Reopen the sender's window. Window updates have no simulated latency.
     const other = this.other
-    this.#link.soon(() => {
-      if (other !== null) other.#granted(count)
-    })
+    if (other !== null) {
+      if (other.#queue.length === 0 && !other.#backlogged) other.#windowLeft += count
+      else other.#soon(() => other.#granted(count))
+    }
     if (!this.#ended) this.#handler?.onBytes(memory.subarray(0, count))
     // Poison the borrowed buffer to expose handlers that keep it.
-    if (memory === this.#memory) memory.fill(0xee, 0, count)
+    if (memory === RECEIVE_MEMORY) memory.fill(0xee, 0, count)
   }
 
   #granted(count: number): void {
@@ -223,6 +229,7 @@ export class SimConnection implements Connection {
     this.#ended = true
     this.#finishIfSent()
     if (this.#finished) this.#close(undefined)
+    else if (this.other === null) this.#close(new Error('write EPIPE'))
   }
 
   #close(error: Error | undefined): void {
@@ -236,7 +243,7 @@ export class SimConnection implements Connection {
     for (const item of this.#queue.splice(0)) this.#notifyWritten(item.written)
     this.#queuedBytes = 0
     this.#arrived.length = 0
-    this.#link.soon(() => {
+    this.#soon(() => {
       handler?.onClose(error)
     })
   }

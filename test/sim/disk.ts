@@ -46,6 +46,8 @@ export class SimDisk implements Disk, FileHost {
   #incarnation = 0
   readonly #locks = new Set<string>()
   readonly #open = new Set<SimFile>()
+  /** Completions deferred by a stall, in order. */
+  #held: (() => void)[] | null = null
 
   constructor(
     scheduler: Scheduler,
@@ -172,6 +174,34 @@ export class SimDisk implements Disk, FileHost {
     this.#incarnation++
     this.#locks.clear()
     this.#open.clear()
+    this.#held = null
+  }
+
+  /** Completes no call until `wake`, like a hung device. */
+  stall(): void {
+    this.#held ??= []
+  }
+
+  /** Ends a stall. */
+  wake(): void {
+    const held = this.#held ?? []
+    this.#held = null
+    for (const complete of held) this.#scheduler.schedule(0, complete)
+  }
+
+  /** Returns a disk with the current content, like a file system snapshot. */
+  copy(): SimDisk {
+    const root = this.#root.afterCrash((states) => states - 1, null)
+    return new SimDisk(this.#scheduler, this.#prng.fork(), this.#options, root)
+  }
+
+  /** The paths of all files. Bypasses delays and faults. */
+  paths(): string[] {
+    const below = (directory: DirectoryNode, prefix: string): string[] =>
+      [...directory.entries].flatMap(([name, node]) =>
+        node.kind === 'file' ? [prefix + name] : below(node, `${prefix}${name}/`),
+      )
+    return below(this.#root, '')
   }
 
   /**
@@ -220,9 +250,12 @@ export class SimDisk implements Disk, FileHost {
     const [least, most] = (this.#options.latencies ?? fastDevice)[kind]
     const incarnation = this.#incarnation
     return new Promise((resolve) => {
-      this.#scheduler.schedule(least + this.#prng.float() * (most - least), () => {
-        if (incarnation === this.#incarnation) resolve()
-      })
+      const complete = (): void => {
+        if (incarnation !== this.#incarnation) return
+        if (this.#held === null) resolve()
+        else this.#held.push(complete)
+      }
+      this.#scheduler.schedule(least + this.#prng.float() * (most - least), complete)
     })
   }
 

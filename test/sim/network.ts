@@ -37,22 +37,27 @@ export class SimNetwork implements Link {
   /** Faults that happened, by name. */
   readonly counts = { cut: 0, reset: 0, silenced: 0, refused: 0 }
   readonly options: Required<SimNetworkOptions>
+  /** The current one-way delay. It starts as `options.latencyMs`. */
+  latencyMs: readonly [number, number]
   readonly #scheduler: Scheduler
   readonly #prng: Prng
   readonly #listeners = new Map<string, Accept>()
   readonly #cuts = new Set<string>()
   readonly #silent = new Set<string>()
   readonly #connections = new Set<SimConnection>()
-  /** Deliveries blocked by a partition, by direction. */
-  readonly #waiting = new Map<string, (() => void)[]>()
+  /** Deliveries blocked by a partition. */
+  readonly #waiting: (() => void)[] = []
   /** Counts each host's process deaths, so that old operations cannot reach a new process. */
   readonly #incarnations = new Map<string, number>()
+  /** Events that wait for a suspended process, by host. */
+  readonly #stalled = new Map<string, (() => void)[]>()
   #nextPort = 40_000
 
   constructor(scheduler: Scheduler, prng: Prng, options: SimNetworkOptions = {}) {
     this.#scheduler = scheduler
     this.#prng = prng
     this.options = { ...defaults, ...options }
+    this.latencyMs = this.options.latencyMs
   }
 
   /** The network as the process on `host` sees it. Its own host is also 'localhost' to it. */
@@ -76,9 +81,19 @@ export class SimNetwork implements Link {
   /** Removes all partitions and delivers the blocked traffic. */
   heal(): void {
     this.#cuts.clear()
-    const waiting = [...this.#waiting.values()].flat()
-    this.#waiting.clear()
-    for (const go of waiting) this.#scheduler.schedule(this.#latencyMs(), go)
+    for (const resend of this.#waiting.splice(0)) resend()
+  }
+
+  /** Suspends the process on `host`. It receives nothing until `wake`. */
+  stall(host: string): void {
+    if (!this.#stalled.has(host)) this.#stalled.set(host, [])
+  }
+
+  /** Resumes a suspended process. */
+  wake(host: string): void {
+    const held = this.#stalled.get(host) ?? []
+    this.#stalled.delete(host)
+    for (const run of held) this.#scheduler.schedule(0, () => this.#runOn(host, run))
   }
 
   /** Breaks every connection between two hosts with an error at both ends. */
@@ -86,8 +101,9 @@ export class SimNetwork implements Link {
     for (const connection of [...this.#connections]) {
       if (connection.host !== host || connection.peerHost !== other) continue
       this.counts.reset++
+      const peer = connection.other
       connection.fail(new Error('read ECONNRESET'))
-      connection.other?.fail(new Error('read ECONNRESET'))
+      peer?.fail(new Error('read ECONNRESET'))
     }
   }
 
@@ -97,6 +113,7 @@ export class SimNetwork implements Link {
    */
   kill(host: string, how: 'killed' | 'powered off'): void {
     this.#incarnations.set(host, this.#incarnation(host) + 1)
+    this.wake(host)
     for (const key of [...this.#listeners.keys()]) {
       if (key.startsWith(`${host}|`)) this.#listeners.delete(key)
     }
@@ -131,19 +148,26 @@ export class SimNetwork implements Link {
 
   /** Calls `arrive` after the link's latency, unless either host is powered off. */
   carry(from: string, to: string, arrive: () => void): void {
-    const direction = `${from}>${to}`
     this.#scheduler.schedule(this.#latencyMs(), () => {
       if (this.#silent.has(to) || this.#silent.has(from)) return
-      const held = this.#waiting.get(direction)
-      if (!this.#cuts.has(direction)) arrive()
-      else if (held === undefined) this.#waiting.set(direction, [arrive])
-      else held.push(arrive)
+      if (this.#cuts.size === 0 || !this.#cuts.has(`${from}>${to}`)) this.#runOn(to, arrive)
+      else this.#waiting.push(() => this.carry(from, to, arrive))
     })
   }
 
-  /** Runs `run` in an event of its own. */
-  soon(run: () => void): void {
-    this.#scheduler.schedule(0, run)
+  /** Runs `run` in an event of its own, unless the process on `host` dies first. */
+  soon(host: string, run: () => void): void {
+    const incarnation = this.#incarnation(host)
+    const guarded = (): void => {
+      if (incarnation === this.#incarnation(host)) run()
+    }
+    this.#scheduler.schedule(0, () => this.#runOn(host, guarded))
+  }
+
+  #runOn(host: string, run: () => void): void {
+    const held = this.#stalled.get(host)
+    if (held === undefined) run()
+    else held.push(run)
   }
 
   /** Length of the next piece of a chunk of `length` bytes. */
@@ -161,8 +185,8 @@ export class SimNetwork implements Link {
   }
 
   #latencyMs(): number {
-    const [least, most] = this.options.latencyMs
-    return least + this.#prng.float() * (most - least)
+    const range = this.latencyMs
+    return range[0] + this.#prng.float() * (range[1] - range[0])
   }
 
   async #listen(host: string, port: number, accept: Accept): Promise<Listener> {
@@ -192,7 +216,7 @@ export class SimNetwork implements Link {
         cancelTimeout()
         this.counts.refused++
         const text = `Cannot connect to ${to.host}:${to.port}: ${why}`
-        reject(new OperatingError('retry', text))
+        reject(new OperatingError('retry', text, Object.assign(new Error(why), { code: why })))
       }
       const cancelTimeout = this.#scheduler.schedule(this.options.connectMs, () =>
         refuse('ETIMEDOUT'),
@@ -205,9 +229,8 @@ export class SimNetwork implements Link {
           return
         }
         this.carry(to.host, from, () => {
-          const gone =
-            incarnation !== this.#incarnation(from) || this.#listeners.get(key) !== accept
-          if (over || gone) return
+          if (this.#listeners.get(key) !== accept) refuse('ECONNREFUSED')
+          if (over || incarnation !== this.#incarnation(from) || this.#stalled.has(to.host)) return
           over = true
           cancelTimeout()
           const [near, far] = this.#pair(from, to)

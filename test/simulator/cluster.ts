@@ -1,0 +1,193 @@
+// A cluster of production brokers on a simulated clock, network, disks and object store.
+// `SimCluster.run` advances virtual time whenever its scenario waits, and the same seed gives the
+// same run. SIM_LOG=1 prints the brokers' logs. cluster.test.ts has examples.
+import { must } from '../../src/base/assert.ts'
+import { Prng } from '../../src/base/prng.ts'
+import { Scheduler, SimClock } from '../sim/clock.ts'
+import type { SimDiskOptions } from '../sim/disk.ts'
+import { SimNetwork } from '../sim/network.ts'
+import type { SimNetworkOptions } from '../sim/network.ts'
+import { SimBucket } from '../sim/object-store.ts'
+import type { SimBucketOptions } from '../sim/object-store.ts'
+import { SimClient } from './client.ts'
+import { KAFKA_PORT } from './kafka-connection.ts'
+import { hostOf, Machine } from './machine.ts'
+import type { LogLine, World } from './machine.ts'
+
+type SettingValues = Readonly<Record<string, string>>
+
+/** Options of a SimCluster. */
+export interface SimClusterOptions {
+  readonly seed?: number
+  /** The number of founding brokers, with ids from 1. Defaults to 3. */
+  readonly brokers?: number
+  /** Broker settings. Ranges are not checked, so `log.segment.bytes` can be tiny. */
+  readonly settings?: SettingValues | ((id: number) => SettingValues)
+  /** If false, the scenario starts the brokers. */
+  readonly start?: boolean
+  /** Virtual time after which the scenario fails. Defaults to 20 minutes. */
+  readonly limitMs?: number
+  readonly disk?: SimDiskOptions
+  readonly network?: SimNetworkOptions
+  readonly bucket?: SimBucketOptions
+  readonly onLog?: (line: LogLine) => void
+}
+
+const SMALL_BROKER: SettingValues = {
+  'cache.bytes': String(16 << 20),
+  'journal.file.bytes': String(1 << 20),
+  'disk.reserve.bytes': '0',
+  'tier.cache.bytes': '0',
+  'tier.cache.memory.bytes': String(1 << 20),
+  'tier.read.bytes': String(4 << 20),
+  'offsets.topic.num.partitions': '2',
+  'group.initial.rebalance.delay.ms': '0',
+}
+
+const PRINTS_LOG = process.env['SIM_LOG'] !== undefined
+
+/** The address of a broker's internal listener. */
+export const internalAddressOf = (id: number): string => `${hostOf(id)}:9093`
+
+/** Formats a log line for a terminal. */
+export const formatLine = ({ atMs, host, level, event, fields }: LogLine): string =>
+  `${(atMs / 1000).toFixed(4)} ${host} ${level} ${event} ` +
+  JSON.stringify(fields, (_, value: unknown) => (value instanceof Error ? value.stack : value))
+
+/** The machines of a simulation and everything between them. */
+export class SimCluster implements World {
+  readonly options: SimClusterOptions
+  readonly scheduler = new Scheduler({ isSelfContained: true })
+  /** The clock of clients, which has no faults. */
+  readonly clock = new SimClock(this.scheduler)
+  readonly prng: Prng
+  readonly network: SimNetwork
+  readonly bucket: SimBucket
+  readonly machines: Machine[] = []
+  readonly logs: LogLine[] = []
+  /** A client on the host `client`. It bootstraps from running brokers that are not isolated. */
+  readonly client: SimClient
+  readonly #isolated = new Set<number>()
+
+  private constructor(options: SimClusterOptions) {
+    this.options = options
+    this.prng = new Prng(options.seed ?? 1)
+    this.network = new SimNetwork(this.scheduler, this.prng.fork(), options.network)
+    this.bucket = new SimBucket(this.scheduler, this.prng.fork(), options.bucket)
+    this.client = this.newClient('client')
+    const ids = Array.from({ length: options.brokers ?? 3 }, (_, i) => i + 1)
+    const peers = ids.map((id) => `${id}@${internalAddressOf(id)}`).join(',')
+    while (this.machines.length < ids.length) {
+      this.addMachine(ids.length > 1 ? { 'cluster.peers': peers } : {})
+    }
+  }
+
+  /** Starts a cluster and runs `scenario` in virtual time. Nothing needs closing afterwards. */
+  static run<T>(
+    options: SimClusterOptions,
+    scenario: (cluster: SimCluster) => Promise<T>,
+  ): Promise<T> {
+    const cluster = new SimCluster(options)
+    cluster.scheduler.schedule(options.limitMs ?? 1_200_000, () => {
+      throw cluster.#timeout('the scenario to end')
+    })
+    const started = options.start === false ? Promise.resolve() : cluster.startAll()
+    return cluster.scheduler.settle(started.then(() => scenario(cluster)))
+  }
+
+  get nowMs(): number {
+    return this.scheduler.nowMs
+  }
+
+  /** The machines whose brokers serve clients. */
+  get running(): Machine[] {
+    return this.machines.filter(({ state }) => state === 'running')
+  }
+
+  machine(id: number): Machine {
+    return must(this.machines[id - 1], 'The machine exists')
+  }
+
+  /** Adds a machine with the next id and does not start it. */
+  addMachine(overrides: SettingValues = {}): Machine {
+    const id = this.machines.length + 1
+    const { settings } = this.options
+    const machine = new Machine(this, id, {
+      ...SMALL_BROKER,
+      'node.id': String(id),
+      listeners: `PLAINTEXT://${hostOf(id)}:${KAFKA_PORT}`,
+      'internal.listen': internalAddressOf(id),
+      ...(typeof settings === 'function' ? settings(id) : settings),
+      ...overrides,
+    })
+    this.machines.push(machine)
+    return machine
+  }
+
+  /** Starts a new broker that joins through broker `via`. */
+  async join(via = 1, overrides: SettingValues = {}): Promise<Machine> {
+    const machine = this.addMachine({ 'cluster.join': internalAddressOf(via), ...overrides })
+    await machine.start()
+    return machine
+  }
+
+  /** Starts all machines that are down, at the same time. */
+  async startAll(): Promise<void> {
+    const down = this.machines.filter(({ state }) => state === 'down')
+    await Promise.all(down.map((machine) => machine.start()))
+  }
+
+  /** Silently cuts `ids` off from the other brokers. Clients and the bucket stay reachable. */
+  isolate(ids: readonly number[], direction: 'both' | 'inbound' | 'outbound' = 'both'): void {
+    for (const id of ids) {
+      this.#isolated.add(id)
+      for (const other of this.machines) {
+        if (ids.includes(other.id)) continue
+        if (direction !== 'inbound') this.network.cut(hostOf(id), other.host, true)
+        if (direction !== 'outbound') this.network.cut(other.host, hostOf(id), true)
+      }
+    }
+  }
+
+  /** Ends all network partitions. */
+  heal(): void {
+    this.#isolated.clear()
+    this.network.heal()
+  }
+
+  /** Returns a client with its own connections. */
+  newClient(host: string): SimClient {
+    return new SimClient(this.network.host(host), this.clock, () =>
+      this.running.map(({ id }) => id).filter((id) => !this.#isolated.has(id)),
+    )
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.scheduler.schedule(delayMs, resolve))
+  }
+
+  /** Waits until `condition` holds. Throws with the last log lines after `limitMs`. */
+  async until(condition: () => boolean | Promise<boolean>, limitMs = 60_000): Promise<void> {
+    const deadlineMs = this.nowMs + limitMs
+    while (!(await condition())) {
+      if (this.nowMs > deadlineMs) throw this.#timeout(String(condition))
+      await this.sleep(10)
+    }
+  }
+
+  /** Returns the log lines whose message or fields contain `text`. */
+  logged(text: string): LogLine[] {
+    return this.logs.filter((line) => formatLine(line).includes(text))
+  }
+
+  log(line: LogLine): void {
+    this.logs.push(line)
+    if (PRINTS_LOG) console.log(formatLine(line))
+    this.options.onLog?.(line)
+  }
+
+  #timeout(what: string): Error {
+    const lines = this.logs.slice(-20).map(formatLine).join('\n')
+    return new Error(`Timed out waiting for ${what}. The last log lines:\n${lines}`)
+  }
+}
