@@ -309,7 +309,6 @@ export class Broker {
       host: settings.broker.hostLabel ?? hostName,
     }
     identity.epoch = (await controller.registerBroker(registration)).epoch
-    await controller.openEpochs(identity)
     await controller.setFenced(identity, false)
     groups.start()
     this.#leadGroups(metadata.image())

@@ -9,11 +9,14 @@ import { assert } from '../base/assert.ts'
 import { concatBytes } from '../base/bytes.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
-import type { BrokerRegistration, ProducerIdBlock, EpochStartLookup } from './decide-brokers.ts'
-import * as brokers from './decide-brokers.ts'
-import type { ChangedConfigs, ConfigChange } from './decide-configs.ts'
-import { alterConfigs } from './decide-configs.ts'
-import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide-topics.ts'
+import type { ControllerApi } from './controller-api.ts'
+import type { BrokerRegistration, ProducerIdBlock } from './decide/brokers.ts'
+import * as brokers from './decide/brokers.ts'
+import type { ChangedConfigs, ConfigChange } from './decide/configs.ts'
+import { alterConfigs, setProperty } from './decide/configs.ts'
+import type { EpochChange, EpochReference } from './decide/epochs.ts'
+import * as epochs from './decide/epochs.ts'
+import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
 import {
   createPartitions,
   createTopics,
@@ -21,10 +24,12 @@ import {
   deleteTopics,
   deletionRequest,
   notCreated,
-} from './decide-topics.ts'
-import type { ControllerPolicy, Decision, Outcome } from './decision.ts'
+} from './decide/topics.ts'
+import { chunked } from './decision.ts'
+import type { BrokerIdentity, ControllerPolicy, Decision, Outcome } from './decision.ts'
 import { applyEntry } from './image-apply.ts'
 import type { ClusterImage } from './image.ts'
+import type { BrokerDetails } from './records.ts'
 import { encodeEntry } from './records.ts'
 
 /** The controller's interface to the replicated metadata log. */
@@ -63,14 +68,8 @@ interface QueuedEntry {
 const notController = (reason: string): KafkaError =>
   new KafkaError(ErrorCode.NOT_CONTROLLER, `Cannot change metadata: ${reason}`)
 
-/** A broker by id and the epoch of its process. */
-export interface BrokerIdentity {
-  readonly id: number
-  readonly epoch: number
-}
-
 /** Decides all metadata changes. Methods reject with NOT_CONTROLLER on a non-leader. */
-export class Controller {
+export class Controller implements ControllerApi {
   readonly #log: ControllerLog
   readonly #policy: ControllerPolicy
   readonly #pause: () => Promise<void>
@@ -176,26 +175,35 @@ export class Controller {
 
   /** Registers a broker process and returns its epoch. It stays fenced until `setFenced`. */
   registerBroker(registration: BrokerRegistration): Promise<{ readonly epoch: number }> {
-    return this.#decide((image) => brokers.registerBroker(image, registration))
+    return this.#decide((image) => brokers.registerBroker(image, this.#policy, registration))
   }
 
   setFenced(broker: BrokerIdentity, fenced: boolean): Promise<null> {
-    return this.#decide((image) => brokers.setFenced(image, broker, fenced))
+    return this.#decide((image) => brokers.setFenced(image, this.#policy, broker, fenced))
   }
 
-  /** Opens new epochs for the partitions that `broker` led before its restart. Idempotent. */
-  openEpochs(
-    broker: BrokerIdentity,
-    startOf?: EpochStartLookup,
-  ): Promise<{ readonly opened: number }> {
-    return this.#decide((image) => brokers.openEpochs(image, broker, startOf))
+  updateBroker(broker: BrokerIdentity, details: BrokerDetails): Promise<null> {
+    return this.#decide((image) => brokers.updateBroker(image, broker, details))
   }
 
-  reportEpochStarts(
-    broker: BrokerIdentity,
-    starts: Parameters<typeof brokers.reportEpochStarts>[2],
-  ): Promise<null> {
-    return this.#decide((image) => brokers.reportEpochStarts(image, broker, starts))
+  settleEpochs(broker: BrokerIdentity, items: readonly EpochReference[]): Promise<null> {
+    return this.#decide((image) => epochs.settleEpochs(image, broker, items))
+  }
+
+  changeEpochs(broker: BrokerIdentity, items: readonly EpochChange[]): Promise<null> {
+    return this.#decide((image) => epochs.changeEpochs(image, this.#policy, broker, items))
+  }
+
+  setProperty(name: string, expected: string | null, value: string | null): Promise<string | null> {
+    return this.#decide((image) => setProperty(image, name, expected, value))
+  }
+
+  /** Opens the epochs that an earlier controller left undone. */
+  reconcile(_absent: ReadonlySet<number>): Promise<null> {
+    return this.#decide((image) => ({
+      entries: chunked(epochs.repairEpochs(image, this.#policy)),
+      result: null,
+    }))
   }
 
   allocateProducerIds(broker: BrokerIdentity): Promise<ProducerIdBlock> {

@@ -1,7 +1,8 @@
 // Types and helpers shared by the controller's decisions. A decision is a pure function from a
 // request and an image to log entries and a result. A ControllerPolicy interprets settings, so the
 // metadata code does not depend on any setting name.
-import type { ConfigMap } from './image.ts'
+import { applyEntry } from './image-apply.ts'
+import type { ClusterImage, ConfigMap } from './image.ts'
 import type { MetadataRecord, Quorum } from './records.ts'
 
 /** The result for one resource: code 0, or a Kafka error code with a message. */
@@ -39,7 +40,30 @@ export interface ControllerPolicy {
   listDefault(owner: 'topic' | 'broker', name: string): string | null
   /** Write and seal quorum of a topic with these settings. */
   quorum(configs: ConfigMap, replicas: number): Quorum
+  /** The replication rules of a topic with these settings. */
+  replication(configs: ConfigMap): ReplicationRules
 }
+
+/** The topic settings that govern epochs and copysets. */
+export interface ReplicationRules {
+  readonly replicationMode: 'majority' | 'strong' | 'available'
+  readonly minInsyncReplicas: number
+  readonly allowsUncleanElection: boolean
+  /** The durability of an acknowledgement. It is fixed within an epoch. */
+  readonly ackAfter: string
+}
+
+/** A broker by id and the epoch of its process. */
+export interface BrokerIdentity {
+  readonly id: number
+  readonly epoch: number
+}
+
+/** The image that `records` would produce, for a decision that has several steps. */
+export const imageWith = (image: ClusterImage, records: readonly MetadataRecord[]): ClusterImage =>
+  records.length === 0
+    ? image
+    : applyEntry(image, records, { index: image.version + 1, term: image.epoch })
 
 /** The successful outcome. */
 export const OK: Outcome = { code: 0, message: null }

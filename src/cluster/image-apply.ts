@@ -6,15 +6,13 @@
 import { FormatError } from '../base/errors.ts'
 import type { BrokerImage, ConfigMap, LogPosition, PartitionImage, TopicImage } from './image.ts'
 import { ClusterImage, NO_CONFIGS } from './image.ts'
+import { afterAssign, afterOpenEpoch, afterSettle, partitionImage } from './partition-change.ts'
 import type { MapDraft } from './persistent-map.ts'
 import { PersistentMap } from './persistent-map.ts'
-import type { EpochStart, MetadataRecord } from './records.ts'
+import type { MetadataRecord } from './records.ts'
 import { collisionKey } from './topic-name.ts'
 
 type RecordOf<K extends MetadataRecord['kind']> = Extract<MetadataRecord, { kind: K }>
-
-/** Lineage length above which adjacent epochs with the same copyset are merged. */
-export const LINEAGE_LENGTH_MAX = 64
 
 interface TopicDraft {
   readonly id: string
@@ -32,29 +30,6 @@ const withConfig = (configs: ConfigMap, name: string, value: string | null): Con
   if (value === null) next.delete(name)
   else next.set(name, value)
   return next.size === 0 ? NO_CONFIGS : next
-}
-
-const sameIds = (a: readonly number[], b: readonly number[]): boolean =>
-  a.length === b.length && a.every((id, i) => id === b[i])
-
-/**
- * Appends an epoch to a lineage and drops epochs without records. Above the length limit it merges
- * the oldest adjacent pair with the same copyset. The metadata only has to identify the brokers
- * that store a range. The partition logs keep the exact epochs.
- */
-export const extendLineage = (
-  lineage: readonly EpochStart[],
-  next: EpochStart,
-): readonly EpochStart[] => {
-  const kept = lineage.filter((entry) => entry.startOffset < next.startOffset)
-  const all = [...kept, next]
-  if (all.length <= LINEAGE_LENGTH_MAX) return all
-  for (let i = 1; i < all.length - 1; i++) {
-    const [older, newer] = [all[i - 1], all[i]]
-    if (older === undefined || newer === undefined) continue
-    if (sameIds(older.replicas, newer.replicas)) return [...all.slice(0, i), ...all.slice(i + 1)]
-  }
-  return all
 }
 
 class ImageDraft {
@@ -111,6 +86,12 @@ class ImageDraft {
         return this.#applyBroker(record)
       case 'fence':
         return this.#applyFence(record)
+      case 'brokerDetails': {
+        const { internal, http, features } = record
+        return this.#changeBroker(record.id, { internal, http, features })
+      }
+      case 'drain':
+        return this.#changeBroker(record.id, { draining: record.draining })
       case 'removeBroker':
         if (!this.#brokers.delete(record.id)) reject('an unknown broker is removed')
         return
@@ -121,9 +102,9 @@ class ImageDraft {
       case 'partition':
         return this.#applyPartition(record)
       case 'openEpoch':
-        return this.#applyOpenEpoch(record)
-      case 'epochStart':
-        return this.#applyEpochStart(record)
+      case 'settle':
+      case 'assign':
+        return this.#changePartition(record)
       case 'config':
         return this.#applyConfig(record)
       case 'producerIds':
@@ -149,7 +130,24 @@ class ImageDraft {
     if (before !== undefined && before.epoch >= record.epoch)
       reject('a broker epoch does not increase')
     const { id, epoch, incarnation, endpoints, rack, host } = record
-    this.#brokers.set(id, { id, epoch, incarnation, endpoints, rack, host, fenced: true })
+    this.#brokers.set(id, {
+      id,
+      epoch,
+      incarnation,
+      endpoints,
+      rack,
+      host,
+      fenced: true,
+      draining: before?.draining ?? false,
+      internal: null,
+      http: null,
+      features: [],
+    })
+  }
+
+  #changeBroker(id: number, change: Partial<BrokerImage>): void {
+    const before = this.#brokers.get(id) ?? reject('a record names an unknown broker')
+    this.#brokers.set(id, { ...before, ...change })
   }
 
   #applyFence(record: RecordOf<'fence'>): void {
@@ -198,46 +196,22 @@ class ImageDraft {
   #applyPartition(record: RecordOf<'partition'>): void {
     const draft = this.#draftOf(record.topicId)
     if (record.index !== draft.partitions.size) reject('partitions are not numbered in order')
-    const { index, leader, leaderEpoch, leaderBrokerEpoch, replicas, quorum, lineage } = record
-    draft.partitions.set(index, {
-      index,
-      leader,
-      leaderEpoch,
-      leaderBrokerEpoch,
-      replicas,
-      quorum,
-      lineage,
-    })
+    draft.partitions.set(record.index, partitionImage(record))
   }
 
-  #applyOpenEpoch(record: RecordOf<'openEpoch'>): void {
+  #changePartition(record: RecordOf<'openEpoch' | 'settle' | 'assign'>): void {
     const draft = this.#draftOf(record.topicId)
     const before = this.#partitionOf(draft, record.index)
-    if (record.leaderEpoch <= before.leaderEpoch) reject('a leader epoch does not increase')
-    const { leader, leaderEpoch, leaderBrokerEpoch } = record
-    draft.partitions.set(record.index, {
-      ...before,
-      leader,
-      leaderEpoch,
-      leaderBrokerEpoch,
-      replicas: record.replicas ?? before.replicas,
-      quorum: record.quorum ?? before.quorum,
-    })
-  }
-
-  #applyEpochStart(record: RecordOf<'epochStart'>): void {
-    const draft = this.#draftOf(record.topicId)
-    const before = this.#partitionOf(draft, record.index)
-    // Ignore an epoch start from a leader that has since been replaced.
-    if (record.epoch !== before.leaderEpoch) return
-    const last = before.lineage.at(-1)
-    if (last !== undefined && last.epoch >= record.epoch) return
-    const { epoch, startOffset } = record
-    const next = { epoch, startOffset, replicas: before.replicas }
-    draft.partitions.set(record.index, {
-      ...before,
-      lineage: extendLineage(before.lineage, next),
-    })
+    switch (record.kind) {
+      case 'openEpoch':
+        if (record.leaderEpoch <= before.leaderEpoch) reject('a leader epoch does not increase')
+        return draft.partitions.set(record.index, afterOpenEpoch(before, record))
+      case 'settle':
+        if (record.epoch !== before.leaderEpoch) reject('a past leader epoch is settled')
+        return draft.partitions.set(record.index, afterSettle(before))
+      case 'assign':
+        return draft.partitions.set(record.index, afterAssign(before, record))
+    }
   }
 
   #applyConfig({ owner, ownerId, name, value }: RecordOf<'config'>): void {

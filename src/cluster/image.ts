@@ -2,7 +2,7 @@
 // a consistent view for as long as it holds one. image-apply.ts derives new images. An image stores
 // settings without interpreting them, and contains no Raft or local storage state.
 import { PersistentMap } from './persistent-map.ts'
-import type { Endpoint, EpochStart, Quorum } from './records.ts'
+import type { BrokerDetails, Endpoint, PartitionState } from './records.ts'
 
 /** The position of an image in the metadata log. */
 export interface LogPosition {
@@ -19,7 +19,7 @@ export type ConfigMap = ReadonlyMap<string, string>
 export const NO_CONFIGS: ConfigMap = new Map()
 
 /** A broker that registered. */
-export interface BrokerImage {
+export interface BrokerImage extends BrokerDetails {
   readonly id: number
   /** Rises with every start of the broker's process. */
   readonly epoch: number
@@ -29,22 +29,31 @@ export interface BrokerImage {
   readonly host: string
   /** A fenced broker leads nothing and is not shown to clients. */
   readonly fenced: boolean
+  /** A draining broker gives up its replicas and gets no new ones. Survives restarts. */
+  readonly draining: boolean
 }
 
 /** A partition. Invariant: `leaderEpoch` never falls for a given topic id and index. */
-export interface PartitionImage {
-  readonly index: number
-  /** Broker that leads, or -1. */
-  readonly leader: number
-  readonly leaderEpoch: number
-  /** Epoch of the leader's process for which this leader epoch was opened. */
-  readonly leaderBrokerEpoch: number
-  /** The copyset of the current epoch, preferred leader first. */
-  readonly replicas: readonly number[]
-  readonly quorum: Quorum
-  /** Past and current epochs, ascending; the current one is absent until its leader has sealed. */
-  readonly lineage: readonly EpochStart[]
-}
+export type PartitionImage = PartitionState
+
+/** The brokers that must keep their copy of a partition. The wanted replicas come first. */
+export const holdersOf = (partition: PartitionImage): number[] => [
+  ...new Set([
+    ...partition.replicas,
+    ...partition.copyset,
+    ...(partition.unsettled?.copyset ?? []),
+  ]),
+]
+
+/** Whether two lists of distinct ids have the same members, in any order. */
+export const sameMembers = (a: readonly number[], b: readonly number[]): boolean =>
+  a.length === b.length && a.every((id) => b.includes(id))
+
+/**
+ * Properties are stored as the settings of this broker id. No client can name it, and versions
+ * without properties ignore it.
+ */
+export const PROPERTY_OWNER = 'properties'
 
 /** A topic. Its id is random and never used again; its partitions are numbered from 0. */
 export interface TopicImage {
@@ -149,6 +158,23 @@ export class ClusterImage {
 
   broker(id: number): BrokerImage | undefined {
     return this.state.brokers.get(id)
+  }
+
+  /** Whether the broker is registered and not fenced. */
+  isLive(id: number): boolean {
+    return this.state.brokers.get(id)?.fenced === false
+  }
+
+  /** A small cluster-wide value that brokers share, such as the bucket's incarnation. */
+  property(name: string): string | undefined {
+    return this.brokerConfigs(PROPERTY_OWNER).get(name)
+  }
+
+  /** Visits every partition, in no particular order. */
+  forEachPartition(visit: (partition: PartitionImage, topic: TopicImage) => void): void {
+    this.state.topics.forEach((topic) => {
+      topic.partitions.forEach((partition) => visit(partition, topic))
+    })
   }
 
   /** All registered brokers by ascending id, fenced ones too. */

@@ -53,3 +53,17 @@ export const writeIds = (writer: Writer, ids: readonly number[]): void =>
 
 /** Reads a list of broker ids. */
 export const readIds = (reader: Reader): number[] => readList(reader, () => reader.varint())
+
+/** Writes a presence flag, followed by the value unless it is null. */
+export const writeOptional = <T>(
+  writer: Writer,
+  value: T | null,
+  write: (writer: Writer, value: T) => void,
+): void => {
+  writer.bool(value !== null)
+  if (value !== null) write(writer, value)
+}
+
+/** Reads a value written by `writeOptional`. */
+export const readOptional = <T>(reader: Reader, read: (reader: Reader) => T): T | null =>
+  reader.bool() ? read(reader) : null

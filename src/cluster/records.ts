@@ -3,17 +3,22 @@
 // encodes its strings and lists. Records need no checksum, because the Raft log has one.
 //
 // An unknown tag or version is an error. A broker must stop instead of acting on partial metadata.
+// Each record is written in the oldest version that can express it. A broker that never joins a
+// cluster therefore writes only version 0.
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
+import type { Address } from '../ports/network.ts'
 import {
   readIds,
   readList,
   readNullableText,
+  readOptional,
   readText,
   writeIds,
   writeList,
   writeNullableText,
+  writeOptional,
   writeText,
 } from './record-fields.ts'
 
@@ -25,13 +30,20 @@ export interface Endpoint {
   readonly port: number
 }
 
-/** The start offset and replicas of a leader epoch. */
-export interface EpochStart {
-  readonly epoch: number
-  /** First offset of the epoch. */
-  readonly startOffset: number
-  /** The epoch's copyset. */
-  readonly replicas: readonly number[]
+/** The levels `[min, max]` of a feature that a broker supports. */
+export interface FeatureRange {
+  readonly name: string
+  readonly min: number
+  readonly max: number
+}
+
+/** The details that a broker publishes once it is part of a cluster. */
+export interface BrokerDetails {
+  /** The advertised address of the internal listener. */
+  readonly internal: Address | null
+  /** The advertised address of the HTTP listener. */
+  readonly http: Address | null
+  readonly features: readonly FeatureRange[]
 }
 
 /** The write quorum (W) and seal quorum (R) of an epoch. */
@@ -40,6 +52,39 @@ export interface Quorum {
   readonly write: number
   /** Replicas that must promise before the next epoch starts. */
   readonly seal: number
+}
+
+/** The members of an epoch and their quorums. */
+export interface EpochMembers {
+  readonly copyset: readonly number[]
+  readonly quorum: Quorum
+}
+
+/** The placement that a partition should reach. Changing it opens no epoch. */
+export interface Assignment {
+  /** The wanted replicas, preferred leader first. Those outside the copyset are learners. */
+  readonly replicas: readonly number[]
+  /** The replicas before the reassignment in progress, or null if there is none. */
+  readonly previousReplicas: readonly number[] | null
+  /** The broker that the leader should hand over to once it has caught up, or -1. */
+  readonly wantedLeader: number
+}
+
+/** The full state of a partition. */
+export interface PartitionState extends Assignment, EpochMembers {
+  readonly index: number
+  /** Broker that leads, or -1. */
+  readonly leader: number
+  readonly leaderEpoch: number
+  /** Epoch of the leader's process for which this leader epoch was opened. */
+  readonly leaderBrokerEpoch: number
+  /**
+   * The members that a new leader must seal until `copyset` is settled, and null afterwards. A new
+   * partition with several replicas has an empty copyset here.
+   */
+  readonly unsettled: EpochMembers | null
+  /** Whether this epoch may start without a seal quorum, and so lose acknowledged records. */
+  readonly acceptsLoss: boolean
 }
 
 /**
@@ -68,41 +113,35 @@ export type MetadataRecord =
       readonly epoch: number
       readonly fenced: boolean
     }
+  | ({ readonly kind: 'brokerDetails'; readonly id: number } & BrokerDetails)
+  | { readonly kind: 'drain'; readonly id: number; readonly draining: boolean }
   | { readonly kind: 'removeBroker'; readonly id: number }
   | { readonly kind: 'topic'; readonly topicId: string; readonly name: string }
   | { readonly kind: 'removeTopic'; readonly topicId: string }
-  | {
+  | ({
       /** A partition's full state. Written at creation and in snapshots. */
       readonly kind: 'partition'
       readonly topicId: string
-      readonly index: number
-      /** Broker that leads, or -1 for none. */
-      readonly leader: number
-      readonly leaderEpoch: number
-      /** Epoch of the leading broker's process when it was made leader. */
-      readonly leaderBrokerEpoch: number
-      readonly replicas: readonly number[]
-      readonly quorum: Quorum
-      readonly lineage: readonly EpochStart[]
-    }
+    } & PartitionState)
+  | ({ readonly kind: 'assign'; readonly topicId: string; readonly index: number } & Assignment)
   | {
-      /** Opens a new leader epoch. A null `replicas` or `quorum` keeps the current value. */
+      /** Opens a new leader epoch. A null `copyset` or `quorum` keeps the current value. */
       readonly kind: 'openEpoch'
       readonly topicId: string
       readonly index: number
       readonly leader: number
       readonly leaderEpoch: number
       readonly leaderBrokerEpoch: number
-      readonly replicas: readonly number[] | null
+      readonly copyset: readonly number[] | null
       readonly quorum: Quorum | null
+      readonly acceptsLoss: boolean
     }
   | {
-      /** Records the start offset of `epoch` after its leader has sealed the previous epoch. */
-      readonly kind: 'epochStart'
+      /** States that a write quorum of the copyset holds the start of `epoch`. */
+      readonly kind: 'settle'
       readonly topicId: string
       readonly index: number
       readonly epoch: number
-      readonly startOffset: number
     }
   | {
       /** Sets a setting, or removes it if `value` is null. */
@@ -126,10 +165,31 @@ type RecordOf<K extends Kind> = Extract<MetadataRecord, { kind: K }>
 
 interface Codec<R> {
   readonly tag: number
+  /** The newest version. */
   readonly version: number
-  readonly write: (writer: Writer, record: R) => void
-  readonly read: (reader: Reader) => R
+  /** The oldest version that can express `record`. Defaults to `version`. */
+  readonly versionOf?: (record: R) => number
+  readonly write: (writer: Writer, record: R, version: number) => void
+  readonly read: (reader: Reader, version: number) => R
 }
+
+/** Whether two lists hold the same ids in the same order. */
+export const sameIds = (a: readonly number[], b: readonly number[]): boolean =>
+  a.length === b.length && a.every((id, i) => id === b[i])
+
+/** The fields of a partition whose copyset is settled and equals its assignment. */
+export const settledOn = (
+  replicas: readonly number[],
+  quorum: Quorum,
+): Omit<PartitionState, 'index' | 'leader' | 'leaderEpoch' | 'leaderBrokerEpoch'> => ({
+  replicas,
+  previousReplicas: null,
+  wantedLeader: -1,
+  copyset: replicas,
+  quorum,
+  unsettled: null,
+  acceptsLoss: false,
+})
 
 const writeQuorum = (writer: Writer, quorum: Quorum): void => {
   writer.uvarint(quorum.write)
@@ -171,63 +231,129 @@ const brokerCodec: Codec<RecordOf<'broker'>> = {
   }),
 }
 
-const partitionCodec: Codec<RecordOf<'partition'>> = {
-  tag: 7,
+const writeAddress = (writer: Writer, address: Address): void => {
+  writeText(writer, address.host)
+  writer.uint16(address.port)
+}
+
+const readAddress = (reader: Reader): Address => ({ host: readText(reader), port: reader.uint16() })
+
+const brokerDetailsCodec: Codec<RecordOf<'brokerDetails'>> = {
+  tag: 13,
   version: 0,
   write: (writer, record) => {
-    writer.uuid(record.topicId)
-    writer.uvarint(record.index)
-    writer.varint(record.leader)
-    writer.uvarint(record.leaderEpoch)
-    writer.int64(record.leaderBrokerEpoch)
-    writeIds(writer, record.replicas)
-    writeQuorum(writer, record.quorum)
-    writeList(writer, record.lineage, (entry) => {
-      writer.uvarint(entry.epoch)
-      writer.int64(entry.startOffset)
-      writeIds(writer, entry.replicas)
+    writer.varint(record.id)
+    writeOptional(writer, record.internal, writeAddress)
+    writeOptional(writer, record.http, writeAddress)
+    writeList(writer, record.features, ({ name, min, max }) => {
+      writeText(writer, name)
+      writer.uvarint(min)
+      writer.uvarint(max)
     })
   },
   read: (reader) => ({
-    kind: 'partition',
-    topicId: reader.uuid(),
-    index: reader.uvarint(),
-    leader: reader.varint(),
-    leaderEpoch: reader.uvarint(),
-    leaderBrokerEpoch: reader.int64(),
-    replicas: readIds(reader),
-    quorum: readQuorum(reader),
-    lineage: readList(reader, () => ({
-      epoch: reader.uvarint(),
-      startOffset: reader.int64(),
-      replicas: readIds(reader),
+    kind: 'brokerDetails',
+    id: reader.varint(),
+    internal: readOptional(reader, readAddress),
+    http: readOptional(reader, readAddress),
+    features: readList(reader, () => ({
+      name: readText(reader),
+      min: reader.uvarint(),
+      max: reader.uvarint(),
     })),
   }),
 }
 
-const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
-  tag: 8,
-  version: 0,
-  write: (writer, record) => {
+const writeMembers = (writer: Writer, members: EpochMembers): void => {
+  writeIds(writer, members.copyset)
+  writeQuorum(writer, members.quorum)
+}
+
+const readMembers = (reader: Reader): EpochMembers => ({
+  copyset: readIds(reader),
+  quorum: readQuorum(reader),
+})
+
+const writeAssignment = (writer: Writer, assignment: Assignment): void => {
+  writeIds(writer, assignment.replicas)
+  writeOptional(writer, assignment.previousReplicas, writeIds)
+  writer.varint(assignment.wantedLeader)
+}
+
+const readAssignment = (reader: Reader): Assignment => ({
+  replicas: readIds(reader),
+  previousReplicas: readOptional(reader, readIds),
+  wantedLeader: reader.varint(),
+})
+
+// Version 0 ends with a list of epoch starts. No release uses it, so it is written empty.
+const partitionCodec: Codec<RecordOf<'partition'>> = {
+  tag: 7,
+  version: 1,
+  versionOf: (record) => {
+    const isMoving = record.previousReplicas !== null || record.wantedLeader !== -1
+    const isSettled = record.unsettled === null && sameIds(record.replicas, record.copyset)
+    return isSettled && !isMoving && !record.acceptsLoss ? 0 : 1
+  },
+  write: (writer, record, version) => {
     writer.uuid(record.topicId)
     writer.uvarint(record.index)
     writer.varint(record.leader)
     writer.uvarint(record.leaderEpoch)
     writer.int64(record.leaderBrokerEpoch)
-    writer.bool(record.replicas !== null)
-    if (record.replicas !== null) writeIds(writer, record.replicas)
-    writer.bool(record.quorum !== null)
-    if (record.quorum !== null) writeQuorum(writer, record.quorum)
+    writeMembers(writer, record)
+    if (version === 0) return writer.uvarint(0)
+    writeAssignment(writer, record)
+    writeOptional(writer, record.unsettled, writeMembers)
+    writer.bool(record.acceptsLoss)
   },
-  read: (reader) => ({
+  read: (reader, version) => {
+    const record: RecordOf<'partition'> = {
+      kind: 'partition',
+      topicId: reader.uuid(),
+      index: reader.uvarint(),
+      leader: reader.varint(),
+      leaderEpoch: reader.uvarint(),
+      leaderBrokerEpoch: reader.int64(),
+      ...settledOn(readIds(reader), readQuorum(reader)),
+    }
+    if (version === 0) {
+      readList(reader, () => [reader.uvarint(), reader.int64(), readIds(reader)])
+      return record
+    }
+    return {
+      ...record,
+      ...readAssignment(reader),
+      unsettled: readOptional(reader, readMembers),
+      acceptsLoss: reader.bool(),
+    }
+  },
+}
+
+const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
+  tag: 8,
+  version: 1,
+  versionOf: (record) => (record.copyset === null && !record.acceptsLoss ? 0 : 1),
+  write: (writer, record, version) => {
+    writer.uuid(record.topicId)
+    writer.uvarint(record.index)
+    writer.varint(record.leader)
+    writer.uvarint(record.leaderEpoch)
+    writer.int64(record.leaderBrokerEpoch)
+    writeOptional(writer, record.copyset, writeIds)
+    writeOptional(writer, record.quorum, writeQuorum)
+    if (version >= 1) writer.bool(record.acceptsLoss)
+  },
+  read: (reader, version) => ({
     kind: 'openEpoch',
     topicId: reader.uuid(),
     index: reader.uvarint(),
     leader: reader.varint(),
     leaderEpoch: reader.uvarint(),
     leaderBrokerEpoch: reader.int64(),
-    replicas: reader.bool() ? readIds(reader) : null,
-    quorum: reader.bool() ? readQuorum(reader) : null,
+    copyset: readOptional(reader, readIds),
+    quorum: readOptional(reader, readQuorum),
+    acceptsLoss: version >= 1 && reader.bool(),
   }),
 }
 
@@ -304,21 +430,45 @@ const codecs: { readonly [K in Kind]: Codec<RecordOf<K>> } = {
   },
   partition: partitionCodec,
   openEpoch: openEpochCodec,
-  epochStart: {
-    tag: 9,
+  brokerDetails: brokerDetailsCodec,
+  drain: {
+    tag: 14,
+    version: 0,
+    write: (writer, record) => {
+      writer.varint(record.id)
+      writer.bool(record.draining)
+    },
+    read: (reader) => ({ kind: 'drain', id: reader.varint(), draining: reader.bool() }),
+  },
+  assign: {
+    tag: 15,
+    version: 0,
+    write: (writer, record) => {
+      writer.uuid(record.topicId)
+      writer.uvarint(record.index)
+      writeAssignment(writer, record)
+    },
+    read: (reader) => ({
+      kind: 'assign',
+      topicId: reader.uuid(),
+      index: reader.uvarint(),
+      ...readAssignment(reader),
+    }),
+  },
+  // Tag 9 is reserved. The first release can decode it but never writes it.
+  settle: {
+    tag: 16,
     version: 0,
     write: (writer, record) => {
       writer.uuid(record.topicId)
       writer.uvarint(record.index)
       writer.uvarint(record.epoch)
-      writer.int64(record.startOffset)
     },
     read: (reader) => ({
-      kind: 'epochStart',
+      kind: 'settle',
       topicId: reader.uuid(),
       index: reader.uvarint(),
       epoch: reader.uvarint(),
-      startOffset: reader.int64(),
     }),
   },
   config: configCodec,
@@ -357,8 +507,9 @@ export const writeRecord = (writer: Writer, record: MetadataRecord): void => {
   const codec = codecs[record.kind] as Codec<MetadataRecord>
   const body = new Writer(96)
   body.uint8(codec.tag)
-  body.uint8(codec.version)
-  codec.write(body, record)
+  const version = codec.versionOf?.(record) ?? codec.version
+  body.uint8(version)
+  codec.write(body, record, version)
   writer.uvarint(body.at)
   writer.raw(body.bytes())
 }
@@ -375,7 +526,7 @@ export const readRecord = (reader: Reader): MetadataRecord => {
   if (version > codec.version) {
     throw new FormatError(`Metadata record tag ${tag} has version ${version}, which is too new`)
   }
-  const record = codec.read(body)
+  const record = codec.read(body, version)
   if (body.left !== 0) throw new FormatError(`Metadata record tag ${tag} has bytes left over`)
   return record
 }

@@ -45,8 +45,12 @@ export const imageRecords = function* (image: ClusterImage): Generator<MetadataR
     yield { kind: 'feature', name, level: state.features.get(name) ?? 0 }
   }
   for (const broker of image.brokers()) {
-    const { fenced, ...registration } = broker
+    const { fenced, draining, internal, http, features, ...registration } = broker
     yield { kind: 'broker', ...registration }
+    if (internal !== null || http !== null || features.length > 0) {
+      yield { kind: 'brokerDetails', id: broker.id, internal, http, features }
+    }
+    if (draining) yield { kind: 'drain', id: broker.id, draining }
     if (!fenced) yield { kind: 'fence', id: broker.id, epoch: broker.epoch, fenced }
   }
   for (const id of [...state.brokerConfigs.keys()].sort(byKey)) {

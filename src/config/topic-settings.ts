@@ -288,16 +288,23 @@ const durability: readonly Setting[] = [
       synonyms: [{ name: 'default.replication.mode' }],
     },
   ),
+  int(
+    'write.quorum',
+    -1,
+    'Replicas that must hold a record before it is acknowledged. -1 follows replication.mode.',
+    { min: -1, max: 32_767 },
+  ),
+  int(
+    'read.quorum',
+    1,
+    'Replicas that confirm the leader before a read: 1, or at least the write quorum.',
+    { min: 1, max: 32_767 },
+  ),
   boolean(
     'unclean.leader.election.enable',
     'false',
-    'Whether an out-of-sync replica may become leader. Only false is supported.',
-    {
-      synonyms: [{ name: 'unclean.leader.election.enable' }],
-      check: onlyFalse(
-        'a replica that lacks acknowledged records never leads; see replication.mode=available',
-      ),
-    },
+    'Whether a partition continues when too few replicas survive. Can lose acknowledged records.',
+    { synonyms: [{ name: 'unclean.leader.election.enable' }] },
   ),
   list(
     'leader.replication.throttled.replicas',

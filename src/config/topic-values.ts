@@ -37,6 +37,11 @@ export interface TopicSettings {
   readonly ackAfter: (typeof ACK_AFTER)[number]
   readonly flushMs: number
   readonly flushBytes: number
+  /** Replicas that confirm the leader before a read. 1 is the leader alone. */
+  readonly readQuorum: number
+  /** The write quorum, or -1 if it follows from the mode. */
+  readonly writeQuorum: number
+  readonly allowsUncleanElection: boolean
   readonly minInsyncReplicas: number
   readonly replicationMode: (typeof REPLICATION_MODES)[number]
 }
@@ -88,6 +93,9 @@ export const topicValues = (
     ackAfter: ackAfter as TopicSettings['ackAfter'],
     flushMs: number('flush.ms'),
     flushBytes: number('flush.bytes'),
+    readQuorum: number('read.quorum'),
+    writeQuorum: number('write.quorum'),
+    allowsUncleanElection: booleanOf(text('unclean.leader.election.enable')),
     minInsyncReplicas: number('min.insync.replicas'),
     replicationMode: text('replication.mode') as TopicSettings['replicationMode'],
   }

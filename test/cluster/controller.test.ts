@@ -7,7 +7,7 @@ import {
   DECISIONS_QUEUED_MAX,
   PROPOSAL_BYTES_MAX,
 } from '../../src/cluster/controller.ts'
-import { PRODUCER_ID_BLOCK } from '../../src/cluster/decide-brokers.ts'
+import { PRODUCER_ID_BLOCK } from '../../src/cluster/decide/brokers.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
 import { start, TestLog, testPolicy, topic, uuid, withBroker } from './support.ts'
 
@@ -44,19 +44,13 @@ describe('Controller and its brokers', () => {
     const restart = async (incarnation: number) => {
       log.current = withBroker(log.current, 1, incarnation)
       const broker = { id: 1, epoch: log.image().broker(1)?.epoch ?? 0 }
-      const { opened } = await controller.openEpochs(broker, (_, index) => index * 10)
-      await controller.openEpochs(broker)
-      return opened
+      await controller.setFenced(broker, false)
     }
     expect(epochs()).toEqual([0, 0, 0])
-    expect(await restart(2)).toBe(3)
+    await restart(2)
     expect(epochs()).toEqual([1, 1, 1])
-    expect(await restart(3)).toBe(3)
+    await restart(3)
     expect(epochs()).toEqual([2, 2, 2])
-    expect(log.image().partition(id, 2)?.lineage.at(-1)).toMatchObject({
-      epoch: 2,
-      startOffset: 20,
-    })
   })
 
   it('rejects a stale broker epoch', async () => {
@@ -65,7 +59,7 @@ describe('Controller and its brokers', () => {
     log.current = withBroker(log.current, 1, 2)
     const stale = { code: ErrorCode.STALE_BROKER_EPOCH }
     await expect(controller.allocateProducerIds({ id: 1, epoch: old })).rejects.toMatchObject(stale)
-    await expect(controller.openEpochs({ id: 1, epoch: old })).rejects.toMatchObject(stale)
+    await expect(controller.setFenced({ id: 1, epoch: old }, true)).rejects.toMatchObject(stale)
     await expect(controller.setFenced({ id: 2, epoch: 1 }, true)).rejects.toMatchObject({
       code: 102,
     })

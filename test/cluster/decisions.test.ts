@@ -1,9 +1,9 @@
 // Tests the controller's topic and config decisions against Kafka's validation rules.
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { ConfigOperation } from '../../src/cluster/decide-configs.ts'
-import type { NewTopic } from '../../src/cluster/decide-topics.ts'
-import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide-topics.ts'
+import { ConfigOperation } from '../../src/cluster/decide/configs.ts'
+import type { NewTopic } from '../../src/cluster/decide/topics.ts'
+import { PARTITIONS_PER_REQUEST_MAX } from '../../src/cluster/decide/topics.ts'
 import { start, topic, uuid } from './support.ts'
 
 const create = async (changes: Partial<NewTopic>, name = 't', brokers = 1) => {

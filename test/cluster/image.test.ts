@@ -1,13 +1,12 @@
 // Tests image lookups and the application of metadata records.
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
-import { openEpochs } from '../../src/cluster/decide-brokers.ts'
-import { alterConfigs } from '../../src/cluster/decide-configs.ts'
-import { createTopics } from '../../src/cluster/decide-topics.ts'
-import { applyEntry, extendLineage, LINEAGE_LENGTH_MAX } from '../../src/cluster/image-apply.ts'
+import { alterConfigs } from '../../src/cluster/decide/configs.ts'
+import { createTopics } from '../../src/cluster/decide/topics.ts'
+import { applyEntry } from '../../src/cluster/image-apply.ts'
 import type { ClusterImage } from '../../src/cluster/image.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
-import { cluster, decided, fold, testPolicy, uuid, withBroker } from './support.ts'
+import { cluster, decided, fold, testPolicy, uuid } from './support.ts'
 
 const shared = testPolicy()
 
@@ -70,7 +69,8 @@ describe('applyEntry()', () => {
         leader: 1,
         leaderEpoch: 1,
         leaderBrokerEpoch: 1,
-        replicas: null,
+        copyset: null,
+        acceptsLoss: false,
         quorum: null,
       }
       image = fold(image, [[{ kind: 'openEpoch', topicId, index, ...change }]])
@@ -91,7 +91,13 @@ describe('applyEntry()', () => {
     refused(image, { kind: 'fence', id: 1, epoch: epoch - 1, fenced: true })
     refused(image, { kind: 'removeBroker', id: 2 })
     refused(image, { kind: 'producerIds', brokerId: 1, brokerEpoch: epoch, next: -5 })
-    const open = { leader: 1, leaderBrokerEpoch: 1, replicas: null, quorum: null }
+    const open = {
+      leader: 1,
+      leaderBrokerEpoch: 1,
+      copyset: null,
+      acceptsLoss: false,
+      quorum: null,
+    }
     refused(image, { kind: 'openEpoch', topicId, index: 9, leaderEpoch: 1, ...open })
     expect(() => applyEntry(image, [], { index: image.version, term: 1 })).toThrow(FormatError)
   })
@@ -100,7 +106,13 @@ describe('applyEntry()', () => {
     const image = withTopic(cluster(1), 'orders')
     const topicId = image.topicByName('orders')?.id ?? ''
     const open = (leaderEpoch: number): MetadataRecord => {
-      const rest = { leader: 1, leaderBrokerEpoch: 1, replicas: null, quorum: null }
+      const rest = {
+        leader: 1,
+        leaderBrokerEpoch: 1,
+        copyset: null,
+        acceptsLoss: false,
+        quorum: null,
+      }
       return { kind: 'openEpoch', topicId, index: 0, leaderEpoch, ...rest }
     }
     const raised = fold(image, [[open(5)]])
@@ -119,43 +131,5 @@ describe('applyEntry()', () => {
     const policy = { ...testPolicy(), newTopicId: () => uuid(77) }
     image = fold(image, createTopics(image, policy, [newTopic('orders')], false).entries)
     expect(image.topicByName('orders')).toMatchObject({ id: uuid(77), configs: new Map() })
-  })
-
-  it('takes the start of the current epoch only, and drops epochs that stayed empty', () => {
-    let image = withTopic(cluster(1), 'orders')
-    const topicId = image.topicByName('orders')?.id ?? ''
-    const restart = (n: number, end: number): void => {
-      image = withBroker(image, 1, n)
-      const epoch = image.broker(1)?.epoch ?? 0
-      image = decided(
-        image,
-        openEpochs(image, { id: 1, epoch }, () => end),
-      ).image
-    }
-    restart(2, 10)
-    restart(3, 10)
-    restart(4, 25)
-    const start = { kind: 'epochStart', topicId, index: 0, epoch: 1, startOffset: 3 } as const
-    image = fold(image, [[start]])
-    const replicas = [1]
-    expect(image.partition(topicId, 0)?.lineage).toEqual([
-      { epoch: 0, startOffset: 0, replicas },
-      { epoch: 2, startOffset: 10, replicas },
-      { epoch: 3, startOffset: 25, replicas },
-    ])
-  })
-})
-
-describe('extendLineage()', () => {
-  it('stays bounded over many epochs, and keeps every change of copyset', () => {
-    let lineage = extendLineage([], { epoch: 0, startOffset: 0, replicas: [1, 2, 3] })
-    lineage = extendLineage(lineage, { epoch: 1, startOffset: 5, replicas: [2, 3, 4] })
-    for (let epoch = 2; epoch < 500; epoch++) {
-      lineage = extendLineage(lineage, { epoch, startOffset: epoch * 10, replicas: [2, 3, 4] })
-    }
-    expect(lineage).toHaveLength(LINEAGE_LENGTH_MAX)
-    expect(lineage[0]).toEqual({ epoch: 0, startOffset: 0, replicas: [1, 2, 3] })
-    expect(lineage[1]).toEqual({ epoch: 1, startOffset: 5, replicas: [2, 3, 4] })
-    expect(lineage.at(-1)).toMatchObject({ epoch: 499, startOffset: 4990 })
   })
 })

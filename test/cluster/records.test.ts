@@ -11,6 +11,8 @@ const long = fc.integer({ min: -1, max: Number.MAX_SAFE_INTEGER })
 const text = fc.string({ unit: 'grapheme', maxLength: 20 })
 const ids = fc.array(id, { maxLength: 5 })
 const quorum = fc.record({ write: nat, seal: nat })
+const assignment = { replicas: ids, previousReplicas: fc.option(ids), wantedLeader: id }
+const address = fc.option(fc.record({ host: text, port: fc.nat(65535) }))
 const topicId = fc.uuid()
 
 const kind = <K extends string>(name: K): fc.Arbitrary<K> => fc.constant(name)
@@ -41,11 +43,11 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     leader: id,
     leaderEpoch: nat,
     leaderBrokerEpoch: long,
-    replicas: ids,
+    ...assignment,
+    copyset: ids,
     quorum,
-    lineage: fc.array(fc.record({ epoch: nat, startOffset: long, replicas: ids }), {
-      maxLength: 3,
-    }),
+    unsettled: fc.option(fc.record({ copyset: ids, quorum })),
+    acceptsLoss: fc.boolean(),
   }),
   fc.record({
     kind: kind('openEpoch'),
@@ -54,10 +56,20 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     leader: id,
     leaderEpoch: nat,
     leaderBrokerEpoch: long,
-    replicas: fc.option(ids),
+    copyset: fc.option(ids),
+    acceptsLoss: fc.boolean(),
     quorum: fc.option(quorum),
   }),
-  fc.record({ kind: kind('epochStart'), topicId, index: nat, epoch: nat, startOffset: long }),
+  fc.record({ kind: kind('settle'), topicId, index: nat, epoch: nat }),
+  fc.record({ kind: kind('assign'), topicId, index: nat, ...assignment }),
+  fc.record({ kind: kind('drain'), id, draining: fc.boolean() }),
+  fc.record({
+    kind: kind('brokerDetails'),
+    id,
+    internal: address,
+    http: address,
+    features: fc.array(fc.record({ name: text, min: nat, max: nat })),
+  }),
   fc.record({
     kind: kind('config'),
     owner: fc.constantFrom('topic' as const, 'broker' as const),
@@ -96,10 +108,11 @@ describe('metadata records', () => {
           leader: -1,
           leaderEpoch: 300,
           leaderBrokerEpoch: 5,
-          replicas,
+          copyset: replicas,
+          acceptsLoss: false,
           quorum: null,
         },
-        '24' + '0800' + raw + '07' + '01' + 'ac02' + '0000000000000005' + '0103020406' + '00',
+        '25' + '0801' + raw + '07' + '01' + 'ac02' + '0000000000000005' + '0103020406' + '0000',
       ],
       [
         { kind: 'config', owner: 'topic', ownerId: 't', name: 'n', value: null },
@@ -130,7 +143,7 @@ describe('metadata records', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 80 }),
-        fc.integer({ min: 1, max: 12 }),
+        fc.integer({ min: 1, max: 16 }),
         (tail, tag) => {
           const bytes = Uint8Array.of(tail.length + 2, tag, 0, ...tail)
           try {

@@ -2,9 +2,9 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
-import * as brokers from '../../src/cluster/decide-brokers.ts'
-import { alterConfigs } from '../../src/cluster/decide-configs.ts'
-import { createPartitions, createTopics, deleteTopics } from '../../src/cluster/decide-topics.ts'
+import * as brokers from '../../src/cluster/decide/brokers.ts'
+import { alterConfigs } from '../../src/cluster/decide/configs.ts'
+import { createPartitions, createTopics, deleteTopics } from '../../src/cluster/decide/topics.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
@@ -34,10 +34,10 @@ const history = fc
       const broker = { id, epoch: image.broker(id)?.epoch ?? 0 }
       const isKnown = image.broker(id) !== undefined
       const about = { id, clusterId: 'test', incarnation: uuid(at), endpoints: [], rack: null }
-      const spec = { name: topic, partitions: n + 1, replicas: 1, assignments: [], configs: [] }
+      const spec = { name: topic, partitions: n + 1, replicas: act, assignments: [], configs: [] }
       const change = { resourceType: 2, resourceName: topic }
       const value = { name: 'retention.ms', value: String(n) }
-      if (act === 0) add(brokers.registerBroker(image, { ...about, host: `h${n}` }).entries)
+      if (act === 0) add(brokers.registerBroker(image, policy, { ...about, host: `h${n}` }).entries)
       else if (act <= 2) add(createTopics(image, policy, [spec], false).entries)
       else if (act === 3) add(deleteTopics(image, [{ name: topic, topicId: null }]).entries)
       else if (act === 4) {
@@ -45,9 +45,11 @@ const history = fc
         add(createPartitions(image, policy, [wish], false).entries)
       } else if (act === 5) {
         add(alterConfigs(image, policy, [{ ...change, replace: [value] }], false).entries)
-      } else if (act === 6 && isKnown) add(brokers.setFenced(image, broker, n > 3).entries)
+      } else if (act === 6 && isKnown) add(brokers.setFenced(image, policy, broker, n > 3).entries)
       else if (act === 7 && isKnown) {
-        add(brokers.openEpochs(image, broker, (_, index) => at * 10 + index).entries)
+        const details = { internal: { host: topic, port: n }, http: null, features: [] }
+        add(brokers.updateBroker(image, broker, details).entries)
+        add([[{ kind: 'drain', id, draining: n > 3 }]])
       } else if (act === 8 && isKnown) add(brokers.allocateProducerIds(image, broker).entries)
     }
     return log

@@ -1,13 +1,13 @@
 // Fixtures for the metadata tests: a minimal policy, image builders, and a fake log that commits
 // immediately or on demand.
 import { Controller, type ControllerLog } from '../../src/cluster/controller.ts'
-import type { NewTopic } from '../../src/cluster/decide-topics.ts'
+import type { NewTopic } from '../../src/cluster/decide/topics.ts'
 import type { ControllerPolicy, Decision } from '../../src/cluster/decision.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
 import { decodeEntry } from '../../src/cluster/records.ts'
-import { setFenced, registerBroker } from '../../src/cluster/decide-brokers.ts'
+import { setFenced, registerBroker } from '../../src/cluster/decide/brokers.ts'
 
 /** A deterministic UUID derived from `n`. */
 export const uuid = (n: number): string =>
@@ -31,6 +31,12 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
     validateBrokerConfig: (_, configs) =>
       [...configs.keys()].every((name) => name === 'log.retention.ms') ? null : 'Not dynamic',
     listDefault: (_, name) => (name === 'cleanup.policy' ? 'delete' : null),
+    replication: () => ({
+      replicationMode: 'majority',
+      minInsyncReplicas: 1,
+      allowsUncleanElection: false,
+      ackAfter: 'fsync',
+    }),
     quorum: (configs, replicas) => {
       const write = Math.min(replicas, Number(configs.get('w') ?? Math.floor(replicas / 2) + 1))
       return { write, seal: replicas - write + 1 }
@@ -69,9 +75,12 @@ export const withBroker = (
   const endpoints = [{ listener: 'PLAINTEXT', host: `b${id}`, port: 9092 }]
   const { clusterId } = image
   const about = { id, clusterId, incarnation: uuid(incarnation), endpoints, rack, host: `h${id}` }
-  const registered = decided(image, registerBroker(image, about))
+  const registered = decided(image, registerBroker(image, testPolicy(), about))
   const { epoch } = registered.result
-  return fold(registered.image, setFenced(registered.image, { id, epoch }, false).entries)
+  return fold(
+    registered.image,
+    setFenced(registered.image, testPolicy(), { id, epoch }, false).entries,
+  )
 }
 
 /** A formatted cluster of live brokers 1 to `count`. */

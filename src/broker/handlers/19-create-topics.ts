@@ -3,8 +3,8 @@
 // v4 counts may be -1 (KIP-464) · v5 flexible, returns settings (KIP-525) · v7 returns topic ids.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Controller } from '../../cluster/controller.ts'
-import type { CreatedTopic, NewTopic } from '../../cluster/decide-topics.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
 import type { Settings } from '../../config/settings.ts'
 import type {
   CreatableTopic,
@@ -23,7 +23,7 @@ import { defineApi } from './shared/api.ts'
 
 /** Dependencies of the CreateTopics handler. */
 export interface CreateTopicsDeps {
-  readonly controller: Pick<Controller, 'createTopics'>
+  readonly controller: Pick<ControllerApi, 'createTopics'>
   readonly settings: Settings
 }
 
@@ -46,10 +46,10 @@ type Configs = Input<CreatableTopicResult>['configs']
 const describer = (settings: Settings): ((topic: CreatedTopic) => Configs) => {
   const cache = new Map<string, Configs>()
   return ({ configs }) => {
-    const key = JSON.stringify([...configs])
+    const key = JSON.stringify(configs)
     let described = cache.get(key)
     if (described === undefined) {
-      described = settings.describeTopic(configs).map((resolved) => {
+      described = settings.describeTopic(new Map(configs)).map((resolved) => {
         const { name, value, readOnly, configSource, isSensitive } = describedSetting(
           resolved,
           NO_DETAILS,

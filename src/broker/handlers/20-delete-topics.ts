@@ -3,8 +3,8 @@
 // v3 TOPIC_DELETION_DISABLED · v4 flexible · v5 error messages · v6 by name or id.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Controller } from '../../cluster/controller.ts'
-import type { TopicReference } from '../../cluster/decide-topics.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { TopicReference } from '../../cluster/decide/topics.ts'
 import type {
   DeletableTopicResult,
   DeleteTopicsRequest,
@@ -20,7 +20,7 @@ import { defineApi } from './shared/api.ts'
 
 /** Dependencies of the DeleteTopics handler. */
 export interface DeleteTopicsDeps {
-  readonly controller: Pick<Controller, 'deleteTopics'>
+  readonly controller: Pick<ControllerApi, 'deleteTopics'>
   /** Current value of `delete.topic.enable`. */
   readonly allowsDeletion: () => boolean
 }

@@ -4,7 +4,7 @@
 // A broker describes only itself because static settings are local. The empty broker name selects
 // the cluster-wide dynamic settings. A topic that fails to archive has an extra `tier.error` row.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { ResourceType } from '../../cluster/decide-configs.ts'
+import { ResourceType } from '../../cluster/decide/configs.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { NO_CONFIGS } from '../../cluster/image.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'

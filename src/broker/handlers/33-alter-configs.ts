@@ -2,8 +2,8 @@
 // which is why IncrementalAlterConfigs supersedes it.
 // v2 flexible.
 import { KafkaError } from '../../base/errors.ts'
-import type { Controller } from '../../cluster/controller.ts'
-import type { ConfigChange } from '../../cluster/decide-configs.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { ConfigChange } from '../../cluster/decide/configs.ts'
 import type {
   AlterConfigsRequest,
   AlterConfigsResourceResponse,
@@ -18,7 +18,7 @@ import { defineApi } from './shared/api.ts'
 
 /** Dependencies of the AlterConfigs handler. */
 export interface AlterConfigsDeps {
-  readonly controller: Pick<Controller, 'alterConfigs'>
+  readonly controller: Pick<ControllerApi, 'alterConfigs'>
 }
 
 /** Applies changes and returns one result per resource. Shared with IncrementalAlterConfigs. */

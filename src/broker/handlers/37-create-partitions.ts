@@ -1,7 +1,7 @@
 // CreatePartitions adds partitions to existing topics and returns one result per topic.
 // v2 flexible.
 import { KafkaError } from '../../base/errors.ts'
-import type { Controller } from '../../cluster/controller.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type {
   CreatePartitionsRequest,
   CreatePartitionsResponse,
@@ -19,7 +19,7 @@ import { defineApi } from './shared/api.ts'
 /** Handles CreatePartitions. */
 export const createPartitions =
   (deps: {
-    readonly controller: Pick<Controller, 'createPartitions'>
+    readonly controller: Pick<ControllerApi, 'createPartitions'>
   }): Handler<CreatePartitionsRequest, Input<CreatePartitionsResponse>> =>
   async ({ topics, validateOnly }) => {
     const changes = topics.map(({ name, count, assignments }) => ({

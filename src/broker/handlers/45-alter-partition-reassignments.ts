@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, errorOutcome } from '../../cluster/decision.ts'
-import { validateAssignment } from '../../cluster/decide-topics.ts'
+import { validateAssignment } from '../../cluster/decide/topics.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   AlterPartitionReassignmentsRequest,

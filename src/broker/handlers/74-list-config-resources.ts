@@ -1,7 +1,7 @@
 // ListConfigResources lists the resources that have settings.
 // v0 client metrics only (always empty) · v1 type filter, empty selects all (KIP-1142).
 import { ErrorCode } from '../../base/error-codes.ts'
-import { ResourceType } from '../../cluster/decide-configs.ts'
+import { ResourceType } from '../../cluster/decide/configs.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   ConfigResource,

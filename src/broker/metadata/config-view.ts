@@ -82,5 +82,6 @@ export const controllerPolicy = (
   validateTopicConfig: (configs, _, before) => settings.topicFault(configs, before),
   validateBrokerConfig: (_, configs, before) => brokerConfigFault(configs, before),
   listDefault,
+  replication: (configs) => settings.topic(configs),
   quorum: (configs, replicas) => settings.quorum(configs, replicas),
 })

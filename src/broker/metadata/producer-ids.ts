@@ -1,6 +1,6 @@
 // Allocates producer ids from blocks that the controller reserves for this broker. Unused ids are
 // lost on shutdown, which is harmless with 2^53 ids available.
-import type { ProducerIdBlock } from '../../cluster/decide-brokers.ts'
+import type { ProducerIdBlock } from '../../cluster/decide/brokers.ts'
 
 /** Allocates producer ids that are unique within the cluster. */
 export class ProducerIds {

@@ -1,8 +1,8 @@
 // Auto-creates user topics and the offsets topic in the background. Kafka clients get a retriable
 // error in the meantime, while gateways await the result. Concurrent requests for a topic share one
 // creation, and the number in flight is bounded.
-import type { Controller } from '../../cluster/controller.ts'
-import type { CreatedTopic, NewTopic } from '../../cluster/decide-topics.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
 import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 
@@ -14,7 +14,7 @@ export const CREATIONS_MAX = 100
 
 /** Dependencies of TopicCreator. */
 export interface TopicCreatorDeps {
-  readonly controller: Pick<Controller, 'createTopics'>
+  readonly controller: Pick<ControllerApi, 'createTopics'>
   readonly settings: () => BrokerSettings
   readonly liveBrokers: () => number
   /** Supervises a promise. A failure is logged under `name` and is not fatal. */

@@ -10,7 +10,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
-import { encodeEntry, type MetadataRecord } from '../../cluster/records.ts'
+import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import type { Settings } from '../../config/settings.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -231,6 +231,8 @@ function restoredRecord(
   const idOf = (topicId: string): string => ids.get(topicId) ?? topicId
   switch (record.kind) {
     case 'broker':
+    case 'brokerDetails':
+    case 'drain':
     case 'fence':
       return null
     case 'producerIds':
@@ -247,9 +249,7 @@ function restoredRecord(
         leaderEpoch:
           found.get(keyOf(record.topicId, record.index))?.epoch ?? record.leaderEpoch + 1,
         leaderBrokerEpoch: -1,
-        replicas: [nodeId],
-        quorum: { write: 1, seal: 1 },
-        lineage: [],
+        ...settledOn([nodeId], { write: 1, seal: 1 }),
       }
     default:
       return record

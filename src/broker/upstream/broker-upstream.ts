@@ -3,7 +3,7 @@
 // partition led by another broker fails with NOT_LEADER_OR_FOLLOWER.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
-import type { Controller } from '../../cluster/controller.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
@@ -34,7 +34,7 @@ import { Waits } from './waits.ts'
 /** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps
   extends Pick<GroupsDeps, 'groups' | 'partitions' | 'clock'>, Pick<ReadsDeps, 'memory'> {
-  readonly controller: Pick<Controller, 'createTopics' | 'deleteTopics'>
+  readonly controller: Pick<ControllerApi, 'createTopics' | 'deleteTopics'>
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly produced: AppendsDeps['metrics']
   readonly fetched: ReadsDeps['metrics']

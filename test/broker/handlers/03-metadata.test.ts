@@ -3,10 +3,9 @@ import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { metadata } from '../../../src/broker/handlers/03-metadata.ts'
 import { OPERATIONS_UNKNOWN } from '../../../src/broker/metadata/topic-view.ts'
-import { openEpochs } from '../../../src/cluster/decide-brokers.ts'
 import { metadataRequest, metadataResponse } from '../../../src/wire/messages/03-metadata.ts'
 import { ZERO_UUID } from '../../../src/wire/schema.ts'
-import { decided, fold, uuid, withBroker } from '../../cluster/support.ts'
+import { fold, uuid, withBroker } from '../../cluster/support.ts'
 import { ask, versions, world } from './support.ts'
 
 const start = (options: { brokers?: number; autoCreates?: boolean } = {}) => {
@@ -167,8 +166,6 @@ describe('Metadata', () => {
       const { topics } = await ask(api, 7, byName('t'))
       epochs.push(topics[0]?.partitions[0]?.leaderEpoch)
       log.current = withBroker(log.current, 1, restart)
-      const epoch = log.current.broker(1)?.epoch ?? 0
-      log.current = decided(log.current, openEpochs(log.current, { id: 1, epoch })).image
     }
     expect(epochs).toEqual([0, 1, 2, 3])
   })

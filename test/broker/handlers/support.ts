@@ -3,7 +3,7 @@
 import type { Handler, RequestContext } from '../../../src/broker/handlers/shared/handler.ts'
 import { controllerPolicy } from '../../../src/broker/metadata/config-view.ts'
 import { Controller } from '../../../src/cluster/controller.ts'
-import type { NewTopic } from '../../../src/cluster/decide-topics.ts'
+import type { NewTopic } from '../../../src/cluster/decide/topics.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { Reader } from '../../../src/base/reader.ts'
 import { Writer } from '../../../src/base/writer.ts'

@@ -1,6 +1,6 @@
 // Declares a Kafka API: its key, versions, schemas and handler. Each handlers/NN-name.ts file
 // exports one declaration, and apis.ts lists them.
-import type { Controller } from '../../../cluster/controller.ts'
+import type { ControllerApi } from '../../../cluster/controller-api.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { GroupCoordinator } from '../../../group/coordinator.ts'
@@ -18,7 +18,7 @@ export interface ApiDeps {
   /** This broker's node id. */
   readonly selfId: number
   readonly settings: Settings
-  readonly controller: Controller
+  readonly controller: ControllerApi
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator

@@ -1,13 +1,14 @@
 // Controller decisions for AlterConfigs and IncrementalAlterConfigs (KIP-339). Changes are atomic
 // per resource, so one invalid setting rejects all changes to that resource. Changing a topic's
 // quorums opens a new leader epoch, because quorum sizes are fixed within an epoch.
-import { ErrorCode } from '../base/error-codes.ts'
-import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from './decision.ts'
-import { OK, errorOutcome, findDuplicates } from './decision.ts'
-import type { ClusterImage, ConfigMap } from './image.ts'
-import { NO_CONFIGS } from './image.ts'
-import type { ConfigOwner, MetadataRecord } from './records.ts'
-import { validateTopicName } from './topic-name.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
+import { OK, errorOutcome, findDuplicates } from '../decision.ts'
+import type { ClusterImage, ConfigMap } from '../image.ts'
+import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
+import { sameQuorum } from '../partition-change.ts'
+import type { ConfigOwner, MetadataRecord } from '../records.ts'
+import { validateTopicName } from '../topic-name.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -179,14 +180,16 @@ const quorumRecords = (
   next: ConfigMap,
 ): MetadataRecord[] => {
   const records: MetadataRecord[] = []
+  const before = image.topicById(topicId)?.configs ?? NO_CONFIGS
+  const changesAck = policy.replication(before).ackAfter !== policy.replication(next).ackAfter
   for (const partition of image.topicById(topicId)?.partitions.values() ?? []) {
-    const quorum = policy.quorum(next, partition.replicas.length)
-    const { write, seal } = partition.quorum
-    if (quorum.write === write && quorum.seal === seal) continue
+    const quorum = policy.quorum(next, partition.copyset.length)
+    const isAffected = changesAck && holdersOf(partition).length > 1
+    if (!isAffected && sameQuorum(quorum, partition.quorum)) continue
     const { index, leader, leaderBrokerEpoch } = partition
     const leaderEpoch = partition.leaderEpoch + 1
     const open = { topicId, index, leader, leaderEpoch, leaderBrokerEpoch }
-    records.push({ kind: 'openEpoch', ...open, replicas: null, quorum })
+    records.push({ kind: 'openEpoch', ...open, copyset: null, quorum, acceptsLoss: false })
   }
   return records
 }
@@ -237,4 +240,19 @@ export const alterConfigs = (
     return { resourceType, resourceName, ...decide(change) }
   })
   return { entries: validateOnly ? [] : entries, result }
+}
+
+/** Sets a property if its value is `expected`. Null means absent. Returns the value afterwards. */
+export const setProperty = (
+  image: ClusterImage,
+  name: string,
+  expected: string | null,
+  value: string | null,
+): Decision<string | null> => {
+  const current = image.property(name) ?? null
+  if (current !== expected || current === value) return { entries: [], result: current }
+  return {
+    entries: [[{ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value }]],
+    result: value,
+  }
 }

@@ -1,14 +1,15 @@
 // Controller decisions for CreateTopics, CreatePartitions and DeleteTopics. Validation follows
 // Kafka's ReplicationControlManager, because clients depend on its behaviour. An invalid topic does
 // not fail the others. The topics of one request are also checked against each other.
-import { ErrorCode } from '../base/error-codes.ts'
-import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from './decision.ts'
-import { OK, errorOutcome, findDuplicates } from './decision.ts'
-import type { ClusterImage, ConfigMap, TopicImage } from './image.ts'
-import type { Load } from './placement.ts'
-import { placePartitions } from './placement.ts'
-import type { MetadataRecord } from './records.ts'
-import { collisionKey, METADATA_TOPIC, validateTopicName } from './topic-name.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
+import { OK, errorOutcome, findDuplicates } from '../decision.ts'
+import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
+import type { Load } from '../placement.ts'
+import { placePartitions } from '../placement.ts'
+import type { EpochMembers, MetadataRecord } from '../records.ts'
+import { settledOn } from '../records.ts'
+import { collisionKey, METADATA_TOPIC, validateTopicName } from '../topic-name.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -34,13 +35,13 @@ export interface CreatedTopic extends Outcome {
   readonly topicId: string
   readonly partitions: number
   readonly replicas: number
-  readonly configs: ConfigMap
+  readonly configs: readonly (readonly [name: string, value: string])[]
 }
 
 /** Builds the error result for a topic. */
 export const notCreated = (name: string, { code, message }: Outcome): CreatedTopic => ({
   ...{ name, code, message },
-  ...{ topicId: '', partitions: -1, replicas: -1, configs: new Map() },
+  ...{ topicId: '', partitions: -1, replicas: -1, configs: [] },
 })
 
 /** A topic named by id or by name; exactly one of them is not null. */
@@ -197,6 +198,8 @@ const tooManyPartitions = (): Outcome =>
     `A request may ask for at most ${PARTITIONS_PER_REQUEST_MAX} new partitions.`,
   )
 
+const NO_MEMBERS: EpochMembers = { copyset: [], quorum: { write: 0, seal: 0 } }
+
 const partitionRecord = (
   image: ClusterImage,
   policy: ControllerPolicy,
@@ -215,9 +218,8 @@ const partitionRecord = (
     leader,
     leaderEpoch: 0,
     leaderBrokerEpoch: image.broker(leader)?.epoch ?? -1,
-    replicas,
-    quorum,
-    lineage: [{ epoch: 0, startOffset: 0, replicas }],
+    ...settledOn(replicas, quorum),
+    unsettled: replicas.length === 1 ? null : NO_MEMBERS,
   }
 }
 
@@ -227,7 +229,8 @@ const topicEntry = (
   created: CreatedTopic,
   placed: readonly (readonly number[])[],
 ): MetadataRecord[] => {
-  const { topicId, name, configs } = created
+  const { topicId, name } = created
+  const configs = new Map(created.configs)
   const entry: MetadataRecord[] = [{ kind: 'topic', topicId, name }]
   for (const [config, value] of configs) {
     entry.push({ kind: 'config', owner: 'topic', ownerId: topicId, name: config, value })
@@ -311,7 +314,7 @@ export const createTopics = (
     request.partitionsLeft -= count
     request.pending.set(collisionKey(name) ?? name, name)
     const topicId = policy.newTopicId()
-    const created = { ...OK, name, topicId, partitions: count, replicas, configs }
+    const created = { ...OK, name, topicId, partitions: count, replicas, configs: [...configs] }
     results.set(name, created)
     entries.push(topicEntry(image, policy, created, placed.replicas))
   }
