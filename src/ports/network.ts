@@ -68,6 +68,10 @@ export interface Network {
    * `refused` if the address is in use or not permitted, and `absent` if it is not local.
    */
   listen(address: Address, accept: Accept): Promise<Listener>
-  /** Connects to `address`. Throws `retry` if the peer is unreachable. */
-  connect(address: Address, open: Accept): Promise<Connection>
+  /**
+   * Connects to `address`. Throws `retry` if the peer is unreachable, with the message `Cannot
+   * connect to HOST:PORT: CODE`. The code is ECONNREFUSED if no process listens there. `signal`
+   * abandons a pending attempt, but a transport may ignore it.
+   */
+  connect(address: Address, open: Accept, signal?: AbortSignal): Promise<Connection>
 }

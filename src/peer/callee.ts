@@ -1,0 +1,95 @@
+// The serving side of calls. Handlers start in the order of their requests and run concurrently. A
+// handler's signal aborts when the caller cancels the call or the link closes, so this side needs
+// no timers.
+import { assert } from '../base/assert.ts'
+import { ErrorCode } from '../base/error-codes.ts'
+import { FormatError, KafkaError, OperatingError, asError } from '../base/errors.ts'
+import { Reader } from '../base/reader.ts'
+import { decode } from '../wire/codec.ts'
+import { CALLS_MAX, QUEUED_BYTES_MAX } from './caller.ts'
+import type { ResponseHeader } from './messages.ts'
+import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
+import type { PeerLog } from './peer-log.ts'
+import type { LinkHandler, MethodHandler, PeerLink, PeerMethod } from './peers.ts'
+
+const MESSAGE_LENGTH_MAX = 4096
+
+/** Decodes a request, runs its handler and returns the encoded response. */
+type Serve = (body: Reader, link: PeerLink, signal: AbortSignal) => Promise<Uint8Array>
+
+/** Serves the methods of one broker on all its links. */
+export class Callee {
+  readonly #selfId: number
+  readonly #log: PeerLog
+  readonly #methods = new Map<number, { readonly name: string; readonly serve: Serve }>()
+
+  constructor(selfId: number, log: PeerLog) {
+    this.#selfId = selfId
+    this.#log = log
+  }
+
+  /** See `Peers.handle`. */
+  handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void {
+    assert(!this.#methods.has(method.key), 'Each method has its own key')
+    const serve: Serve = async (body, { version, peerId }, signal) => {
+      const request = decode(method.request, versionOn(method.request, version), body)
+      return encoded(method.response, await handler(request, peerId, signal), version)
+    }
+    this.#methods.set(method.key, { name: method.request.name, serve })
+  }
+
+  /** Returns the handler of an inbound link. */
+  accept(link: PeerLink): LinkHandler {
+    const running = new Map<number, AbortController>()
+    const cancel = (id: number): void =>
+      running.get(id)?.abort(new OperatingError('closed', 'The caller has cancelled the call'))
+    return {
+      onFrame: (frame) => {
+        // The request outlives the borrowed frame.
+        const body = new Reader(new Uint8Array(frame))
+        const { id, key } = decode(REQUEST_HEADER, 0, body)
+        if (key === CANCEL_KEY) cancel(id)
+        else if (running.has(id)) throw new FormatError('Two calls have the same id')
+        else void this.#respond(link, running, { id, key, body })
+      },
+      onClose: () => {
+        for (const id of running.keys()) cancel(id)
+      },
+    }
+  }
+
+  async #respond(
+    link: PeerLink,
+    running: Map<number, AbortController>,
+    { id, key, body }: { readonly id: number; readonly key: number; readonly body: Reader },
+  ): Promise<void> {
+    const method = this.#methods.get(key)
+    const abort = new AbortController()
+    running.set(id, abort)
+    try {
+      if (method === undefined) throw this.#retry(`it does not serve method ${key} yet`)
+      if (running.size > CALLS_MAX) throw this.#retry('too many calls are running')
+      const response = await method.serve(body, link, abort.signal)
+      if (link.queuedBytes > QUEUED_BYTES_MAX) throw this.#retry('its response queue is full')
+      if (!abort.signal.aborted) link.send([encoded(RESPONSE_HEADER, { id }), response])
+    } catch (error) {
+      if (abort.signal.aborted) return
+      const failure = this.#describe(method?.name ?? '', asError(error))
+      link.send([encoded(RESPONSE_HEADER, { id, ...failure })])
+    } finally {
+      running.delete(id)
+    }
+  }
+
+  #describe(method: string, error: Error): Omit<ResponseHeader, 'id'> {
+    const message = error.message.substring(0, MESSAGE_LENGTH_MAX)
+    if (error instanceof OperatingError) return { failure: error.kind, code: 0, message }
+    if (error instanceof KafkaError) return { failure: 'kafka', code: error.code, message }
+    this.#log.callFailed(method, error)
+    return { failure: 'kafka', code: ErrorCode.UNKNOWN_SERVER_ERROR, message }
+  }
+
+  #retry(why: string): OperatingError {
+    return new OperatingError('retry', `Cannot call broker ${this.#selfId}: ${why}`)
+  }
+}

@@ -1,0 +1,116 @@
+// The calling side of one link. Calls wait for the link to open, are sent in order, and complete in
+// any order. A call is sent at most once. When the link ends, its pending calls fail.
+import type { OperatingErrorKind } from '../base/errors.ts'
+import { KafkaError, OperatingError, asError } from '../base/errors.ts'
+import { Reader } from '../base/reader.ts'
+import { MiB } from '../base/units.ts'
+import type { Clock } from '../ports/clock.ts'
+import { decode } from '../wire/codec.ts'
+import type { Input } from '../wire/schema.ts'
+import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
+import type { CallOptions, LinkHandler, PeerLink, PeerMethod } from './peers.ts'
+
+/** The maximum number of pending calls on a link. Further calls fail with `retry`. */
+export const CALLS_MAX = 16_384
+/** Calls also fail with `retry` while a link has more unsent bytes than this. */
+export const QUEUED_BYTES_MAX: number = 64 * MiB
+
+interface Pending {
+  send(link: PeerLink): void
+  resolve(body: Reader, linkVersion: number): void
+  reject(error: Error): void
+}
+
+/** Makes calls to one peer. */
+export class Caller {
+  readonly #clock: Clock
+  readonly #target: string
+  readonly #pending = new Map<number, Pending>()
+  #link: PeerLink | null = null
+  #nextId = 0
+
+  /** `target` names the peer in messages. */
+  constructor(clock: Clock, target: string) {
+    this.#clock = clock
+    this.#target = target
+  }
+
+  /** See `Peers.call`. */
+  call<Q, R>(method: PeerMethod<Q, R>, request: Input<Q>, options: CallOptions): Promise<R> {
+    if (this.#pending.size >= CALLS_MAX) return Promise.reject(this.#retry('too many calls wait'))
+    const { deadlineMs, signal } = options
+    const id = this.#nextId++
+    const result = Promise.withResolvers<R>()
+    const finish = (): void => {
+      this.#pending.delete(id)
+      cancelTimeout()
+      signal?.removeEventListener('abort', onAbort)
+    }
+    const reject = (error: unknown): void => {
+      finish()
+      result.reject(error)
+    }
+    const abandon = (error: unknown): void => {
+      this.#link?.send([encoded(REQUEST_HEADER, { id, key: CANCEL_KEY })])
+      reject(error)
+    }
+    const onAbort = (): void => abandon(signal?.reason)
+    const cancelTimeout = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), () =>
+      abandon(this.#retry('it did not respond in time')),
+    )
+    signal?.addEventListener('abort', onAbort)
+    const pending: Pending = {
+      reject,
+      resolve: (body, linkVersion) => {
+        result.resolve(decode(method.response, versionOn(method.response, linkVersion), body))
+        finish()
+      },
+      send: (link) => {
+        const body = encoded(method.request, request, link.version)
+        link.send([encoded(REQUEST_HEADER, { id, key: method.key }), body])
+      },
+    }
+    this.#pending.set(id, pending)
+    if (this.#link !== null) this.#send(pending, this.#link)
+    return result.promise
+  }
+
+  /** Sends the waiting calls and returns the link's handler. */
+  open(link: PeerLink): LinkHandler {
+    this.#link = link
+    for (const pending of this.#pending.values()) this.#send(pending, link)
+    return {
+      onFrame: (frame) => this.#onResponse(frame, link.version),
+      onClose: () => this.fail(this.#retry('the connection closed before it responded')),
+    }
+  }
+
+  /** Fails all pending calls. */
+  fail(error: Error): void {
+    for (const pending of this.#pending.values()) pending.reject(error)
+  }
+
+  #send(pending: Pending, link: PeerLink): void {
+    try {
+      if (link.queuedBytes > QUEUED_BYTES_MAX) pending.reject(this.#retry('its queue is full'))
+      else pending.send(link)
+    } catch (error) {
+      // A request that cannot be encoded fails only its own call.
+      pending.reject(asError(error))
+    }
+  }
+
+  #onResponse(frame: Uint8Array, linkVersion: number): void {
+    // The response outlives the borrowed frame.
+    const reader = new Reader(new Uint8Array(frame))
+    const { id, failure, code, message } = decode(RESPONSE_HEADER, 0, reader)
+    const pending = this.#pending.get(id)
+    if (failure === '') pending?.resolve(reader, linkVersion)
+    else if (failure === 'kafka') pending?.reject(new KafkaError(code, message))
+    else pending?.reject(new OperatingError(failure as OperatingErrorKind, message))
+  }
+
+  #retry(why: string): OperatingError {
+    return new OperatingError('retry', `Cannot call ${this.#target}: ${why}`)
+  }
+}

@@ -1,0 +1,269 @@
+// All internal connections of one broker. It accepts and opens links, bounds those that have not
+// authenticated, and explains failed attempts. One timer ticks all links, and it runs only while
+// there are any. Retries are the caller's job.
+import type { FormatError } from '../base/errors.ts'
+import { OperatingError, asError } from '../base/errors.ts'
+import type { Cancel, Clock } from '../ports/clock.ts'
+import type { Crypto } from '../ports/crypto.ts'
+import type { Address, Connection, ConnectionHandler, Network } from '../ports/network.ts'
+import type { Counter, Telemetry } from '../ports/telemetry.ts'
+import { FrameWriter } from './frames.ts'
+import { areOtherClusters } from './handshake.ts'
+import type { LinkEnd, LinkOwner } from './link.ts'
+import { Link, TICK_MS } from './link.ts'
+import type { Hello, VersionRange } from './messages.ts'
+import { PEER_VERSIONS } from './messages.ts'
+import type { PeerLog } from './peer-log.ts'
+import type { Channel, LinkHandler, OpenLink, PeerLink } from './peers.ts'
+
+const CONNECT_MS = 1000
+/** The limit on inbound handshakes. A new one evicts the oldest, so idle strangers block no peer. */
+const HANDSHAKES_MAX = 256
+/** Only this many characters of a cluster id are compared, so that a Hello fits in its frame. */
+const CLUSTER_ID_LENGTH_MAX = 200
+const PROTOCOL_ADVICE =
+  'use the internal address only between brokers, and internal.tls on all of them or none'
+
+/** The dependencies and the identity of a broker's internal connections. */
+export interface PeerNetworkOptions {
+  readonly network: Network
+  readonly clock: Clock
+  readonly crypto: Crypto
+  readonly telemetry: Telemetry
+  readonly selfId: number
+  /** The cluster's shared key. A broker without one talks only to brokers without one. */
+  readonly key: Uint8Array | null
+  /** Returns null while the cluster is not known, which matches any cluster. */
+  readonly clusterId: () => string | null
+  readonly addressOf: (id: number) => Address | null
+  /** Defaults to all versions of this build. */
+  readonly versions?: VersionRange
+}
+
+/** Why an attempt did not open a link. */
+export interface DialFailure {
+  /** `vacant` means that the host refused the connection, and `reset` that it was cut short. */
+  readonly cause: 'vacant' | 'reset' | 'unserved' | 'other'
+  readonly error: OperatingError
+}
+
+/** One attempt to open a link. */
+export interface Dial {
+  readonly to: number | Address
+  /** Null only checks that the peer completes a handshake. */
+  readonly channel: Channel | null
+  /** Returns the link's handler, or null to close it. */
+  open(link: PeerLink): LinkHandler | null
+  /** Called once, asynchronously. `failure` is null if the link had opened. */
+  ended(failure: DialFailure | null): void
+}
+
+/** Names the target of a dial or call in messages. */
+export function targetText(to: number | Address): string {
+  if (typeof to === 'number') return `broker ${to}`
+  return to.host.includes(':') ? `[${to.host}]:${to.port}` : `${to.host}:${to.port}`
+}
+
+/** Owns the links of one broker. */
+export class LinkSet {
+  /** The acceptor of each served channel. */
+  readonly served: Map<string, OpenLink> = new Map()
+  readonly #options: PeerNetworkOptions
+  readonly #log: PeerLog
+  readonly #onReset: (peerId: number) => void
+  readonly #writer = new FrameWriter()
+  readonly #links = new Set<Link>()
+  /** Inbound links that have not opened, oldest first. */
+  readonly #handshaking = new Set<Link>()
+  readonly #connecting = new Set<Cancel>()
+  readonly #rejections: Counter
+  #cancelTick: Cancel | null = null
+  #onEmpty: (() => void) | null = null
+
+  constructor(options: PeerNetworkOptions, log: PeerLog, onReset: (peerId: number) => void) {
+    this.#options = options
+    this.#log = log
+    this.#onReset = onReset
+    const { telemetry } = options
+    this.#rejections = telemetry.counter(
+      'stratalog_peer_connections_rejected_total',
+      'Inbound internal connections that failed the handshake.',
+    )
+    const count = (): number => this.#links.size
+    telemetry.gauge('stratalog_peer_connections', 'Open internal connections.', count)
+  }
+
+  /** Takes an inbound connection. */
+  accept(connection: Connection): ConnectionHandler {
+    const [oldest] = this.#handshaking
+    if (oldest !== undefined && this.#handshaking.size >= HANDSHAKES_MAX) {
+      this.#handshaking.delete(oldest)
+      oldest.close()
+    }
+    const link = this.#add(connection, null, {
+      agreed: (link, { channel }) => {
+        this.#handshaking.delete(link)
+        return this.served.get(channel)?.(link) ?? null
+      },
+      ended: (link, { wasOpen, fault }) => {
+        this.#handshaking.delete(link)
+        if (wasOpen || fault === null) return
+        this.#rejections.value++
+        this.#log.rejected(connection.peer, rejectionOf(fault).message)
+      },
+    })
+    this.#handshaking.add(link)
+    return link
+  }
+
+  /** Makes one attempt. Cancelling it abandons the attempt or closes its link. */
+  connect(dial: Dial): Cancel {
+    const { network, clock, addressOf } = this.#options
+    const { to } = dial
+    const address = typeof to === 'number' ? addressOf(to) : to
+    const at = address === null || address === to ? '' : ` at ${targetText(address)}`
+    const action = `Cannot reach ${targetText(to)}${at}`
+    const abort = new AbortController()
+    let link: Link | null = null
+    const giveUp = (error: Error): void => {
+      if (!this.#connecting.delete(cancel)) return
+      cancelTimeout()
+      abort.abort(error)
+      const failure = this.#connectFailure(action, error)
+      void Promise.resolve().then(() => dial.ended(failure))
+    }
+    const cancel = (): void => (link === null ? giveUp(new Error('cancelled')) : link.close())
+    const cancelTimeout = clock.after(CONNECT_MS, () => giveUp(new Error('ETIMEDOUT')))
+    const open = (connection: Connection): ConnectionHandler => {
+      const isWanted = this.#connecting.delete(cancel)
+      cancelTimeout()
+      link = this.#add(connection, dial, {
+        agreed: (opened, { channel }) => (channel === '' ? null : dial.open(opened)),
+        ended: (_, end) => {
+          if (isWanted) dial.ended(end.wasOpen ? null : this.#handshakeFailure(action, end))
+        },
+      })
+      if (!isWanted) this.#closeSoon(link)
+      else link.start()
+      return link
+    }
+    this.#connecting.add(cancel)
+    if (address === null) giveUp(new Error('its address is not known'))
+    else {
+      const { host, port } = address
+      const connecting = network.connect({ host, port }, open, abort.signal)
+      connecting.catch((error: unknown) => giveUp(asError(error)))
+    }
+    return cancel
+  }
+
+  /** Closes all links, and resolves once their handlers know. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onEmpty = resolve
+      for (const cancel of this.#connecting) cancel()
+      for (const link of this.#links) link.close()
+      if (this.#links.size === 0) resolve()
+    })
+  }
+
+  /** Closes a new link once the transport has installed it as the connection's handler. */
+  #closeSoon(link: Link): void {
+    void Promise.resolve().then(() => link.close())
+  }
+
+  #add(connection: Connection, dial: Dial | null, owner: LinkOwner): Link {
+    const { crypto, key, clock } = this.#options
+    const hello = (theirs: Hello | null): Hello => this.#hello(dial, theirs)
+    const handshake = { crypto, key, isDialer: dial !== null, hello }
+    const link = new Link(connection, this.#writer, handshake, {
+      agreed: (link, agreement) => {
+        this.#log.checkClock(link.peerId, agreement.theirs.wallMs)
+        return owner.agreed(link, agreement)
+      },
+      ended: (link, end) => {
+        this.#remove(link, end)
+        owner.ended(link, end)
+      },
+    })
+    this.#links.add(link)
+    this.#cancelTick ??= clock.after(TICK_MS, () => this.#tick())
+    if (this.#onEmpty !== null) this.#closeSoon(link)
+    return link
+  }
+
+  #remove(link: Link, { wasOpen, cause, fault }: LinkEnd): void {
+    this.#links.delete(link)
+    if (wasOpen && fault !== null) this.#log.malformed(link.peerId, fault.message)
+    if (wasOpen && cause === 'reset') this.#onReset(link.peerId)
+    if (this.#links.size > 0) return
+    this.#cancelTick?.()
+    this.#cancelTick = null
+    this.#onEmpty?.()
+  }
+
+  #hello(dial: Dial | null, theirs: Hello | null): Hello {
+    const { selfId, clock, versions = PEER_VERSIONS } = this.#options
+    const isServed = theirs !== null && this.served.has(theirs.channel)
+    return {
+      versionMin: versions.min,
+      versionMax: versions.max,
+      nodeId: selfId,
+      expectedId: typeof dial?.to === 'number' ? dial.to : -1,
+      clusterId: this.#clusterId(),
+      channel: isServed ? theirs.channel : (dial?.channel ?? ''),
+      wallMs: clock.wallMs(),
+    }
+  }
+
+  #clusterId(): string | null {
+    return this.#options.clusterId()?.substring(0, CLUSTER_ID_LENGTH_MAX) ?? null
+  }
+
+  #tick(): void {
+    this.#cancelTick = this.#options.clock.after(TICK_MS, () => this.#tick())
+    // This broker may have learned its cluster since a link's handshake.
+    const clusterId = this.#clusterId()
+    for (const link of this.#links) {
+      if (areOtherClusters(clusterId, link.clusterId)) link.close()
+      else link.tick()
+    }
+  }
+
+  #connectFailure(action: string, cause: Error): DialFailure {
+    const why = cause.message.replace(/^Cannot connect to \S+ /, '')
+    const isRefused = cause instanceof OperatingError && cause.kind === 'refused'
+    const isUnresolved = why === 'ENOTFOUND' || why === 'EAI_AGAIN'
+    const advice = isUnresolved
+      ? '; the host name does not resolve, so correct the address or its DNS record'
+      : '; check that the broker runs and that its internal address is reachable'
+    const error = isRefused
+      ? new OperatingError('refused', `${action}: ${why}`, cause)
+      : new OperatingError('retry', `${action}: ${why}${advice}`, cause)
+    if (isRefused || isUnresolved) this.#log.unreachable(error.message)
+    if (why === 'ECONNREFUSED') return { cause: 'vacant', error }
+    return { cause: why === 'ECONNRESET' ? 'reset' : 'other', error }
+  }
+
+  #handshakeFailure(action: string, { cause, fault }: LinkEnd): DialFailure {
+    if (fault !== null) {
+      const { kind, message } = rejectionOf(fault)
+      const error = new OperatingError(kind, `${action}: ${message}`, fault)
+      this.#log.unreachable(error.message)
+      return { cause: 'other', error }
+    }
+    if (cause === 'local') {
+      return { cause: 'unserved', error: new OperatingError('retry', `${action}: it is starting`) }
+    }
+    const why =
+      'it did not complete the handshake; check that the broker runs, that this is its ' +
+      'internal address, and that both sides have matching internal.tls settings'
+    const error = new OperatingError('retry', `${action}: ${why}`)
+    return { cause: cause === 'reset' ? 'reset' : 'other', error }
+  }
+}
+
+const rejectionOf = (fault: OperatingError | FormatError): OperatingError =>
+  fault instanceof OperatingError
+    ? fault
+    : new OperatingError('refused', `it speaks another protocol; ${PROTOCOL_ADVICE}`)

@@ -1,0 +1,171 @@
+// Implements Peers over the Network port. It redials links, opens one link for calls per peer and
+// channel on demand, and probes a peer whose link was reset to learn whether its process is gone.
+import { assert } from '../base/assert.ts'
+import { OperatingError } from '../base/errors.ts'
+import { backoffMs } from '../flow/backoff.ts'
+import type { Cancel } from '../ports/clock.ts'
+import type { Address, Listener } from '../ports/network.ts'
+import type { Input } from '../wire/schema.ts'
+import { Callee } from './callee.ts'
+import { Caller } from './caller.ts'
+import type { DialFailure, PeerNetworkOptions } from './link-set.ts'
+import { LinkSet, targetText } from './link-set.ts'
+import { PeerLog } from './peer-log.ts'
+import type { CallOptions, Channel, MethodHandler, OpenLink, PeerMethod, Peers } from './peers.ts'
+
+const REDIAL = { firstMs: 20, waitMsMax: 250 }
+/** A link that lasted this long resets the backoff. */
+const STABLE_MS = 1000
+/** A peer that stays unreachable for this long is logged. A normal restart is shorter. */
+const UNREACHABLE_MS = 5000
+/** The kernel closes a dead process's sockets one by one, so its port may still accept a probe. */
+const PROBES_MAX = 3
+
+/** The internal listener of a broker and its connections to the other brokers. */
+export class PeerNetwork implements Peers {
+  readonly selfId: number
+  readonly #options: PeerNetworkOptions
+  readonly #log: PeerLog
+  readonly #links: LinkSet
+  readonly #callee: Callee
+  readonly #callers = new Map<string, Caller>()
+  readonly #dials = new Set<Cancel>()
+  /** The number of attempts left for each peer that is being probed. */
+  readonly #probes = new Map<number, number>()
+  readonly #downListeners = new Set<(peerId: number) => void>()
+  #listener: Listener | null = null
+  #closing: Promise<void> | null = null
+
+  constructor(options: PeerNetworkOptions) {
+    this.selfId = options.selfId
+    this.#options = options
+    this.#log = new PeerLog(options.telemetry, options.clock)
+    this.#links = new LinkSet(options, this.#log, (peerId) => this.#onReset(peerId))
+    this.#callee = new Callee(options.selfId, this.#log)
+    this.serve('calls', (link) => this.#callee.accept(link))
+    this.serve('forward', (link) => this.#callee.accept(link))
+  }
+
+  /** Starts the listener and returns its bound address. It may be called again after a failure. */
+  async listen(address: Address): Promise<Address> {
+    assert(this.#listener === null, 'A broker has one internal listener')
+    const { network } = this.#options
+    const listener = await network.listen(address, (connection) => this.#links.accept(connection))
+    this.#listener = listener
+    if (this.#closing !== null) await listener.close()
+    return { host: listener.host, port: listener.port }
+  }
+
+  serve(channel: Channel, accept: OpenLink): void {
+    assert(!this.#links.served.has(channel), 'A channel has one acceptor')
+    this.#links.served.set(channel, accept)
+  }
+
+  dial(channel: Channel, peerId: number, open: OpenLink): Cancel {
+    if (this.#closing !== null) return () => undefined
+    const { clock, crypto } = this.#options
+    let failures = 0
+    let reachedMs = clock.monotonicMs()
+    let attemptMs = reachedMs
+    let cancelStep: Cancel
+    const attempt = (): void => {
+      attemptMs = clock.monotonicMs()
+      cancelStep = this.#links.connect({ to: peerId, channel, open, ended })
+    }
+    const ended = (failure: DialFailure | null): void => {
+      if (!this.#dials.has(cancel)) return
+      const nowMs = clock.monotonicMs()
+      if (failure === null || failure.cause === 'unserved') reachedMs = nowMs
+      else if (nowMs - reachedMs >= UNREACHABLE_MS) this.#log.unreachable(failure.error.message)
+      failures = failure === null && nowMs - attemptMs >= STABLE_MS ? 1 : failures + 1
+      const waitMs = backoffMs(failures, REDIAL, () => (1 + crypto.random()) / 2)
+      cancelStep = clock.after(waitMs, attempt)
+    }
+    const cancel = (): void => {
+      if (this.#dials.delete(cancel)) cancelStep()
+    }
+    this.#dials.add(cancel)
+    attempt()
+    return cancel
+  }
+
+  handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void {
+    this.#callee.handle(method, handler)
+  }
+
+  async call<Q, R>(
+    method: PeerMethod<Q, R>,
+    to: number | Address,
+    request: Input<Q>,
+    options: CallOptions,
+  ): Promise<R> {
+    if (options.signal?.aborted === true) throw options.signal.reason as Error
+    if (this.#closing !== null) throw stopping()
+    if (to === this.selfId) throw new OperatingError('retry', `Broker ${to} cannot call itself`)
+    if (options.deadlineMs <= this.#options.clock.monotonicMs()) {
+      throw new OperatingError('retry', `Cannot call ${targetText(to)}: the deadline has passed`)
+    }
+    return this.#callerFor(method.channel ?? 'calls', to).call(method, request, options)
+  }
+
+  onDown(listener: (peerId: number) => void): Cancel {
+    this.#downListeners.add(listener)
+    return () => void this.#downListeners.delete(listener)
+  }
+
+  /** Closes the listener and all links. Pending calls fail with `closed`. Idempotent. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    // The listener closes first, so that the probes of the peers find the port vacant.
+    const unbound = this.#listener?.close()
+    for (const cancel of this.#dials) cancel()
+    for (const caller of this.#callers.values()) caller.fail(stopping())
+    await Promise.all([unbound, this.#links.close()])
+  }
+
+  #callerFor(channel: Channel, to: number | Address): Caller {
+    const target = targetText(to)
+    const key = `${channel} ${target}`
+    const existing = this.#callers.get(key)
+    if (existing !== undefined) return existing
+    const caller = new Caller(this.#options.clock, target)
+    this.#callers.set(key, caller)
+    const ended = (failure: DialFailure | null): void => {
+      this.#callers.delete(key)
+      if (failure !== null) caller.fail(failure.error)
+    }
+    this.#links.connect({ to, channel, open: (link) => caller.open(link), ended })
+    return caller
+  }
+
+  #onReset(peerId: number): void {
+    if (this.#closing !== null || this.#downListeners.size === 0) return
+    const isProbing = this.#probes.has(peerId)
+    this.#probes.set(peerId, PROBES_MAX)
+    if (!isProbing) this.#probe(peerId)
+  }
+
+  #probe(peerId: number): void {
+    this.#probes.set(peerId, (this.#probes.get(peerId) ?? 1) - 1)
+    const ended = (failure: DialFailure | null): void => {
+      if (this.#closing !== null) return
+      const left = this.#probes.get(peerId) ?? 0
+      const isVacant = failure?.cause === 'vacant'
+      // A full count means that another link was reset during this probe.
+      if (!isVacant && (left === PROBES_MAX || (left > 0 && failure?.cause === 'reset'))) {
+        this.#probe(peerId)
+        return
+      }
+      this.#probes.delete(peerId)
+      if (isVacant) for (const listener of [...this.#downListeners]) listener(peerId)
+    }
+    this.#links.connect({ to: peerId, channel: null, open: () => null, ended })
+  }
+}
+
+const stopping = (): OperatingError =>
+  new OperatingError('closed', 'Cannot call another broker: this broker is stopping')
