@@ -67,10 +67,16 @@ const processSettings: readonly Setting[] = [
   list('store.mirrors', '', 'Additional object stores for tier.stores, as NAME=URL.', {
     check: checkMirrors,
   }),
-  list('cluster.peers', '', 'Other voters of the metadata quorum as ID@HOST:PORT.', {
+  list('cluster.peers', '', 'Brokers that found the cluster together, as ID@HOST:PORT.', {
     check: checkPeers,
-    noEffect: 'This version runs a single broker. Use store.url to keep a copy of tiered topics.',
   }),
+  list('cluster.join', '', 'Internal addresses of a running cluster to join, as HOST:PORT.', {
+    check: (value) =>
+      listItems(value)
+        .map(checkAddress)
+        .find((fault) => fault !== null) ?? null,
+  }),
+  string('cluster.key.file', null, 'File with the secret that brokers use to authenticate.'),
   long('cache.bytes', 128 * MiB, 'Memory for the write cache and recently written batches.', {
     min: 16 * MiB,
     max: 4095 * MiB,
@@ -99,17 +105,26 @@ const processSettings: readonly Setting[] = [
 ]
 
 const network: readonly Setting[] = [
-  list('listeners', 'PLAINTEXT://127.0.0.1:9092', 'Kafka listen address, as NAME://HOST:PORT.', {
+  list('listeners', 'PLAINTEXT://127.0.0.1:9092', 'Kafka listen addresses, as NAME://HOST:PORT.', {
     check: checkListeners,
   }),
   list('advertised.listeners', null, 'Addresses advertised to clients. Defaults to listeners.', {
     check: checkListeners,
   }),
   string('http.listen', '127.0.0.1:8080', 'HTTP listen address.', { check: checkAddress }),
-  string('internal.listen', '127.0.0.1:9093', 'Listen address for inter-broker traffic.', {
-    noEffect: 'This version has no inter-broker port. Use listeners or http.listen for clients.',
+  string(
+    'internal.listen',
+    null,
+    "Listen address for other brokers. Defaults to this broker's entry in cluster.peers, " +
+      'or to the Kafka port plus 100 on loopback.',
+    { check: checkAddress },
+  ),
+  string('internal.advertised', null, 'Address that other brokers dial, if not internal.listen.', {
     check: checkAddress,
   }),
+  string('internal.tls.cert.file', null, "This broker's PEM certificate for mutual TLS."),
+  string('internal.tls.key.file', null, 'PEM private key of internal.tls.cert.file.'),
+  string('internal.tls.ca.file', null, "PEM certificates of the CA that signs the brokers' own."),
   boolean(
     'network.unauthenticated.allow',
     'false',

@@ -1,5 +1,8 @@
 // Converts broker settings from text to typed values. The text must already be validated and in
 // canonical form. Defaults and limits are in broker-settings.ts.
+import type { Address } from '../ports/network.ts'
+import type { InternalListener } from './internal-listener.ts'
+import { internalListener } from './internal-listener.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 
 /** The bind address or the advertised address of a listener. */
@@ -10,7 +13,7 @@ export interface NamedAddress {
   readonly port: number
 }
 
-/** A voter of the metadata quorum. */
+/** A founding broker and its internal address. */
 export interface Peer {
   readonly id: number
   readonly host: string
@@ -28,6 +31,11 @@ export interface BrokerSettings {
   /** Additional object stores that topics can list in `tier.stores`. */
   readonly mirrors: readonly StoreAddress[]
   readonly peers: readonly Peer[]
+  /** Internal addresses of a running cluster. */
+  readonly join: readonly Address[]
+  readonly clusterKeyFile: string | null
+  /** Paths of PEM files. Either all are set or none. */
+  readonly internalTls: Readonly<Record<'cert' | 'key' | 'ca', string | null>>
   readonly cacheBytes: number
   readonly journalFileBytes: number
   readonly journalFilesMax: number
@@ -36,7 +44,7 @@ export interface BrokerSettings {
   /** Defaults to `listeners`. */
   readonly advertisedListeners: readonly NamedAddress[]
   readonly httpListen: { readonly host: string; readonly port: number }
-  readonly internalListen: { readonly host: string; readonly port: number }
+  readonly internal: InternalListener
   readonly allowsUnauthenticated: boolean
   readonly requestBytesMax: number
   readonly connectionsMax: number
@@ -121,6 +129,21 @@ const parseStores = (text: string): StoreAddress[] =>
     return { name: item.slice(0, at), url: item.slice(at + 1) }
   })
 
+const internalOf = (lookup: (name: string) => string | null): InternalListener => {
+  const text = (name: string): string => lookup(name) ?? ''
+  const address = (name: string): Address | null =>
+    text(name) === '' ? null : parseAddress(text(name))
+  const own = parsePeers(text('cluster.peers')).find(({ id }) => id === numberOf(text('node.id')))
+  return internalListener({
+    listen: address('internal.listen'),
+    advertised: address('internal.advertised'),
+    ownPeer: own === undefined ? null : { host: own.host, port: own.port },
+    isLone: text('cluster.peers') === '' && text('cluster.join') === '',
+    isAuthenticated: (lookup('cluster.key.file') ?? lookup('internal.tls.ca.file')) !== null,
+    clientListeners: [...parseListeners(text('listeners')), parseAddress(text('http.listen'))],
+  })
+}
+
 /** Builds the typed settings. `lookup` returns the text of a setting, or null if it is unset. */
 export const brokerValues = (lookup: (name: string) => string | null): BrokerSettings => {
   const text = (name: string): string => lookup(name) ?? ''
@@ -135,6 +158,13 @@ export const brokerValues = (lookup: (name: string) => string | null): BrokerSet
     storeUrl: lookup('store.url'),
     mirrors: parseStores(text('store.mirrors')),
     peers: parsePeers(text('cluster.peers')),
+    join: listItems(text('cluster.join')).map(parseAddress),
+    clusterKeyFile: lookup('cluster.key.file'),
+    internalTls: {
+      cert: lookup('internal.tls.cert.file'),
+      key: lookup('internal.tls.key.file'),
+      ca: lookup('internal.tls.ca.file'),
+    },
     cacheBytes: number('cache.bytes'),
     journalFileBytes: number('journal.file.bytes'),
     journalFilesMax: number('journal.files.max'),
@@ -142,7 +172,7 @@ export const brokerValues = (lookup: (name: string) => string | null): BrokerSet
     listeners: parseListeners(text('listeners')),
     advertisedListeners: parseListeners(lookup('advertised.listeners') ?? text('listeners')),
     httpListen: parseAddress(text('http.listen')),
-    internalListen: parseAddress(text('internal.listen')),
+    internal: internalOf(lookup),
     allowsUnauthenticated: boolean('network.unauthenticated.allow'),
     requestBytesMax: number('socket.request.max.bytes'),
     connectionsMax: number('max.connections'),

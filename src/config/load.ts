@@ -7,6 +7,7 @@ import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
 import { brokerValues } from './broker-values.ts'
 import { RENAMED, fromKafka } from './from-kafka.ts'
+import { isLoopback, isWildcard } from './internal-listener.ts'
 import { IGNORED_NAMES } from './kafka-names.ts'
 import { nearest } from './nearest.ts'
 import { noEffectWarning } from './no-effect.ts'
@@ -91,8 +92,37 @@ const flatten = function* (
   }
 }
 
-const isLoopback = (host: string): boolean =>
-  host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host)
+/** Returns the first conflict among the settings that form a cluster, or null. */
+const findClusterConflict = (settings: BrokerSettings): string | null => {
+  const { peers, join, internal, internalTls } = settings
+  const missing = Object.entries(internalTls).filter(([, path]) => path === null)
+  if (missing.length === 1 || missing.length === 2) {
+    const names = missing.map(([part]) => `internal.tls.${part}.file`).join(' and ')
+    return `Mutual TLS needs a certificate, its key and a CA: set ${names} too`
+  }
+  if (peers.length > 0 && join.length > 0) {
+    return 'Use either --peer, to found a cluster, or --join, to join a running one'
+  }
+  const dialed = [...peers, ...join]
+  const invalid = dialed.find(({ host, port }) => isWildcard(host) || port < 1 || port > 65_535)
+  if (invalid !== undefined) {
+    return `No broker can dial ${invalid.host}:${invalid.port}: correct --peer or --join`
+  }
+  for (const [index, { id, host, port }] of peers.entries()) {
+    const first = peers.findIndex((p) => p.id === id || (p.host === host && p.port === port))
+    if (first < index) {
+      return `--peer ${id}@${host}:${port} repeats an id or an address: give each broker its own`
+    }
+  }
+  const remote = dialed.find(({ host }) => !isLoopback(host))
+  if (remote !== undefined && !internal.isChosen) {
+    return (
+      `The broker at ${remote.host} cannot reach this one on loopback: ` +
+      'set --internal to an address of this machine'
+    )
+  }
+  return internal.isChosen ? internal.fault : null
+}
 
 /** Returns the first conflict between individually valid settings, or null. */
 const findConflict = (settings: BrokerSettings): string | null => {
@@ -109,7 +139,6 @@ const findConflict = (settings: BrokerSettings): string | null => {
   const exposed = [
     ...listeners.map(({ listener, host }) => ({ what: `listener ${listener}`, host })),
     { what: 'http.listen', host: settings.httpListen.host },
-    { what: 'internal.listen', host: settings.internalListen.host },
   ].find(({ host }) => !isLoopback(host))
   if (exposed === undefined) return null
   const where = exposed.host === '' ? 'all interfaces' : exposed.host
@@ -121,13 +150,10 @@ const findConflict = (settings: BrokerSettings): string | null => {
 
 /** Yields a warning for each valid combination that the broker cannot apply as written. */
 function* combinationWarnings(
-  { listeners }: BrokerSettings,
+  { internal }: BrokerSettings,
   text: (name: string) => string | null,
 ): Generator<string> {
-  const [first, ...others] = listeners.map(({ listener }) => listener)
-  if (others.length > 0) {
-    yield `Only the first listener, ${first}, is served: ignoring ${others.join(', ')}`
-  }
+  if (internal.fault !== null) yield `${internal.fault}. Setting internal.listen is ignored`
   const [minLag, maxLag] = ['min', 'max'].map((end) => text(`log.cleaner.${end}.compaction.lag.ms`))
   if (Number(minLag) > Number(maxLag)) {
     yield (
@@ -211,7 +237,7 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     return setting === undefined || value === null ? null : canonical(setting, value)
   }
   const settings = brokerValues(text)
-  const fault = findConflict(settings)
+  const fault = findConflict(settings) ?? findClusterConflict(settings)
   if (fault !== null) throw new UsageError(fault)
   return { values, origins, warnings: [...warnings, ...combinationWarnings(settings, text)] }
 }

@@ -70,8 +70,10 @@ export class Callee {
       if (method === undefined) throw this.#retry(`it does not serve method ${key} yet`)
       if (running.size > CALLS_MAX) throw this.#retry('too many calls are running')
       const response = await method.serve(body, link, abort.signal)
-      if (link.queuedBytes > QUEUED_BYTES_MAX) throw this.#retry('its response queue is full')
-      if (!abort.signal.aborted) link.send([encoded(RESPONSE_HEADER, { id }), response])
+      if (abort.signal.aborted) return
+      const isFull = link.queuedBytes > QUEUED_BYTES_MAX
+      if (isFull) link.send([encoded(RESPONSE_HEADER, { id, failure: 'dropped' })])
+      else link.send([encoded(RESPONSE_HEADER, { id }), response])
     } catch (error) {
       if (abort.signal.aborted) return
       const failure = this.#describe(method?.name ?? '', asError(error))

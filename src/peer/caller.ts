@@ -9,9 +9,10 @@ import { decode } from '../wire/codec.ts'
 import type { Input } from '../wire/schema.ts'
 import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
 import type { CallOptions, LinkHandler, PeerLink, PeerMethod } from './peers.ts'
+import { UnansweredError } from './peers.ts'
 
 /** The maximum number of pending calls on a link. Further calls fail with `retry`. */
-export const CALLS_MAX = 16_384
+export const CALLS_MAX = 32_768
 /** Calls also fail with `retry` while a link has more unsent bytes than this. */
 export const QUEUED_BYTES_MAX: number = 64 * MiB
 
@@ -55,8 +56,9 @@ export class Caller {
       reject(error)
     }
     const onAbort = (): void => abandon(signal?.reason)
-    const cancelTimeout = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), () =>
-      abandon(this.#retry('it did not respond in time')),
+    const cancelTimeout = this.#clock.after(
+      Math.max(0, deadlineMs - this.#clock.monotonicMs()),
+      () => abandon(this.#unanswered('it did not respond in time')),
     )
     signal?.addEventListener('abort', onAbort)
     const pending: Pending = {
@@ -81,7 +83,7 @@ export class Caller {
     for (const pending of this.#pending.values()) this.#send(pending, link)
     return {
       onFrame: (frame) => this.#onResponse(frame, link.version),
-      onClose: () => this.fail(this.#retry('the connection closed before it responded')),
+      onClose: () => this.fail(this.#unanswered('the connection closed before it responded')),
     }
   }
 
@@ -106,8 +108,14 @@ export class Caller {
     const { id, failure, code, message } = decode(RESPONSE_HEADER, 0, reader)
     const pending = this.#pending.get(id)
     if (failure === '') pending?.resolve(reader, linkVersion)
+    else if (failure === 'dropped') pending?.reject(this.#unanswered('its response queue is full'))
     else if (failure === 'kafka') pending?.reject(new KafkaError(code, message))
     else pending?.reject(new OperatingError(failure as OperatingErrorKind, message))
+  }
+
+  #unanswered(why: string): OperatingError {
+    const error = this.#retry(why)
+    return this.#link === null ? error : new UnansweredError(error.message)
   }
 
   #retry(why: string): OperatingError {

@@ -75,7 +75,7 @@ export const REQUEST_HEADER: Schema<{ readonly id: number; readonly key: number 
 /** Precedes a response, or replaces it if the call failed. */
 export interface ResponseHeader {
   readonly id: number
-  /** Empty on success, `kafka` for a KafkaError, and otherwise the kind of an OperatingError. */
+  /** Empty on success, `dropped` for a discarded response, `kafka`, or an OperatingError's kind. */
   readonly failure: string
   readonly code: number
   readonly message: string

@@ -1,6 +1,7 @@
 // The interface through which brokers talk to each other. It offers two styles. A link is an ordered
 // stream of frames, which Raft and replication use. A call is one request and its response. Both
 // run over authenticated connections. PeerNetwork in peer-network.ts is the implementation.
+import { OperatingError } from '../base/errors.ts'
 import type { Cancel } from '../ports/clock.ts'
 import type { Address } from '../ports/network.ts'
 import type { Input, Schema } from '../wire/schema.ts'
@@ -68,6 +69,16 @@ export interface CallOptions {
   readonly signal?: AbortSignal
 }
 
+/** The `retry` error of a call that was sent but got no response. Its handler may have run. */
+export class UnansweredError extends OperatingError {
+  constructor(message: string) {
+    super('retry', message)
+  }
+}
+
+/** Whether a failed call may have run although its handler reported no outcome. */
+export const isUnanswered = (error: unknown): boolean => error instanceof UnansweredError
+
 /** The other brokers of the cluster. */
 export interface Peers {
   readonly selfId: number
@@ -80,7 +91,7 @@ export interface Peers {
   /**
    * Calls a method once, on another broker. Rethrows the handler's KafkaError or OperatingError.
    * Throws `refused` if the peer rejects this broker. Throws `retry` if the peer is unreachable or
-   * does not respond, in which case the handler may or may not have run.
+   * does not respond. See `isUnanswered`.
    */
   call<Q, R>(
     method: PeerMethod<Q, R>,

@@ -117,6 +117,7 @@ export class SimCluster implements World {
       'node.id': String(id),
       listeners: `PLAINTEXT://${hostOf(id)}:${KAFKA_PORT}`,
       'internal.listen': internalAddressOf(id),
+      'cluster.key.file': 'cluster.key',
       ...(typeof settings === 'function' ? settings(id) : settings),
       ...overrides,
     })
