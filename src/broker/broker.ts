@@ -293,18 +293,13 @@ export class Broker {
       ),
     })
     this.#listener = listener
-    const endpoint = settings.broker.listeners[0] ?? { listener: 'PLAINTEXT', host: '', port: 9092 }
-    const advertisedEndpoint = settings.broker.advertisedListeners[0] ?? endpoint
-    this.#address = await listener.open(network, endpoint, {
-      host: advertisedEndpoint.host === '' ? hostName : advertisedEndpoint.host,
-      port: advertisedEndpoint.port,
-    })
-    const { host, port } = listener.advertised
+    const { address, endpoints } = await listener.open(network, settings.broker, hostName)
+    this.#address = address
     const registration = {
       id: nodeId,
       clusterId: directory.clusterId,
       incarnation: crypto.uuid(),
-      endpoints: [{ listener: advertisedEndpoint.listener, host, port }],
+      endpoints,
       rack: settings.broker.rack,
       host: settings.broker.hostLabel ?? hostName,
     }
@@ -323,6 +318,7 @@ export class Broker {
       upstream: this.#upstream,
       image: () => metadata.image(),
     })
+    listener.serve()
     this.#ready = true
   }
 

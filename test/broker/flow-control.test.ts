@@ -66,7 +66,6 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
     limits: { requestBytesMax: MiB, requestsInFlightMax: 10, queuedBytesMax: 100 * KiB },
     frames: new FrameMemory(MiB),
     responseMemory: new ResponseMemory(4 * MiB),
-    advertised: { host: 'h', port: 1 },
     coarseNowMs: 0,
     log: {
       get pressed() {
@@ -91,7 +90,7 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
     failed: () => void seen.failed++,
   }
   const socket = new HeldSocket()
-  const connection = new KafkaConnection(host, socket, 1)
+  const connection = new KafkaConnection(host, socket, 1, { host: 'h', port: 1 })
   return {
     host,
     seen,

@@ -46,8 +46,6 @@ export interface ConnectionHost {
   readonly limits: ConnectionLimits
   readonly frames: FrameMemory
   readonly responseMemory: ResponseMemory
-  /** The listener's advertised address. */
-  readonly advertised: { readonly host: string; readonly port: number }
   /** Monotonic time, updated about once a second. */
   readonly coarseNowMs: number
   readonly log: { readonly pressed: boolean; onRelief(run: () => void): void }

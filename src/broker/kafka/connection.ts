@@ -8,7 +8,7 @@
 import { FormatError, KafkaError, UnservedError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { KiB } from '../../base/units.ts'
-import type { Connection, ConnectionHandler } from '../../ports/network.ts'
+import type { Address, Connection, ConnectionHandler } from '../../ports/network.ts'
 import type { ClientIdCache } from '../../wire/headers.ts'
 import { clientIdCache, readRequestHeader } from '../../wire/headers.ts'
 import { FrameInput } from './frame-input.ts'
@@ -45,6 +45,8 @@ const FRAME_MS = 5000
 export class KafkaConnection implements ConnectionHandler {
   readonly id: number
   readonly #host: ConnectionHost
+  /** The advertised address of the listener that accepted this connection. */
+  readonly #advertised: Address
   readonly #connection: Connection
   readonly #input: FrameInput
   readonly responses: ResponseQueue = new ResponseQueue()
@@ -74,7 +76,8 @@ export class KafkaConnection implements ConnectionHandler {
   #frameMs: number
   readonly #onMemory = (): void => this.#memoryFreed()
 
-  constructor(host: ConnectionHost, connection: Connection, id: number) {
+  constructor(host: ConnectionHost, connection: Connection, id: number, advertised: Address) {
+    this.#advertised = advertised
     this.id = id
     this.#host = host
     this.#connection = connection
@@ -328,7 +331,7 @@ export class KafkaConnection implements ConnectionHandler {
       clientId,
       connectionId: this.id,
       peer: this.#connection.peer,
-      advertised: this.#host.advertised,
+      advertised: this.#advertised,
     }
     if (apiKey === FETCH) {
       if (this.#closed) return

@@ -1,9 +1,17 @@
 // The Kafka listener. It accepts connections up to its limits and closes those that are idle or
 // stall while holding contended memory. If file descriptors run out before `max.connections` is
 // reached, a new connection evicts the longest-idle one. That client reconnects on demand.
+import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
+import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
-import type { Connection, ConnectionHandler, Listener, Network } from '../../ports/network.ts'
+import type {
+  Address,
+  Connection,
+  ConnectionHandler,
+  Listener,
+  Network,
+} from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { ConnectionHost, RequestSource } from './connection-host.ts'
 import { KafkaConnection } from './connection.ts'
@@ -16,7 +24,7 @@ const DRAIN_MS = 2000
 /** Minimum idle time before a connection can be evicted. */
 const EVICTION_IDLE_MS = 2000
 
-/** Limits of one listener. */
+/** Limits that all listen addresses share. */
 export interface ListenerLimits {
   /** `max.connections`. Further connections are rejected. */
   readonly connectionsMax: number
@@ -43,7 +51,6 @@ export class KafkaListener implements ConnectionHost {
   readonly fetch: ConnectionHost['fetch']
   readonly dispatch: ConnectionHost['dispatch']
   coarseNowMs: number
-  #advertised: { readonly host: string; readonly port: number } = { host: '', port: 0 }
   readonly #unserved = new UnservedLog()
   readonly #telemetry: Telemetry
   readonly #acceptLimits: ListenerLimits
@@ -51,7 +58,9 @@ export class KafkaListener implements ConnectionHost {
   readonly #perIp = new Map<string, number>()
   /** Evicted connections that have not closed yet. */
   readonly #evicted = new Set<number>()
-  #listener: Listener | null = null
+  readonly #listeners: Listener[] = []
+  /** Connections that are paused until `serve`, by id. Null afterwards. */
+  #early: Map<number, Connection> | null = new Map()
   #nextId = 1
   #cancelSweep: Cancel = () => undefined
   #closing = false
@@ -100,25 +109,44 @@ export class KafkaListener implements ConnectionHost {
     )
   }
 
-  get advertised(): { readonly host: string; readonly port: number } {
-    return this.#advertised
-  }
-
-  /** Starts accepting connections and returns the bound address. */
+  /**
+   * Binds every entry of `listeners`. Returns the first one's bound address and all advertised
+   * endpoints. Requests are not read until `serve` is called.
+   */
   async open(
     network: Network,
-    address: { readonly host: string; readonly port: number },
-    advertised: { readonly host: string; readonly port: number },
-  ): Promise<{ readonly host: string; readonly port: number }> {
-    const listener = await network.listen(address, (connection) => this.#accept(connection))
-    this.#listener = listener
-    const port = advertised.port === 0 ? listener.port : advertised.port
-    this.#advertised = { host: advertised.host, port }
+    settings: Pick<BrokerSettings, 'listeners' | 'advertisedListeners'>,
+    hostName: string,
+  ): Promise<{ readonly address: Address; readonly endpoints: readonly NamedAddress[] }> {
+    const endpoints: NamedAddress[] = []
+    for (const entry of settings.listeners) {
+      const { listener, host, port } =
+        settings.advertisedListeners.find((other) => other.listener === entry.listener) ?? entry
+      const advertised = { host: host === '' ? hostName : host, port }
+      try {
+        const bound = await network.listen(entry, (socket) => this.#accept(socket, advertised))
+        this.#listeners.push(bound)
+        if (port === 0) advertised.port = bound.port
+        endpoints.push({ listener, ...advertised })
+      } catch (error) {
+        // Earlier versions bound only the first entry, and their configurations must still start.
+        if (endpoints.length === 0 || !(error instanceof OperatingError)) throw error
+        this.#telemetry.log('warn', 'listener not served', { listener, reason: error.message })
+      }
+    }
     this.#sweep()
-    return { host: listener.host, port: listener.port }
+    const { host, port } = must(this.#listeners[0], 'A broker has a listener')
+    return { address: { host, port }, endpoints }
   }
 
-  #accept(connection: Connection): ConnectionHandler {
+  /** Starts reading requests, including those of clients that have already connected. */
+  serve(): void {
+    const early = this.#early?.values() ?? []
+    this.#early = null
+    for (const connection of early) connection.resume()
+  }
+
+  #accept(connection: Connection, advertised: Address): ConnectionHandler {
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const fromIp = this.#perIp.get(ip) ?? 0
     const full = this.#connections.size >= this.#acceptLimits.connectionsMax
@@ -129,7 +157,11 @@ export class KafkaListener implements ConnectionHost {
       return refused
     }
     this.#perIp.set(ip, fromIp + 1)
-    const accepted = new KafkaConnection(this, connection, this.#nextId++)
+    const accepted = new KafkaConnection(this, connection, this.#nextId++, advertised)
+    if (this.#early !== null) {
+      this.#early.set(accepted.id, connection)
+      connection.pause()
+    }
     this.#connections.set(accepted.id, accepted)
     return accepted
   }
@@ -151,6 +183,7 @@ export class KafkaListener implements ConnectionHost {
 
   closed(connection: RequestSource & { readonly peer: string }): void {
     this.#connections.delete(connection.id)
+    this.#early?.delete(connection.id)
     this.#evicted.delete(connection.id)
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const left = (this.#perIp.get(ip) ?? 1) - 1
@@ -181,7 +214,7 @@ export class KafkaListener implements ConnectionHost {
   async close(): Promise<void> {
     if (this.#closing) return
     this.#closing = true
-    await this.#listener?.close()
+    await Promise.all(this.#listeners.map((listener) => listener.close()))
     this.#cancelSweep()
     const until = this.clock.monotonicMs() + DRAIN_MS
     while (this.clock.monotonicMs() < until) {
