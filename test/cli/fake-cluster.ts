@@ -74,6 +74,8 @@ export class FakeCluster {
   /** Error codes to answer the next Produce requests with, before anything is appended. */
   readonly refusals: number[] = []
   readonly seen: { readonly apiKey: number; readonly version: number; readonly node: number }[] = []
+  /** Brokers that read requests and never respond. Metadata omits them. */
+  readonly hung = new Set<number>()
   /** Reads CreateTopics requests and never answers. */
   silent = false
   /** The aborted transactions reported to read-committed consumers. */
@@ -186,6 +188,7 @@ export class FakeCluster {
       socket.destroy()
       return
     }
+    if (this.hung.has(node)) return
     const handler = this.#answers.find(({ operation }) => operation.api.key === apiKey)
     if (handler === undefined) throw new Error(`the fake cluster does not serve ${api.name}`)
     const request = decode(handler.operation.request, apiVersion, reader)

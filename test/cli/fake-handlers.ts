@@ -42,7 +42,9 @@ const answers: readonly Handler[] = [
   on(apis.metadata, ({ topics }, cluster) => {
     const names = topics?.map(({ name }) => name ?? '') ?? [...cluster.topics.keys()]
     return {
-      brokers: cluster.ports.map((port, nodeId) => ({ nodeId, host: '127.0.0.1', port })),
+      brokers: cluster.ports
+        .map((port, nodeId) => ({ nodeId, host: '127.0.0.1', port }))
+        .filter(({ nodeId }) => !cluster.hung.has(nodeId)),
       clusterId: 'fake',
       controllerId: 0,
       topics: names.map((name) => {

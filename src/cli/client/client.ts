@@ -1,6 +1,9 @@
 // The core of the CLI's Kafka client. It tracks brokers and partition leaders and keeps one
 // connection per broker. Leaders stay cached until a caller invalidates them. The other files in
 // this folder build the requests.
+//
+// A hung broker closes no connection. If a response is late, the client asks another broker whether
+// the cluster has dropped this one, and then fails its requests so that callers retry.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, UsageError } from '../../base/errors.ts'
 import type { MetadataResponse, MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
@@ -14,6 +17,8 @@ import { commandLine } from '../shell.ts'
 import { check, retrying } from './retry.ts'
 
 const GROUP_KEY = 0
+/** A response counts as late after this long. Also the interval between checks. */
+const LATE_MS = 1_000
 
 /** A broker of the cluster. */
 export interface Broker extends HostPort {
@@ -30,14 +35,19 @@ export interface TopicLayout {
 export class Client {
   /** Aborted when the user interrupts the command. Cancels long waits. */
   readonly stopped: AbortSignal
-  readonly #bootstrap: HostPort
+  /** The address that last responded to `callAny`, at first the bootstrap address. */
+  #preferred: HostPort
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
+  /** The latest established connection to each address. */
+  readonly #established = new Map<string, BrokerConnection>()
   readonly #topics = new Map<string, TopicLayout>()
   #brokers = new Map<number, Broker>()
+  #brokersMax = 0
   #controllerId = -1
+  #watchdog: NodeJS.Timeout | undefined
 
   private constructor(bootstrap: HostPort, stopped: AbortSignal) {
-    this.#bootstrap = bootstrap
+    this.#preferred = bootstrap
     this.stopped = stopped
   }
 
@@ -45,11 +55,13 @@ export class Client {
   static async connect(bootstrap: HostPort, stopped: AbortSignal): Promise<Client> {
     const client = new Client(bootstrap, stopped)
     await client.metadata([])
+    client.#watchdog = setInterval(() => client.#checkLate(), LATE_MS).unref()
     return client
   }
 
   /** Closes every connection; idempotent. */
   close(): void {
+    clearInterval(this.#watchdog)
     for (const opening of this.#connections.values()) {
       void opening.then(
         (connection) => connection.close(),
@@ -70,11 +82,39 @@ export class Client {
       topics: names === null ? null : names.map((name) => ({ name })),
       allowAutoTopicCreation: false,
     })
+    this.#remember(response)
+    return response
+  }
+
+  #remember(response: MetadataResponse): void {
     this.#controllerId = response.controllerId
     this.#brokers = new Map(
       response.brokers.map(({ nodeId, host, port }) => [nodeId, { nodeId, host, port }]),
     )
-    return response
+    this.#brokersMax = Math.max(this.#brokersMax, this.#brokers.size)
+  }
+
+  #checkLate(): void {
+    const late = [...this.#established.values()].filter(({ waitingMs }) => waitingMs > LATE_MS)
+    if (late.length === 0 || this.#brokersMax < 2) return
+    const addresses = new Set(late.map(({ address }) => hostPortText(address)))
+    // Ask two, because the bootstrap address may be another name of the first.
+    const others = this.brokers.filter((broker) => !addresses.has(hostPortText(broker)))
+    for (const other of others.slice(0, 2)) {
+      this.#closeDropped(late, other).catch(() => undefined) // the next check asks again
+    }
+  }
+
+  /** Closes the late connections to brokers that `other` no longer lists. */
+  async #closeDropped(late: readonly BrokerConnection[], other: HostPort): Promise<void> {
+    const asked = await this.#connection(other)
+    this.#remember(await asked.call(metadata, { topics: [], allowAutoTopicCreation: false }))
+    if (this.#brokers.size === this.#brokersMax) return
+    this.#preferred = other
+    const live = new Set(this.brokers.map(hostPortText))
+    for (const connection of late) {
+      if (!live.has(hostPortText(connection.address))) connection.close('it does not respond')
+    }
   }
 
   /** Returns a topic's leaders, cached until `invalidate`. Throws KafkaError if it is unknown. */
@@ -129,16 +169,18 @@ export class Client {
     return this.#connection(broker)
   }
 
-  /** Sends a request to the first reachable broker, starting with the bootstrap address. */
+  /** Sends a request to the first reachable broker. */
   async callAny<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
   ): Promise<Response> {
     let failure: OperatingError | undefined
-    for (const address of [this.#bootstrap, ...this.#brokers.values()]) {
+    for (const address of [this.#preferred, ...this.#brokers.values()]) {
       try {
         const connection = await this.#connection(address)
-        return await connection.call(operation, body)
+        const response = await connection.call(operation, body)
+        this.#preferred = address
+        return response
       } catch (error) {
         if (!(error instanceof OperatingError) || error.kind !== 'retry') throw error
         failure ??= error
@@ -147,14 +189,14 @@ export class Client {
     throw failure ?? new OperatingError('retry', 'No broker is available')
   }
 
-  /** Sends a request to the controller. If it is unknown, any broker forwards the request. */
+  /** Sends a request to the controller. If it is unreachable, any broker forwards the request. */
   async callController<Request, Response>(
     operation: Operation<Request, Response>,
     body: Input<Request>,
   ): Promise<Response> {
     if (!this.#brokers.has(this.#controllerId)) return this.callAny(operation, body)
-    const connection = await this.node(this.#controllerId)
-    return connection.call(operation, body)
+    const connection = await this.node(this.#controllerId).catch(() => null)
+    return connection?.call(operation, body) ?? this.callAny(operation, body)
   }
 
   /** Returns a connection to the group coordinator. */
@@ -182,7 +224,9 @@ export class Client {
     const opening = BrokerConnection.open(address)
     this.#connections.set(key, opening)
     try {
-      return await opening
+      const connection = await opening
+      this.#established.set(key, connection)
+      return connection
     } catch (error) {
       if (this.#connections.get(key) === opening) this.#connections.delete(key)
       throw error

@@ -24,6 +24,7 @@ interface PendingRequest {
   readonly finish: (frame: Uint8Array) => void
   readonly fail: (error: unknown) => void
   readonly timer: NodeJS.Timeout
+  readonly sentMs: number
 }
 
 /** An open connection with negotiated API versions. */
@@ -63,6 +64,12 @@ export class BrokerConnection {
   /** Whether requests can still be sent. */
   get isOpen(): boolean {
     return this.#closeCause === null
+  }
+
+  /** How long the oldest request has waited for its response, or 0 if none is in flight. */
+  get waitingMs(): number {
+    const [oldest] = this.#inFlight.values()
+    return oldest === undefined ? 0 : performance.now() - oldest.sentMs
   }
 
   /**
@@ -108,8 +115,8 @@ export class BrokerConnection {
   }
 
   /** Closes the socket and rejects all requests in flight. Idempotent. */
-  close(): void {
-    this.#fail(new Error('the client is closed'))
+  close(reason = 'the client is closed'): void {
+    this.#fail(new Error(reason))
   }
 
   #frame<Request, Response>(
@@ -136,13 +143,15 @@ export class BrokerConnection {
   ): Promise<Response> {
     if (this.#closeCause !== null) return Promise.reject(this.#failure(this.#closeCause))
     const frame = this.#frame(operation, version, body)
+    const timeoutMs = operation.api === apiVersions.api ? CONNECT_MS : REQUEST_MS
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        const seconds = String(REQUEST_MS / 1000)
+        const seconds = String(timeoutMs / 1000)
         this.#fail(new Error(`no answer to ${operation.api.name} in ${seconds} s`))
-      }, REQUEST_MS)
+      }, timeoutMs)
       this.#inFlight.set(this.#correlationId, {
         timer,
+        sentMs: performance.now(),
         fail: reject,
         finish: (bytes) => {
           const reader = new Reader(bytes)

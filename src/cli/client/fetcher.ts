@@ -16,7 +16,7 @@ import type { Client } from './client.ts'
 import type { BrokerConnection } from './connection.ts'
 import { isolationLevel } from './offsets.ts'
 import type { IsolationName } from './offsets.ts'
-import { RETRY_MS, check, isRetriable, pause } from './retry.ts'
+import { RETRY_MS, check, isRetriable, leaderCode, pause } from './retry.ts'
 
 const WAIT_MS = 500
 const FETCH_BYTES_MAX = 4 * MiB
@@ -71,8 +71,13 @@ export async function* fetchRecords(
       const parts = readResponse(result.response, options, positions, tools)
       failingSince = null
       dropFinished(positions, options.ends)
-      await sendFetches(client, options, positions, { running, results })
-      yield* parts
+      if (hasError(result.response)) client.invalidate(options.topic)
+      try {
+        await sendFetches(client, options, positions, { running, results })
+      } finally {
+        // The positions have advanced, so these records must be delivered even if a leader is gone.
+        yield* parts
+      }
       const read = parts[0]?.bytes
       if (read !== undefined) result.connection.recycle(read)
     } catch (error) {
@@ -84,6 +89,9 @@ export async function* fetchRecords(
     }
   }
 }
+
+const hasError = ({ responses }: FetchResponse): boolean =>
+  responses.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode !== 0))
 
 function dropFinished(positions: Map<number, number>, ends: ReadonlyMap<number, number>): void {
   for (const [partition, at] of positions) {
@@ -177,7 +185,7 @@ function partitionError(data: PartitionData, topic: string, from: number): Kafka
     data.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
       ? `Offset ${String(from)} of ${place} is not in its log; use --from start or end`
       : `Cannot read ${place}`
-  return new KafkaError(data.errorCode, text)
+  return new KafkaError(leaderCode(data.errorCode), text)
 }
 
 /** Returns the start of each complete batch. The fetch size limit may truncate the last batch. */

@@ -29,7 +29,11 @@ export interface GroupPartition {
 }
 
 /** Lists the groups of all brokers, sorted by id. */
-export async function allGroups(client: Client): Promise<GroupEntry[]> {
+export const allGroups = (client: Client): Promise<GroupEntry[]> =>
+  retrying(client.stopped, () => listOnce(client))
+
+async function listOnce(client: Client): Promise<GroupEntry[]> {
+  await client.metadata([])
   const lists = await Promise.all(
     client.brokers.map(async ({ nodeId }) => {
       const connection = await client.node(nodeId)
@@ -38,7 +42,9 @@ export async function allGroups(client: Client): Promise<GroupEntry[]> {
       return response.groups.map((group) => ({ ...group, coordinator: nodeId }))
     }),
   )
-  return lists.flat().toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1))
+  // Two brokers can list a group while it moves.
+  const byId = new Map(lists.flat().map((group) => [group.groupId, group]))
+  return [...byId.values()].toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1))
 }
 
 /** State and members of a group. Throws GROUP_ID_NOT_FOUND for one that does not exist. */
@@ -47,7 +53,7 @@ export async function describeGroup(client: Client, group: string): Promise<Desc
     const coordinator = await client.coordinatorOf(group)
     const response = await coordinator.call(describeGroups, { groups: [group] })
     const [found] = response.groups
-    const missing = found === undefined || found.groupState === 'Dead'
+    const missing = found === undefined || (found.errorCode === 0 && found.groupState === 'Dead')
     if (missing || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) {
       throw new KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, `There is no group ${group}`)
     }

@@ -6,7 +6,7 @@ import type { Position } from '../values.ts'
 import { offsetCommit, offsetFetch } from './apis.ts'
 import type { Client } from './client.ts'
 import { queryOffset } from './offset-batcher.ts'
-import { check, isRetriableCode, retrying } from './retry.ts'
+import { check, leaderCode, retrying } from './retry.ts'
 
 const LATEST = -1
 const EARLIEST = -2
@@ -63,10 +63,14 @@ function lookUpOffset(
   return retrying(client.stopped, async () => {
     const leader = await client.leaderOf(topic, partition)
     const query = { topic, partition, timestamp, isolationLevel: isolationLevel(isolation) }
-    const { errorCode, offset } = await queryOffset(leader, query)
-    if (isRetriableCode(errorCode)) client.invalidate(topic)
-    check(errorCode, `Cannot find an offset of ${topic}-${String(partition)}`)
-    return offset
+    try {
+      const { errorCode, offset } = await queryOffset(leader, query)
+      check(leaderCode(errorCode), `Cannot find an offset of ${topic}-${String(partition)}`)
+      return offset
+    } catch (error) {
+      client.invalidate(topic)
+      throw error
+    }
   })
 }
 

@@ -11,7 +11,7 @@ import { produce } from './apis.ts'
 import type { Client } from './client.ts'
 import type { BrokerConnection } from './connection.ts'
 import type { TopicPartition } from './offsets.ts'
-import { RETRY_MS, isRetriable, pause } from './retry.ts'
+import { RETRY_MS, isRetriable, leaderCode, pause } from './retry.ts'
 
 /** Brokers deduplicate only the last five batches of an idempotent producer. */
 const IN_FLIGHT_MAX = 5
@@ -55,6 +55,11 @@ export class PartitionSender {
   readonly #windowMax: number
   readonly #events: SenderEvents
   readonly #queue: Queued[] = []
+  /**
+   * The first batch is sent alone. A broker accepts any first sequence, so a leader that rejects one
+   * batch while it takes over could accept the next one out of order.
+   */
+  #window = 1
   #running = false
 
   constructor(
@@ -112,7 +117,7 @@ export class PartitionSender {
     const inFlight: InFlight[] = []
     try {
       for (;;) {
-        while (inFlight.length < this.#windowMax && inFlight.length < this.#queue.length) {
+        while (inFlight.length < this.#window && inFlight.length < this.#queue.length) {
           inFlight.push(
             this.#sendBatch(leader, must(this.#queue[inFlight.length], 'A batch is missing')),
           )
@@ -120,6 +125,7 @@ export class PartitionSender {
         const [first] = inFlight
         if (first === undefined) return
         const { baseOffset } = this.#checkResponse(await first.response)
+        this.#window = this.#windowMax
         inFlight.shift()
         this.#queue.shift()
         this.#events.onSent(first.batch, baseOffset, performance.now() - first.batch.sentAt)
@@ -157,6 +163,9 @@ export class PartitionSender {
     const [recordError] = response.recordErrors
     const reason = recordError?.batchIndexErrorMessage ?? response.errorMessage
     const action = `Cannot produce to ${topic}-${String(partition)}`
-    throw new KafkaError(response.errorCode, reason === null ? action : `${action}: ${reason}`)
+    throw new KafkaError(
+      leaderCode(response.errorCode),
+      reason === null ? action : `${action}: ${reason}`,
+    )
   }
 }

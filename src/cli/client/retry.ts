@@ -32,6 +32,13 @@ const retriable: ReadonlySet<number> = new Set([
 /** Whether a Kafka error code is transient. */
 export const isRetriableCode = (code: number): boolean => retriable.has(code)
 
+/**
+ * Interprets a code from the broker that the metadata names as leader. That broker may not have
+ * heard of a new topic yet. If the topic was deleted, the next metadata lookup reports it.
+ */
+export const leaderCode = (code: number): number =>
+  code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? ErrorCode.LEADER_NOT_AVAILABLE : code
+
 /** Whether an error is transient. */
 export function isRetriable(error: unknown): boolean {
   if (error instanceof KafkaError) return isRetriableCode(error.code)

@@ -2,6 +2,7 @@
 // objects, which the commands format.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
+import type { DescribeConfigsResponse } from '../../wire/messages/32-describe-configs.ts'
 import {
   createPartitions,
   createTopics,
@@ -14,6 +15,7 @@ import type { Client } from './client.ts'
 import { check, retrying } from './retry.ts'
 
 const TOPIC_RESOURCE = 2
+const TIERED = 'remote.storage.enable'
 const SET = 0
 const DELETE = 1
 const TIMEOUT_MS = 20_000
@@ -70,9 +72,27 @@ export async function describeTopic(client: Client, name: string): Promise<Metad
 
 /** Returns a topic's settings, sorted by name. */
 export async function topicSettings(client: Client, name: string): Promise<TopicSetting[]> {
-  const response = await client.callAny(describeConfigs, {
+  const request = {
     resources: [{ resourceType: TOPIC_RESOURCE, resourceName: name, configurationKeys: null }],
-  })
+  }
+  const settings = settingsOf(await client.callAny(describeConfigs, request), name)
+  const isTiered = settings.some((one) => one.name === TIERED && one.value === 'true')
+  if (!isTiered || hasTierError(settings) || client.brokers.length < 2) return settings
+  // A broker reports the archiving errors of the partitions that it leads.
+  const { leaders } = await client.layout(name)
+  const replies = await Promise.allSettled(
+    Array.from(new Set(leaders), async (id) =>
+      settingsOf(await (await client.node(id)).call(describeConfigs, request), name),
+    ),
+  )
+  const all = replies.flatMap((reply) => (reply.status === 'fulfilled' ? [reply.value] : []))
+  return all.find(hasTierError) ?? settings
+}
+
+const hasTierError = (settings: readonly TopicSetting[]): boolean =>
+  settings.some(({ name }) => name === 'tier.error')
+
+function settingsOf(response: DescribeConfigsResponse, name: string): TopicSetting[] {
   const [result] = response.results
   if (result === undefined) return []
   check(result.errorCode, `Cannot read the settings of ${name}`, result.errorMessage)

@@ -1,0 +1,59 @@
+// Tests the client commands while brokers of the fake cluster die, hang or lag behind the metadata.
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { must } from '../../src/base/assert.ts'
+import { ErrorCode } from '../../src/base/error-codes.ts'
+import type { FakeCluster, FakePartition } from './fake-cluster.ts'
+import { startCluster } from './fake-handlers.ts'
+import { runCli } from './harness.ts'
+
+const [PRODUCE, FETCH, METADATA, LIST_GROUPS] = [0, 1, 3, 16]
+
+let cluster: FakeCluster
+let second: FakePartition
+
+beforeEach(async () => {
+  cluster = await startCluster(2)
+  second = must(cluster.topic('orders', 2).partitions[1], 'A second partition')
+})
+
+afterEach(() => cluster.stop())
+
+const cli = (line: string, input = '') =>
+  runCli([...line.split(' '), '--bootstrap', cluster.bootstrap], { input: [input] })
+
+test('consume prints the records of a response although another partition lost its leader', async () => {
+  await cli('produce orders --partition 0', 'a\n')
+  await cli('produce orders --partition 1', 'b\n')
+  let fetches = 0
+  let lookups = 0
+  cluster.intercept = (key) => {
+    if (key === FETCH && fetches++ === 0) second.leader = -1
+    if (key === METADATA && fetches > 0 && ++lookups === 2) second.leader = 1
+    return true
+  }
+  expect(await cli('consume orders --from start --until-end')).toMatchObject({ out: 'a\nb\n' })
+})
+
+test('produce leaves a hung leader once the cluster has dropped it', async () => {
+  cluster.intercept = (key) => {
+    if (key !== PRODUCE) return true
+    cluster.hung.add(0)
+    second.leader = 1
+    return true
+  }
+  expect((await cli('produce orders --partition 1', 'a\n')).code).toBe(0)
+  expect(second.end).toBe(1)
+})
+
+test('produce retries at a leader that has not heard of the topic yet', async () => {
+  cluster.refusals.push(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  expect((await cli('produce orders --partition 1', 'a\n')).code).toBe(0)
+  expect(second.end).toBe(1)
+})
+
+test('group list retries after losing a broker', async () => {
+  cluster.groups.set('billing', { state: 'Empty', offsets: new Map() })
+  let requests = 0
+  cluster.intercept = (key) => key !== LIST_GROUPS || requests++ > 0
+  expect(JSON.parse((await cli('group list --json')).out)).toHaveLength(1)
+})
