@@ -28,6 +28,7 @@ import { Dispatch } from './kafka/dispatch.ts'
 import { FetchPath } from './kafka/fetch-path.ts'
 import { FetchSessions } from './kafka/fetch-session.ts'
 import { FrameMemory } from './kafka/frame-memory.ts'
+import { isDeletedTopic } from './groups/coordinators.ts'
 import { groupLimits } from './groups/group-limits.ts'
 import { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
@@ -240,6 +241,7 @@ export class Broker {
       crypto,
       compression,
       telemetry,
+      isDeleted: (topic, topicId) => isDeletedTopic(metadata.image(), topic, topicId),
       log: offsetsLog(partitions, clock, {
         timeoutMs: () => settings.broker.offsetsCommitTimeoutMs,
         batchBytesMax: () => {

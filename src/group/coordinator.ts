@@ -3,11 +3,12 @@
 // gets COORDINATOR_LOAD_IN_PROGRESS while its partition loads, and NOT_COORDINATOR if another
 // broker leads the partition [G19].
 //
-// Partitions that load together also open together, because a group stored in the wrong partition
-// must move before it is served. offset-service.ts handles offsets, and the broker's handlers deal
-// with the wire format.
+// A broker that leads all partitions opens them together, because a group stored in the wrong
+// partition must move before it is served. offset-service.ts handles offsets, and the broker's
+// handlers deal with the wire format.
 import { assert, must } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
+import { OperatingError } from '../base/errors.ts'
 import { sleep } from '../flow/backoff.ts'
 import { forEachConcurrent } from '../flow/for-each.ts'
 import type { Cancel } from '../ports/clock.ts'
@@ -35,18 +36,24 @@ const LOAD_ATTEMPTS_MAX = 10
 const LOAD_WAIT_MS = 5_000
 const LOAD_POLL_MS = 10
 
+/** Delay before the next load while the metadata names this broker but its epoch is not open. */
+const FENCED_RETRY_MS = 50
+
 /** Maximum concurrent relocations. Bounds the memory for copied records. */
 const RELOCATION_CONCURRENCY = 8
 
 /** The load state of a partition. Each period of leadership gets a new slot. */
 interface Slot {
+  /** The newest leader epoch of this period. */
+  epoch: number
   /** Null until it is loaded. */
   partition: PartitionCoordinator | null
   /** Whether its groups are served. */
   isOpen: boolean
   /** Number of consecutive failed loads. */
   failures: number
-  retry: Cancel | null
+  /** The scheduled reload, and the error code for requests until then. */
+  retry: { readonly cancel: Cancel; readonly code: number } | null
 }
 
 /** One group in a listing. */
@@ -115,16 +122,25 @@ export class GroupCoordinator {
   resize(partitions: number): void {
     if (partitions === this.#partitionCount) return
     this.#partitionCount = partitions
-    const led = [...this.#slots.keys()]
-    for (const index of led) this.#unload(index)
-    for (const index of led) if (index < partitions) this.lead(index)
+    const led = [...this.#slots]
+    for (const [index] of led) this.#unload(index)
+    for (const [index, { epoch }] of led) if (index < partitions) this.lead(index, epoch)
   }
 
-  /** Starts loading a partition that this broker now leads. Requests fail until it is loaded. */
-  lead(index: number): void {
+  /**
+   * Starts loading a partition that this broker leads in `epoch`. Requests fail until it is loaded.
+   * Loaded groups stay if the epochs are consecutive. Otherwise another broker may have written.
+   */
+  lead(index: number, epoch = 0): void {
     assert(index >= 0 && index < this.#partitionCount, 'Offsets partition is out of range')
-    if (this.#isClosed || this.#slots.has(index)) return
-    const slot: Slot = { partition: null, isOpen: false, failures: 0, retry: null }
+    if (this.#isClosed) return
+    const current = this.#slots.get(index)
+    if (current?.retry === null && epoch <= current.epoch + 1) {
+      current.epoch = epoch
+      return
+    }
+    this.#unload(index)
+    const slot: Slot = { epoch, partition: null, isOpen: false, failures: 0, retry: null }
     this.#slots.set(index, slot)
     this.#load(index, slot)
   }
@@ -144,8 +160,13 @@ export class GroupCoordinator {
 
   /** Returns the group's active partition coordinator, or an error code. */
   locate(groupId: string): PartitionCoordinator | number {
+    return this.partitionAt(this.partitionFor(groupId))
+  }
+
+  /** Returns the active coordinator of a partition, or an error code. */
+  partitionAt(index: number): PartitionCoordinator | number {
     if (this.#isClosed) return ErrorCode.COORDINATOR_NOT_AVAILABLE
-    const slot = this.#slots.get(this.partitionFor(groupId))
+    const slot = this.#slots.get(index)
     if (slot === undefined) return ErrorCode.NOT_COORDINATOR
     return slot.partition !== null && slot.isOpen ? slot.partition : unavailableCode(slot)
   }
@@ -239,7 +260,9 @@ export class GroupCoordinator {
     if (this.#isClosed) return ErrorCode.COORDINATOR_NOT_AVAILABLE
     const groups: ListedGroup[] = []
     for (const slot of this.#slots.values()) {
-      if (slot.partition === null || !slot.isOpen) return unavailableCode(slot)
+      // Clients do not expect NOT_COORDINATOR from ListGroups.
+      if (slot.retry !== null) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+      if (slot.partition === null || !slot.isOpen) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
       for (const { groupId, group } of slot.partition.shard.entries()) {
         groups.push({ groupId, protocolType: group.protocolType ?? '', state: group.state })
       }
@@ -262,7 +285,8 @@ export class GroupCoordinator {
 
   /** Deletes all committed offsets of the given topics. */
   topicsDeleted(topics: ReadonlySet<string>): void {
-    for (const { partition } of this.#slots.values()) partition?.deleteTopicOffsets(topics)
+    const isDeleted = (topic: string): boolean => topics.has(topic)
+    for (const { partition } of this.#slots.values()) partition?.deleteTopicOffsets(isDeleted)
   }
 
   #find(
@@ -284,7 +308,7 @@ export class GroupCoordinator {
     const slot = this.#slots.get(index)
     if (slot === undefined) return
     this.#slots.delete(index)
-    slot.retry?.()
+    slot.retry?.cancel()
     slot.partition?.close(ErrorCode.NOT_COORDINATOR)
   }
 
@@ -308,9 +332,14 @@ export class GroupCoordinator {
       },
       (cause: unknown) => {
         if (!isCurrent()) return
-        telemetry.log('error', 'group.load-failed', { partition: index, cause })
+        const kind = cause instanceof OperatingError ? cause.kind : 'broken'
+        if (kind !== 'fenced' && slot.failures % LOAD_ATTEMPTS_MAX === 0) {
+          const level = kind === 'retry' ? 'warn' : 'error'
+          telemetry.log(level, 'group.load-failed', { partition: index, cause })
+        }
         slot.failures++
-        this.#scheduleReload(index, slot)
+        if (kind === 'fenced') this.#reload(index, slot, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+        else this.#reload(index, slot, ErrorCode.COORDINATOR_NOT_AVAILABLE)
         this.#openLoaded()
       },
     )
@@ -318,13 +347,15 @@ export class GroupCoordinator {
 
   /**
    * Opens the loaded partitions once all loads have finished and misplaced groups have moved. An
-   * unreadable partition delays the others for at most `LOAD_ATTEMPTS_MAX` attempts.
+   * unreadable partition delays the others for at most `LOAD_ATTEMPTS_MAX` attempts. If other brokers
+   * lead some partitions, none waits: each has its own replicas and fails independently.
    */
   #openLoaded(): void {
     if (this.#isClosed || this.#isRelocating) return
     const slots = [...this.#slots.values()]
-    if (slots.some(({ partition, failures }) => partition === null && !isOutOfAttempts(failures)))
-      return
+    const isLoading = ({ partition, failures }: Slot): boolean =>
+      partition === null && failures < LOAD_ATTEMPTS_MAX
+    if (slots.length === this.#partitionCount && slots.some(isLoading)) return
     if (slots.every(({ partition, isOpen }) => partition === null || isOpen)) return
     const relocations = this.#relocations()
     if (relocations === null) return
@@ -347,23 +378,23 @@ export class GroupCoordinator {
    */
   #relocations(): Relocation[] | null {
     const found = new Map<string, { from: PartitionCoordinator; to: Slot; groups: GroupEntry[] }>()
-    const inUse = new Set<number>()
+    const inUse = new Map<number, Slot>()
     for (const [index, { partition: from }] of this.#slots) {
       for (const entry of from?.shard.strays() ?? []) {
         const target = this.partitionFor(entry.groupId)
         const to = this.#slots.get(target)
         // If the target is led elsewhere or failed to load, the group stays in its current log.
         if (from === null || to === undefined || to.partition === null) continue
-        if (to.isOpen) inUse.add(target)
+        if (to.isOpen) inUse.set(target, to)
         const key = `${index} ${target}`
         const relocation = found.get(key) ?? { from, to, groups: [] }
         found.set(key, relocation)
         relocation.groups.push(entry)
       }
     }
-    for (const index of inUse) {
+    for (const [index, { epoch }] of inUse) {
       this.#unload(index)
-      this.lead(index)
+      this.lead(index, epoch)
     }
     if (inUse.size > 0) return null
     return Array.from(found.values(), ({ from, to, groups }) => {
@@ -394,18 +425,21 @@ export class GroupCoordinator {
     )
   }
 
-  #scheduleReload(index: number, slot: Slot): void {
+  /** Schedules a load. Until it starts, requests get `code`. */
+  #reload(index: number, slot: Slot, code: number): void {
+    const isFailure = code === ErrorCode.COORDINATOR_NOT_AVAILABLE
+    const delayMs = isFailure ? this.limits.reloadDelayMs : FENCED_RETRY_MS
     slot.partition = null
     slot.isOpen = false
-    slot.retry = this.#ports.clock.after(this.limits.reloadDelayMs, () => this.#load(index, slot))
+    slot.retry = { code, cancel: this.#ports.clock.after(delayMs, () => this.#load(index, slot)) }
   }
 
   #onLost(index: number, isFenced: boolean): void {
     const slot = this.#slots.get(index)
     if (slot === undefined) return
-    // If fenced, another broker leads. Drop the slot so that a later `lead` reloads it.
-    if (isFenced) this.resign(index)
-    else this.#scheduleReload(index, slot)
+    // A fenced partition is reloaded too, unless `resign` follows. A handover can be abandoned.
+    const code = isFenced ? ErrorCode.NOT_COORDINATOR : ErrorCode.COORDINATOR_NOT_AVAILABLE
+    this.#reload(index, slot, code)
   }
 
   #scheduleExpiry(): void {
@@ -426,13 +460,9 @@ export class GroupCoordinator {
   }
 }
 
-const isOutOfAttempts = (failures: number): boolean => failures >= LOAD_ATTEMPTS_MAX
-
 /** The error code for a partition that is not open. */
-const unavailableCode = ({ partition, retry }: Slot): number =>
-  partition === null && retry !== null
-    ? ErrorCode.COORDINATOR_NOT_AVAILABLE
-    : ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
+const unavailableCode = ({ retry }: Slot): number =>
+  retry?.code ?? ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 
 const hasStorableNames = (request: JoinRequest): boolean =>
   isStorable(request.memberId) &&

@@ -49,11 +49,6 @@ export class GroupOffsets {
     return this.#topics.entries()
   }
 
-  /** Returns a new array of the topic's partitions that have an offset. */
-  partitionsOf(topic: string): readonly number[] {
-    return [...(this.#topics.get(topic)?.keys() ?? [])]
-  }
-
   set(topic: string, partition: number, committed: CommittedOffset): void {
     let partitions = this.#topics.get(topic)
     if (partitions === undefined) {

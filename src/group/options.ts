@@ -18,7 +18,8 @@ export interface OffsetsLog {
   append(partition: number, batch: Uint8Array): Promise<{ readonly offset: number }>
   /**
    * Reads chunks of whole batches from `from`, or from the log start if that is later. Stops at the
-   * log end as of the call. Each chunk is valid until the next one is requested.
+   * log end as of the call. Each chunk is valid until the next one is requested. Throws `fenced`
+   * while this broker's leader epoch is not open.
    */
   read(partition: number, from: number): AsyncIterable<Uint8Array>
   /** The topic's `max.message.bytes`. */
@@ -59,4 +60,6 @@ export interface GroupPorts {
   readonly compression: RecordTools['compression']
   readonly telemetry: Telemetry
   readonly log: OffsetsLog
+  /** Whether a topic has been deleted. With an id, a new topic of the same name does not count. */
+  isDeleted(topic: string, topicId: string | null): boolean
 }

@@ -48,7 +48,7 @@ export interface PartitionDeps {
   readonly counters: GroupCounters
   /** Whether this broker may take one more group. */
   readonly hasRoomForGroup: () => boolean
-  /** Called after a failed append. The partition must be reloaded unless it was fenced. */
+  /** Called after a failed append. The partition must be reloaded. */
   readonly onLost: (partition: number, isFenced: boolean) => void
   /** Returns the partition that a group belongs to. */
   readonly partitionFor: (groupId: string) => number
@@ -120,6 +120,8 @@ export class PartitionCoordinator {
   activate(): void {
     this.shard.activate(this.now())
     for (const entry of this.shard.entries()) this.#arm(entry)
+    // The previous coordinator may have stopped before it wrote the tombstones.
+    this.deleteTopicOffsets(this.#shared.ports.isDeleted)
     this.#rewrite.maybeStartAfterLoad()
   }
 
@@ -208,9 +210,9 @@ export class PartitionCoordinator {
     this.write(records)
   }
 
-  /** Deletes all committed offsets of the given topics. */
-  deleteTopicOffsets(topics: ReadonlySet<string>): void {
-    const records = this.shard.deleteTopicOffsets(topics)
+  /** Deletes all committed offsets of deleted topics. */
+  deleteTopicOffsets(isDeleted: GroupPorts['isDeleted']): void {
+    const records = this.shard.deleteTopicOffsets(isDeleted)
     this.write(records)
     for (const groupId of new Set(records.map((record) => record.groupId))) {
       const entry = this.shard.get(groupId)
@@ -333,8 +335,10 @@ export class PartitionCoordinator {
     log.trim(this.index, before).then(
       () => telemetry.log('info', 'group.log.trimmed', { partition: this.index, before }),
       // A failed trim only wastes disk space until the next rewrite.
-      (cause: unknown) =>
-        telemetry.log('warn', 'group.log.trim-failed', { partition: this.index, cause }),
+      (cause: unknown) => {
+        if (this.#isClosed) return
+        telemetry.log('warn', 'group.log.trim-failed', { partition: this.index, cause })
+      },
     )
   }
 
@@ -342,7 +346,9 @@ export class PartitionCoordinator {
     const kind = reason instanceof OperatingError ? reason.kind : 'broken'
     const isFenced = kind === 'fenced' || kind === 'closed'
     const { telemetry } = this.#shared.ports
-    telemetry.log('warn', 'group.append-failed', { partition: this.index, kind, cause: reason })
+    if (!isFenced) {
+      telemetry.log('warn', 'group.append-failed', { partition: this.index, kind, cause: reason })
+    }
     this.close(isFenced ? ErrorCode.NOT_COORDINATOR : ErrorCode.COORDINATOR_NOT_AVAILABLE)
     this.#shared.onLost(this.index, isFenced)
   }

@@ -8,6 +8,7 @@ import { assert } from '../base/assert.ts'
 import { ClassicGroup } from './classic/group.ts'
 import type { ClassicLimits, Instant, StoredGroup } from './classic/types.ts'
 import { GroupOffsets } from './offsets.ts'
+import type { GroupPorts } from './options.ts'
 import { isNewer } from './records.ts'
 import type { GroupRecord } from './records.ts'
 
@@ -203,14 +204,15 @@ export class Shard {
     return records
   }
 
-  /** Removes all offsets of the given topics. Returns the records to write. */
-  deleteTopicOffsets(topics: ReadonlySet<string>): GroupRecord[] {
+  /** Removes the offsets of deleted topics. Returns the records to write. */
+  deleteTopicOffsets(isDeleted: GroupPorts['isDeleted']): GroupRecord[] {
     const records: GroupRecord[] = []
     for (const entry of this.#entries.values()) {
       const { groupId, offsets } = entry
       const before = offsets.size
-      for (const topic of topics) {
-        for (const partition of offsets.partitionsOf(topic)) {
+      for (const [topic, partitions] of offsets.topics()) {
+        for (const [partition, { topicId }] of partitions) {
+          if (!isDeleted(topic, topicId)) continue
           records.push({ kind: 'offset', groupId, topic, partition, committed: null })
           offsets.delete(topic, partition)
           this.#offsetCount--

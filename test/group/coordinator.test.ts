@@ -263,6 +263,50 @@ describe('GroupCoordinator', () => {
     expect(await commit(broker, commitRequest(2))).toBe(0)
   })
 
+  test('reloads by itself if no new leader follows a fenced append', async () => {
+    const broker = await new Broker().lead()
+    broker.log.failure = 'fenced'
+    expect(await commit(broker, commitRequest(2))).toBe(E.NOT_COORDINATOR)
+    broker.log.failure = null
+    await broker.clock.pass(100)
+    expect(await commit(broker, commitRequest(2))).toBe(0)
+    expect(broker.telemetry.events).not.toContain('group.append-failed')
+  })
+
+  test('lead() keeps its groups in the next epoch and reloads after a skipped one', async () => {
+    const broker = await new Broker().lead()
+    const { coordinator, log, clock } = broker
+    const index = coordinator.partitionFor('g')
+    const loaded = coordinator.locate('g')
+    coordinator.lead(index, 1)
+    expect(coordinator.locate('g')).toBe(loaded)
+    await commit(await new Broker({}, { log, clock }).lead(), commitRequest(7))
+    coordinator.lead(index, 3)
+    await clock.settle()
+    expect(offsetsOf(await fetch(broker))).toEqual([7])
+  })
+
+  test('opens a partition while another waits for its replicas', async () => {
+    const broker = new Broker()
+    const index = broker.coordinator.partitionFor('g')
+    broker.log.holdsReads = true
+    broker.coordinator.lead((index + 1) % PARTITIONS)
+    broker.log.holdsReads = false
+    broker.coordinator.lead(index)
+    await broker.clock.settle()
+    expect(await commit(broker, commitRequest(1))).toBe(0)
+  })
+
+  test('deletes the offsets of topics that were deleted before the load', async () => {
+    const first = await new Broker().lead()
+    await commit(first, commitRequest(1))
+    await commit(first, commitRequest(2, { topic: 'gone' }))
+    const second = new Broker({}, first)
+    second.deletedTopics.add('gone')
+    expect(offsetsOf(await fetch(await second.lead()))).toEqual([1])
+    expect(offsetsOf(await fetch(await new Broker({}, first).lead()))).toEqual([1])
+  })
+
   test('tries again to load a log that could not be read', async () => {
     const broker = new Broker()
     const index = broker.coordinator.partitionFor('g')

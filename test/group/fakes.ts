@@ -198,6 +198,7 @@ export class Broker {
   readonly telemetry = new KeptTelemetry()
   readonly coordinator: GroupCoordinator
   readonly partitions: number
+  readonly deletedTopics = new Set<string>()
   #uuids = 0
 
   constructor(
@@ -213,6 +214,7 @@ export class Broker {
       {
         clock: this.clock,
         log: this.log,
+        isDeleted: (topic) => this.deletedTopics.has(topic),
         telemetry: this.telemetry,
         crypto: { crc32c, uuid: () => `${name}${++this.#uuids}` },
         compression: {

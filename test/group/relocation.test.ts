@@ -67,7 +67,10 @@ const served = (broker: Broker): string[] =>
     .flatMap(({ index, shard }) =>
       Array.from(shard.entries(), ({ groupId, group, offsets }) => {
         expect([groupId, index]).toEqual([groupId, home(groupId)])
-        const found = offsets.partitionsOf('orders').map((p) => offsets.get('orders', p)?.offset)
+        const found = Array.from(
+          new Map(offsets.topics()).get('orders') ?? [],
+          ([, at]) => at.offset,
+        )
         return `${groupId} ${String(group.generation)} ${found.join()}`
       }),
     )
