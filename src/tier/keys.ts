@@ -4,6 +4,7 @@
 //
 //   cluster.json                                      the cluster that owns the bucket
 //   meta/<sequence>-<nonce>.snap                      metadata snapshots; the newest wins
+//   brokers/<id>-<incarnation>                        presence marker of a broker in a cluster
 //   gone/<topicId>                                    deletion marker of a topic
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
@@ -17,6 +18,9 @@ import { offset, type Offset } from '../base/units.ts'
 export const CLUSTER_KEY = 'cluster.json'
 /** Key prefix of metadata snapshots. */
 export const META_PREFIX = 'meta/'
+
+/** Key prefix of presence markers. */
+export const BROKERS_PREFIX = 'brokers/'
 
 /** Key prefix of topic deletion markers. */
 export const GONE_PREFIX = 'gone/'

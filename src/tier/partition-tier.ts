@@ -167,19 +167,17 @@ export class PartitionTier {
   }
 
   /**
-   * Fences earlier leaders and returns the state at the archive's end, or null if no offset was ever
-   * archived. Throws `retry` while the bucket is unreachable or not claimed, `fenced` if a newer
-   * leader has written, and `closed` after `resign`.
+   * Returns the state at the archive's end, or null if no offset was ever archived. Fences earlier
+   * leaders first if the bucket is claimed. Throws `retry` while the store is unreachable, `fenced`
+   * if a newer leader has written, and `closed` after `resign`.
    */
   async loadEnd(): Promise<ArchiveEnd | null> {
     await this.#loadPrimary()
-    if (!(await this.#primary.tierStore.confirm())) {
-      throw new OperatingError(
-        'retry',
-        `Cannot read the end of ${this.name}: this broker has not claimed the bucket`,
-      )
-    }
-    const manifest = await this.archive.fencePredecessors()
+    // Brokers that share no bucket never claim one, and their partitions must still open.
+    const isClaimed = await this.#primary.tierStore.confirm()
+    const manifest = await (isClaimed ? this.archive.fencePredecessors() : this.archive.refresh())
+    if (this.archive.isSuperseded) await this.archive.confirm()
+    this.#permit.check()
     if (archiveEnd(manifest) === 0) return null
     return readArchiveEnd({ ...this.#context, store: this.#replicas.readStore }, manifest)
   }
@@ -448,10 +446,12 @@ export class PartitionTier {
 
   /** Whether the archive may contain records at or after `from`. Offset gaps do not count. */
   hasRecords(from: Offset): boolean {
-    const { pages = [], entries = [] } = this.manifest ?? {}
+    const { manifest } = this
+    if (manifest === null || this.#isStale(manifest)) return true
+    const { pages, entries } = manifest
     const last = entries.findLast(({ end, recordCount }) => end <= from || recordCount > 0)
     if (last !== undefined) return last.end > from
-    return this.manifest === null || pages.some(({ end }) => end > from)
+    return pages.some(({ end }) => end > from)
   }
 
   /** Reads whole batches, starting with the one that contains `from`. See ColdReader.read(). */
@@ -519,6 +519,8 @@ export class PartitionTier {
     const { log } = this
     const { manifest } = this
     if (manifest === null || !log.settings.deletes) return log.logStart
+    // A copy from an earlier period of leadership omits segments, whose age is then unknown.
+    if (!this.#isLoaded && this.#isStale(manifest)) return log.logStart
     const { loadPage } = this.#reader
     try {
       return await expiredTo(manifest, log.segments, log.settings, nowMs, log.logStart, loadPage)
@@ -529,13 +531,25 @@ export class PartitionTier {
     }
   }
 
-  /** Returns the manifest. One that ends before the local log starts is stale and is reloaded. */
+  /** Whether `manifest` ends before the local log starts. */
+  #isStale(manifest: Manifest): boolean {
+    const { logStart, localStart } = this.log
+    return logStart < localStart && archiveEnd(manifest) < localStart
+  }
+
+  /** Returns the manifest, and reloads it if it is stale. */
   async #manifest(): Promise<Manifest> {
     const { manifest } = this
-    const { logStart, localStart } = this.log
-    if (manifest === null) return this.#refresh()
-    const isStale = logStart < localStart && archiveEnd(manifest) < localStart
-    return isStale ? this.#refresh() : manifest
+    if (manifest !== null && !this.#isStale(manifest)) return manifest
+    const loaded = await this.#refresh()
+    const { hold } = this.#primary.tierStore
+    if (hold === null || !this.#isStale(loaded)) return loaded
+    // A search by time in another bucket would silently skip the archived records.
+    throw new OperatingError(
+      'refused',
+      `Cannot read ${this.name}: the archived records are in another store; give all brokers ` +
+        'the same --store',
+    )
   }
 
   async #refresh(): Promise<Manifest> {

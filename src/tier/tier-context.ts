@@ -20,6 +20,8 @@ export interface TierStore {
   readonly health: StoreHealth
   /** Whether this cluster has claimed the bucket. */
   readonly claimed: boolean
+  /** Why no partition may archive to the store at present, or null. */
+  readonly hold: string | null
   /** Checks with the store that this cluster still owns the bucket. */
   confirm(): Promise<boolean>
   /** A view of the store whose requests are metered under the topic. */

@@ -25,6 +25,7 @@ export const preclaimedStore = (name: string, store: ObjectStore): TierStore => 
   name,
   health: new StoreHealth(),
   claimed: true,
+  hold: null,
   confirm: () => Promise.resolve(true),
   storeOf: () => store,
 })
@@ -48,6 +49,8 @@ export class ClaimedStore implements TierStore, Retryable {
   readonly isGone = false
   readonly name: string
   readonly health: StoreHealth = new StoreHealth()
+  /** Set by the broker while it is not known that all brokers see this bucket. */
+  hold: string | null = null
   readonly #deps: ClaimedStoreDeps
   readonly #layers: LayeredStore
   #claimed = false
@@ -79,9 +82,10 @@ export class ClaimedStore implements TierStore, Retryable {
     return this.#layers.storeOf(topicId)
   }
 
-  /** Starts a claim, unless one has succeeded, is in flight or is backing off. */
+  /** Starts a claim, unless the store is on hold or a claim has succeeded, is in flight or is backing off. */
   claim(): void {
     const { backoff } = this.#deps
+    if (this.hold !== null) return
     if (this.#claimed || this.#claiming !== null || backoff.isBackingOff(this)) return
     this.#claiming = this.#deps.claim(this.store, this.name).then(
       () => {

@@ -194,7 +194,7 @@ export class Tier {
 
   /** Whether this broker has verified that it sees the cluster's bucket. */
   get isShared(): boolean {
-    return this.#stores.some(({ claimed }) => claimed)
+    return this.#stores[0]?.claimed === true
   }
 
   /** Opens the archive of a partition. */
@@ -213,7 +213,8 @@ export class Tier {
     const messages = [...this.#stores, ...tier.tasks()].map((subject) =>
       this.#backoff.messageOf(subject),
     )
-    return messages.find((message) => message !== null) ?? null
+    const holds = tier.tasks().map(({ tierStore }) => tierStore.hold)
+    return [...messages, ...holds].find((message) => message !== null) ?? null
   }
 
   /** Stops polling, closes the stores and the cache, and waits for running tasks. */
@@ -245,7 +246,7 @@ export class Tier {
       const limit = partition.limit()
       for (const task of tier.tasks()) {
         if (this.#running.has(task) || this.#backoff.isBackingOff(task)) continue
-        if (!task.hasWork(limit)) continue
+        if (!isDue(task, limit)) continue
         if (!task.isSerial) {
           void this.#run(task, partition)
           continue
@@ -268,7 +269,7 @@ export class Tier {
     try {
       for (const { task, partition } of queue) {
         if (this.#closed) return
-        if (task.isGone || this.#running.has(task) || !task.hasWork(partition.limit())) continue
+        if (this.#running.has(task) || !isDue(task, partition.limit())) continue
         await this.#run(task, partition)
       }
     } finally {
@@ -299,7 +300,7 @@ export class Tier {
       this.#backoff.reset(task)
       // Repeating a step that made no progress would spin, so wait for the next poll.
       if (task.isSerial || (segments === 0 && tier.manifest === before)) return
-    } while (!this.#closed && !task.isGone && task.hasWork(limit()))
+    } while (!this.#closed && isDue(task, limit()))
   }
 
   /** Handles a failure. `fenced` may mean a restore elsewhere, so it rechecks bucket ownership. */
@@ -319,7 +320,7 @@ export class Tier {
     const failing = new Set<unknown>(this.#backoff.failing())
     let count = 0
     for (const { tier } of this.#partitions()) {
-      if (tier.tasks().some((task) => failing.has(task))) count++
+      if (tier.tasks().some((task) => failing.has(task) || task.tierStore.hold !== null)) count++
     }
     return count
   }
@@ -332,6 +333,9 @@ export class Tier {
     for (const [store, lag] of lags) yield [{ store }, lag]
   }
 }
+
+const isDue = (task: TierTask, limit: Offset): boolean =>
+  !task.isGone && task.tierStore.hold === null && task.hasWork(limit)
 
 const logFields = ({ tier: { owner }, tierStore }: TierTask): Record<string, unknown> => ({
   topic: owner.topicName,

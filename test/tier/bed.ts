@@ -4,6 +4,7 @@ import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { KiB, MiB, leaderEpoch, offset } from '../../src/base/units.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
+import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
 import type { LogSettings } from '../../src/log/store/log-host.ts'
 import { PartitionTier } from '../../src/tier/partition-tier.ts'
 import { BlockReader } from '../../src/tier/read/block-reader.ts'
@@ -91,6 +92,11 @@ export class Bed {
   /** Reopens the archive without contacting the stores. */
   async reopen(epoch: number): Promise<void> {
     this.tier = await openTier(this.harness, this.buckets, epoch, this.#starts)
+  }
+
+  /** Opens the archive as a cluster's next leader, whose log is `replica`. Others keep running. */
+  successor(epoch: number, replica = this.harness.at(0)): Promise<PartitionTier> {
+    return openTier(this.harness, this.buckets, epoch, this.#starts, replica)
   }
 
   /** The named bucket, by default the first. */
@@ -200,6 +206,7 @@ async function openTier(
   buckets: ReadonlyMap<string, SimBucket>,
   epoch: number,
   starts: number,
+  replica?: PartitionLog,
 ): Promise<PartitionTier> {
   const lane = new Semaphore({ unitsMax: 64 * MiB, waitersMax: 100 })
   const parts = {
@@ -217,11 +224,11 @@ async function openTier(
     graceMs: GRACE_MS,
     stores: Array.from(buckets, ([name, bucket]) => preclaimedStore(name, bucket.connect())),
     generation: () => 0,
-    hasPeers: () => false,
+    hasPeers: () => replica !== undefined,
     log: () => undefined,
     mirrored: uncounted(),
   }
   const { topicId, index } = partition(0)
   const owner = { topicId, partition: index, topicName: 'orders', epoch: leaderEpoch(epoch) }
-  return at.run(PartitionTier.open(parts, owner, at.at(0)))
+  return at.run(PartitionTier.open(parts, owner, replica ?? at.at(0)))
 }

@@ -31,7 +31,7 @@ export interface LocalIncarnation {
 const FORMAT = 1
 
 /** Generates an incarnation id. */
-const newIncarnationId = (crypto: Crypto): string => hex(crypto.randomBytes(16))
+export const newIncarnationId = (crypto: Crypto): string => hex(crypto.randomBytes(16))
 
 /** Encodes `cluster.json`. */
 export function encodeOwner({ clusterId, life, generation }: BucketOwner): Uint8Array {

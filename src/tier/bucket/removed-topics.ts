@@ -1,6 +1,9 @@
 // Deletes the objects of deleted topics. A marker is written to the bucket first, so an interrupted
 // deletion resumes after a restart. An upload in flight may still land late. The marker is
 // therefore deleted only after two listings, one grace period apart, are both empty.
+//
+// In a cluster every broker writes the marker, so it survives the loss of any of them. Only one
+// broker deletes objects, and it reads the markers when it takes over.
 import { OperatingError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -16,10 +19,15 @@ export interface RemovedTopicsDeps {
   background(name: string, work: Promise<void>): void
   /** Whether this cluster still owns the bucket. A newer incarnation may still use the topic. */
   isOurs(): Promise<boolean>
+  /** Whether this broker is the one that deletes objects. Defaults to true. */
+  isResponsible?(): boolean
 }
 
 /** Maximum backoff after failed rounds. */
 const PAUSE_MS_MAX = 60_000
+
+/** Interval between listings, which find markers that only another broker had reason to write. */
+const LIST_EVERY_MS = 3_600_000
 
 /** The progress of one topic's deletion. */
 interface Removal {
@@ -38,7 +46,8 @@ export class RemovedTopics {
   readonly #removals = new Map<string, Removal>()
   #running: Promise<void> | null = null
   #cancel: Cancel = () => undefined
-  #resumed = false
+  /** Monotonic time at which the markers were last listed. */
+  #listedMs = -Infinity
   #closed = false
   /** Number of consecutive failed rounds. */
   #failures = 0
@@ -95,19 +104,31 @@ export class RemovedTopics {
 
   async #round(): Promise<void> {
     const { store, clock, isOurs } = this.#deps
-    if (!this.#resumed) {
+    if (this.#deps.isResponsible?.() === false) return this.#handOver()
+    if (clock.monotonicMs() - this.#listedMs > LIST_EVERY_MS) {
       for await (const { key } of listAll(store, GONE_PREFIX)) {
         const topicId = key.substring(GONE_PREFIX.length)
         if (this.#removals.has(topicId)) continue
         this.#removals.set(topicId, { dueMs: 0, wasEmpty: false, isMarked: true })
       }
-      this.#resumed = true
+      this.#listedMs = clock.monotonicMs()
     }
     const due = [...this.#removals].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
     if (due.length === 0 || !(await isOurs())) return
     for (const [topicId, removal] of due) {
       if (this.#closed) return
       await this.#remove(topicId, removal)
+    }
+  }
+
+  /** Leaves the removals to another broker, once their markers are in the bucket. */
+  async #handOver(): Promise<void> {
+    const { store, isOurs } = this.#deps
+    this.#listedMs = -Infinity
+    if (this.#removals.size === 0 || !(await isOurs())) return
+    for (const [topicId, { isMarked }] of this.#removals) {
+      if (!isMarked) await store.put(goneKey(topicId), new Uint8Array(0))
+      this.#removals.delete(topicId)
     }
   }
 

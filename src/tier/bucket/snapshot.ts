@@ -75,7 +75,7 @@ export function decodeClusterSnapshot(crypto: Crypto, bytes: Uint8Array): Cluste
 const KEY = /^meta\/(\d{20})-[0-9a-f]{16}\.snap$/
 
 /** Keys of all snapshots, the newest last. */
-async function listSnapshots(store: ObjectStore): Promise<string[]> {
+export async function listSnapshots(store: ObjectStore): Promise<string[]> {
   const keys: string[] = []
   for await (const { key } of listAll(store, META_PREFIX)) {
     if (KEY.test(key)) keys.push(key)
@@ -83,12 +83,12 @@ async function listSnapshots(store: ObjectStore): Promise<string[]> {
   return keys.sort()
 }
 
-/** Uploads a snapshot with the next sequence number and deletes the oldest ones. */
+/** Uploads a snapshot with the next sequence number and deletes the oldest. Returns its key. */
 export async function putSnapshot(
   store: ObjectStore,
   crypto: Crypto,
   snapshot: ClusterSnapshot,
-): Promise<void> {
+): Promise<string> {
   const before = await listSnapshots(store)
   const last = Number(KEY.exec(before.at(-1) ?? '')?.[1] ?? 0)
   const sequence = String(last + 1).padStart(20, '0')
@@ -97,6 +97,7 @@ export async function putSnapshot(
   await store.put(key, bytes, { condition: { kind: 'absent' } })
   const old = before.filter((_, i) => i + SNAPSHOTS_MAX <= before.length)
   if (old.length > 0) await store.delete(old)
+  return key
 }
 
 /** Returns the newest intact snapshot, or null. Calls `onCorrupt` for each one it skips. */

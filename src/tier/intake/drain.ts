@@ -35,6 +35,8 @@ export interface DrainDeps {
   readonly crypto: Pick<Crypto, 'crc32c'>
   /** Whether this cluster still owns the bucket. If not, a newer incarnation drains it. */
   isOurs(): Promise<boolean>
+  /** Whether this broker drains the topic. Defaults to true. Other objects count as left. */
+  drains?(topicId: string): boolean
   /** Appends a batch to a topic, with the semantics of an Upstream. */
   append(topicId: string, batch: IntakeBatch): Promise<Appended>
 }
@@ -109,7 +111,11 @@ export class Drain {
     const total = { committed: 0, rejected: 0, left: 0 }
     if (waiting.length === 0 || !(await this.#deps.isOurs())) return total
     const byTopic = Map.groupBy(waiting, ({ name }) => name.topicId)
-    await forEachConcurrent([...byTopic.values()], TOPIC_CONCURRENCY, async (waiting) => {
+    await forEachConcurrent([...byTopic], TOPIC_CONCURRENCY, async ([topicId, waiting]) => {
+      if (this.#deps.drains?.(topicId) === false) {
+        total.left += waiting.length
+        return
+      }
       const done = await this.#drainTopic(waiting)
       total.committed += done.committed
       total.rejected += done.rejected
@@ -181,6 +187,9 @@ export class Drain {
       requests === null
         ? [corruptReceipt(object)]
         : await this.#appendAll(object, requests, deferred)
+    // The broker that took over may have written more complete receipts.
+    if (this.#deps.drains?.(name.topicId) === false)
+      return { committed: 0, rejected: 0, next: 'stop' }
     const receipts = outcomes.map((outcome) => (typeof outcome === 'string' ? PENDING : outcome))
     const changed = receipts.filter(
       ({ state }, i) => state !== (storedReceipts[i] ?? PENDING).state,
@@ -261,7 +270,8 @@ const corruptReceipt = ({ fault }: ReadIntake): Receipt => {
 
 const isRejection = (error: unknown): error is KafkaError => error instanceof KafkaError
 
-const isTransient = (error: unknown): boolean =>
+/** Whether a later round may succeed with an append that failed with `error`. */
+export const isTransient = (error: unknown): boolean =>
   error instanceof OperatingError ||
   (error instanceof KafkaError && TRANSIENT_CODES.has(error.code))
 

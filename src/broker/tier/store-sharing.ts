@@ -1,0 +1,117 @@
+// Holds archiving to a store until all live brokers have shown that they see the same bucket.
+// Otherwise one broker would archive records that the next leader cannot read. The default store is
+// a directory of each broker, so a cluster without --store stays on hold and keeps all segments.
+//
+//   held ──all markers found──▶ shared ──a broker joins or restarts──▶ held
+import { KafkaError, OperatingError } from '../../base/errors.ts'
+import type { FailureLog } from '../../flow/failure-log.ts'
+import type { Cancel, Clock } from '../../ports/clock.ts'
+import { absentBrokers, exchangeMarkers } from '../../tier/bucket/presence.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
+import type { BucketClaims } from './bucket-claims.ts'
+import type { TierMember } from './membership.ts'
+
+/** The pause between checks grows with the age of the hold, within these bounds. */
+const PAUSE_MS_MIN = 50
+const PAUSE_MS_MAX = 10_000
+/** Shorter holds are normal while brokers start, and are not logged. */
+const QUIET_MS = 10_000
+
+/** Dependencies of StoreSharing. */
+export interface StoreSharingDeps {
+  readonly member: TierMember
+  readonly claims: Pick<BucketClaims, 'prepareSharing'>
+  readonly clock: Clock
+  readonly failureLog: FailureLog
+  /** Whether the operator expects the store to be used. If not, a hold is not logged. */
+  isWanted(): boolean
+  background(name: string, work: Promise<void>): void
+}
+
+/** Maintains the `hold` of one store. */
+export class StoreSharing {
+  readonly #deps: StoreSharingDeps
+  readonly #bucket: ClaimedStore
+  #markers: ReadonlySet<string> = new Set()
+  /** Monotonic time of the last change among the brokers. */
+  #changedMs = 0
+  #cancel: Cancel = () => undefined
+  #isChecking = false
+  #isClosed = false
+
+  constructor(deps: StoreSharingDeps, bucket: ClaimedStore) {
+    this.#deps = deps
+    this.#bucket = bucket
+  }
+
+  /** Call this after the broker has registered, and whenever the registered brokers change. */
+  update(): void {
+    this.#changedMs = this.#deps.clock.monotonicMs()
+    this.#judge()
+    if (!this.#isChecking) this.#schedule(0)
+  }
+
+  /** Stops checking. A check in flight ends when the store closes. */
+  close(): void {
+    this.#isClosed = true
+    this.#cancel()
+  }
+
+  #judge(): void {
+    const { member, failureLog } = this.#deps
+    const absent = absentBrokers(member.image().brokers(), this.#markers)
+    if (absent.length === 0) {
+      this.#bucket.hold = null
+      failureLog.clear(this)
+      return
+    }
+    const subject =
+      absent.length === 1 ? `broker ${absent.join()} has` : `brokers ${absent.join(', ')} have`
+    this.#bucket.hold =
+      `Cannot archive to ${this.#bucket.store.traits.url}: ${subject} not reached this store, ` +
+      'so records stay on local disk; give all brokers the same --store and --mirror'
+  }
+
+  #schedule(delayMs: number): void {
+    const { clock, background } = this.#deps
+    this.#cancel()
+    if (this.#isClosed || this.#bucket.hold === null) return
+    this.#cancel = clock.after(delayMs, () => {
+      this.#isChecking = true
+      const check = this.#check().finally(() => {
+        this.#isChecking = false
+        this.#schedule(Math.min(Math.max(this.#ageMs / 2, PAUSE_MS_MIN), PAUSE_MS_MAX))
+      })
+      background('check the object store', check)
+    })
+  }
+
+  get #ageMs(): number {
+    return this.#deps.clock.monotonicMs() - this.#changedMs
+  }
+
+  async #check(): Promise<void> {
+    const { member, claims } = this.#deps
+    const bucket = this.#bucket
+    const self = member.image().broker(member.peers.selfId)
+    if (self === undefined) return
+    try {
+      if (this.#markers.size === 0) await claims.prepareSharing(bucket.store)
+      this.#markers = await exchangeMarkers(bucket.store, self)
+    } catch (error) {
+      if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
+      if (bucket.hold === null) return
+      bucket.hold = error.message
+      return this.#report(error)
+    }
+    if (this.#isClosed) return
+    this.#judge()
+    if (bucket.hold === null) bucket.claim()
+    else if (this.#ageMs >= QUIET_MS) this.#report(new OperatingError('refused', bucket.hold))
+  }
+
+  #report(error: Error): void {
+    if (this.#isClosed || !this.#deps.isWanted()) return
+    this.#deps.failureLog.report(this, error, { store: this.#bucket.name })
+  }
+}

@@ -1,0 +1,46 @@
+// Presence markers prove that the brokers of a cluster see the same bucket. Each broker process
+// writes one empty object under a key that only this process uses. Comparing URLs would prove
+// nothing: one path names different directories on different machines.
+import type { ObjectStore } from '../../ports/object-store.ts'
+import { BROKERS_PREFIX } from '../keys.ts'
+import { deleteKeys, listAll } from './bulk-operations.ts'
+
+/** The latest process of a registered broker. */
+export interface PresentBroker {
+  readonly id: number
+  readonly incarnation: string
+  readonly fenced: boolean
+}
+
+const prefixOf = ({ id }: PresentBroker): string => `${BROKERS_PREFIX}${id}-`
+const keyOf = (broker: PresentBroker): string => prefixOf(broker) + broker.incarnation
+
+/** Returns the keys of all markers. Writes the marker of `self` and removes its older ones. */
+export async function exchangeMarkers(
+  store: ObjectStore,
+  self: PresentBroker,
+): Promise<ReadonlySet<string>> {
+  const keys: string[] = []
+  for await (const { key } of listAll(store, BROKERS_PREFIX)) keys.push(key)
+  const own = keyOf(self)
+  if (!keys.includes(own)) {
+    await store.put(own, new Uint8Array(0))
+    const older = keys.filter((key) => key.startsWith(prefixOf(self)))
+    await deleteKeys(store, older)
+  }
+  return new Set([...keys, own])
+}
+
+/**
+ * Returns the brokers whose markers must appear before the bucket counts as shared. Fenced brokers
+ * are excused once two brokers have met in it. A single broker needs no marker.
+ */
+export function absentBrokers(
+  brokers: readonly PresentBroker[],
+  markers: ReadonlySet<string>,
+): number[] {
+  if (brokers.length < 2) return []
+  const absent = brokers.filter((broker) => !markers.has(keyOf(broker)))
+  const haveMet = brokers.length - absent.length >= 2
+  return absent.filter(({ fenced }) => !fenced || !haveMet).map(({ id }) => id)
+}
