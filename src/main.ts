@@ -14,13 +14,12 @@ import { Archive } from '../edge/bucket/archive.ts'
 import { onlyOwnHosts } from '../edge/auth/origin.ts'
 import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
-import { UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
 import { Broker } from './broker/broker.ts'
+import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
+import { resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
-import { loadSettings } from './config/load.ts'
-import type { ParsedSettingsFile } from './config/settings-file.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import type { ObjectStore } from './ports/object-store.ts'
 import type { Telemetry } from './ports/telemetry.ts'
@@ -46,36 +45,7 @@ import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve } from './platform/http-server.ts'
 
 export { VERSION }
-
-/** A network address. */
-export interface HostPort {
-  readonly host: string
-  readonly port: number
-}
-
-/** Options of `startBroker`. All have defaults. */
-export interface StartBrokerOptions {
-  /** The data directory. Defaults to `./data`. Ignored if `memory` is set. */
-  readonly dataDir?: string
-  /** Keep all data in memory and listen on free ports. Intended for tests. */
-  readonly memory?: boolean
-  readonly kafka?: HostPort
-  readonly http?: HostPort
-  readonly nodeId?: number
-  readonly clusterId?: string
-  readonly rack?: string
-  /** The object store URL. Defaults to a directory inside the data directory. */
-  readonly store?: string
-  /** URLs of additional stores, keyed by the name that topics use in `tier.stores`. */
-  readonly mirrors?: Readonly<Record<string, string>>
-  /** Settings by name, as with `--set`. */
-  readonly settings?: Readonly<Record<string, string>>
-  readonly configFile?: string
-  /** Environment variables for settings and store credentials. Defaults to none. */
-  readonly environment?: Readonly<Record<string, string | undefined>>
-  /** The minimum level logged to stderr. Defaults to `warn`. */
-  readonly logLevel?: 'debug' | 'info' | 'warn' | 'error' | 'silent'
-}
+export type { HostPort, StartBrokerOptions }
 
 /** A handle to a started broker. */
 export interface RunningBroker {
@@ -95,7 +65,7 @@ const SWEEP_MS = 3_600_000
  * and OperatingError if the data directory or an address is unusable.
  */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
-  const { settings, warnings } = await resolveSettings(options)
+  const { settings, warnings } = await resolveSettings(options, fs.readFileSync)
   const values = settings.broker
   const telemetry = createTelemetry({
     level: options.logLevel ?? 'warn',
@@ -244,52 +214,3 @@ export async function restoreInto(
     telemetry.close()
   }
 }
-
-/** Loads the settings. Precedence: defaults < file < environment < `options`. */
-async function resolveSettings(
-  options: StartBrokerOptions,
-): Promise<{ readonly settings: Settings; readonly warnings: readonly string[] }> {
-  const flags: string[] = []
-  const add = (name: string, value: string | number | undefined): void => {
-    if (value !== undefined) flags.push(`${name}=${value}`)
-  }
-  if (options.memory === true) {
-    add('listeners', 'PLAINTEXT://127.0.0.1:0')
-    add('http.listen', '127.0.0.1:0')
-    add('journal.file.bytes', 4 * 1024 * 1024)
-    add('cache.bytes', 32 * 1024 * 1024)
-    add('group.initial.rebalance.delay.ms', 0)
-  }
-  add('data.dir', options.dataDir)
-  add('listeners', options.kafka && `PLAINTEXT://${hostPortText(options.kafka)}`)
-  add('http.listen', options.http && hostPortText(options.http))
-  add('node.id', options.nodeId)
-  add('cluster.id', options.clusterId)
-  add('broker.rack', options.rack)
-  add('store.url', options.store)
-  const mirrors = Object.entries(options.mirrors ?? {}).map(([name, url]) => `${name}=${url}`)
-  if (mirrors.length > 0) add('store.mirrors', mirrors.join(','))
-  for (const [name, value] of Object.entries(options.settings ?? {})) add(name, value)
-  const loaded = loadSettings({
-    ...(options.configFile === undefined ? {} : { file: await readConfig(options.configFile) }),
-    ...(options.environment === undefined ? {} : { environment: options.environment }),
-    flags,
-  })
-  return { settings: new Settings(loaded.values), warnings: loaded.warnings }
-}
-
-async function readConfig(path: string): Promise<ParsedSettingsFile> {
-  let bytes: Uint8Array
-  try {
-    bytes = fs.readFileSync(path)
-  } catch (cause) {
-    const { code = String(cause) } = cause as NodeJS.ErrnoException
-    const reason = code === 'ENOENT' ? 'there is no such file' : code
-    throw new UsageError(`Cannot read the configuration file ${path}: ${reason}`)
-  }
-  const { readSettingsFile } = await import('./config/settings-file.ts')
-  return readSettingsFile(path, bytes)
-}
-
-const hostPortText = ({ host, port }: HostPort): string =>
-  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`

@@ -18,6 +18,10 @@ export interface StartOptions {
   readonly clusterId?: string
   readonly peers?: readonly PeerAddress[]
   readonly internal?: HostPort
+  readonly join?: readonly HostPort[]
+  readonly clusterKeyFile?: string
+  /** Whether this process is one of the brokers of `--cores`. */
+  readonly isSupervised?: boolean
   readonly rack?: string
   readonly store?: string
   readonly mirrors?: Readonly<Record<string, string>>
@@ -101,7 +105,8 @@ export interface GatewayTools {
 /** The services available to commands. */
 export interface Services {
   gateway?(): Promise<GatewayTools>
-  startBroker?(options: StartOptions): Promise<RunningBroker>
+  /** `signal` aborts a start that waits for other brokers. */
+  startBroker?(options: StartOptions, signal: AbortSignal): Promise<RunningBroker>
   explainConfig?(options: {
     readonly configFile?: string
     readonly settings: Readonly<Record<string, string>>

@@ -7,20 +7,24 @@ import type { Services } from './services.ts'
 
 /** The production services. */
 export const services: Services = {
-  startBroker: async (options) => {
-    const [{ startBroker }] = await Promise.all([import('../main.ts'), prepareServer()])
-    const { settings, cores, peers, internal, ...rest } = options
-    if ((cores ?? 1) > 1 || (peers ?? []).length > 0 || internal !== undefined) {
-      throw new UsageError('This version runs one broker: leave out --cores, --peer and --internal')
-    }
-    const configFile = rest.configFile ?? process.env['STRATALOG_CONFIG']
-    return startBroker({
-      ...rest,
-      settings,
+  startBroker: async ({ cores = 1, isSupervised = false, ...flags }, signal) => {
+    const configFile = flags.configFile ?? process.env['STRATALOG_CONFIG']
+    const options = {
+      ...flags,
+      signal,
       environment: process.env,
-      logLevel: 'info',
       ...(configFile === undefined ? {} : { configFile }),
-    })
+    }
+    if (!isSupervised) {
+      const { loadMachine } = await import('./cores/machine.ts')
+      const machine = await loadMachine(options, cores)
+      if (cores > 1) {
+        const { startCores } = await import('./cores/supervisor.ts')
+        return startCores(machine, cores, options)
+      }
+    }
+    const [{ startBroker }] = await Promise.all([import('../main.ts'), prepareServer()])
+    return startBroker({ ...options, logLevel: 'info' })
   },
 
   gateway: async () => {

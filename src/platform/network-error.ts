@@ -24,13 +24,16 @@ export const listenError = (host: string, port: number, error: unknown): Operati
   )
 }
 
+/** Returns the errno code of a connect failure. `localhost` fails once for each address family. */
+const connectCode = (error: unknown): string => {
+  const codes = (error instanceof AggregateError ? error.errors : [error]).map(errnoOf)
+  const code = codes.find((code) => code !== 'EADDRNOTAVAIL' && code !== 'ENETUNREACH')
+  return (code ?? errnoOf(error)) || String(error)
+}
+
 /** Wraps a connect failure. The kind is always `retry`. */
 export const connectError = (host: string, port: number, error: unknown): OperatingError =>
-  new OperatingError(
-    'retry',
-    `Cannot connect to ${host}:${port}: ${errnoOf(error) || String(error)}`,
-    error,
-  )
+  new OperatingError('retry', `Cannot connect to ${host}:${port}: ${connectCode(error)}`, error)
 
 /** `host:port`, with brackets around an IPv6 host. */
 export const addressText = (host: string | undefined, port: number | undefined): string =>

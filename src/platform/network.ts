@@ -2,12 +2,11 @@
 // Deno uses its native sockets, because its node:net starves connections. Listening on 'localhost'
 // binds both loopback addresses, because clients often try ::1 first [W15].
 import { OperatingError } from '../base/errors.ts'
-import type { Accept, Address, Connection, Listener, Network } from '../ports/network.ts'
-import { denoConnect, denoListen } from './deno-socket.ts'
-import { nodeConnect, nodeListen } from './node-socket.ts'
+import type { Accept, Address, Listener, Network } from '../ports/network.ts'
+import { denoConnect, denoListen } from './sockets/deno-socket.ts'
+import { nodeConnect, nodeListen } from './sockets/node-socket.ts'
 
 type Listen = (address: Address, accept: Accept) => Promise<Listener>
-type Connect = (address: Address, open: Accept) => Promise<Connection>
 
 /** The number of attempts to find a port that is free on both loopback addresses. */
 const LOCALHOST_TRIES = 10
@@ -16,7 +15,7 @@ const LOCALHOST_TRIES = 10
 export const createNetwork = (): Network => {
   const isDeno = 'Deno' in globalThis
   const listen: Listen = isDeno ? denoListen : nodeListen
-  const connect: Connect = isDeno ? denoConnect : nodeConnect
+  const connect: Network['connect'] = isDeno ? denoConnect : nodeConnect
   return {
     listen: (address, accept) =>
       address.host === 'localhost'

@@ -1,7 +1,7 @@
 // Tests the Deno transport against a mock socket, to control when a write completes.
 import { setImmediate } from 'node:timers/promises'
 import { afterEach, expect, test, vi } from 'vitest'
-import { denoConnect } from '../../src/platform/deno-socket.ts'
+import { denoConnect } from '../../src/platform/sockets/deno-socket.ts'
 
 afterEach(() => void vi.unstubAllGlobals())
 

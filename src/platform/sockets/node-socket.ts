@@ -6,10 +6,16 @@
 // The shared buffer is safe because libuv reads and calls back in one step, and `onBytes` consumes
 // the bytes before it returns. An exception from a handler is a bug and is not caught here.
 import * as net from 'node:net'
-import { assert } from '../base/assert.ts'
-import { KiB } from '../base/units.ts'
-import type { Accept, Address, Connection, ConnectionHandler, Listener } from '../ports/network.ts'
-import { addressText, connectError, listenError } from './network-error.ts'
+import { assert } from '../../base/assert.ts'
+import { KiB } from '../../base/units.ts'
+import type {
+  Accept,
+  Address,
+  Connection,
+  ConnectionHandler,
+  Listener,
+} from '../../ports/network.ts'
+import { addressText, connectError, listenError } from '../network-error.ts'
 
 /** The maximum read size. Larger reads measured no faster, and 64 KiB was 10% slower. */
 const RECEIVE_BYTES = 256 * KiB
@@ -32,12 +38,17 @@ let receiveMemory: Uint8Array | null = null
 const sharedMemory = (): Uint8Array => (receiveMemory ??= new Uint8Array(RECEIVE_BYTES))
 
 /** Listens on one address. Throws `absent` if the address is not local, otherwise `refused`. */
-export const nodeListen = (address: Address, accept: Accept): Promise<Listener> =>
+export const nodeListen = (address: Address, accept: Accept): Promise<Listener> => {
+  const server = net.createServer({ pauseOnConnect: !isBun, noDelay: true })
+  server.on('connection', (accepted) => new SocketConnection(adopt(accepted)).open(accept))
+  return bindServer(server, address)
+}
+
+/** Makes a server listen. Throws like `nodeListen`. */
+export const bindServer = (server: net.Server, address: Address): Promise<Listener> =>
   new Promise((resolve, reject) => {
-    const server = net.createServer({ pauseOnConnect: !isBun, noDelay: true })
     const fail = (error: Error): void => reject(listenError(address.host, address.port, error))
     server.once('error', fail)
-    server.on('connection', (accepted) => new SocketConnection(adopt(accepted)).open(accept))
     server.listen({ ...address, backlog: BACKLOG }, () => {
       server.off('error', fail)
       // Keep listening after accept errors such as EMFILE.
@@ -55,24 +66,59 @@ const closeServer = (server: net.Server): Promise<void> => {
 }
 
 /** Opens a connection. Throws `retry` if the peer is unreachable. */
-export const nodeConnect = (address: Address, open: Accept): Promise<Connection> =>
+export const nodeConnect = async (
+  address: Address,
+  open: Accept,
+  signal?: AbortSignal,
+): Promise<Connection> => {
+  const receiver: Receiver = { connection: null }
+  const socket = net.connect({
+    ...address,
+    noDelay: true,
+    ...(isBun ? {} : { onread: onread(receiver) }),
+    ...socketOptions,
+  })
+  const failure = (error: unknown): Error => connectError(address.host, address.port, error)
+  return whenConnected(socket, { event: 'connect', signal, failure }, () => {
+    const connection = new SocketConnection({ socket, receiver: isBun ? null : receiver })
+    connection.open(open)
+    return connection
+  })
+}
+
+/** Calls `open` when the socket emits `event`. An earlier error or abort destroys the socket. */
+export const whenConnected = (
+  socket: net.Socket,
+  wait: {
+    readonly event: string
+    readonly signal: AbortSignal | undefined
+    failure(error: unknown): Error
+  },
+  open: () => Connection,
+): Promise<Connection> =>
   new Promise((resolve, reject) => {
-    const receiver: Receiver = { connection: null }
-    const socket = net.connect({
-      ...address,
-      noDelay: true,
-      ...(isBun ? {} : { onread: onread(receiver) }),
-      ...socketOptions,
-    })
-    const fail = (error: Error): void => reject(connectError(address.host, address.port, error))
-    socket.once('error', fail)
-    socket.once('connect', () => {
+    const onAbort = (): void => fail(wait.signal?.reason)
+    const fail = (error: unknown): void => {
+      wait.signal?.removeEventListener('abort', onAbort)
+      socket.destroy()
+      reject(wait.failure(error))
+    }
+    wait.signal?.addEventListener('abort', onAbort)
+    socket.on('error', fail)
+    socket.once(wait.event, () => {
+      wait.signal?.removeEventListener('abort', onAbort)
       socket.off('error', fail)
-      const connection = new SocketConnection({ socket, receiver: isBun ? null : receiver })
-      connection.open(open)
-      resolve(connection)
+      resolve(open())
     })
   })
+
+/** Wraps an established socket that emits 'data' events, such as a TLS socket. */
+export const openStream = (socket: net.Socket, accept: Accept): Connection => {
+  socket.setNoDelay(true)
+  const connection = new SocketConnection({ socket, receiver: null })
+  connection.open(accept)
+  return connection
+}
 
 const ignore = (): void => {}
 

@@ -1,11 +1,17 @@
 // The TCP transport for Deno. Each connection runs one read loop and one write loop. A pending read
 // holds its buffer, so each connection has its own receive buffer, unlike on Node. `receiveInto` is
 // supported. Small parts are coalesced into one write, because Deno has no vectored write.
-import { asError } from '../base/errors.ts'
-import { assert } from '../base/assert.ts'
-import { KiB } from '../base/units.ts'
-import type { Accept, Address, Connection, ConnectionHandler, Listener } from '../ports/network.ts'
-import { addressText, connectError, listenError } from './network-error.ts'
+import { asError } from '../../base/errors.ts'
+import { assert } from '../../base/assert.ts'
+import { KiB } from '../../base/units.ts'
+import type {
+  Accept,
+  Address,
+  Connection,
+  ConnectionHandler,
+  Listener,
+} from '../../ports/network.ts'
+import { addressText, connectError, listenError } from '../network-error.ts'
 
 /** The receive buffer per connection, sized so that 10,000 idle connections are affordable. */
 const RECEIVE_BYTES = 64 * KiB
