@@ -15,12 +15,15 @@ import { onlyOwnHosts } from '../edge/auth/origin.ts'
 import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
 import { GiB } from './base/units.ts'
-import { Broker } from './broker/broker.ts'
+import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
+import { isWildcard } from './config/internal-listener.ts'
 import { Rounds } from './log/retention/rounds.ts'
+import { PeerLog } from './peer/peer-log.ts'
+import type { Network } from './ports/network.ts'
 import type { ObjectStore } from './ports/object-store.ts'
 import type { Telemetry } from './ports/telemetry.ts'
 import type { NamedStore } from './tier/tier-store.ts'
@@ -39,10 +42,13 @@ import { reserveDescriptors } from './platform/descriptors/reserve.ts'
 import { openDisk } from './platform/disk.ts'
 import { createMemoryDisk } from './platform/memory-disk.ts'
 import { createNetwork } from './platform/network.ts'
+import { readBootId } from './platform/process/boot-id.ts'
+import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
 import { createTelemetry } from './platform/telemetry.ts'
-import { createHttpApp } from './broker/http/app.ts'
+import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
+import { createStartingApp } from './broker/http/starting-app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
-import { serve } from './platform/http-server.ts'
+import { serve, type HttpServer } from './platform/http-server.ts'
 
 export { VERSION }
 export type { HostPort, StartBrokerOptions }
@@ -62,16 +68,48 @@ const SWEEP_MS = 3_600_000
 
 /**
  * Starts a broker and resolves once it accepts requests. Throws UsageError for invalid settings,
- * and OperatingError if the data directory or an address is unusable.
+ * and OperatingError if the data directory or an address is unusable. An aborted start throws the
+ * signal's reason.
  */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
+  const cleanups: Cleanup[] = []
+  let closing: Promise<void> | null = null
+  const close = (): Promise<void> => (closing ??= unwind(cleanups))
+  try {
+    return { ...(await assemble(options, cleanups)), close }
+  } catch (error) {
+    await close()
+    throw options.signal?.aborted === true ? options.signal.reason : error
+  }
+}
+
+type Cleanup = () => unknown
+
+/** Runs all cleanups, last first. It continues after an error, so that the process can exit. */
+async function unwind(cleanups: Cleanup[]): Promise<void> {
+  try {
+    await cleanups.pop()?.()
+  } finally {
+    if (cleanups.length > 0) await unwind(cleanups)
+  }
+}
+
+async function assemble(
+  options: StartBrokerOptions,
+  cleanups: Cleanup[],
+): Promise<Omit<RunningBroker, 'close'>> {
   const { settings, warnings } = await resolveSettings(options, fs.readFileSync)
   const values = settings.broker
+  const isClustered = values.peers.length > 0 || values.join.length > 0
   const telemetry = createTelemetry({
     level: options.logLevel ?? 'warn',
     processMetrics: options.memory !== true,
+    ...((isClustered || values.internal.isChosen) && { base: { node: values.nodeId } }),
   })
+  cleanups.push(() => telemetry.close())
   for (const about of warnings) telemetry.log('warn', 'configuration warning', { about })
+  const clusterKey = values.clusterKeyFile === null ? null : readClusterKey(values.clusterKeyFile)
+  const internalNetwork = await openInternalTls(values, telemetry)
   const dataDirectory = options.memory === true ? 'memory:' : path.resolve(values.dataDir)
   const disk =
     options.memory === true
@@ -90,83 +128,117 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     stores.push(...(await openStores(values, options, thread)))
     return stores
   }
-  const releaseDescriptors = reserveDescriptors(descriptors?.reserved ?? 0)
+  cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
+  const deps = httpDeps(values, telemetry)
+  let app = createStartingApp(deps)
+  const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
+  const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax, connectionsMax }
+  const listen = (): Promise<HttpServer> =>
+    serve({ fetch: (request, peer) => app.fetch(request, peer) }, { ...values.httpListen, limits })
+  // The broker registers its HTTP port, so a free one must be chosen first. Otherwise a lone broker
+  // binds last, and scripts can take an open port as a sign of readiness.
+  let http = isClustered || values.httpListen.port === 0 ? await listen() : null
+  cleanups.push(() => http?.close())
   const broker = await Broker.open(
     {
       ...ports,
       disk,
       network: createNetwork(),
+      ...(internalNetwork && { internalNetwork }),
       telemetry,
       openStores: values.usesStore ? open : null,
     },
     {
-      settings,
-      dataDirectory,
-      hostName: os.hostname(),
+      ...{ settings, dataDirectory, clusterKey, hostName: os.hostname() },
+      ...{ bootId: await readBootId(), http: advertisedHttp(values, http ?? values.httpListen) },
+      ...(options.signal && { signal: options.signal }),
       ...(descriptors && { descriptors }),
       onFailure: (error) => failure.resolve(error),
     },
-  ).catch((error: unknown) => {
-    releaseDescriptors()
-    throw error
-  })
-  let http: Awaited<ReturnType<typeof serve>>
-  let sweeper: Rounds | null = null
-  try {
-    const failed = (error: unknown, method: string, path: string): void => {
-      telemetry.log('error', 'http request failed', { method, path, error: String(error) })
-    }
-    const limits = GATEWAY_LIMITS
-    const archive = stores[0] && new Archive({ ...ports, store: stores[0].store, cache: null })
-    const { upstream } = broker
-    const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-    const gateway = createGateway(gatewayDeps)
-    const sweeps = {
-      ...{ name: 'sweep streams', everyMs: SWEEP_MS, pauseMs: 1 },
-      background: (name: string, work: Promise<void>): void => {
-        work.catch((error: unknown) => failed(error, 'DELETE', name))
-      },
-    }
-    sweeper = new Rounds(ports.clock, sweeps, () => sweepStreams(gatewayDeps).then(() => false))
-    sweeper.start()
-    const app = createHttpApp({
-      ...(!values.allowsUnauthenticated && { before: onlyOwnHosts([]) }),
-      page: (context) => gateway.fetch(context.req.raw, context.env),
-      about: () => ({ version: VERSION, nodeId: values.nodeId, clusterId: broker.clusterId }),
-      health: () => broker.health,
-      metrics: (format) => telemetry.render(format),
-      failed,
-    })
-    // The gateway handles all other routes.
-    app.notFound((context) => gateway.fetch(context.req.raw, context.env))
-    const { bodyBytesMax } = limits
-    const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
-    http = await serve(app, { ...values.httpListen, limits: { bodyBytesMax, connectionsMax } })
-  } catch (error) {
-    await sweeper?.close()
-    await broker.close().finally(releaseDescriptors)
-    throw error
-  }
-  let closing: Promise<void> | null = null
+  )
+  cleanups.push(() => broker.close())
+  app = servingApp(broker, { ports, store: stores[0]?.store, deps }, cleanups)
+  http ??= await listen()
   return {
     kafka: broker.address,
     http: { host: http.host, port: http.port },
     failed: failure.promise,
-    close: () => {
-      closing ??= (async (): Promise<void> => {
-        try {
-          await sweeper?.close()
-          await broker.close()
-        } finally {
-          // Close the port even after a disk failure, or the process could not exit.
-          await http.close()
-          releaseDescriptors()
-          telemetry.close()
-        }
-      })()
-      return closing
+  }
+}
+
+/** The dependencies of the HTTP app that exist before the broker does. */
+type EarlyHttpDeps = Omit<HttpDeps, 'health'>
+
+const httpDeps = (
+  values: BrokerSettings,
+  telemetry: ReturnType<typeof createTelemetry>,
+): EarlyHttpDeps => ({
+  ...(!values.allowsUnauthenticated && { before: onlyOwnHosts([]) }),
+  about: () => ({ version: VERSION, nodeId: values.nodeId, clusterId: null }),
+  metrics: (format) => telemetry.render(format),
+  failed: (error, method, path) => {
+    telemetry.log('error', 'http request failed', { method, path, error: String(error) })
+  },
+})
+
+/** Creates the HTTP app of a started broker, with its gateway. */
+function servingApp(
+  broker: Broker,
+  parts: {
+    readonly ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>
+    readonly store: ObjectStore | undefined
+    readonly deps: EarlyHttpDeps
+  },
+  cleanups: Cleanup[],
+): HttpApp {
+  const { ports, store, deps } = parts
+  const { failed } = deps
+  const limits = GATEWAY_LIMITS
+  const archive = store && new Archive({ ...ports, store, cache: null })
+  const { upstream } = broker
+  const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
+  const gateway = createGateway(gatewayDeps)
+  const sweeps = {
+    ...{ name: 'sweep streams', everyMs: SWEEP_MS, pauseMs: 1 },
+    background: (name: string, work: Promise<void>): void => {
+      work.catch((error: unknown) => failed(error, 'DELETE', name))
     },
   }
+  const sweeper = new Rounds(ports.clock, sweeps, () => sweepStreams(gatewayDeps).then(() => false))
+  cleanups.push(() => sweeper.close())
+  sweeper.start()
+  const app = createHttpApp({
+    ...deps,
+    page: (context) => gateway.fetch(context.req.raw, context.env),
+    about: () => ({ ...deps.about(), clusterId: broker.clusterId }),
+    health: () => broker.health,
+  })
+  // The gateway handles all other routes.
+  app.notFound((context) => gateway.fetch(context.req.raw, context.env))
+  return app
+}
+
+/** Returns the HTTP address for gateways. A wildcard host is replaced by the Kafka clients' host. */
+function advertisedHttp(values: BrokerSettings, { port }: HostPort): HostPort {
+  const named = [values.httpListen, ...values.advertisedListeners, values.internal.advertised]
+  return { host: named.find(({ host }) => !isWildcard(host))?.host ?? os.hostname(), port }
+}
+
+/** Returns the network for other brokers if mutual TLS is configured, otherwise null. */
+async function openInternalTls(
+  values: BrokerSettings,
+  telemetry: Telemetry,
+): Promise<Network | null> {
+  const { cert, key, ca } = values.internalTls
+  if (cert === null || key === null || ca === null) return null
+  const { createTlsNetwork } = await import('./platform/sockets/tls-network.ts')
+  const log = new PeerLog(telemetry, createClock())
+  const credentials = {
+    cert: readSecretFile('internal.tls.cert.file', cert),
+    key: readSecretFile('internal.tls.key.file', key),
+    ca: readSecretFile('internal.tls.ca.file', ca),
+  }
+  return createTlsNetwork(credentials, (from, reason) => log.rejected(from, reason))
 }
 
 /** Divides the file descriptor limit among its users. Warns if the limit is low. */

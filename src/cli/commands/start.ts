@@ -1,7 +1,7 @@
 // `start` runs a broker until SIGINT or SIGTERM, and prints a `ready` line once it accepts
 // requests. This file only parses flags. Defaults and validation are in src/config.
 import { Command, Option } from 'commander'
-import { UsageError, isClosed } from '../../base/errors.ts'
+import { UsageError } from '../../base/errors.ts'
 import { CORES_MAX } from '../cores/plan.ts'
 import { followSupervisor, leaveSupervisor } from '../cores/lifeline.ts'
 import type { Io } from '../io.ts'
@@ -65,7 +65,7 @@ async function runBroker(
 ): Promise<void> {
   const broker = await starting.catch((error: unknown) => {
     // A stop during the wait for other brokers is not a failure.
-    if (stopped.aborted && (error === stopped.reason || isClosed(error))) return null
+    if (stopped.aborted && error === stopped.reason) return null
     throw error
   })
   if (broker === null) return

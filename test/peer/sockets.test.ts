@@ -1,0 +1,48 @@
+// Runs socket-check.ts on each runtime, and tests the validation of TLS files.
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { startBroker } from '../../src/main.ts'
+import { makeCertificate } from './certificates.ts'
+
+let folder: string
+
+beforeAll(() => {
+  folder = mkdtempSync(join(tmpdir(), 'stratalog-tls-'))
+  makeCertificate(folder, 'ca')
+  makeCertificate(folder, 'other-ca')
+  makeCertificate(folder, 'broker', { by: 'ca', ip: '127.0.0.1' })
+  makeCertificate(folder, 'misnamed', { by: 'ca', ip: '127.0.0.2' })
+  makeCertificate(folder, 'foreign', { by: 'other-ca', ip: '127.0.0.1' })
+})
+
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const tlsSettings = (cert: string, key: string, ca: string): Record<string, string> => ({
+  'internal.tls.cert.file': join(folder, cert),
+  'internal.tls.key.file': join(folder, key),
+  'internal.tls.ca.file': join(folder, ca),
+})
+
+test.concurrent.each([['node'], ['deno', 'run', '-A'], ['bun']])(
+  'Brokers on %s talk over TCP and mutual TLS, and reject other certificates',
+  async (runtime, ...flags) => {
+    const command = join(import.meta.dirname, '../../node_modules/.bin', runtime)
+    const args = [...flags, join(import.meta.dirname, 'socket-check.ts'), folder]
+    const { stdout } = await promisify(execFile)(command, args, { timeout: 30_000 })
+    expect(stdout).toBe('ok\n')
+  },
+  40_000,
+)
+
+test.each([
+  ['none.crt', 'broker.key', 'ca.crt', 'there is no such file'],
+  ['broker.crt', 'foreign.key', 'ca.crt', 'must hold the key of'],
+  ['broker.crt', 'broker.key', 'ca.key', 'internal.tls.ca.file must hold a PEM certificate'],
+])('startBroker() refuses the TLS files %s, %s, %s', async (cert, key, ca, message) => {
+  const settings = tlsSettings(cert, key, ca)
+  await expect(startBroker({ memory: true, settings })).rejects.toThrow(message)
+})
