@@ -1,29 +1,26 @@
 // Assembles one broker from its components and controls their startup and shutdown order. It also
 // forwards metadata changes to them. All I/O goes through ports, which main.ts supplies.
 //
-//   open:  lock ▶ metadata ▶ log recovery ▶ listener ▶ leader epochs ▶ background work
-//   close: gateway, listener ▶ groups ▶ background work ▶ log ▶ metadata ▶ lock
+//   open:  lock ▶ metadata, caught up ▶ log recovery ▶ registration ▶ background work ▶ clients
+//   close: leave the cluster ▶ clients ▶ groups ▶ background work ▶ log ▶ metadata ▶ lock
 import { must } from '../base/assert.ts'
 import { KafkaError, OperatingError, asError } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
-import { Controller } from '../cluster/controller.ts'
+import type { ImageDelta } from '../cluster/image-delta.ts'
+import { imageDelta } from '../cluster/image-delta.ts'
 import type { ClusterImage } from '../cluster/image.ts'
-import { MetadataNode } from '../cluster/metadata-node.ts'
-import type { MetadataRecord } from '../cluster/records.ts'
-import type { Settings } from '../config/settings.ts'
+import { ClusterMember } from '../cluster/member/cluster-member.ts'
+import { newClusterId } from '../cluster/member/discovery.ts'
 import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
-import type { Cancel, Clock } from '../ports/clock.ts'
-import type { Compression } from '../ports/compression.ts'
-import type { Crypto } from '../ports/crypto.ts'
-import type { Disk } from '../ports/disk.ts'
-import type { Network } from '../ports/network.ts'
-import type { NamedStore } from '../tier/tier-store.ts'
-import type { Telemetry } from '../ports/telemetry.ts'
+import type { Cancel } from '../ports/clock.ts'
+import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { servedApis } from './apis.ts'
-import { controllerPolicy, warnInvalidSettings } from './metadata/config-view.ts'
+import { warnInvalidSettings } from './metadata/config-view.ts'
 import { DataDirectory } from './data-directory.ts'
+import { hasPeers, memberOptions } from './member-options.ts'
+import type { BrokerOptions, BrokerPorts } from './options.ts'
 import { Dispatch } from './kafka/dispatch.ts'
 import { FetchPath } from './kafka/fetch-path.ts'
 import { FetchSessions } from './kafka/fetch-session.ts'
@@ -51,44 +48,14 @@ const READ_CACHE_BYTES = 32 * MiB
 const INDEX_CACHE_BYTES = 16 * MiB
 const JOURNAL_FILES_TARGET = 4
 
-/** The platform services that a broker needs. */
-export interface BrokerPorts {
-  readonly disk: Disk
-  readonly network: Network
-  readonly clock: Clock
-  readonly crypto: Crypto
-  readonly compression: Compression
-  readonly telemetry: Telemetry
-  /**
-   * Opens the object stores, default store first. Null if tiering is off. Called only after the
-   * data directory is locked, because a store may be located inside it.
-   */
-  readonly openStores: (() => Promise<readonly NamedStore[]>) | null
-}
-
-/** Options of `Broker.open`. */
-export interface BrokerOptions {
-  readonly settings: Settings
-  /** Absolute path of the data directory, as reported by DescribeLogDirs. */
-  readonly dataDirectory: string
-  readonly hostName: string
-  /** File descriptor budgets. Unlimited if absent. */
-  readonly descriptors?: {
-    /** Kafka connections. */
-    readonly connections: number
-    /** Segment files that are open at the same time. */
-    readonly segments: number
-  }
-  /** Called at most once, on a fatal error. The process should then exit. */
-  onFailure(error: Error): void
-}
+export type { BrokerOptions, BrokerPorts }
 
 /** A running broker. */
 export class Broker {
   readonly #ports: BrokerPorts
   readonly #options: BrokerOptions
   #directory: DataDirectory | null = null
-  #metadata: MetadataNode | null = null
+  #member: ClusterMember | null = null
   #store: LogStore | null = null
   #groups: GroupCoordinator | null = null
   #listener: KafkaListener | null = null
@@ -98,12 +65,15 @@ export class Broker {
   #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
   #address = { host: '', port: 0 }
+  #isRegistered = false
+  /** The start ended before log recovery, so the last shutdown is as clean as it was. */
+  #isLogUntouched = false
   #ready = false
   #failure: Error | null = null
   #closing: Promise<void> | null = null
 
   private constructor(ports: BrokerPorts, options: BrokerOptions) {
-    const nameOf = (id: string): string | undefined => this.#metadata?.image().topicById(id)?.name
+    const nameOf = (id: string): string | undefined => this.#member?.image().topicById(id)?.name
     this.#ports = { ...ports, telemetry: withTopicNames(ports.telemetry, nameOf) }
     this.#options = options
   }
@@ -111,6 +81,8 @@ export class Broker {
   /** Starts a broker and resolves once it serves clients. Cleans up and throws on failure. */
   static async open(ports: BrokerPorts, options: BrokerOptions): Promise<Broker> {
     const broker = new Broker(ports, options)
+    const interrupt = (): void => broker.#member?.interrupt()
+    options.signal?.addEventListener('abort', interrupt)
     try {
       await broker.#open()
       return broker
@@ -118,12 +90,23 @@ export class Broker {
       broker.#failure ??= new OperatingError('closed', 'The broker did not start', error)
       await broker.close()
       throw error
+    } finally {
+      options.signal?.removeEventListener('abort', interrupt)
     }
   }
 
   /** The bound address of the Kafka listener. */
   get address(): { readonly host: string; readonly port: number } {
     return this.#address
+  }
+
+  /** The advertised address of the internal listener. */
+  get internalAddress(): Address {
+    return this.member.address
+  }
+
+  get member(): ClusterMember {
+    return must(this.#member, 'A broker that serves is a member')
   }
 
   /** Null until the data directory is open. */
@@ -140,7 +123,7 @@ export class Broker {
     const closing = this.#closing === null ? 'starting' : 'stopping'
     return {
       failure: this.#failure?.message ?? null,
-      notReady: this.#ready ? null : closing,
+      notReady: this.#ready ? (this.member.isFenced ? 'fenced' : null) : closing,
       diskFull: this.#store?.full ?? false,
     }
   }
@@ -166,17 +149,13 @@ export class Broker {
       nodeId,
       clusterId,
       newClusterId: () => newClusterId(crypto),
+      isJoining: hasPeers(settings.broker),
     })
     this.#directory = directory
-    const metadata = await MetadataNode.open({
-      disk,
-      clock,
-      crypto,
-      nodeId,
-      onApplied: (records, image, before) => this.#onMetadataApplied(records, image, before),
-      onFailure: (error) => this.#fail(error),
-    })
-    this.#metadata = metadata
+    const member = await this.#openMember(directory)
+    // Recovery deletes what this image lacks, so it must have caught up and must not change.
+    const image = member.image()
+    this.#applyBrokerSettings(image)
     const tools = { crypto, compression }
     const values = settings.broker
     const store = await LogStore.open(
@@ -197,8 +176,13 @@ export class Broker {
       {
         clean: directory.wasClean,
         settingsOf: ({ topicId, index }) =>
-          Partitions.logSettingsOf(metadata.image(), settings, topicId, index),
-        topicName: (topicId) => metadata.image().topicById(topicId)?.name ?? topicId,
+          Partitions.logSettingsOf(
+            this.#partitions === null ? image : member.image(),
+            settings,
+            topicId,
+            index,
+          ),
+        topicName: (topicId) => member.image().topicById(topicId)?.name ?? topicId,
       },
       (error) => this.#fail(error),
     )
@@ -213,26 +197,33 @@ export class Broker {
       tools,
       settings,
       nodeId,
-      image: () => metadata.image(),
+      image: () => member.image(),
     })
     this.#partitions = partitions
+    this.#onMetadata(imageDelta(image, member.image()), partitions)
+    member.subscribe((delta) => this.#onMetadata(delta, partitions))
     await partitions.removeOrphanedTopics()
-    const controller = new Controller(
-      metadata,
-      controllerPolicy(settings, () => crypto.uuid()),
-      () => new Promise((resolve) => void clock.after(0, resolve)),
-    )
-    this.#applyBrokerSettings(metadata.image())
-    warnInvalidSettings(metadata.image(), settings, telemetry)
-    await this.#serve(directory, metadata, controller, partitions)
+    warnInvalidSettings(member.image(), settings, telemetry)
+    await this.#serve(member, partitions)
   }
 
-  async #serve(
-    directory: DataDirectory,
-    metadata: MetadataNode,
-    controller: Controller,
-    partitions: Partitions,
-  ): Promise<void> {
+  async #openMember(directory: DataDirectory): Promise<ClusterMember> {
+    const { crypto, network, internalNetwork = network } = this.#ports
+    const options = { ...this.#options, onFailure: (error: Error) => this.#fail(error) }
+    const ports = { ...this.#ports, network: internalNetwork }
+    this.#member = new ClusterMember(ports, memberOptions(options, directory, crypto))
+    try {
+      options.signal?.throwIfAborted()
+      await this.#member.open()
+      return this.#member
+    } catch (error) {
+      this.#isLogUntouched = true
+      throw error
+    }
+  }
+
+  async #serve(member: ClusterMember, partitions: Partitions): Promise<void> {
+    const { controller, identity } = member
     const { clock, crypto, compression, telemetry, network, disk } = this.#ports
     const { settings, hostName, dataDirectory } = this.#options
     const { nodeId } = settings.broker
@@ -241,22 +232,20 @@ export class Broker {
       crypto,
       compression,
       telemetry,
-      isDeleted: (topic, topicId) => isDeletedTopic(metadata.image(), topic, topicId),
+      isDeleted: (topic, topicId) => isDeletedTopic(member.image(), topic, topicId),
       log: offsetsLog(partitions, clock, {
         timeoutMs: () => settings.broker.offsetsCommitTimeoutMs,
         batchBytesMax: () => {
-          const configs = metadata.image().topicByName(OFFSETS_TOPIC)?.configs ?? new Map()
+          const configs = member.image().topicByName(OFFSETS_TOPIC)?.configs ?? new Map()
           return settings.topic(configs).messageBytesMax
         },
       }),
     })
     this.#groups = groups
-    await controller.formatCluster(directory.clusterId)
-    const identity = { id: nodeId, epoch: -1 }
     const creator = new TopicCreator({
       controller,
       settings: () => settings.broker,
-      liveBrokers: () => metadata.image().liveBrokers().length,
+      liveBrokers: () => member.image().liveBrokers().length,
       background: (name, work) => this.#background(name, work),
     })
     this.#upstream = new BrokerUpstream({
@@ -269,7 +258,7 @@ export class Broker {
       produced: produceMetrics(telemetry),
       fetched: pathMetrics(telemetry, 'fetch'),
       mayBeBehind: () => this.#tiering?.mayBeBehind ?? false,
-      image: () => metadata.image(),
+      image: () => member.image(),
       settings: () => settings.broker,
       inherited: () => settings.inheritedByTopics(),
     })
@@ -285,8 +274,9 @@ export class Broker {
           creator,
           leaders: leaderLookup(partitions),
           directory: dataDirectory,
-          image: () => metadata.image(),
+          image: () => member.image(),
           nowMs: () => clock.wallMs(),
+          describeQuorum: () => member.describeQuorum(),
           volume: async () => ({ totalBytes: -1, usableBytes: await disk.freeBytes() }),
           archivingError: (topic) => this.#tiering?.errorOf(topic, partitions) ?? null,
         }),
@@ -297,28 +287,26 @@ export class Broker {
     this.#listener = listener
     const { address, endpoints } = await listener.open(network, settings.broker, hostName)
     this.#address = address
-    const registration = {
-      id: nodeId,
-      clusterId: directory.clusterId,
-      incarnation: crypto.uuid(),
+    const { rack, hostLabel } = settings.broker
+    await member.register({
       endpoints,
-      rack: settings.broker.rack,
-      host: settings.broker.hostLabel ?? hostName,
-    }
-    identity.epoch = (await controller.registerBroker(registration)).epoch
-    await controller.setFenced(identity, false)
+      rack,
+      host: hostLabel ?? hostName,
+      http: this.#options.http ?? null,
+    })
+    this.#isRegistered = true
     groups.start()
-    this.#leadGroups(metadata.image())
+    this.#leadGroups(member.image())
     this.#expire(partitions)
     const tools = { crypto, compression }
     this.#maintenance = new Maintenance(partitions, { clock, telemetry, tools }, () =>
-      metadata.image(),
+      member.image(),
     )
     this.#background('upkeep', this.#maintenance.start(settings))
     this.#tiering?.start(partitions, {
       groups,
       upstream: this.#upstream,
-      image: () => metadata.image(),
+      image: () => member.image(),
     })
     listener.serve()
     this.#ready = true
@@ -340,7 +328,7 @@ export class Broker {
           archivedWaitMs: () => this.#options.settings.broker.archivedFetchMaxWaitMs,
           metrics: pathMetrics(telemetry, 'fetch'),
           reach: (id, advertised) => {
-            const image = this.#metadata?.image()
+            const image = this.#member?.image()
             const { nodeId } = values
             return image && new ListenerView(image, nodeId, advertised).reach(id)
           },
@@ -367,35 +355,22 @@ export class Broker {
   }
 
   /** Forwards committed metadata changes to the other components. */
-  #onMetadataApplied(
-    records: readonly MetadataRecord[],
-    image: ClusterImage,
-    before: ClusterImage,
-  ): void {
-    const partitions = this.#partitions
-    if (partitions === null) return
-    const deleted = new Set<string>()
-    this.#tiering?.applied(records)
-    for (const record of records) {
-      if (record.kind === 'removeTopic') {
-        const name = before.topicById(record.topicId)?.name
-        if (partitions.wasTiered(before, record.topicId)) {
-          this.#tiering?.topicRemoved(record.topicId)
-        }
-        this.#background('remove topic', partitions.topicRemoved(record.topicId))
-        if (name !== undefined) deleted.add(name)
-        if (name === OFFSETS_TOPIC) this.#leadGroups(image)
-      } else if (record.kind === 'config' && record.owner === 'topic') {
-        partitions.configChanged(record.ownerId)
-      } else if (record.kind === 'config') {
-        this.#applyBrokerSettings(image)
-        partitions.defaultsChanged()
-      } else if (record.kind === 'partition') {
-        const topic = image.topicById(record.topicId)
-        if (topic?.name === OFFSETS_TOPIC) this.#leadGroups(image)
-      }
+  #onMetadata(delta: ImageDelta, partitions: Partitions): void {
+    const { image, before, removedTopics } = delta
+    this.#tiering?.applied(delta)
+    for (const { id } of removedTopics) {
+      if (partitions.wasTiered(before, id)) this.#tiering?.topicRemoved(id)
+      this.#background('remove topic', partitions.topicRemoved(id))
     }
-    if (deleted.size > 0) this.#groups?.topicsDeleted(deleted)
+    for (const id of delta.topicConfigs) partitions.configChanged(id)
+    if (delta.brokerConfigs) {
+      this.#applyBrokerSettings(image)
+      partitions.defaultsChanged()
+    }
+    const offsetsChanged = image.topicByName(OFFSETS_TOPIC) !== before.topicByName(OFFSETS_TOPIC)
+    if (offsetsChanged && this.#isRegistered) this.#leadGroups(image)
+    if (removedTopics.length > 0)
+      this.#groups?.topicsDeleted(new Set(removedTopics.map(({ name }) => name)))
   }
 
   #applyBrokerSettings(image: ClusterImage): void {
@@ -454,6 +429,7 @@ export class Broker {
         failure ??= asError(error)
       }
     }
+    await attempt(() => this.#member?.leave())
     await attempt(() => this.#upstream?.close())
     await attempt(() => this.#listener?.close())
     await attempt(() => this.#tiering?.closeSnapshots(failure === null))
@@ -461,16 +437,12 @@ export class Broker {
     await attempt(() => this.#maintenance?.close())
     await attempt(() => this.#tiering?.close())
     await attempt(() => this.#store?.close())
-    await attempt(() => this.#metadata?.close())
-    await attempt(() => this.#directory?.close(failure === null, this.#store?.stopFile.exists))
+    await attempt(() => this.#member?.close())
+    await attempt(() =>
+      this.#isLogUntouched
+        ? this.#directory?.closeUnused()
+        : this.#directory?.close(failure === null, this.#store?.stopFile.exists),
+    )
     if (failure !== null && failure !== this.#failure) throw failure
   }
-}
-
-/** Generates 22 random alphanumeric characters, the length of a Kafka cluster id. */
-function newClusterId(crypto: Crypto): string {
-  const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'
-  let id = ''
-  for (const byte of crypto.randomBytes(22)) id += alphabet.charAt(byte % alphabet.length)
-  return id
 }

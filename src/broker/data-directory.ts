@@ -3,6 +3,8 @@
 // node, another cluster or a newer version is rejected without being modified.
 import { OperatingError } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
+import type { MemberState, MemberStore } from '../cluster/member/member-state.ts'
+import { parseMemberState } from '../cluster/member/member-state.ts'
 import { reclaimJournalSpace } from '../log/journal/reclaim-space.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -14,7 +16,9 @@ const KAFKA_NAME = 'meta.properties'
 const FORMAT = 1
 /** Format 1 plus a stop file. Older versions would ignore that file, so they must not start. */
 const FORMAT_STOP_FILE = 2
-const META_BYTES_MAX = 65536
+/** The directory belongs to a cluster of several brokers. Older versions would run it alone. */
+const FORMAT_CLUSTER = 3
+const META_BYTES_MAX = MiB
 /** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
 
@@ -25,6 +29,10 @@ export interface DirectoryMeta {
   readonly nodeId: number
   /** The last run flushed and closed everything. */
   readonly clean: boolean
+  /** In format 3, whether the stop file is valid. */
+  readonly stopFile?: boolean
+  /** In format 3, what the broker knows about its cluster. */
+  readonly member?: MemberState
 }
 
 /** The identity of the broker that opens the directory. */
@@ -34,14 +42,18 @@ export interface DirectoryOwner {
   readonly clusterId: string | null
   /** Generates the cluster id for a new directory. */
   newClusterId(): string
+  /** A new directory gets its cluster id and its meta.json only from `saveMember`. */
+  readonly isJoining?: boolean
 }
 
 /** A data directory in use by this process. */
-export class DataDirectory {
+export class DataDirectory implements MemberStore {
   readonly #disk: Disk
   readonly #release: () => Promise<void>
-  #format: number
-  readonly clusterId: string
+  #hasStopFile: boolean
+  #clusterId: string
+  #member: MemberState | null
+  #writing: Promise<unknown> = Promise.resolve()
   readonly nodeId: number
   /** True if the last shutdown was clean or the directory is new. */
   readonly wasClean: boolean
@@ -49,8 +61,9 @@ export class DataDirectory {
   private constructor(disk: Disk, release: () => Promise<void>, meta: DirectoryMeta) {
     this.#disk = disk
     this.#release = release
-    this.#format = meta.format
-    this.clusterId = meta.clusterId
+    this.#hasStopFile = meta.format === FORMAT_STOP_FILE || meta.stopFile === true
+    this.#clusterId = meta.clusterId
+    this.#member = meta.member ?? null
     this.nodeId = meta.nodeId
     this.wasClean = meta.clean
   }
@@ -66,16 +79,16 @@ export class DataDirectory {
       const found = await readMeta(disk)
       const meta = found ?? {
         format: FORMAT,
-        clusterId: owner.clusterId ?? owner.newClusterId(),
+        clusterId: owner.isJoining === true ? '' : (owner.clusterId ?? owner.newClusterId()),
         nodeId: owner.nodeId,
         clean: true,
       }
-      check(meta, owner)
+      if (found !== null) check(found, owner)
       const directory = new DataDirectory(disk, release, meta)
       if (found !== null) await reclaimJournalSpace(disk, found.clean, START_BYTES)
-      // In format 1, a stop file is left over from an interrupted shutdown, and the journal has the
+      // An unlisted stop file is left over from an interrupted shutdown, and the journal has the
       // same frames. It may be stale if an older version has run since.
-      if (meta.format === FORMAT) await disk.remove(STOP_FILE_PATH)
+      if (!directory.#hasStopFile) await disk.remove(STOP_FILE_PATH)
       await directory.#writeMeta(false)
       return directory
     } catch (error) {
@@ -84,19 +97,47 @@ export class DataDirectory {
     }
   }
 
+  get clusterId(): string {
+    return this.#clusterId
+  }
+
+  get member(): MemberState | null {
+    return this.#member
+  }
+
+  saveMember(clusterId: string, member: MemberState): Promise<void> {
+    this.#clusterId = clusterId
+    this.#member = member
+    return this.#writeMeta(false)
+  }
+
   /** Unlocks the directory. Pass `clean` if all data was flushed, possibly to a stop file. */
   async close(clean: boolean, hasStopFile = false): Promise<void> {
     if (clean) {
-      this.#format = hasStopFile ? FORMAT_STOP_FILE : FORMAT
+      this.#hasStopFile = hasStopFile
       await this.#writeMeta(true)
     }
+    await this.#writing
     await this.#release()
   }
 
+  /** Unlocks a directory whose log was not opened. It stays as clean as it was found. */
+  closeUnused(): Promise<void> {
+    return this.close(this.wasClean, this.#hasStopFile)
+  }
+
   async #writeMeta(clean: boolean): Promise<void> {
-    const { clusterId, nodeId } = this
-    const text = JSON.stringify({ format: this.#format, clusterId, nodeId, clean }, null, 2)
-    await replaceFile(this.#disk, NAME, new TextEncoder().encode(`${text}\n`), { durable: true })
+    const { clusterId, nodeId, member } = this
+    if (clusterId === '') return
+    const stopFile = this.#hasStopFile
+    const meta: DirectoryMeta =
+      member === null
+        ? { format: stopFile ? FORMAT_STOP_FILE : FORMAT, clusterId, nodeId, clean }
+        : { format: FORMAT_CLUSTER, clusterId, nodeId, clean, stopFile, member }
+    const bytes = new TextEncoder().encode(`${JSON.stringify(meta, null, 2)}\n`)
+    const write = this.#writing.then(() => replaceFile(this.#disk, NAME, bytes, { durable: true }))
+    this.#writing = write.catch(() => undefined)
+    await write
   }
 }
 
@@ -120,7 +161,7 @@ async function readMeta(disk: Disk): Promise<DirectoryMeta | null> {
   }
   const file = await disk.open(NAME, { mode: 'read' })
   try {
-    const bytes = new Uint8Array(META_BYTES_MAX)
+    const bytes = new Uint8Array(Math.min(await file.size(), META_BYTES_MAX))
     const count = await file.read(0, bytes)
     return parseMeta(new TextDecoder().decode(bytes.subarray(0, count)))
   } finally {
@@ -136,18 +177,20 @@ export function parseMeta(text: string): DirectoryMeta {
   } catch (error) {
     throw new OperatingError('corrupt', `Cannot read ${NAME}: it is not JSON`, error)
   }
-  const { format, clusterId, nodeId, clean } = value as Partial<DirectoryMeta>
+  const { format, clusterId, nodeId, clean, stopFile, member } = value as Partial<DirectoryMeta>
   if (typeof format !== 'number' || typeof clusterId !== 'string' || typeof nodeId !== 'number') {
     throw new OperatingError('corrupt', `Cannot read ${NAME}: a field is missing`)
   }
-  return { format, clusterId, nodeId, clean: clean === true }
+  const meta = { format, clusterId, nodeId, clean: clean === true }
+  if (format !== FORMAT_CLUSTER) return meta
+  return { ...meta, stopFile: stopFile === true, member: parseMemberState(member, NAME) }
 }
 
 function check(meta: DirectoryMeta, owner: DirectoryOwner): void {
-  if (meta.format > FORMAT_STOP_FILE) {
+  if (meta.format > FORMAT_CLUSTER) {
     throw new OperatingError(
       'refused',
-      `The data directory has format ${meta.format}, newer than the ${FORMAT_STOP_FILE} that ` +
+      `The data directory has format ${meta.format}, newer than the ${FORMAT_CLUSTER} that ` +
         'this version writes: start it with the newer version',
     )
   }

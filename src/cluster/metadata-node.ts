@@ -1,29 +1,29 @@
-// This broker's member of the metadata quorum. It runs the Raft driver on local storage and applies
-// committed entries to the cluster image. No peer transport is connected, so the broker forms a
-// quorum of one and leads it before `open` returns.
+// This broker's replica of the cluster metadata. It runs the Raft driver on local storage, and turns
+// committed entries and snapshots into images. It knows no addresses and no connections. The files
+// in member/ connect it to other brokers.
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../base/errors.ts'
-import { term } from '../base/units.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { ControllerLog } from './controller.ts'
 import { applyEntry } from './image-apply.ts'
 import { ClusterImage } from './image.ts'
+import type { RaftDriverOptions } from './raft/raft-driver.ts'
 import { RaftDriver } from './raft/raft-driver.ts'
-import type { RaftStorageOptions } from './raft/raft-storage.ts'
-import { membership } from '../raft/membership.ts'
-import { RaftStorage } from './raft/raft-storage.ts'
-import type { MetadataRecord } from './records.ts'
+import type { StoredLog } from './raft/stored-log.ts'
+import { openStoredLog, randomUint32 } from './raft/stored-log.ts'
 import { decodeEntry } from './records.ts'
 import { decodeSnapshot, encodeSnapshot } from './snapshot.ts'
 
-const DIRECTORY = 'raft'
-const TICK_MS = 50
-const LOG_FILE_BYTES = 4 * 1024 * 1024
-const SNAPSHOT_AFTER_BYTES = 8 * 1024 * 1024
-const KEEP_ENTRIES = 1000
-/** Minimum free disk space for a proposal. A failed write would stop the node. */
+/** Ticks in a broker's session, which is also the minimum election timeout. */
+export const SESSION_TICKS = 12
+/** Ticks between two heartbeats. */
+export const HEARTBEAT_TICKS = 2
+
+/** Entries kept for slow followers, per byte between snapshots: 1,024 at the default of 8 MiB. */
+const KEEP_ENTRIES_PER_BYTE = 1 / 8192
+/** Minimum free disk space for a sole voter's proposal. No other voter could take over. */
 const FREE_BYTES_MIN = 8 * 1024 * 1024
 
 /** Dependencies of a metadata node. */
@@ -32,86 +32,67 @@ export interface MetadataNodeDeps {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly nodeId: number
-  /** Called after each entry is applied, with its records and the new and previous images. */
-  onApplied(records: readonly MetadataRecord[], image: ClusterImage, before: ClusterImage): void
+  /** Called after an entry or a snapshot has replaced the image. */
+  onApplied(image: ClusterImage, before: ClusterImage): void
   /** Called when the node has failed and can no longer commit. */
   onFailure(error: Error): void
 }
 
+/** Connects a node to its quorum. */
+export type QuorumHooks = Pick<RaftDriverOptions, 'tickMs' | 'snapshotAfterBytes' | 'send' | 'onLeadership' | 'onTick'>
+
+const OFFLINE: QuorumHooks = { tickMs: 1000, snapshotAfterBytes: 8 * 1024 * 1024, send: () => undefined, onLeadership: () => undefined }
+
 /** The local replica of the cluster metadata. */
 export class MetadataNode implements ControllerLog {
   readonly #deps: MetadataNodeDeps
-  #driver: RaftDriver | null = null
+  readonly driver: RaftDriver
   #image = ClusterImage.empty()
 
-  private constructor(deps: MetadataNodeDeps) {
+  /** Takes ownership of `log`. Call `driver.start` next. */
+  constructor(deps: MetadataNodeDeps, log: StoredLog, hooks: QuorumHooks) {
     this.#deps = deps
-  }
-
-  /**
-   * Recovers the node, or bootstraps a quorum of one in an empty directory. Throws `corrupt` or
-   * `refused` if the directory is unusable.
-   */
-  static async open(deps: MetadataNodeDeps): Promise<MetadataNode> {
-    const node = new MetadataNode(deps)
-    await node.#start()
-    return node
-  }
-
-  async #start(): Promise<void> {
-    const { disk, crypto, clock, nodeId } = this.#deps
-    const options: RaftStorageOptions = {
-      disk,
-      crypto,
-      directory: DIRECTORY,
-      logFileBytes: LOG_FILE_BYTES,
-    }
-    // Raft counts nodes from 1; brokers from 0.
-    const raftId = nodeId + 1
-    let opened = await RaftStorage.open(options)
-    if (opened === null) {
-      const diskId = randomUint32(crypto)
-      const members = membership([{ id: raftId, disk: diskId }])
-      await RaftStorage.format(options, { nodeId: raftId, diskId, members })
-      opened = await RaftStorage.open(options)
-    }
-    if (opened === null) throw new OperatingError('broken', 'Cannot open the new metadata log')
-    this.#driver = new RaftDriver({
+    this.driver = new RaftDriver({
+      ...log,
+      ...hooks,
       raft: {
-        seed: randomUint32(crypto),
-        electionTicks: 4,
-        heartbeatTicks: 1,
-        snapshotTicks: 100,
+        seed: randomUint32(deps.crypto),
+        electionTicks: SESSION_TICKS,
+        jitterTicks: 2,
+        retryTicks: HEARTBEAT_TICKS,
+        heartbeatTicks: HEARTBEAT_TICKS,
+        snapshotTicks: 20 * SESSION_TICKS,
         appendBytesMax: 1024 * 1024,
-        inflightMax: 64,
+        inflightMax: 8,
         uncommittedBytesMax: 64 * 1024 * 1024,
         readsMax: 1024,
       },
-      storage: opened.storage,
-      recovered: opened.recovered,
-      clock,
-      tickMs: TICK_MS,
-      snapshotAfterBytes: SNAPSHOT_AFTER_BYTES,
-      keepEntries: KEEP_ENTRIES,
-      send: () => undefined,
-      apply: (entry) => {
-        const records = decodeEntry(entry.data)
-        const position = { index: entry.index, term: entry.term }
-        const before = this.#image
-        this.#image = applyEntry(before, records, position)
-        this.#deps.onApplied(records, this.#image, before)
-      },
-      restore: (snapshot) => {
-        this.#image = decodeSnapshot(snapshot.data)
-      },
+      clock: deps.clock,
+      keepEntries: Math.floor(hooks.snapshotAfterBytes * KEEP_ENTRIES_PER_BYTE),
+      apply: ({ index, term, data }) => this.#publish(applyEntry(this.#image, decodeEntry(data), { index, term })),
+      restore: (snapshot) => this.#publish(decodeSnapshot(snapshot.data)),
       takeSnapshot: () => encodeSnapshot(this.#image),
-      onLeadership: () => undefined,
       onFailure: (error) => {
         const text = `The metadata log has failed: ${String(error)}`
-        this.#deps.onFailure(new OperatingError('broken', text, error))
+        deps.onFailure(new OperatingError('broken', text, error))
       },
     })
-    await this.#driver.start()
+  }
+
+  /**
+   * Opens a quorum of one without a network, for offline tools. It leads when this resolves. Throws
+   * `corrupt` or `refused` if the directory is unusable.
+   */
+  static async open(deps: MetadataNodeDeps): Promise<MetadataNode> {
+    const node = new MetadataNode(deps, await openStoredLog({ ...deps, isAlone: true }), OFFLINE)
+    await node.driver.start()
+    return node
+  }
+
+  #publish(image: ClusterImage): void {
+    const before = this.#image
+    this.#image = image
+    this.#deps.onApplied(image, before)
   }
 
   image(): ClusterImage {
@@ -119,28 +100,25 @@ export class MetadataNode implements ControllerLog {
   }
 
   leadingTerm(): number | null {
-    const leadership = this.#driver?.leadership
-    return leadership !== undefined && leadership.leading ? leadership.term : null
+    const { leading, term } = this.driver.leadership
+    return leading ? term : null
   }
 
   async propose(entry: Uint8Array): Promise<unknown> {
-    const driver = this.#driver
-    if (driver === null) throw new OperatingError('retry', 'The metadata log has not started yet')
-    if ((await this.#deps.disk.freeBytes()) < FREE_BYTES_MIN) {
+    const term = this.leadingTerm()
+    const isSoleVoter = this.driver.members.voters.length === 1
+    if (isSoleVoter && (await this.#deps.disk.freeBytes()) < FREE_BYTES_MIN) {
       const text = 'Cannot change the metadata: the disk is full; free some space'
       throw new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, text)
     }
-    return driver.propose(entry)
+    if (this.leadingTerm() !== term) {
+      throw new OperatingError('retry', 'Cannot propose metadata: leadership has changed')
+    }
+    return this.driver.propose(entry)
   }
 
   /** Finishes the write in flight and closes the storage. */
-  async close(): Promise<void> {
-    await this.#driver?.close()
+  close(): Promise<void> {
+    return this.driver.close()
   }
-}
-
-/** 32 random bits, never 0. */
-function randomUint32(crypto: Crypto): number {
-  const bytes = crypto.randomBytes(4)
-  return new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0) || term(1)
 }

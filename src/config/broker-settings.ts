@@ -178,10 +178,33 @@ const network: readonly Setting[] = [
       min: 1,
     },
   ),
-  int('request.timeout.ms', 30_000, 'Timeout of inter-broker requests.', {
+  int('request.timeout.ms', 30_000, 'Time limit of a request to the controller, with retries.', {
     floor: 1,
-    noEffect: 'This version runs a single broker. Set request timeouts in the clients instead.',
   }),
+  int(
+    'broker.session.timeout.ms',
+    1500,
+    'Silence after which a broker is fenced or a controller replaced. Use one value on all brokers.',
+    { floor: 1200 },
+  ),
+  long(
+    'broker.replacement.delay.ms',
+    300_000,
+    'Time for which a broker may be fenced before its replicas and its vote move to others.',
+    { min: 0, dynamic: true },
+  ),
+  long(
+    'metadata.log.max.record.bytes.between.snapshots',
+    8 * MiB,
+    'Bytes of metadata changes between two local snapshots.',
+    { min: 1 },
+  ),
+  long(
+    'cluster.force.quorum.term',
+    -1,
+    'Makes this broker the only voter if it is in this term. Can lose metadata changes.',
+    { min: -1 },
+  ),
 ]
 
 const tier: readonly Setting[] = [

@@ -33,6 +33,11 @@ export interface BrokerSettings {
   readonly peers: readonly Peer[]
   /** Internal addresses of a running cluster. */
   readonly join: readonly Address[]
+  readonly requestTimeoutMs: number
+  readonly brokerSessionMs: number
+  readonly replacementDelayMs: number
+  readonly metadataSnapshotBytes: number
+  readonly forcedQuorumTerm: number
   readonly clusterKeyFile: string | null
   /** Paths of PEM files. Either all are set or none. */
   readonly internalTls: Readonly<Record<'cert' | 'key' | 'ca', string | null>>
@@ -159,6 +164,11 @@ export const brokerValues = (lookup: (name: string) => string | null): BrokerSet
     mirrors: parseStores(text('store.mirrors')),
     peers: parsePeers(text('cluster.peers')),
     join: listItems(text('cluster.join')).map(parseAddress),
+    requestTimeoutMs: number('request.timeout.ms'),
+    brokerSessionMs: number('broker.session.timeout.ms'),
+    replacementDelayMs: number('broker.replacement.delay.ms'),
+    metadataSnapshotBytes: number('metadata.log.max.record.bytes.between.snapshots'),
+    forcedQuorumTerm: number('cluster.force.quorum.term'),
     clusterKeyFile: lookup('cluster.key.file'),
     internalTls: {
       cert: lookup('internal.tls.cert.file'),

@@ -14,14 +14,14 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      controller.quorum.request.timeout.ms controller.quorum.retry.backoff.ms
      controller.performance.always.log.threshold.ms controller.performance.sample.period.ms
      controller.socket.timeout.ms initial.broker.registration.timeout.ms
-     broker.heartbeat.interval.ms broker.session.timeout.ms server.max.startup.time.ms
+     broker.heartbeat.interval.ms server.max.startup.time.ms
      controlled.shutdown.enable controlled.shutdown.max.retries
      controlled.shutdown.retry.backoff.ms zookeeper.* control.plane.listener.name
      broker.id.generation.enable reserved.broker.max.id`,
   ],
   [
     'metadata is stored in data.dir and compacted automatically',
-    `metadata.log.dir metadata.log.max.record.bytes.between.snapshots
+    `metadata.log.dir
      metadata.log.max.snapshot.interval.ms metadata.log.segment.bytes metadata.log.segment.ms
      metadata.log.segment.min.bytes metadata.max.idle.interval.ms metadata.max.retention.bytes
      metadata.max.retention.ms internal.metadata.delete.delay.millis

@@ -29,7 +29,36 @@ export function tickElection(s: State): void {
   const alone = isSoleVoter(members(s), s.options.id, s.options.disk)
   // A sole candidate only waits for its own vote to become durable.
   if (alone && s.role === 'candidate') return
-  if (alone || s.electionElapsed >= s.electionTimeout) campaign(s, 'pre')
+  const retryTicks = s.role === 'pre-candidate' ? s.options.retryTicks : undefined
+  if (alone || s.electionElapsed >= (retryTicks ?? s.electionTimeout)) campaign(s, 'pre')
+}
+
+/** Gives up on the current leader, which may be this node. A voter campaigns at once. */
+export function abandonLeader(s: State): void {
+  becomeFollower(s, s.term, NO_NODE)
+  if (mayCampaign(s) && s.pendingSnapshot === null) campaign(s, 'pre')
+}
+
+function requestVote(s: State, to: NodeId, kind: 'pre' | 'real' | 'transfer'): void {
+  const pre = kind === 'pre'
+  const term: Term = pre ? asTerm(s.term + 1) : s.term
+  const { lastIndex, lastTerm } = s.log
+  send(s, { type: 'vote', to, term, pre, transfer: kind === 'transfer', lastIndex, lastTerm })
+}
+
+/**
+ * Breaks the tie between simultaneous pre-candidates, which would split the vote. The one with the
+ * newer log, or else the lower id, responds with its own request. It does so once per rival, so a
+ * node that cannot win does not block one that can. Returns whether it did.
+ */
+function outranks(s: State, rival: VoteRequest): boolean {
+  if (!rival.pre || s.role !== 'pre-candidate' || rival.term !== s.term + 1) return false
+  const lead =
+    s.log.lastTerm - rival.lastTerm || s.log.lastIndex - rival.lastIndex || rival.from - s.options.id
+  if (lead < 0 || s.rivals.has(rival.from)) return false
+  s.rivals.add(rival.from)
+  requestVote(s, rival.from, 'pre')
+  return true
 }
 
 /** Requests votes. `pre` starts a pre-vote. `transfer` overrides the current leader's lease. */
@@ -38,18 +67,8 @@ export function campaign(s: State, kind: 'pre' | 'real' | 'transfer'): void {
   const pre = kind === 'pre'
   if (pre) becomePreCandidate(s)
   else becomeCandidate(s)
-  const term: Term = pre ? asTerm(s.term + 1) : s.term
   for (const to of peerIds(s)) {
-    if (voterOf(members(s), to) === null) continue
-    send(s, {
-      type: 'vote',
-      to,
-      term,
-      pre,
-      transfer: kind === 'transfer',
-      lastIndex: s.log.lastIndex,
-      lastTerm: s.log.lastTerm,
-    })
+    if (voterOf(members(s), to) !== null) requestVote(s, to, kind)
   }
   // A pre-vote needs no persistence. The node's real vote is counted in `ownVoteDurable`.
   if (pre) countVote(s, { from: s.options.id, disk: s.options.disk, granted: true })
@@ -83,6 +102,7 @@ function countVote(
  */
 export function onVote(s: State, message: VoteRequest): void {
   assert(message.term >= s.term, 'Vote request has a stale term')
+  if (outranks(s, message)) return
   const isVoteFree = s.vote === message.from || (s.vote === NO_NODE && s.leader === NO_NODE)
   const canVote = isVoteFree || (message.pre && message.term > s.term)
   const isUpToDate = s.log.isUpToDate({ index: message.lastIndex, term: message.lastTerm })

@@ -59,6 +59,14 @@ export function broadcastAppend(s: State): void {
   for (const id of s.progress.keys()) replicateTo(s, id)
 }
 
+/** Sends a follower a heartbeat, whose reply resumes replication, and abandons its snapshot. */
+export function probeAgain(s: State, id: NodeId): void {
+  const progress = s.progress.get(id)
+  if (progress === undefined) return
+  if (progress.state === 'snapshot') progress.becomeProbe()
+  sendHeartbeat(s, id)
+}
+
 function replicateTo(s: State, id: NodeId): void {
   while (sendAppend(s, id, false)) continue
 }
@@ -97,11 +105,13 @@ function sendSnapshot(s: State, id: NodeId, progress: Progress): void {
 
 /** Sends each follower a heartbeat with the commit index and the current read round. */
 function broadcastHeartbeat(s: State): void {
+  for (const to of s.progress.keys()) sendHeartbeat(s, to)
+}
+
+function sendHeartbeat(s: State, to: NodeId): void {
   const commit = s.log.committed
   const commitTerm = must(s.log.termAt(commit), 'A committed entry has no term')
-  for (const to of s.progress.keys()) {
-    send(s, { type: 'heartbeat', to, commit, commitTerm, round: s.round })
-  }
+  send(s, { type: 'heartbeat', to, commit, commitTerm, round: s.round })
 }
 
 /** Selects a value from a voter's progress. Returns 0 if the voter's disk id does not match. */

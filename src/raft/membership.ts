@@ -28,7 +28,7 @@ export interface Membership {
 export const NO_MEMBERS: Membership = { voters: [], learners: [] }
 
 /** Maximum number of voters and learners combined. */
-const MEMBERS_MAX = 1024
+export const MEMBERS_MAX = 1024
 
 const FORMAT = 1
 

@@ -8,7 +8,7 @@ import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import type { Term } from '../base/units.ts'
 import { term as asTerm } from '../base/units.ts'
-import { campaign, onVote, onVoteReply, ownVoteDurable, tickElection } from './election.ts'
+import { abandonLeader, campaign, onVote, onVoteReply, ownVoteDurable, tickElection } from './election.ts'
 import { onAppend, onHeartbeat, onSnapshot } from './follower.ts'
 import {
   advanceCommit,
@@ -21,6 +21,7 @@ import {
   onAppendReply,
   onHeartbeatReply,
   onRead,
+  probeAgain,
   tickLeader,
   transferTo,
 } from './leader.ts'
@@ -31,7 +32,7 @@ import type { Entry, HardState, Message, Snapshot } from './messages.ts'
 import { NO_NODE } from './messages.ts'
 import { Tally } from './quorum.ts'
 import type { Ready } from './ready.ts'
-import { takeReady } from './ready.ts'
+import { hasReady, takeImmediate, takeReady } from './ready.ts'
 import type { RaftOptions, Role, State } from './state.ts'
 import { becomeFollower, hasLease, mayCampaign, members, send } from './state.ts'
 
@@ -137,6 +138,7 @@ export class Raft {
     readonly match: number
     readonly next: number
     readonly active: boolean
+    readonly disk: number | null
   }[] {
     return [...this.#s.progress].map(([id, p]) => ({
       id,
@@ -144,6 +146,7 @@ export class Raft {
       match: p.match,
       next: p.next,
       active: p.active,
+      disk: p.disk,
     }))
   }
 
@@ -156,6 +159,28 @@ export class Raft {
   /** Starts a pre-vote immediately if this node may campaign. For operators and tests. */
   campaign(): void {
     if (this.#s.role !== 'leader' && mayCampaign(this.#s)) campaign(this.#s, 'pre')
+  }
+
+  /** Reports that `id` cannot lead. If it is the leader, the election starts without a timeout. */
+  suspect(id: NodeId): void {
+    if (this.#s.leader === id) abandonLeader(this.#s)
+  }
+
+  /** Reports that messages to `id` may have been lost. A leader probes its log again at once. */
+  reconnected(id: NodeId): void {
+    if (this.#s.role === 'leader') probeAgain(this.#s, id)
+  }
+
+  /** Discards what the leader knows about the log of `id`, which may have lost entries. */
+  forgetProgress(id: NodeId): void {
+    const progress = this.#s.progress.get(id)
+    if (progress !== undefined && progress.disk !== null) progress.resetForDisk(progress.disk)
+  }
+
+  /** Takes the messages that need not wait for the disk. It may be called during a Ready. */
+  immediate(): readonly Message[] {
+    beginReadRound(this.#s)
+    return takeImmediate(this.#s)
   }
 
   /** Appends `data` to the log if this node leads. The log owns the bytes from then on. */
@@ -226,6 +251,11 @@ export class Raft {
         s.reads.push({ id: message.id, index: message.index })
         return undefined
     }
+  }
+
+  /** Whether work remains for `ready` after a call of `immediate`. */
+  get hasReady(): boolean {
+    return hasReady(this.#s)
   }
 
   /** Returns the pending work, or null if there is none. Call `advance` before the next call. */
@@ -307,6 +337,7 @@ function initialState(options: RaftOptions, start: RaftStart): State {
     electionTimeout: 0,
     random: options.seed >>> 0,
     tally: new Tally(),
+    rivals: new Set(),
     progress: new Map(),
     transferee: NO_NODE,
     transferAge: 0,
@@ -332,6 +363,8 @@ function checkTerm(s: State, message: Message): boolean {
     message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshot'
   if (message.term > s.term) {
     if (message.type === 'vote') {
+      // A leader that asks for votes has stepped down.
+      if (message.pre && message.from === s.leader) abandonLeader(s)
       if (hasLease(s) && !message.transfer) return false
       if (message.pre) return true
     }

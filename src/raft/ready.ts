@@ -28,8 +28,35 @@ export interface Ready {
   readonly reads: readonly ReadState[]
 }
 
+/**
+ * Whether a message claims that its sender has persisted something. A leader's messages do not: its
+ * term is durable, and it counts its own entries only after their sync (dissertation 10.2.1).
+ */
+const needsDisk = (message: Message): boolean =>
+  message.type === 'append-reply' ||
+  ((message.type === 'vote' || message.type === 'vote-reply') && !message.pre)
+
+/** Removes the messages that may be sent before any write and returns them. */
+export function takeImmediate(s: State): readonly Message[] {
+  const immediate = s.outbox.filter((message) => !needsDisk(message))
+  if (immediate.length > 0) s.outbox = s.outbox.filter(needsDisk)
+  return immediate
+}
+
+/** Whether `takeReady` has work to return. */
+export const hasReady = (s: State): boolean =>
+  s.outbox.length > 0 ||
+  s.reads.length > 0 ||
+  s.pendingSnapshot !== null ||
+  s.log.hasUnstable ||
+  s.log.applied < s.log.committed ||
+  s.term !== s.lastHardState.term ||
+  s.vote !== s.lastHardState.vote ||
+  s.log.committed !== s.lastHardState.commit
+
 /** Removes the pending work from `s` and returns it. Returns null if there is none. */
 export function takeReady(s: State): Ready | null {
+  if (!hasReady(s)) return null
   const hardState: HardState = { term: s.term, vote: s.vote, commit: s.log.committed }
   const termOrVoteChanged =
     hardState.term !== s.lastHardState.term || hardState.vote !== s.lastHardState.vote
@@ -37,8 +64,6 @@ export function takeReady(s: State): Ready | null {
   const snapshot = s.pendingSnapshot
   const entries = s.log.hasUnstable ? s.log.takeUnstable() : []
   const committed = s.log.takeCommitted(COMMITTED_BYTES_MAX)
-  const idle = s.outbox.length === 0 && s.reads.length === 0 && committed.length === 0
-  if (!changed && snapshot === null && entries.length === 0 && idle) return null
   const ready: Ready = {
     hardState: changed ? hardState : null,
     mustSync: termOrVoteChanged || snapshot !== null || entries.length > 0,

@@ -29,8 +29,12 @@ export interface RaftOptions {
   readonly disk: number
   /** Seeds the jitter of election timeouts; 32 bits, different on every node and start. */
   readonly seed: number
-  /** A follower campaigns after [electionTicks, 2 × electionTicks) ticks of silence. */
+  /** A follower campaigns after [electionTicks, electionTicks + jitterTicks) silent ticks. */
   readonly electionTicks: number
+  /** Defaults to `electionTicks`. */
+  readonly jitterTicks?: number
+  /** Ticks after which a pre-candidate repeats its requests. By default it awaits its timeout. */
+  readonly retryTicks?: number
   readonly heartbeatTicks: number
   /** Ticks after which a snapshot that was not acknowledged is sent again. */
   readonly snapshotTicks: number
@@ -82,6 +86,8 @@ export interface State {
   random: number
 
   tally: Tally
+  /** Pre-candidates that this node has asked to yield since it last knew a leader. */
+  readonly rivals: Set<NodeId>
   readonly progress: Map<NodeId, Progress>
   transferee: NodeId
   transferAge: number
@@ -145,7 +151,8 @@ function randomizeElectionTimeout(s: State): void {
   mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1)
   mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
   const unit = ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296
-  s.electionTimeout = s.options.electionTicks + Math.floor(unit * s.options.electionTicks)
+  const { electionTicks, jitterTicks = electionTicks } = s.options
+  s.electionTimeout = electionTicks + Math.floor(unit * jitterTicks)
   assert(s.electionTimeout >= s.options.electionTicks, 'An election timeout is too short')
 }
 
@@ -184,6 +191,7 @@ export function becomeFollower(s: State, to: Term, leader: NodeId): void {
   raiseTerm(s, to)
   enterRole(s, 'follower')
   s.leader = leader
+  if (leader !== NO_NODE) s.rivals.clear()
 }
 
 /** Becomes a pre-candidate. The term and the vote do not change. */
@@ -210,6 +218,7 @@ export function becomeLeader(s: State): void {
   enterRole(s, 'leader')
   s.leader = s.options.id
   s.round = 0
+  s.rivals.clear()
   syncProgress(s)
 }
 

@@ -1,13 +1,17 @@
-// DescribeQuorum returns the replication state of the metadata log (KIP-595). This broker is the
-// only voter. The log appears as partition 0 of Kafka's metadata topic.
+// DescribeQuorum returns the replication state of the metadata log (KIP-595). Any broker
+// responds with the controller's view. The log appears as partition 0 of Kafka's metadata topic.
 // v1 fetch timestamps (KIP-836) · v2 endpoints and directories (KIP-853).
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+import { KafkaError } from '../../base/errors.ts'
+import type { BrokerImage, ClusterImage } from '../../cluster/image.ts'
+import type { QuorumReplica, QuorumStatus } from '../../cluster/member/methods.ts'
 import { METADATA_TOPIC } from '../../cluster/topic-name.ts'
 import type {
   DescribeQuorumRequest,
   DescribeQuorumResponse,
   DescribeQuorumResponsePartitionData,
+  Listener,
+  ReplicaState,
 } from '../../wire/messages/55-describe-quorum.ts'
 import {
   describeQuorumRequest,
@@ -17,55 +21,69 @@ import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
+import { orKafkaError } from './shared/request-error.ts'
 
 /** Dependencies of the DescribeQuorum handler. */
 export interface DescribeQuorumDeps {
-  readonly selfId: number
+  readonly describeQuorum: () => Promise<QuorumStatus>
   readonly image: () => ClusterImage
   /** Wall time in ms. */
   readonly nowMs: () => number
 }
 
+const isMetadata = (name: string, index: number): boolean => name === METADATA_TOPIC && index === 0
+
+function partitionOf(
+  status: QuorumStatus | KafkaError,
+  nowMs: number,
+): Input<DescribeQuorumResponsePartitionData> {
+  if (status instanceof KafkaError) {
+    const unknown = { leaderId: -1, leaderEpoch: -1, highWatermark: -1 }
+    return { ...unknown, errorCode: status.code, errorMessage: status.message }
+  }
+  const timeOf = (agoMs: number): number => (agoMs < 0 ? -1 : nowMs - agoMs)
+  const stateOf = (replica: QuorumReplica): ReplicaState => ({
+    replicaId: replica.id,
+    replicaDirectoryId: `${replica.disk.toString(16).padStart(8, '0')}-0000-0000-0000-000000000000`,
+    logEndOffset: replica.lastIndex,
+    lastFetchTimestamp: timeOf(replica.heardAgoMs),
+    lastCaughtUpTimestamp: timeOf(replica.caughtUpAgoMs),
+  })
+  return {
+    leaderId: status.leaderId,
+    leaderEpoch: status.term,
+    highWatermark: status.committed,
+    currentVoters: status.replicas.filter(({ isVoter }) => isVoter).map(stateOf),
+    observers: status.replicas.filter(({ isVoter }) => !isVoter).map(stateOf),
+  }
+}
+
+const listenersOf = (broker: BrokerImage | undefined): Listener[] =>
+  (broker?.endpoints ?? []).map(({ listener, host, port }) => ({ name: listener, host, port }))
+
 /** Handles DescribeQuorum. */
 const describeQuorum =
   (deps: DescribeQuorumDeps): Handler<DescribeQuorumRequest, Input<DescribeQuorumResponse>> =>
-  ({ topics }, { advertised }) => {
-    const { selfId } = deps
-    const image = deps.image()
-    const nowMs = deps.nowMs()
-    const end = image.version
-    const quorum = (partitionIndex: number): Input<DescribeQuorumResponsePartitionData> => ({
-      partitionIndex,
-      leaderId: selfId,
-      leaderEpoch: image.state.position.term,
-      highWatermark: end,
-      currentVoters: [
-        {
-          replicaId: selfId,
-          logEndOffset: end,
-          lastFetchTimestamp: nowMs,
-          lastCaughtUpTimestamp: nowMs,
-        },
-      ],
-    })
-    const isMetadata = (name: string, index: number) => name === METADATA_TOPIC && index === 0
+  async ({ topics }) => {
     const includesMetadata = topics.some(({ topicName, partitions }) =>
       partitions.some(({ partitionIndex }) => isMetadata(topicName, partitionIndex)),
     )
-    const { host, port } = advertised
-    const endpoints = image.broker(selfId)?.endpoints ?? []
-    const name =
-      endpoints.find((entry) => entry.host === host && entry.port === port)?.listener ?? ''
+    const quorum = includesMetadata
+      ? partitionOf(await orKafkaError(deps.describeQuorum()), deps.nowMs())
+      : {}
     return {
       topics: topics.map(({ topicName, partitions }) => ({
         topicName,
         partitions: partitions.map(({ partitionIndex }) =>
           isMetadata(topicName, partitionIndex)
-            ? quorum(partitionIndex)
+            ? quorum
             : { partitionIndex, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION },
         ),
       })),
-      nodes: includesMetadata ? [{ nodeId: selfId, listeners: [{ name, host, port }] }] : [],
+      nodes: (quorum.currentVoters ?? []).map(({ replicaId = -1 }) => ({
+        nodeId: replicaId,
+        listeners: listenersOf(deps.image().broker(replicaId)),
+      })),
     }
   }
 

@@ -6,7 +6,7 @@
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import type { MetadataRecord } from '../../cluster/records.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { encodeSnapshot } from '../../cluster/snapshot.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
@@ -75,8 +75,11 @@ export class Snapshots {
   }
 
   /** Schedules a snapshot if committed metadata records change a topic or setting. */
-  applied(records: readonly MetadataRecord[]): void {
-    if (records.some(({ kind }) => TOPIC_RECORDS.has(kind))) this.scheduleSoon()
+  applied(delta: ImageDelta): void {
+    const { before, partitions, removedTopics, topicConfigs, brokerConfigs } = delta
+    const hasGrown = partitions.some(({ topicId, index }) => !before.partition(topicId, index))
+    if (hasGrown || brokerConfigs || removedTopics.length + topicConfigs.length > 0)
+      this.scheduleSoon()
   }
 
   /** Schedules a snapshot within SOON_MS. */
@@ -198,14 +201,6 @@ export class Snapshots {
     })
   }
 }
-
-/** Record kinds that trigger an early snapshot. */
-const TOPIC_RECORDS: ReadonlySet<MetadataRecord['kind']> = new Set([
-  'topic',
-  'removeTopic',
-  'partition',
-  'config',
-])
 
 /** Returns a digest that changes with the snapshot's content. */
 function fingerprint(

@@ -4,7 +4,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import type { MetadataRecord } from '../../cluster/records.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -195,8 +195,8 @@ export class Tiering {
   }
 
   /** Receives committed metadata records. */
-  applied(records: readonly MetadataRecord[]): void {
-    this.#snapshots.applied(records)
+  applied(delta: ImageDelta): void {
+    this.#snapshots.applied(delta)
   }
 
   /**

@@ -1,6 +1,7 @@
 // Drives the pure Raft core. It feeds in ticks, messages and proposals, and processes one Ready at
 // a time: persist, send, apply, advance. Proposals that arrive during a sync share the next sync.
-// Callbacks provide the state machine and the transport.
+// Callbacks provide the state machine and the transport. Heartbeats and their replies never wait
+// for the disk. A node whose write stalls for long goes silent, so that the others replace it.
 //
 // Any failure in the storage, a callback or the core is permanent. The driver stops acknowledging,
 // rejects all waiters and calls `onFailure` once, so that the owner can stop the process.
@@ -10,13 +11,16 @@ import type { Term } from '../../base/units.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Membership, NodeId } from '../../raft/membership.ts'
 import type { Entry, HardState, Message, Snapshot } from '../../raft/messages.ts'
-import { entryBytes } from '../../raft/messages.ts'
+import { NO_NODE, entryBytes } from '../../raft/messages.ts'
 import type { ProposeOutcome } from '../../raft/raft.ts'
 import { Raft } from '../../raft/raft.ts'
 import type { Ready } from '../../raft/ready.ts'
 import type { RaftOptions } from '../../raft/state.ts'
 import type { RaftStorage, Recovered } from './raft-storage.ts'
 import { RaftWaiters } from './raft-waiters.ts'
+
+/** Election timeouts that one write may take before the node goes silent. */
+const STALL_ELECTIONS = 4
 
 /** This node's view of the current leadership. */
 export interface Leadership {
@@ -49,6 +53,8 @@ export interface RaftDriverOptions {
   takeSnapshot(): Uint8Array
   /** Called when the leader, the term or this node's leadership changes. */
   onLeadership(leadership: Leadership): void
+  /** Called after each tick. */
+  onTick?(): void
   /** Called at most once, with the error that stopped the node. */
   onFailure(error: unknown): void
 }
@@ -58,7 +64,9 @@ export class RaftDriver {
   readonly #options: RaftDriverOptions
   readonly #raft: Raft
   readonly #waiters = new RaftWaiters()
-  #nextRead = 1
+  #nextRead: number
+  /** Ticks spent on the current Ready. */
+  #busyTicks = 0
   #applied: number
   #bytesSinceSnapshot = 0
   #leadership: Leadership
@@ -80,6 +88,8 @@ export class RaftDriver {
     this.#raft = new Raft({ ...options.raft, ...identity }, recovered)
     this.#applied = recovered.snapshot.index
     this.#persisted = recovered.hardState
+    // A late reply to an earlier process must not confirm a read of this one.
+    this.#nextRead = (options.raft.seed >>> 0) * 2 ** 16
     this.#leadership = { leading: false, leader: this.#raft.leader, term: this.#raft.term }
   }
 
@@ -96,6 +106,17 @@ export class RaftDriver {
   /** The latest membership in this node's log. */
   get members(): Membership {
     return this.#raft.members
+  }
+
+  /** The extent of this node's log. */
+  get position(): { readonly lastIndex: number; readonly committed: number } {
+    return { lastIndex: this.#raft.lastIndex, committed: this.#raft.committed }
+  }
+
+  /** Whether the node is silent because its disk is full or hangs. A sole voter never is. */
+  get isStalled(): boolean {
+    if (this.#busyTicks <= STALL_ELECTIONS * this.#options.raft.electionTicks) return false
+    return this.members.voters.some(({ id }) => id !== this.#raft.id)
   }
 
   /** The core's view of each peer, for status pages; empty unless leading. */
@@ -119,9 +140,46 @@ export class RaftDriver {
 
   /** Processes a message from a peer. */
   receive(message: Message): void {
-    if (this.#stopped) return
-    this.#guard(() => this.#raft.step(message))
-    this.#wake()
+    this.#input(() => this.#raft.step(message))
+  }
+
+  /**
+   * Whether a current leader's message conflicts with an entry committed here. Raft rules that out,
+   * unless an operator has forced a quorum or restored old disks.
+   */
+  contradicts(message: Message): boolean {
+    const raft = this.#raft
+    if (message.type !== 'append' || message.term < raft.term) return false
+    const committedTerm = raft.termAt(raft.committed) ?? 0
+    return [{ index: message.prevIndex, term: message.prevTerm }, ...message.entries].some(
+      ({ index, term }) =>
+        index <= raft.committed && (term > committedTerm || (raft.termAt(index) ?? term) !== term),
+    )
+  }
+
+  /** See `Raft.suspect`. */
+  suspect(id: NodeId): void {
+    this.#input(() => this.#raft.suspect(id))
+  }
+
+  /** See `Raft.reconnected`. */
+  reconnected(id: NodeId): void {
+    this.#input(() => this.#raft.reconnected(id))
+  }
+
+  /** See `Raft.forgetProgress`. */
+  forgetProgress(id: NodeId): void {
+    this.#raft.forgetProgress(id)
+  }
+
+  #input(work: () => void): void {
+    if (this.#stopped || this.isStalled) return
+    this.#guard(() => {
+      work()
+      this.#wake()
+      // A leader that has committed its own removal applies that entry first.
+      if (this.#busy || !this.#raft.hasReady) this.#updateLeadership()
+    })
   }
 
   /**
@@ -181,9 +239,16 @@ export class RaftDriver {
     if (this.#stopped) return
     const { clock, tickMs } = this.#options
     this.#cancelTick = clock.after(tickMs, () => this.#tick())
-    this.#guard(() => this.#raft.tick())
+    this.#input(() => this.#raft.tick())
     this.#waiters.tick()
-    this.#wake()
+    if (this.#busy) this.#busyTicks += 1
+    this.#guard(() => {
+      if (this.isStalled && this.#leadership.leader !== NO_NODE) {
+        this.#raft.suspect(this.#leadership.leader)
+        this.#updateLeadership()
+      }
+      this.#options.onTick?.()
+    })
   }
 
   #submit(propose: () => ProposeOutcome | 'refused'): Promise<{ readonly index: number }> {
@@ -197,9 +262,15 @@ export class RaftDriver {
 
   /** Runs the loop at the end of this turn, so that all of the turn's proposals share one sync. */
   #wake(): void {
-    if (this.#scheduled || this.#busy || this.#stopped) return
+    if (this.#stopped) return
+    this.#sendImmediate()
+    if (this.#scheduled || this.#busy || !this.#raft.hasReady) return
     this.#scheduled = true
     this.#options.clock.turn(() => this.#startLoop())
+  }
+
+  #sendImmediate(): void {
+    for (const message of this.#raft.immediate()) this.#options.send(message)
   }
 
   #startLoop(): void {
@@ -213,6 +284,8 @@ export class RaftDriver {
   async #run(): Promise<void> {
     try {
       while (!this.#stopped) {
+        this.#busyTicks = 0
+        this.#sendImmediate()
         const ready = this.#raft.ready()
         if (ready === null) break
         await this.#carryOut(ready)
@@ -234,6 +307,7 @@ export class RaftDriver {
     if (ready.snapshot !== null) this.#install(ready.snapshot)
     for (const entry of ready.committed.slice(appliedCount)) this.#apply(entry)
     this.#raft.advance()
+    this.#sendImmediate()
     this.#updateLeadership()
     for (const read of ready.reads) this.#waiters.confirmed(read)
     this.#waiters.serve(this.#applied)

@@ -35,6 +35,8 @@ export interface RaftStorageOptions {
   readonly directory: string
   /** Size at which the active log file is rolled. */
   readonly logFileBytes: number
+  /** Called when the disk is full. The write is repeated when it resolves. By default it fails. */
+  readonly awaitSpace?: (error: OperatingError) => Promise<void>
 }
 
 /** The state recovered from disk. */
@@ -213,7 +215,7 @@ export class RaftStorage {
   async #writeSlot(slot: Slot): Promise<void> {
     const bytes = encodeSlot(this.#options.crypto.crc32c, slot)
     for (const copy of [1, 2]) {
-      this.#state.writeNow(copy * STATE_BLOCK, [bytes])
+      await withSpace(this.#options, () => this.#state.writeNow(copy * STATE_BLOCK, [bytes]))
       await this.#state.sync()
     }
     this.#slot = slot
@@ -229,7 +231,7 @@ export class RaftStorage {
     const active = must(this.#files.at(-1), 'No log file is active')
     const position = { nonce: active.nonce, at: this.#activeBytes, batch: this.#batch + 1 }
     const bytes = encodeBatch(this.#options.crypto.crc32c, entries, position)
-    this.#active.writeNow(this.#activeBytes, [bytes])
+    await withSpace(this.#options, () => this.#active.writeNow(this.#activeBytes, [bytes]))
     await this.#active.sync()
     this.#batch += 1
     this.#activeBytes += bytes.length
@@ -253,8 +255,8 @@ export class RaftStorage {
       diskId: this.#identity.diskId,
     }
     const name = `${directory}/${logName(header.sequence)}`
-    const file = await disk.open(name, { mode: 'create' })
-    file.writeNow(0, [encodeLogHeader(crypto.crc32c, header)])
+    const file = await withSpace(this.#options, () => disk.open(name, { mode: 'create' }))
+    await withSpace(this.#options, () => file.writeNow(0, [encodeLogHeader(crypto.crc32c, header)]))
     await file.sync()
     await disk.syncDirectory(directory)
     await this.#active.close()
@@ -281,7 +283,8 @@ export class RaftStorage {
   async #writeSnapshot(snapshot: Snapshot): Promise<void> {
     const { disk, crypto, directory } = this.#options
     const name = snapshotName(snapshot)
-    await writeWhole(this.#options, name, encodeSnapshot(crypto.crc32c, snapshot))
+    const parts = encodeSnapshot(crypto.crc32c, snapshot)
+    await withSpace(this.#options, () => writeWhole(this.#options, name, parts))
     this.#snapshotIndex = snapshot.index
     for (const other of await disk.list(directory)) {
       if (other.endsWith('.snap') && other !== name) await disk.remove(`${directory}/${other}`)
@@ -322,6 +325,19 @@ interface OpenFiles {
   readonly state: DiskFile
   readonly active: DiskFile
   readonly activeBytes: number
+}
+
+/** Runs an idempotent write, and repeats it for as long as the owner waits for disk space. */
+async function withSpace<T>(options: RaftStorageOptions, write: () => T | Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await write()
+    } catch (error) {
+      const isFull = error instanceof OperatingError && error.kind === 'full'
+      if (!isFull || options.awaitSpace === undefined) throw error
+      await options.awaitSpace(error)
+    }
+  }
 }
 
 function randomNonce(options: RaftStorageOptions): number {

@@ -2,6 +2,7 @@
 // exports one declaration, and apis.ts lists them.
 import type { ControllerApi } from '../../../cluster/controller-api.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import type { QuorumStatus } from '../../../cluster/member/methods.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { GroupCoordinator } from '../../../group/coordinator.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
@@ -29,6 +30,7 @@ export interface ApiDeps {
   readonly image: () => ClusterImage
   /** Returns the wall-clock time. */
   readonly nowMs: () => number
+  readonly describeQuorum: () => Promise<QuorumStatus>
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
   /** Returns the topic's current archiving error, or null. */
   readonly archivingError: (topic: string) => string | null

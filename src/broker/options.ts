@@ -1,0 +1,51 @@
+// What the composition root passes to a broker: its ports and its options.
+import type { Settings } from '../config/settings.ts'
+import type { Clock } from '../ports/clock.ts'
+import type { Compression } from '../ports/compression.ts'
+import type { Crypto } from '../ports/crypto.ts'
+import type { Disk } from '../ports/disk.ts'
+import type { Address, Network } from '../ports/network.ts'
+import type { NamedStore } from '../tier/tier-store.ts'
+import type { Telemetry } from '../ports/telemetry.ts'
+
+/** The platform services that a broker needs. */
+export interface BrokerPorts {
+  readonly disk: Disk
+  readonly network: Network
+  /** The network for other brokers, if it differs, as it does with TLS. */
+  readonly internalNetwork?: Network
+  readonly clock: Clock
+  readonly crypto: Crypto
+  readonly compression: Compression
+  readonly telemetry: Telemetry
+  /**
+   * Opens the object stores, default store first. Null if tiering is off. Called only after the
+   * data directory is locked, because a store may be located inside it.
+   */
+  readonly openStores: (() => Promise<readonly NamedStore[]>) | null
+}
+
+/** Options of `Broker.open`. */
+export interface BrokerOptions {
+  readonly settings: Settings
+  /** Absolute path of the data directory, as reported by DescribeLogDirs. */
+  readonly dataDirectory: string
+  readonly hostName: string
+  /** Changes when the machine restarts. Null or absent if unknown. */
+  readonly bootId?: string | null
+  /** The secret with which brokers authenticate each other. */
+  readonly clusterKey?: Uint8Array | null
+  /** The advertised address of the HTTP listener. */
+  readonly http?: Address
+  /** Aborts a start that waits for other brokers. */
+  readonly signal?: AbortSignal
+  /** File descriptor budgets. Unlimited if absent. */
+  readonly descriptors?: {
+    /** Kafka connections. */
+    readonly connections: number
+    /** Segment files that are open at the same time. */
+    readonly segments: number
+  }
+  /** Called at most once, on a fatal error. The process should then exit. */
+  onFailure(error: Error): void
+}

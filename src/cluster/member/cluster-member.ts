@@ -1,0 +1,411 @@
+// A broker's membership in its cluster, which may be a cluster of one. It provides the metadata, the
+// controller's methods and the connections to the other brokers. This file orders its parts:
+//
+//   open:      internal listener ▶ introduction ▶ Raft ▶ catch up with the committed log
+//   register:  register ▶ unfence
+//   leave:     ask to be fenced ▶ transfer Raft leadership
+import { must } from '../../base/assert.ts'
+import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { sleep } from '../../flow/backoff.ts'
+import { FailureLog } from '../../flow/failure-log.ts'
+import { listenInternal } from '../../peer/listen.ts'
+import { PeerNetwork } from '../../peer/peer-network.ts'
+import type { Peers } from '../../peer/peers.ts'
+import type { Cancel } from '../../ports/clock.ts'
+import type { Address } from '../../ports/network.ts'
+import { membership } from '../../raft/membership.ts'
+import { isSoleVoter } from '../../raft/quorum.ts'
+import type { ControllerApi } from '../controller-api.ts'
+import { Controller } from '../controller.ts'
+import type { BrokerIdentity } from '../decision.ts'
+import type { ImageDelta } from '../image-delta.ts'
+import { imageDelta } from '../image-delta.ts'
+import { ClusterImage } from '../image.ts'
+import type { StoredLog } from '../raft/stored-log.ts'
+import { forceSoleVoter, lastIndexOf, membersOf, openStoredLog } from '../raft/stored-log.ts'
+import { raftIdOf, removeStoredLog, withFirstMembers } from '../raft/stored-log.ts'
+import { AddressBook } from './address-book.ts'
+import { Admission } from './admission.ts'
+import { Conditions } from './conditions.ts'
+import type { MemberContext, MemberOptions, MemberPorts } from './context.ts'
+import { ControllerSearch } from './controller-search.ts'
+import { Discovery } from './discovery.ts'
+import { ControllerService } from './forward/controller-service.ts'
+import { Forwarder, isTransient } from './forward/forwarder.ts'
+import type { QuorumStatus } from './methods.ts'
+import { QUORUM_STATUS } from './methods.ts'
+import { Quorum, voterIds } from './quorum.ts'
+import type { BrokerProfile } from './registration.ts'
+import { Registration } from './registration.ts'
+import { Steward } from './steward.ts'
+
+/** The longest wait for each step of leaving. */
+const LEAVE_STEP_MS = 1000
+/** The longest wait for the other founders, so that the first topics get all their replicas. */
+const FOUNDERS_WAIT_MS = 3000
+const DISK_FULL_RETRY_MS = 500
+const NO_IMAGE = ClusterImage.empty()
+
+/** The parts that exist once Raft runs. */
+interface Parts {
+  readonly quorum: Quorum
+  readonly steward: Steward
+  readonly forwarder: Forwarder
+  readonly registration: Registration
+}
+
+/** This broker as a member of its cluster. Call `close` even if `open` has failed. */
+export class ClusterMember {
+  readonly #context: MemberContext
+  readonly #network: PeerNetwork
+  readonly #book: AddressBook
+  readonly #discovery: Discovery
+  readonly #diskFailures: FailureLog
+  readonly #abort = new AbortController()
+  readonly #subscribers = new Set<(delta: ImageDelta) => void>()
+  #log: StoredLog | null = null
+  #parts: Parts | null = null
+  #isCaughtUp = false
+
+  constructor(ports: MemberPorts, options: MemberOptions) {
+    this.#network = new PeerNetwork({
+      ...ports,
+      selfId: options.nodeId,
+      key: options.key,
+      clusterId: () => (this.#book.clusterId === '' ? null : this.#book.clusterId),
+      addressOf: (id) => this.#book.addressOf(id),
+    })
+    this.#context = {
+      ...ports,
+      options,
+      peers: this.#network,
+      conditions: new Conditions(ports.clock),
+      signal: this.#abort.signal,
+      fail: (error) => this.#fail(error),
+      background: (work) => void work.catch((error: unknown) => this.#onTaskFailed(asError(error))),
+    }
+    this.#book = new AddressBook(this.#context)
+    this.#discovery = new Discovery(this.#context, this.#book)
+    this.#diskFailures = new FailureLog(ports.telemetry, ports.clock, {
+      failing: 'cannot write the metadata log',
+      recovered: 'writing the metadata log again',
+    })
+  }
+
+  get #running(): Parts {
+    return must(this.#parts, 'The member is open')
+  }
+
+  get peers(): Peers {
+    return this.#network
+  }
+
+  /** The controller's methods. Each resolves once the local image shows its result. */
+  get controller(): ControllerApi {
+    return this.#running.forwarder.api
+  }
+
+  /** Always the same object. Its epoch is -1 before registration. */
+  get identity(): BrokerIdentity {
+    return this.#running.registration.identity
+  }
+
+  /** The random id under which this process registers. */
+  get incarnation(): string {
+    return this.#book.incarnation
+  }
+
+  /** The advertised address of the internal listener. */
+  get address(): Address {
+    return this.#book.state.advertised
+  }
+
+  /** Whether this broker has ever had a peer. */
+  get isClustered(): boolean {
+    return this.#book.isClustered
+  }
+
+  get isController(): boolean {
+    return this.#parts?.quorum.driver.leadership.leading ?? false
+  }
+
+  /** The leader of the metadata log, or -1 if none is in contact. */
+  get controllerId(): number {
+    return this.#parts?.quorum.leaderId ?? -1
+  }
+
+  /** The broker ids of the voters, as far as this broker knows. */
+  get voters(): readonly number[] {
+    return this.#parts === null ? [] : voterIds(this.#parts.quorum.driver.members)
+  }
+
+  /** Whether the local image does not show this process as live. */
+  get isFenced(): boolean {
+    return this.#parts?.registration.isFenced ?? true
+  }
+
+  /** Whether this broker is unfenced and has heard from the quorum within the session timeout. */
+  get hasLease(): boolean {
+    return !this.isClustered || (!this.isFenced && this.#running.quorum.isInContact)
+  }
+
+  /** The committed metadata that this broker has applied. */
+  image(): ClusterImage {
+    return this.#parts?.quorum.node.image() ?? NO_IMAGE
+  }
+
+  /** Calls `listener` synchronously after each change of the image, by entry or by snapshot. */
+  subscribe(listener: (delta: ImageDelta) => void): Cancel {
+    this.#subscribers.add(listener)
+    return () => void this.#subscribers.delete(listener)
+  }
+
+  /**
+   * Founds, joins or rejoins the cluster. Resolves once the image has caught up with the committed
+   * log, and waits for as long as there is no quorum. Throws `refused` if the cluster rejects it.
+   */
+  async open(): Promise<void> {
+    const { clock, options, signal } = this.#context
+    await this.#startRaft(await this.#enter())
+    while (this.isClustered && !this.isController) {
+      try {
+        await this.catchUp(clock.monotonicMs() + options.sessionMs)
+        break
+      } catch (error) {
+        signal.throwIfAborted()
+        if (!isTransient(error)) throw error
+      }
+    }
+    this.#isCaughtUp = true
+    this.#running.registration.refuseIfRemoved()
+    for (const { id, internal } of this.image().liveBrokers()) {
+      // The image is older than the introduction of a peer that has restarted as well.
+      if (internal !== null) this.#book.putUnlessMet({ id, ...internal })
+    }
+  }
+
+  /** Resolves once the image has all that was committed before the call. Throws `retry`. */
+  async catchUp(deadlineMs: number): Promise<void> {
+    if (!this.isClustered) return
+    const { forwarder, quorum } = this.#running
+    try {
+      await forwarder.atController(() => quorum.driver.read(), deadlineMs)
+    } catch (error) {
+      throw error instanceof KafkaError ? new OperatingError('retry', error.message, error) : error
+    }
+  }
+
+  /** Registers this process, opens new epochs for its partitions and unfences it. */
+  async register(profile: BrokerProfile): Promise<void> {
+    const { conditions, options } = this.#context
+    const { hasRegistered, founders } = this.#book.state
+    await this.#running.registration.register(profile)
+    if (hasRegistered || founders.length === 0 || this.image().topicCount > 0) return
+    await conditions.wait(
+      () => options.listed.every(({ id }) => this.image().isLive(id)),
+      FOUNDERS_WAIT_MS,
+    )
+  }
+
+  /** The controller's view of the quorum. Throws a KafkaError if there is no controller. */
+  describeQuorum(): Promise<QuorumStatus> {
+    const { forwarder, steward } = this.#running
+    const { clock, options } = this.#context
+    return forwarder.atController(
+      async (id, limits) =>
+        id === this.peers.selfId
+          ? steward.status()
+          : this.peers.call(QUORUM_STATUS, id, {}, limits),
+      clock.monotonicMs() + options.sessionMs,
+    )
+  }
+
+  /** Moves this broker's partitions and the controller role elsewhere, within two seconds. */
+  async leave(): Promise<void> {
+    const { conditions, signal } = this.#context
+    if (this.#parts === null || !this.isClustered || signal.aborted) return
+    const { registration, quorum } = this.#parts
+    await conditions.race(registration.leave(), () => false, LEAVE_STEP_MS)
+    const hasSuccessor = (): boolean => ![-1, this.peers.selfId].includes(quorum.leaderId)
+    if (quorum.handOver()) await conditions.wait(hasSuccessor, LEAVE_STEP_MS)
+    // Requests that wait for a lost quorum must not delay the rest of the shutdown.
+    this.interrupt()
+  }
+
+  /** Fails `open`, `register` and all calls that wait for the controller, now and later. */
+  interrupt(reason: Error = new OperatingError('closed', 'The broker is stopping')): void {
+    this.#abort.abort(reason)
+    this.#context.conditions.close()
+  }
+
+  /** Closes the connections and the metadata log. Idempotent. */
+  async close(): Promise<void> {
+    this.interrupt()
+    await Promise.all([
+      this.#network.close(),
+      (this.#parts?.quorum.node ?? this.#log?.storage)?.close(),
+    ])
+  }
+
+  /** Opens the metadata log and introduces this broker. Replaces a log that is out of date. */
+  async #enter(): Promise<StoredLog> {
+    const { options, telemetry } = this.#context
+    const book = this.#book
+    let log = await this.#openLog()
+    const isAlone = !book.isClustered && options.listed.length + options.join.length === 0
+    await this.#listen(isAlone)
+    new Admission(this.#context, book, {
+      controllerId: () => this.controllerId,
+      hasForgotten: (hello) =>
+        !hello.isRunning && this.#parts?.steward.isBehindAcknowledged(hello) === true,
+      admit: (hello) => this.#parts?.steward.admit(hello),
+    }).start()
+    if (isAlone) return log
+    if (lastIndexOf(log) > 0 && options.forcedTerm === log.recovered.hardState.term) {
+      telemetry.log('warn', 'forcing a quorum of this broker alone', {
+        lastIndex: lastIndexOf(log),
+      })
+      return forceSoleVoter(log)
+    }
+    for (;;) {
+      const { term } = log.recovered.hardState
+      const members = membersOf(this.#withFounders(log))
+      const needsPeers = !isSoleVoter(members, raftIdOf(options.nodeId), book.disk)
+      const state = {
+        voters: voterIds(members),
+        term,
+        lastIndex: lastIndexOf(log),
+        isRunning: false,
+      }
+      if ((await this.#discovery.enter(state, needsPeers)) === 'accepted')
+        return this.#withFounders(log)
+      telemetry.log('warn', 'the data directory is an older copy')
+      await book.enter(book.clusterId, book.state.founders)
+      await book.update({ discardsLog: true })
+      await log.storage.close()
+      log = await this.#openLog()
+    }
+  }
+
+  #withFounders(log: StoredLog): StoredLog {
+    const voters = this.#book.state.founders.map(({ id, disk }) => ({ id: raftIdOf(id), disk }))
+    return withFirstMembers(log, membership(voters))
+  }
+
+  async #openLog(): Promise<StoredLog> {
+    const { disk, crypto, clock, options, signal } = this.#context
+    const book = this.#book
+    if (book.state.discardsLog) {
+      await removeStoredLog(disk)
+      await book.update({ discardsLog: false })
+    }
+    const awaitSpace = (error: Error): Promise<void> => {
+      this.#diskFailures.report(this, error, { advice: 'free some disk space' })
+      this.#parts?.quorum.handOver()
+      return sleep(clock, DISK_FULL_RETRY_MS, signal)
+    }
+    const isAlone = book.isMember && !book.isClustered
+    this.#log = await openStoredLog({ disk, crypto, nodeId: options.nodeId, isAlone, awaitSpace })
+    book.disk = this.#log.recovered.diskId
+    return this.#log
+  }
+
+  async #listen(isAlone: boolean): Promise<void> {
+    const { options, telemetry } = this.#context
+    let { listen } = options.listener
+    const bind = async (address: Address): Promise<Address> => {
+      const bound = await this.#network.listen(address)
+      listen = { host: address.host, port: bound.port }
+      return bound
+    }
+    const advertised = await listenInternal({ listen: bind }, telemetry, {
+      ...options.listener,
+      isAlone,
+    })
+    await this.#book.update({ listen, advertised })
+  }
+
+  async #startRaft(log: StoredLog): Promise<void> {
+    const context = this.#context
+    const { conditions, clock, options, telemetry } = context
+    const quorum = new Quorum(context, this.#book, log, {
+      onApplied: (image, before) => this.#publish(imageDelta(before, image)),
+      onChange: () => {
+        steward.react()
+        conditions.check()
+      },
+      onTick: () => {
+        if (!this.isClustered || context.signal.aborted) return
+        steward.tick()
+        registration.review()
+        search.tick(this.#isCaughtUp)
+        conditions.check()
+      },
+    })
+    const controller = new Controller(quorum.node, options.policy, () => sleep(clock, 0))
+    const service = new ControllerService(context, quorum, controller)
+    const forwarder = new Forwarder(context, quorum, service)
+    const steward: Steward = new Steward(context, this.#book, quorum, controller)
+    const registration: Registration = new Registration(context, this.#book, quorum, forwarder)
+    const search: ControllerSearch = new ControllerSearch(
+      context,
+      this.#book,
+      quorum,
+      this.#discovery,
+    )
+    this.#parts = { quorum, steward, forwarder, registration }
+    this.#log = null
+    await quorum.start()
+    service.start()
+    this.peers.handle(QUORUM_STATUS, () => steward.status())
+    telemetry.gauge(
+      'stratalog_controller_id',
+      'Id of the controller, or -1.',
+      () => this.controllerId,
+    )
+    telemetry.gauge(
+      'stratalog_metadata_voters',
+      'Voters of the metadata quorum.',
+      () => this.voters.length,
+    )
+    telemetry.gauge(
+      'stratalog_metadata_applied_index',
+      'Last applied metadata entry.',
+      () => quorum.driver.applied,
+    )
+    telemetry.gauge(
+      'stratalog_brokers_fenced',
+      'Registered brokers that are fenced.',
+      () => this.image().brokers().length - this.image().liveBrokers().length,
+    )
+  }
+
+  #publish(delta: ImageDelta): void {
+    const { steward } = this.#running
+    for (const id of delta.brokers) {
+      const broker = delta.image.broker(id)
+      const address = broker?.internal ?? null
+      steward.brokerChanged(id, broker)
+      if (!this.#isCaughtUp) {
+        if (address !== null) this.#book.suggest({ id, ...address })
+      } else if (broker === undefined) this.#book.forget(id)
+      else if (address !== null && !broker.fenced) this.#book.put({ id, ...address })
+    }
+    if (delta.brokers.length > 0) steward.react()
+    this.#diskFailures.clear(this)
+    for (const subscriber of this.#subscribers) subscriber(delta)
+    this.#context.conditions.check()
+  }
+
+  #onTaskFailed(error: Error): void {
+    if (error instanceof KafkaError || error instanceof OperatingError) {
+      this.#context.telemetry.log('debug', 'cluster task failed', { reason: error.message })
+    } else this.#fail(error)
+  }
+
+  #fail(error: Error): void {
+    if (this.#abort.signal.aborted) return
+    this.interrupt(error)
+    this.#context.options.onFailure(error)
+  }
+}

@@ -1,0 +1,195 @@
+// Introduces this broker to its peers. That is how it founds a cluster, joins one, announces a new
+// address and finds the controller.
+//
+// A new broker adopts the cluster of any member that responds. Only the lowest id of a --peer list
+// founds one, and only when every other listed broker responds that it has none. A single survivor
+// therefore prevents a second cluster, even while it is unreachable. The first voters are bound to
+// the disks that they had at the founding, so a founder with a new disk has no vote.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { sleep } from '../../flow/backoff.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import type { Address } from '../../ports/network.ts'
+import type { AddressBook } from './address-book.ts'
+import { listedIds } from './admission.ts'
+import type { MemberContext } from './context.ts'
+import { addressText } from './member-state.ts'
+import type { Hello, Welcome } from './methods.ts'
+import { HELLO } from './methods.ts'
+import { VOTERS } from './voter-plan.ts'
+
+const RETRY_FIRST_MS = 10
+const RETRY_MS_MAX = 250
+/** Peers per round besides the voters and the configured ones. Later rounds take the next ones. */
+const OTHERS_PER_ROUND = 3
+/** Interval between the log lines of a broker that keeps waiting. */
+export const REMIND_MS = 30_000
+
+/** The state of the local metadata log. */
+export interface LogState extends Pick<Hello, 'lastIndex' | 'isRunning'> {
+  /** Broker ids. */
+  readonly voters: readonly number[]
+  /** The stored term, for log lines. */
+  readonly term: number
+}
+
+/** The results of one round of introductions. */
+export interface Round {
+  readonly welcomes: readonly Welcome[]
+  readonly errors: readonly Error[]
+}
+
+/** Tells an operator how to restore a quorum. */
+export const quorumAdvice = ({ voters, term }: LogState): string =>
+  `start a majority of the voters (brokers ${voters.join(', ')}) and check the network between ` +
+  'them; if their disks are lost for good, stop all brokers and restart the one with the highest ' +
+  `lastIndex with --set cluster.force.quorum.term=${term}`
+
+/** Generates 22 random alphanumeric characters, the length of a Kafka cluster id. */
+export function newClusterId(crypto: Crypto): string {
+  const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789'
+  let id = ''
+  for (const byte of crypto.randomBytes(22)) id += alphabet.charAt(byte % alphabet.length)
+  return id
+}
+
+const isRefusal = (error: Error): boolean => error instanceof OperatingError && error.kind === 'refused'
+
+const isDuplicate = (error: Error): boolean =>
+  error instanceof KafkaError && error.code === ErrorCode.DUPLICATE_BROKER_REGISTRATION
+
+/** The calling side of Hello. */
+export class Discovery {
+  readonly #context: MemberContext
+  readonly #book: AddressBook
+  #controller: Address | null = null
+  #nextOther = 0
+
+  constructor(context: MemberContext, book: AddressBook) {
+    this.#context = context
+    this.#book = book
+  }
+
+  /**
+   * Resolves once this broker has a cluster and may run Raft, or knows that its disk is out of date.
+   * Throws `refused` if it is a duplicate or if all its peers reject it.
+   */
+  async enter(log: LogState, needsPeers: boolean): Promise<'accepted' | 'stale'> {
+    const { clock, signal, options } = this.#context
+    let remindMs = clock.monotonicMs() + 2 * options.sessionMs
+    for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+      const round = await this.greet(log)
+      const { welcomes, errors } = round
+      if (welcomes.some(({ isDiskStale }) => isDiskStale)) return 'stale'
+      // A misconfigured observer must not keep the sole voter from starting.
+      if (!needsPeers && this.#book.isClustered) return 'accepted'
+      if (errors[0] !== undefined && welcomes.length === 0 && errors.every(isRefusal)) throw errors[0]
+      if (!needsPeers) {
+        if (errors.length > 0) this.#context.telemetry.log('warn', 'starting without the configured peers', {
+          reasons: errors.map(({ message }) => message),
+          advice: 'this directory holds a cluster of its own; only an empty one can join another',
+        })
+        return 'accepted'
+      }
+      if (await this.#tryEntering(round)) return 'accepted'
+      if (clock.monotonicMs() >= remindMs) {
+        remindMs = clock.monotonicMs() + REMIND_MS
+        this.#logWait(log, round)
+      }
+      await sleep(clock, waitMs, signal)
+    }
+  }
+
+  /**
+   * Runs one round. It ends when the controller or all peers have responded, or soon after the
+   * first member has. Throws `refused` if this broker is a duplicate.
+   */
+  async greet(log: LogState): Promise<Round> {
+    const { peers, clock, signal, options, conditions } = this.#context
+    const hello = { ...log, sender: this.#book.self, clusterId: this.#book.clusterId }
+    const timeoutMs = 2 * options.sessionMs
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const targets = this.#targets(log.voters)
+    const welcomes: Welcome[] = []
+    const errors: Error[] = []
+    for (const to of targets) {
+      const call = peers.call(HELLO, to, hello, { deadlineMs }).then(
+        (welcome) => welcomes.push(welcome),
+        (error: unknown) => errors.push(asError(error)),
+      )
+      this.#context.background(call.then(() => conditions.check()))
+    }
+    const isComplete = (): boolean =>
+      welcomes.length + errors.length === targets.length ||
+      welcomes.some(({ sender, controllerId }) => sender.id === controllerId)
+    await conditions.wait(() => isComplete() || welcomes.some(({ isMember }) => isMember), 2 * timeoutMs)
+    await conditions.wait(isComplete, options.sessionMs / 3)
+    signal.throwIfAborted()
+    const duplicate = errors.find(isDuplicate)
+    if (duplicate !== undefined) throw new OperatingError('refused', duplicate.message, duplicate)
+    for (const welcome of welcomes) if (welcome.isMember) this.#learn(welcome)
+    return { welcomes: [...welcomes], errors: [...errors] }
+  }
+
+  #targets(voters: readonly number[]): Address[] {
+    const { listed, join } = this.#context.options
+    const known = this.#book.peers()
+    const others = known.filter(({ id }) => !voters.includes(id))
+    const from = this.#nextOther < others.length ? this.#nextOther : 0
+    this.#nextOther = from + OTHERS_PER_ROUND
+    const targets = [
+      ...listed,
+      ...join,
+      ...known.filter(({ id }) => voters.includes(id)),
+      ...others.slice(from, this.#nextOther),
+      ...(this.#controller === null ? [] : [this.#controller]),
+    ].map(({ host, port }) => ({ host, port }))
+    return [...new Map(targets.map((to) => [addressText(to), to])).values()]
+  }
+
+  #learn({ sender, peers, controllerId }: Welcome): void {
+    const { id, host, port } = sender
+    // A process that this broker has not met yet may be a duplicate or run on an older disk.
+    const isFirstMeeting = (this.#book.peer(id)?.incarnation ?? '') === ''
+    this.#book.put(isFirstMeeting ? sender : { id, host, port })
+    for (const peer of peers) this.#book.suggest(peer)
+    if (controllerId === this.#context.options.nodeId) return
+    this.#controller = [sender, ...peers].find((peer) => peer.id === controllerId) ?? this.#controller
+  }
+
+  async #tryEntering({ welcomes, errors }: Round): Promise<boolean> {
+    const { options, crypto, telemetry } = this.#context
+    const book = this.#book
+    if (book.isMember) return welcomes.length > 0
+    const member = welcomes.find(({ isMember }) => isMember)
+    if (member !== undefined) {
+      await book.enter(member.clusterId, member.founders)
+      return true
+    }
+    const ids = listedIds(this.#context)
+    const agreeing = welcomes.filter(({ listed }) => listed.join() === ids.join())
+    const all = [book.self, ...agreeing.map(({ sender }) => sender)].sort((a, b) => a.id - b.id)
+    const isUnanimous = errors.length === 0 && all.map(({ id }) => id).join() === ids.join()
+    if (!isUnanimous || ids.length === 1 || ids[0] !== options.nodeId) return false
+    const given = [book, ...agreeing].find(({ clusterId }) => clusterId !== '')
+    const voters = all.slice(0, all.length < VOTERS ? 1 : VOTERS)
+    for (const { id, host, port } of all) book.put({ id, host, port })
+    await book.enter(given?.clusterId ?? newClusterId(crypto), voters.map(({ id, disk }) => ({ id, disk })))
+    telemetry.log('info', 'founded a cluster', { clusterId: book.clusterId, brokers: ids })
+    return true
+  }
+
+  #logWait(log: LogState, { welcomes, errors }: Round): void {
+    const { options, telemetry } = this.#context
+    const reasons = [
+      ...errors.map(({ message }) => message),
+      ...welcomes.map(({ sender, listed }) => `Broker ${sender.id} waits for brokers ${listed.join(', ')}`),
+    ]
+    const toEnter =
+      options.listed.length > 0
+        ? 'start every listed broker with the same --peer list; a new cluster needs all of them'
+        : 'give --join the internal address of a running broker'
+    const advice = log.voters.length > 0 ? quorumAdvice(log) : toEnter
+    telemetry.log('warn', 'waiting for other brokers', { reasons, lastIndex: log.lastIndex, advice })
+  }
+}

@@ -1,0 +1,116 @@
+// Offers the controller's methods on every broker. A call goes to the current controller, and is
+// repeated when that one fails or changes, until one deadline. It resolves once the local image shows
+// its result. Without a quorum it fails with REQUEST_TIMED_OUT.
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError, OperatingError, asError } from '../../../base/errors.ts'
+import type { CallOptions } from '../../../peer/peers.ts'
+import type { ControllerApi } from '../../controller-api.ts'
+import { CONTROLLER_METHODS } from '../../controller-api.ts'
+import type { MemberContext } from '../context.ts'
+import { FORWARD } from '../methods.ts'
+import type { Quorum } from '../quorum.ts'
+import { voterIds } from '../quorum.ts'
+import type { ControllerService, MethodName } from './controller-service.ts'
+import { decodeValues, encodeValues } from './plain-data.ts'
+import { correctRetried } from './retried-results.ts'
+
+const RETRY_FIRST_MS = 5
+const RETRY_MS_MAX = 250
+/** A call fails after this many sessions without a controller, so clients get the reason in time. */
+const LEADERLESS_SESSIONS = 4
+/** Maximum calls in progress. Further calls get NOT_CONTROLLER, which clients retry. */
+const CALLS_MAX = 10_000
+
+/** Whether a call failed because of the network or a change of controller. */
+export const isTransient = (error: unknown): boolean =>
+  error instanceof KafkaError
+    ? error.code === ErrorCode.NOT_CONTROLLER || error.code === ErrorCode.REQUEST_TIMED_OUT
+    : error instanceof OperatingError
+
+const timedOut = (text: string): KafkaError => new KafkaError(ErrorCode.REQUEST_TIMED_OUT, text)
+
+/** Sends calls to the controller. */
+export class Forwarder {
+  readonly #context: MemberContext
+  readonly #quorum: Quorum
+  readonly #service: ControllerService
+  #calls = 0
+  readonly api: ControllerApi
+
+  constructor(context: MemberContext, quorum: Quorum, service: ControllerService) {
+    this.#context = context
+    this.#quorum = quorum
+    this.#service = service
+    const methods = CONTROLLER_METHODS.map((name) => [name, (...args: unknown[]) => this.#call(name, args)])
+    this.api = Object.fromEntries(methods) as ControllerApi
+  }
+
+  async #call(method: MethodName, args: readonly unknown[]): Promise<unknown> {
+    const { peers, crypto, conditions, clock, options } = this.#context
+    if (options.store.member === null) return this.#service.run(method, args)
+    const { node } = this.#quorum
+    const before = node.image()
+    const id = crypto.uuid()
+    let attempts = 0
+    const result = await this.atController(async (controllerId, limits) => {
+      attempts += 1
+      if (controllerId === peers.selfId) return this.#service.run(method, args)
+      const request = { id, method, body: encodeValues(args) }
+      const { version, body } = await peers.call(FORWARD, controllerId, request, limits)
+      const leftMs = limits.deadlineMs - clock.monotonicMs()
+      if (await conditions.wait(() => node.image().version >= version, leftMs)) return decodeValues(body)[0]
+      throw timedOut('The change is committed, but this broker has not received it')
+    })
+    return attempts === 1 ? result : correctRetried(method, args, result, { before, after: node.image() })
+  }
+
+  /** Repeats `attempt` until it succeeds. Its signal aborts when the controller changes. */
+  async atController<T>(
+    attempt: (controllerId: number, limits: CallOptions) => Promise<T>,
+    deadlineMs: number = this.#context.clock.monotonicMs() + this.#context.options.requestTimeoutMs,
+  ): Promise<T> {
+    const { clock, conditions, signal } = this.#context
+    if (this.#calls >= CALLS_MAX) {
+      throw new KafkaError(ErrorCode.NOT_CONTROLLER, 'Too many calls wait for the controller')
+    }
+    this.#calls += 1
+    try {
+      for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+        const controllerId = await this.#findController(deadlineMs)
+        try {
+          return await this.#attempt(attempt, controllerId, deadlineMs)
+        } catch (error) {
+          if (!isTransient(error)) throw error
+          if (signal.aborted || clock.monotonicMs() + waitMs >= deadlineMs) {
+            throw timedOut(`Cannot reach the controller: ${asError(error).message}`)
+          }
+        }
+        await conditions.wait(() => this.#quorum.leaderId !== controllerId, waitMs)
+      }
+    } finally {
+      this.#calls -= 1
+    }
+  }
+
+  async #findController(deadlineMs: number): Promise<number> {
+    const { clock, conditions, options, signal } = this.#context
+    const untilMs = Math.min(deadlineMs, clock.monotonicMs() + LEADERLESS_SESSIONS * options.sessionMs)
+    const isKnown = (): boolean => this.#quorum.leaderId !== -1
+    while (!isKnown() && (await conditions.wait(isKnown, untilMs - clock.monotonicMs()))) continue
+    if (signal.aborted) throw new KafkaError(ErrorCode.NOT_CONTROLLER, 'This broker is stopping')
+    if (isKnown()) return this.#quorum.leaderId
+    const voters = voterIds(this.#quorum.driver.members).join(', ')
+    throw timedOut(`The cluster has no controller: start a majority of brokers ${voters}`)
+  }
+
+  async #attempt<T>(attempt: (controllerId: number, limits: CallOptions) => Promise<T>, controllerId: number, deadlineMs: number): Promise<T> {
+    const { clock, conditions } = this.#context
+    const abort = new AbortController()
+    const work = attempt(controllerId, { deadlineMs, signal: abort.signal })
+    const hasChanged = (): boolean => this.#quorum.leaderId !== controllerId
+    if (await conditions.race(work, hasChanged, deadlineMs - clock.monotonicMs())) return work
+    const error = new OperatingError('retry', `Broker ${controllerId} did not respond`)
+    abort.abort(error)
+    throw error
+  }
+}

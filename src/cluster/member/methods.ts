@@ -1,0 +1,106 @@
+// The calls between the members of a cluster, as schema tables. All are flexible, so a later version
+// can add tagged fields that this one skips.
+import type { PeerMethod } from '../../peer/peers.ts'
+import type { Field } from '../../wire/schema.ts'
+import type { BrokerProcess, Founder, PeerAddress } from './member-state.ts'
+
+function method<Q, R>(key: number, name: string, request: readonly Field[], response: readonly Field[]): PeerMethod<Q, R> {
+  const versions = { key, min: 0, max: 0, flexibleFrom: 0 }
+  return {
+    key,
+    request: { ...versions, name: `${name}Request`, fields: request },
+    response: { ...versions, name: `${name}Response`, fields: response },
+  }
+}
+
+const PEER: readonly Field[] = [['id', 'int32'], ['host', 'string'], ['port', 'uint16']]
+const PROCESS: readonly Field[] = [...PEER, ['incarnation', 'string'], ['disk', 'uint32'], ['run', 'int64']]
+const FOUNDER: readonly Field[] = [['id', 'int32'], ['disk', 'uint32']]
+const REPLICA: readonly Field[] = [
+  ['id', 'int32'], ['disk', 'uint32'], ['isVoter', 'bool'], ['lastIndex', 'int64'], ['heardAgoMs', 'int64'], ['caughtUpAgoMs', 'int64'],
+]
+
+/** A broker's introduction. */
+export interface Hello {
+  readonly sender: BrokerProcess
+  /** Empty if the sender has neither joined a cluster nor been given its id. */
+  readonly clusterId: string
+  /** The end of the sender's metadata log. */
+  readonly lastIndex: number
+  /** Whether the sender runs Raft, so that `lastIndex` may be out of date. */
+  readonly isRunning: boolean
+}
+
+/** The response to an introduction. */
+export interface Welcome {
+  readonly sender: BrokerProcess
+  readonly clusterId: string
+  /** False while the responder itself waits to found or join a cluster. */
+  readonly isMember: boolean
+  /** The brokers with which the responder would found a cluster, itself included, ascending. */
+  readonly listed: readonly number[]
+  readonly founders: readonly Founder[]
+  readonly peers: readonly PeerAddress[]
+  /** -1 if unknown. */
+  readonly controllerId: number
+  /** The caller's disk is older than one that the responder has seen. */
+  readonly isDiskStale: boolean
+}
+
+/** Introduces a broker. Throws DUPLICATE_BROKER_REGISTRATION if another process has its id. */
+export const HELLO: PeerMethod<Hello, Welcome> = method(1, 'Hello',
+  [['sender', 'struct', { fields: PROCESS }], ['clusterId', 'string'], ['lastIndex', 'int64'], ['isRunning', 'bool']],
+  [
+    ['sender', 'struct', { fields: PROCESS }], ['clusterId', 'string'], ['isMember', 'bool'], ['listed', '[]int32'],
+    ['founders', '[]struct', { fields: FOUNDER }], ['peers', '[]struct', { fields: PEER }], ['controllerId', 'int32'], ['isDiskStale', 'bool'],
+  ],
+)
+
+/** Asks which process listens at an address. */
+export const IDENTIFY: PeerMethod<object, BrokerProcess> = method(2, 'Identify', [], PROCESS)
+
+/** A call of a controller method. Its retries have the same `id`. */
+export interface ForwardRequest {
+  readonly id: string
+  readonly method: string
+  /** The arguments, encoded by plain-data.ts. */
+  readonly body: Uint8Array
+}
+
+/** The encoded result of a controller method, and an image version that shows it. */
+export interface ForwardResponse {
+  readonly version: number
+  readonly body: Uint8Array
+}
+
+/** Calls the controller. Other brokers throw NOT_CONTROLLER. */
+export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = method(3, 'Forward',
+  [['id', 'string'], ['method', 'string'], ['body', 'bytes']],
+  [['version', 'int64'], ['body', 'bytes']],
+)
+
+/** Responds once the broker's image has reached a version. */
+export const AWAIT_IMAGE: PeerMethod<{ readonly version: number }, object> = method(4, 'AwaitImage', [['version', 'int64']], [])
+
+/** The controller's view of one replica of the metadata log. Unknown times are -1. */
+export interface QuorumReplica {
+  readonly id: number
+  readonly disk: number
+  readonly isVoter: boolean
+  readonly lastIndex: number
+  readonly heardAgoMs: number
+  readonly caughtUpAgoMs: number
+}
+
+/** The controller's view of the metadata quorum. */
+export interface QuorumStatus {
+  readonly leaderId: number
+  readonly term: number
+  readonly committed: number
+  readonly replicas: readonly QuorumReplica[]
+}
+
+/** Asks the controller for its view. Other brokers throw NOT_CONTROLLER. */
+export const QUORUM_STATUS: PeerMethod<object, QuorumStatus> = method(5, 'QuorumStatus', [],
+  [['leaderId', 'int32'], ['term', 'int64'], ['committed', 'int64'], ['replicas', '[]struct', { fields: REPLICA }]],
+)
