@@ -25,7 +25,7 @@ import { Dispatch } from './kafka/dispatch.ts'
 import { FetchPath } from './kafka/fetch-path.ts'
 import { FetchSessions } from './kafka/fetch-session.ts'
 import { FrameMemory } from './kafka/frame-memory.ts'
-import { isDeletedTopic } from './groups/coordinators.ts'
+import { Coordinators, isDeletedTopic } from './groups/coordinators.ts'
 import { groupLimits } from './groups/group-limits.ts'
 import { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
@@ -58,6 +58,7 @@ export class Broker {
   #member: ClusterMember | null = null
   #store: LogStore | null = null
   #groups: GroupCoordinator | null = null
+  #coordinators: Coordinators | null = null
   #listener: KafkaListener | null = null
   #upstream: BrokerUpstream | null = null
   #partitions: Partitions | null = null
@@ -65,7 +66,6 @@ export class Broker {
   #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
   #address = { host: '', port: 0 }
-  #isRegistered = false
   /** The start ended before log recovery, so the last shutdown is as clean as it was. */
   #isLogUntouched = false
   #ready = false
@@ -189,7 +189,7 @@ export class Broker {
     this.#store = store
     const background = (name: string, work: Promise<void>): void => this.#background(name, work)
     const stores = (await this.#ports.openStores?.()) ?? []
-    const ports = { ...this.#ports, stores }
+    const ports = { ...this.#ports, stores, member }
     this.#tiering = await Tiering.open(ports, settings, directory.clusterId, background)
     const partitions = new Partitions({
       store,
@@ -242,6 +242,8 @@ export class Broker {
       }),
     })
     this.#groups = groups
+    const { peers } = member
+    const coordinators = new Coordinators({ groups, peers, clock, image: () => member.image() })
     const creator = new TopicCreator({
       controller,
       settings: () => settings.broker,
@@ -270,6 +272,7 @@ export class Broker {
           controller,
           partitions,
           groups,
+          coordinators,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
           leaders: leaderLookup(partitions),
@@ -294,20 +297,15 @@ export class Broker {
       host: hostLabel ?? hostName,
       http: this.#options.http ?? null,
     })
-    this.#isRegistered = true
-    groups.start()
-    this.#leadGroups(member.image())
+    this.#coordinators = coordinators
+    coordinators.start()
     this.#expire(partitions)
     const tools = { crypto, compression }
     this.#maintenance = new Maintenance(partitions, { clock, telemetry, tools }, () =>
       member.image(),
     )
     this.#background('upkeep', this.#maintenance.start(settings))
-    this.#tiering?.start(partitions, {
-      groups,
-      upstream: this.#upstream,
-      image: () => member.image(),
-    })
+    this.#tiering?.start(partitions, { coordinators, upstream: this.#upstream })
     listener.serve()
     this.#ready = true
   }
@@ -367,10 +365,7 @@ export class Broker {
       this.#applyBrokerSettings(image)
       partitions.defaultsChanged()
     }
-    const offsetsChanged = image.topicByName(OFFSETS_TOPIC) !== before.topicByName(OFFSETS_TOPIC)
-    if (offsetsChanged && this.#isRegistered) this.#leadGroups(image)
-    if (removedTopics.length > 0)
-      this.#groups?.topicsDeleted(new Set(removedTopics.map(({ name }) => name)))
+    this.#coordinators?.applied(delta)
   }
 
   #applyBrokerSettings(image: ClusterImage): void {
@@ -379,16 +374,6 @@ export class Broker {
       own: image.brokerConfigs(String(settings.broker.nodeId)),
       shared: image.brokerConfigs(''),
     })
-  }
-
-  /** Becomes coordinator for the offsets partitions that this broker leads. */
-  #leadGroups(image: ClusterImage): void {
-    const partitions = image.topicByName(OFFSETS_TOPIC)?.partitions
-    const groups = this.#groups
-    groups?.resize(partitions?.size ?? 0)
-    for (const { index, leader } of partitions?.values() ?? []) {
-      if (leader === this.#options.settings.broker.nodeId) groups?.lead(index)
-    }
   }
 
   #expire(partitions: Partitions): void {
@@ -429,6 +414,7 @@ export class Broker {
         failure ??= asError(error)
       }
     }
+    await attempt(() => this.#tiering?.prepareToLeave(failure === null))
     await attempt(() => this.#member?.leave())
     await attempt(() => this.#upstream?.close())
     await attempt(() => this.#listener?.close())

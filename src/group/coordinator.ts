@@ -188,11 +188,6 @@ export class GroupCoordinator {
     return [...this.#active()]
   }
 
-  /** The partitions led by this broker that are still loading or failed to load. */
-  get unloaded(): ReadonlySet<number> {
-    return new Set([...this.#slots].flatMap(([index, { isOpen }]) => (isOpen ? [] : [index])))
-  }
-
   /** Handles a JoinGroup. Resolves when the join phase ends. Retains the request's bytes. */
   join(groupId: string, request: JoinRequest): Promise<JoinReply> | JoinReply {
     const { memberId } = request

@@ -5,11 +5,10 @@
 // Transaction and share group keys get UNSUPPORTED_VERSION, which clients report immediately.
 // COORDINATOR_NOT_AVAILABLE would make them retry for a minute and then report a timeout.
 //
-// The response waits while this broker loads the group. The client's next request would otherwise
-// get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
+// The response waits while the coordinator loads the group. The client's next request would
+// otherwise get COORDINATOR_LOAD_IN_PROGRESS, which KafkaJS passes on to the application.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { partitionFor } from '../../group/hash.ts'
 import type {
   Coordinator,
@@ -22,6 +21,7 @@ import {
 } from '../../wire/messages/10-find-coordinator.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Coordinators } from '../groups/coordinators.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
@@ -33,7 +33,7 @@ export interface FindCoordinatorDeps {
   readonly selfId: number
   readonly image: () => ClusterImage
   readonly creator: Pick<TopicCreator, 'create'>
-  readonly groups: Pick<GroupCoordinator, 'awaitLoad'>
+  readonly coordinators: Pick<Coordinators, 'awaitLoad'>
 }
 
 const GROUP = 0
@@ -67,7 +67,7 @@ export const findCoordinator =
   (deps: FindCoordinatorDeps): Handler<FindCoordinatorRequest, Input<FindCoordinatorResponse>> =>
   async (request, { version, advertised }) => {
     if (request.keyType === GROUP) {
-      await deps.groups.awaitLoad(version >= 4 ? request.coordinatorKeys : [request.key])
+      await deps.coordinators.awaitLoad(version >= 4 ? request.coordinatorKeys : [request.key])
     }
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)

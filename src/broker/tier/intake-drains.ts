@@ -1,29 +1,28 @@
 // Drains the intake, where gateways store records while no broker is reachable. The broker polls
 // every claimed bucket, appends the records and deletes expired receipts. A failing bucket is
 // logged once, like other tier failures.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+//
+// In a cluster every broker polls, because each leader must know whether records are waiting.
+// membership.ts assigns the work.
+import { OperatingError } from '../../base/errors.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { Drain } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
-import type { BrokerUpstream } from '../upstream/broker-upstream.ts'
+import { IntakeRouter, type IntakeRouterDeps } from './intake-router.ts'
+import { drainsTopic, hasPeers } from './membership.ts'
 
 /** Dependencies of IntakeDrains. */
-export interface IntakeDrainsDeps {
+export interface IntakeDrainsDeps extends IntakeRouterDeps {
   readonly stores: readonly ClaimedStore[]
-  readonly clock: Clock
   readonly crypto: Crypto
   readonly telemetry: Telemetry
   readonly failureLog: FailureLog
-  readonly upstream: Pick<BrokerUpstream, 'append'>
-  image(): ClusterImage
   background(name: string, work: Promise<void>): void
 }
 
@@ -35,7 +34,9 @@ export interface IntakeDrainsOptions {
 
 /** The first poll runs early because records may have accumulated while the broker was down. */
 const FIRST_POLL_MS = 500
-/** After this much uptime, intake writes caused by the outage have finished and been polled. */
+/** The poll interval in a cluster while the intake is not empty. */
+const WATCH_MS = 2_000
+/** This long after an outage, the intake writes that it caused have finished and been polled. */
 const SETTLED_MS = 20_000
 
 /** Runs one drain per bucket. */
@@ -47,12 +48,15 @@ export class IntakeDrains {
   readonly #rejected: Counter
   /** Names of the stores whose intake was not empty at the last poll. */
   readonly #waiting = new Set<string>()
+  readonly #router: IntakeRouter
+  /** Monotonic time at which this broker started or last took over a partition. */
   #startedMs = Infinity
 
   constructor(deps: IntakeDrainsDeps, options: IntakeDrainsOptions) {
     const { clock, telemetry, background } = deps
     this.#deps = deps
     this.#options = options
+    this.#router = new IntakeRouter(deps)
     const help = 'Requests drained from the intake, by outcome.'
     const counter = (outcome: string): Counter =>
       telemetry.counter('stratalog_intake_total', help, { outcome })
@@ -68,12 +72,25 @@ export class IntakeDrains {
   start(): void {
     const { everyMs } = this.#options
     this.#startedMs = this.#deps.clock.monotonicMs()
+    this.#router.start()
     for (const rounds of this.#rounds) rounds.start(Math.min(everyMs, FIRST_POLL_MS))
+  }
+
+  /** Notes a takeover. Gateways may have used the intake while the partition had no leader. */
+  applied({ before, image, partitions }: ImageDelta): void {
+    const { member, clock } = this.#deps
+    const { selfId } = member.peers
+    const hasTakenOver = partitions.some(({ topicId, index }) => {
+      const [old, now] = [before.partition(topicId, index), image.partition(topicId, index)]
+      if (old === undefined || now?.leader !== selfId) return false
+      return old.leader !== selfId || now.leaderEpoch > old.leaderEpoch + 1
+    })
+    if (hasTakenOver) this.#startedMs = clock.monotonicMs()
   }
 
   /**
    * True if the intake may hold undrained records. A store that has never responded counts only
-   * until SETTLED_MS after startup.
+   * until SETTLED_MS after startup or a takeover.
    */
   get mayBeBehind(): boolean {
     const upMs = this.#deps.clock.monotonicMs() - this.#startedMs
@@ -87,12 +104,13 @@ export class IntakeDrains {
 
   /** Returns the function that polls one bucket. */
   #poller(bucket: ClaimedStore): () => Promise<boolean | number> {
-    const { clock, crypto, failureLog } = this.#deps
+    const { clock, crypto, failureLog, member } = this.#deps
     const { store } = bucket
     const isOurs = (): Promise<boolean> => bucket.confirm()
     const append = (topicId: string, batch: IntakeBatch): Promise<Appended> =>
-      this.#append(topicId, batch)
-    const drain = new Drain({ store, clock, crypto, isOurs, append })
+      this.#router.append(topicId, batch)
+    const drains = (topicId: string): boolean => drainsTopic(member, topicId)
+    const drain = new Drain({ store, clock, crypto, isOurs, drains, append })
     const { everyMs, receiptsMs } = this.#options
     let prunedMs = clock.wallMs()
     return async () => {
@@ -107,7 +125,7 @@ export class IntakeDrains {
         // Poll again at once. These producers may have written more, which must be appended in
         // order.
         madeProgress = committed + rejected > 0
-        if (clock.wallMs() - prunedMs > receiptsMs / 24) {
+        if (member.isController && clock.wallMs() - prunedMs > receiptsMs / 24) {
           prunedMs = clock.wallMs()
           await drain.expireReceipts(prunedMs - receiptsMs)
         }
@@ -116,16 +134,9 @@ export class IntakeDrains {
         if (!(error instanceof OperatingError)) throw error
         if (error.kind !== 'closed') failureLog.report(drain, error, { intake: bucket.name })
       }
-      return madeProgress
+      // Notice soon that another broker has finished, or that a leader is back.
+      const isWatching = hasPeers(member) && this.#waiting.has(bucket.name)
+      return madeProgress || (isWatching && Math.min(everyMs, WATCH_MS))
     }
-  }
-
-  #append(topicId: string, { partition, bytes }: IntakeBatch): Promise<Appended> {
-    const topic = this.#deps.image().topicById(topicId)?.name
-    if (topic === undefined) {
-      const text = 'The topic has been deleted: send the records to another'
-      return Promise.reject(new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, text))
-    }
-    return this.#deps.upstream.append({ topic, partition }, bytes, { isFromIntake: true })
   }
 }

@@ -36,7 +36,7 @@ import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot
 import { DataDirectory } from '../data-directory.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { Partitions } from '../partitions/partitions.ts'
-import { saveIncarnation } from './tiering.ts'
+import { saveIncarnation } from './bucket-claims.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 
 /** The ports that a restore needs. */

@@ -1,20 +1,21 @@
 // Writes cluster snapshots (topics, settings and group offsets) to every bucket. Topic changes are
 // written within two seconds, because restores and gateways cannot use segments without the topic's
-// name. Offsets change constantly and wait for the regular interval.
+// name. Offsets change constantly and wait for the regular interval. Only the controller writes. It
+// collects the groups from all coordinators.
 //
 //   idle ──SOON_MS after a topic change, else everyMs──▶ writing ──done──▶ idle
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { encodeSnapshot } from '../../cluster/snapshot.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
-import type { GroupCoordinator } from '../../group/coordinator.ts'
-import { decodeRecord, encodeRecord } from '../../group/records.ts'
+import { partitionFor } from '../../group/hash.ts'
+import { decodeRecord } from '../../group/records.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import {
+  listSnapshots,
   newestSnapshot,
   putSnapshot,
   type ClusterSnapshot,
@@ -22,18 +23,21 @@ import {
 } from '../../tier/bucket/snapshot.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
+import type { CollectedGroups, Coordinators } from '../groups/coordinators.ts'
+import { hasPeers, type TierMember } from './membership.ts'
 
 /** Delay between a topic change and the write. Changes in this window share one snapshot. */
 const SOON_MS = 500
 /** Kept short so that new topics reach the bucket soon after an outage. */
 const BACKOFF = { firstMs: 500, waitMsMax: 5_000 }
+/** Interval at which other brokers check whether they have become the controller. */
+const STANDBY_MS = 1_000
 /** Maximum wait for the final snapshot at shutdown. */
 const FINAL_WAIT_MS = 2_000
 
 /** The state that a snapshot captures. */
 export interface SnapshotSources {
-  image(): ClusterImage
-  readonly groups: Pick<GroupCoordinator, 'partitions' | 'partitionFor' | 'unloaded'>
+  readonly coordinators: Pick<Coordinators, 'collect'>
 }
 
 /** Dependencies of Snapshots. */
@@ -41,6 +45,7 @@ export interface SnapshotsDeps {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly clusterId: string
+  readonly member: TierMember
   readonly stores: readonly ClaimedStore[]
   readonly failureLog: FailureLog
   background(name: string, work: Promise<void>): void
@@ -59,8 +64,8 @@ export class Snapshots {
   #isDirty = false
   #failures = 0
   #closed = false
-  /** Fingerprint of the last snapshot written, by store name. */
-  readonly #written = new Map<string, string>()
+  /** Fingerprint and key of the last snapshot written, by store name. */
+  readonly #written = new Map<string, { readonly digest: string; readonly key: string }>()
 
   /** Writes at least every `everyMs`, if anything has changed. */
   constructor(deps: SnapshotsDeps, everyMs: number) {
@@ -74,12 +79,13 @@ export class Snapshots {
     this.scheduleSoon()
   }
 
-  /** Schedules a snapshot if committed metadata records change a topic or setting. */
-  applied(delta: ImageDelta): void {
-    const { before, partitions, removedTopics, topicConfigs, brokerConfigs } = delta
-    const hasGrown = partitions.some(({ topicId, index }) => !before.partition(topicId, index))
-    if (hasGrown || brokerConfigs || removedTopics.length + topicConfigs.length > 0)
-      this.scheduleSoon()
+  /** Schedules a snapshot if a topic or setting has changed. A restore ignores leaders. */
+  applied({ before, removedTopics, topicConfigs, brokerConfigs, partitions }: ImageDelta): void {
+    const isChanged =
+      removedTopics.length + topicConfigs.length > 0 ||
+      brokerConfigs ||
+      partitions.some(({ topicId, index }) => before.partition(topicId, index) === undefined)
+    if (isChanged) this.scheduleSoon()
   }
 
   /** Schedules a snapshot within SOON_MS. */
@@ -94,6 +100,7 @@ export class Snapshots {
    * before closing the group coordinator, or that snapshot will have no offsets.
    */
   async close(writeFinal: boolean): Promise<void> {
+    if (this.#closed) return
     this.#closed = true
     this.#cancel()
     const last = this.#finish(writeFinal)
@@ -130,6 +137,7 @@ export class Snapshots {
   #pauseMs(): number {
     const { crypto } = this.#deps
     if (this.#failures > 0) return backoffMs(this.#failures, BACKOFF, () => crypto.random())
+    if (!this.#deps.member.isController) return STANDBY_MS
     return this.#isDirty ? SOON_MS : this.#everyMs
   }
 
@@ -150,20 +158,20 @@ export class Snapshots {
 
   /** Writes the snapshot to every store whose copy is out of date. */
   async #writeAll(): Promise<void> {
-    const { clock, crypto, stores } = this.#deps
+    const { clock, crypto, stores, member } = this.#deps
     const ready = stores.filter(({ claimed }) => claimed)
     const [first] = ready
-    if (first === undefined || this.#sources === null) return
+    if (first === undefined || this.#sources === null || !member.isController) return
     const snapshot = await this.#capture(this.#sources, first.store)
     const digest = fingerprint(crypto, snapshot)
     const failures: unknown[] = []
     for (const bucket of ready) {
       const { name, store } = bucket
-      if (digest === this.#written.get(name)) continue
       try {
-        if (!(await bucket.confirm())) continue
-        await putSnapshot(store, crypto, { ...snapshot, madeMs: clock.wallMs() })
-        this.#written.set(name, digest)
+        if (await this.#isCurrent(bucket, digest)) continue
+        if (!(await bucket.confirm()) || !this.#deps.member.isController) continue
+        const key = await putSnapshot(store, crypto, { ...snapshot, madeMs: clock.wallMs() })
+        this.#written.set(name, { digest, key })
       } catch (error) {
         failures.push(error)
       }
@@ -171,33 +179,37 @@ export class Snapshots {
     if (failures.length > 0) throw failures[0]
   }
 
+  /** Whether the bucket's newest snapshot has this digest. A deposed controller may write late. */
+  async #isCurrent({ name, store }: ClaimedStore, digest: string): Promise<boolean> {
+    const written = this.#written.get(name)
+    if (written?.digest !== digest) return false
+    return !hasPeers(this.#deps.member) || (await listSnapshots(store)).at(-1) === written.key
+  }
+
   async #capture(
-    { image, groups }: SnapshotSources,
+    { coordinators }: SnapshotSources,
     store: ObjectStore,
   ): Promise<Omit<ClusterSnapshot, 'madeMs'>> {
-    const { clusterId } = this.#deps
-    const metadata = encodeSnapshot(image())
-    const loaded = groups
-      .partitions()
-      .flatMap(({ shard }) => Array.from(shard.records(), encodeRecord))
-    const earlier = await this.#unloaded(groups, store)
-    return { clusterId, metadata, groups: [...earlier, ...loaded] }
+    const { clusterId, member } = this.#deps
+    const collected = await coordinators.collect()
+    const earlier = await this.#unavailable(collected, store)
+    const groups = [...earlier, ...collected.flatMap((records) => records ?? [])]
+    return { clusterId, metadata: encodeSnapshot(member.image()), groups }
   }
 
   /**
-   * Returns the previous snapshot's records for groups that are not loaded. The next snapshot would
-   * otherwise lose their offsets.
+   * Returns the previous snapshot's records for groups whose coordinator is unavailable. The next
+   * snapshot would otherwise lose their offsets.
    */
-  async #unloaded(
-    groups: SnapshotSources['groups'],
+  async #unavailable(
+    collected: CollectedGroups,
     store: ObjectStore,
   ): Promise<readonly GroupState[]> {
-    const { unloaded } = groups
-    if (unloaded.size === 0) return []
+    if (!collected.includes(null)) return []
     const newest = await newestSnapshot(store, this.#deps.crypto, () => undefined)
     return (newest?.groups ?? []).filter(({ key, value }) => {
       const groupId = decodeRecord(key, value)?.groupId
-      return groupId !== undefined && unloaded.has(groups.partitionFor(groupId))
+      return groupId !== undefined && collected[partitionFor(groupId, collected.length)] === null
     })
   }
 }

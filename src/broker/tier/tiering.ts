@@ -1,23 +1,11 @@
 // Connects a broker to its object stores. It runs the tier, cluster snapshots, the scrubber, intake
-// drains and the cleanup of deleted topics. It also claims the buckets and records the cluster's
-// incarnation on disk.
-import { OperatingError } from '../../base/errors.ts'
+// drains and the cleanup of deleted topics.
 import { offset } from '../../base/units.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
-import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { Scrubber } from '../../tier/audit/scrubber.ts'
-import { CLUSTER_KEY } from '../../tier/keys.ts'
 import { RemovedTopics } from '../../tier/bucket/removed-topics.ts'
-import {
-  checkOwner,
-  claimBucket,
-  readOwner,
-  type BucketOwner,
-  type LocalIncarnation,
-} from '../../tier/bucket/claim.ts'
 import { Supervisor } from '../../flow/supervisor.ts'
 import type { BlockCache } from '../../tier/cache/block-cache.ts'
 import { CacheMetrics } from '../../tier/cache/cache-metrics.ts'
@@ -27,26 +15,25 @@ import { MemoryCache } from '../../tier/cache/memory-cache.ts'
 import { Tier, type TierDeps, type TieredPartition } from '../../tier/tier.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+import { BucketClaims } from './bucket-claims.ts'
 import { registerCosts } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
+import { hasPeers, type TierMember } from './membership.ts'
 import { Snapshots, type SnapshotSources } from './snapshots.ts'
-import { replaceFile } from '../../flow/whole-file.ts'
+import { StoreSharing } from './store-sharing.ts'
 import { pathMetrics } from '../telemetry/path-metrics.ts'
 
-const INCARNATION_FILE = 'store-life'
-const INCARNATION_BYTES_MAX = 64
 /** Producers count as active for this long after a request. */
 const PRODUCING_MS = 200
 
 /** The ports of a broker that its tier uses. */
 export type TieringPorts = Omit<
   TierDeps,
-  'background' | 'cache' | 'claim' | 'confirm' | 'generation' | 'isBusy'
->
+  'background' | 'cache' | 'claim' | 'confirm' | 'generation' | 'hasPeers' | 'isBusy'
+> & { readonly member: TierMember }
 
 /** The parts of a running broker that tiering uses. */
 export interface TieringSources extends SnapshotSources {
-  image(): ClusterImage
   readonly upstream: IntakeDrainsDeps['upstream']
 }
 
@@ -55,17 +42,16 @@ export class Tiering {
   readonly tier: Tier
   readonly #ports: TieringPorts
   readonly #settings: Settings
-  readonly #clusterId: string
+  readonly #claims: BucketClaims
   readonly #background: TierDeps['background']
   /** Cleanup of deleted topics, by store name. */
   readonly #removed: ReadonlyMap<string, RemovedTopics>
   #scrubber: Scrubber | null = null
   readonly #snapshots: Snapshots
   #intake: IntakeDrains | null = null
-  #incarnation: Incarnation | null = null
+  #sharing: readonly StoreSharing[] = []
   /** Stores whose cleanup of deleted topics has started. */
   readonly #removing = new Set<string>()
-  #claiming: Promise<unknown> = Promise.resolve()
 
   private constructor(
     ports: TieringPorts,
@@ -74,12 +60,12 @@ export class Tiering {
     background: TierDeps['background'],
     cache: BlockCache,
   ) {
-    const { stores, disk, clock, crypto, telemetry } = ports
+    const { stores, disk, clock, crypto, telemetry, member } = ports
     const values = settings.broker
     const busy = producerActivity(telemetry)
     this.#ports = ports
     this.#settings = settings
-    this.#clusterId = clusterId
+    this.#claims = new BucketClaims({ disk, crypto, clusterId, member })
     this.#background = background
     this.tier = new Tier(
       {
@@ -90,10 +76,11 @@ export class Tiering {
         telemetry,
         background,
         cache,
-        claim: (store, name) => this.#claimSerially(store, name),
-        confirm: (store) => this.#confirm(store),
+        claim: (store, name) => this.#claim(store, name),
+        confirm: (store) => this.#claims.confirm(store),
         isBusy: () => busy(clock.monotonicMs()),
-        generation: () => this.#incarnation?.generation ?? null,
+        generation: () => this.#claims.generation,
+        hasPeers: () => hasPeers(member),
       },
       {
         checkMs: values.tierCheckMs,
@@ -107,6 +94,7 @@ export class Tiering {
         clock,
         crypto,
         clusterId,
+        member,
         background,
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,
@@ -116,7 +104,8 @@ export class Tiering {
     this.#removed = new Map(
       this.tier.stores.map((bucket) => {
         const isOurs = (): Promise<boolean> => bucket.confirm()
-        const deps = { store: bucket.store, clock, telemetry, background, isOurs }
+        const isResponsible = (): boolean => member.isController
+        const deps = { store: bucket.store, clock, telemetry, background, isOurs, isResponsible }
         return [bucket.name, new RemovedTopics(deps, values.tierGraceMs)]
       }),
     )
@@ -136,11 +125,12 @@ export class Tiering {
 
   /** Starts archiving, snapshots, scrubbing and intake drains. */
   start(partitions: Partitions, sources: TieringSources): void {
-    const { clock } = this.#ports
+    const { clock, member } = this.#ports
+    this.#startSharing(partitions)
     this.#snapshots.start(sources)
     registerCosts(this.#ports.telemetry, {
       stores: this.tier.stores,
-      image: () => sources.image(),
+      image: () => member.image(),
       manifests: () => knownManifests(partitions),
     })
     this.tier.start(() => tieredPartitions(partitions))
@@ -170,11 +160,22 @@ export class Tiering {
         background,
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,
-        image: () => sources.image(),
+        member,
       },
       { everyMs: values.intakeCheckMs, receiptsMs: values.intakeReceiptsMs },
     )
     this.#intake.start()
+  }
+
+  #startSharing(partitions: Partitions): void {
+    const { clock, member } = this.#ports
+    const { stores, failureLog } = this.tier
+    const isWanted = (): boolean =>
+      this.#settings.broker.storeUrl !== null || tieredPartitions(partitions).next().done !== true
+    const background = this.#background
+    const deps = { member, clock, failureLog, isWanted, background, claims: this.#claims }
+    this.#sharing = stores.map((bucket) => new StoreSharing(deps, bucket))
+    for (const sharing of this.#sharing) sharing.update()
   }
 
   /** True if the intake may hold undrained records. */
@@ -194,9 +195,11 @@ export class Tiering {
     return errors.length < 2 ? first : `${String(first)} (${errors.length} partitions have errors)`
   }
 
-  /** Receives committed metadata records. */
+  /** Follows a change of the metadata. */
   applied(delta: ImageDelta): void {
     this.#snapshots.applied(delta)
+    this.#intake?.applied(delta)
+    if (delta.brokers.length > 0) for (const sharing of this.#sharing) sharing.update()
   }
 
   /**
@@ -207,6 +210,11 @@ export class Tiering {
     return this.#snapshots.close(writeFinal)
   }
 
+  /** In a cluster, writes the final snapshot early, while this broker is still the controller. */
+  async prepareToLeave(writeFinal: boolean): Promise<void> {
+    if (hasPeers(this.#ports.member)) await this.closeSnapshots(writeFinal)
+  }
+
   /** Schedules the removal of a deleted topic's archive. */
   topicRemoved(topicId: string): void {
     for (const removed of this.#removed.values()) removed.add(topicId)
@@ -214,48 +222,19 @@ export class Tiering {
 
   /** Stops scheduling work and waits for running tasks. */
   async close(): Promise<void> {
+    for (const sharing of this.#sharing) sharing.close()
     const scrubber = this.#scrubber?.close()
     const removals = Array.from(this.#removed.values(), (removed) => removed.close())
     const parts = [...removals, this.#intake?.close(), scrubber]
     await Promise.all([this.tier.close(), ...parts])
   }
 
-  /** Claims buckets one at a time, because the first claim may determine the incarnation. */
-  #claimSerially(store: ObjectStore, name: string): Promise<void> {
-    const claim = this.#claiming.then(() => this.#claim(store, name))
-    this.#claiming = claim.catch(() => undefined)
-    return claim
-  }
-
   async #claim(store: ObjectStore, name: string): Promise<void> {
-    const { crypto, disk } = this.#ports
-    this.#incarnation ??= await readIncarnation(disk)
-    const owner = await claimBucket(store, crypto, this.#own)
-    const isNew = owner.life !== this.#incarnation?.life
-    this.#incarnation = { life: owner.life, generation: owner.generation }
-    if (isNew) await saveIncarnation(disk, this.#incarnation)
+    await this.#claims.claim(store)
     this.#snapshots.scheduleSoon()
     if (this.#removing.has(name)) return
     this.#removing.add(name)
     this.#removed.get(name)?.start(this.#settings.broker.tierCheckMs)
-  }
-
-  /** Throws `refused` if this incarnation no longer owns the bucket. */
-  async #confirm(store: ObjectStore): Promise<void> {
-    const { url } = store.traits
-    const owner = await readOwner(store)
-    if (owner === null) {
-      throw new OperatingError(
-        'refused',
-        `Cannot archive to ${url}: its ${CLUSTER_KEY} is missing and will be recreated`,
-      )
-    }
-    checkOwner(url, owner, this.#own)
-  }
-
-  get #own(): LocalIncarnation {
-    const { life = null, generation = 0 } = this.#incarnation ?? {}
-    return { clusterId: this.#clusterId, life, generation }
   }
 }
 
@@ -314,30 +293,4 @@ function producerActivity(telemetry: TieringPorts['telemetry']): (nowMs: number)
     lastCount = requests.value
     return nowMs - lastActiveMs < PRODUCING_MS
   }
-}
-
-/** The cluster incarnation that a data directory belongs to. */
-type Incarnation = Pick<BucketOwner, 'life' | 'generation'>
-
-async function readIncarnation(disk: Disk): Promise<Incarnation | null> {
-  if (!(await disk.list('')).includes(INCARNATION_FILE)) return null
-  const file = await disk.open(INCARNATION_FILE, { mode: 'read' })
-  try {
-    const bytes = new Uint8Array(INCARNATION_BYTES_MAX)
-    const count = await file.read(0, bytes)
-    const text = new TextDecoder().decode(bytes.subarray(0, count))
-    const [, life, generation = '0'] = /^([0-9a-f]{32})(?: (\d{1,5}))?$/.exec(text) ?? []
-    return life === undefined ? null : { life, generation: Number(generation) }
-  } finally {
-    await file.close()
-  }
-}
-
-/** Durably records the data directory's incarnation. */
-export async function saveIncarnation(
-  disk: Disk,
-  { life, generation }: Incarnation,
-): Promise<void> {
-  const bytes = new TextEncoder().encode(`${life} ${generation}`)
-  await replaceFile(disk, INCARNATION_FILE, bytes, { durable: true })
 }

@@ -37,8 +37,8 @@ describe('FindCoordinator', () => {
   const start = (brokers = 1) => {
     const made = world({ brokers })
     const creation = creatorOf(made)
-    const groups = { awaitLoad: () => Promise.resolve() }
-    const handler = findCoordinator({ ...made, groups, creator: creation.creator })
+    const coordinators = { awaitLoad: () => Promise.resolve() }
+    const handler = findCoordinator({ ...made, coordinators, creator: creation.creator })
     const { findCoordinatorRequest: request, findCoordinatorResponse: response } = m10
     return { ...made, ...creation, api: { request, response, handler } }
   }

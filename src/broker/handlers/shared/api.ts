@@ -6,6 +6,7 @@ import type { QuorumStatus } from '../../../cluster/member/methods.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { GroupCoordinator } from '../../../group/coordinator.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
+import type { Coordinators } from '../../groups/coordinators.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { TopicCreator } from '../../metadata/topic-creator.ts'
 import type { LeaderLookup } from '../../partitions/leader-lookup.ts'
@@ -23,6 +24,7 @@ export interface ApiDeps {
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator
+  readonly coordinators: Coordinators
   readonly producerIds: ProducerIds
   readonly creator: TopicCreator
   /** Absolute path of the data directory. */
