@@ -13,6 +13,7 @@ import { StoreThread } from '../adapters/object-store/threaded/store-thread.ts'
 import { Archive } from '../edge/bucket/archive.ts'
 import { onlyOwnHosts } from '../edge/auth/origin.ts'
 import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
+import { problemResponse } from '../edge/problems.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
 import { GiB } from './base/units.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
@@ -46,7 +47,6 @@ import { readBootId } from './platform/process/boot-id.ts'
 import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
 import { createTelemetry } from './platform/telemetry.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
-import { createStartingApp } from './broker/http/starting-app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve, type HttpServer } from './platform/http-server.ts'
 
@@ -57,6 +57,8 @@ export type { HostPort, StartBrokerOptions }
 export interface RunningBroker {
   readonly kafka: HostPort
   readonly http: HostPort
+  /** The address that other brokers dial, and pass as `join`. */
+  readonly internal: HostPort
   /** Resolves with the cause if the broker hits a fatal error. */
   readonly failed: Promise<Error>
   /** Drains and flushes; idempotent. */
@@ -130,7 +132,7 @@ async function assemble(
   }
   cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
   const deps = httpDeps(values, telemetry)
-  let app = createStartingApp(deps)
+  let app = startingApp(deps)
   const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
   const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax, connectionsMax }
   const listen = (): Promise<HttpServer> =>
@@ -149,8 +151,12 @@ async function assemble(
       openStores: values.usesStore ? open : null,
     },
     {
-      ...{ settings, dataDirectory, clusterKey, hostName: os.hostname() },
-      ...{ bootId: await readBootId(), http: advertisedHttp(values, http ?? values.httpListen) },
+      settings,
+      dataDirectory,
+      clusterKey,
+      hostName: os.hostname(),
+      bootId: await readBootId(),
+      http: advertisedHttp(values, http ?? values.httpListen),
       ...(options.signal && { signal: options.signal }),
       ...(descriptors && { descriptors }),
       onFailure: (error) => failure.resolve(error),
@@ -162,6 +168,7 @@ async function assemble(
   return {
     kafka: broker.address,
     http: { host: http.host, port: http.port },
+    internal: broker.internalAddress,
     failed: failure.promise,
   }
 }
@@ -180,6 +187,24 @@ const httpDeps = (
     telemetry.log('error', 'http request failed', { method, path, error: String(error) })
   },
 })
+
+/**
+ * Creates the HTTP app of a broker that has not started. It is healthy but not ready, so that a
+ * liveness probe does not restart a broker that waits for its cluster.
+ */
+function startingApp(deps: EarlyHttpDeps): HttpApp {
+  const health = { failure: null, notReady: 'starting', diskFull: false }
+  return createHttpApp({ ...deps, health: () => health }).notFound((context) =>
+    // This problem type tells a gateway that it can send the request to another broker.
+    problemResponse(context, {
+      status: 503,
+      type: 'unavailable',
+      title: 'Unavailable',
+      detail: 'The broker is starting; try again.',
+      headers: { 'retry-after': '1' },
+    }),
+  )
+}
 
 /** Creates the HTTP app of a started broker, with its gateway. */
 function servingApp(

@@ -46,3 +46,17 @@ test.each([
   const settings = tlsSettings(cert, key, ca)
   await expect(startBroker({ memory: true, settings })).rejects.toThrow(message)
 })
+
+test('startBroker() joins over mutual TLS, and only with a trusted CA', async () => {
+  const settings = tlsSettings('broker.crt', 'broker.key', 'ca.crt')
+  const options = { memory: true, logLevel: 'silent', settings } as const
+  const first = await startBroker(options)
+  try {
+    const joining = { ...options, nodeId: 2, join: [first.internal] }
+    const foreign = tlsSettings('foreign.crt', 'foreign.key', 'other-ca.crt')
+    await expect(startBroker({ ...joining, settings: foreign })).rejects.toThrow('same CA')
+    await (await startBroker(joining)).close()
+  } finally {
+    await first.close()
+  }
+})
