@@ -122,7 +122,18 @@ export const TOPIC: Schema = object(
     id: { type: 'string' },
     name: { type: 'string' },
     partitions: unsigned('Number of partitions.'),
+    replicas: unsigned('Replication factor. A single broker omits it.'),
     settings,
+    placement: {
+      type: 'array',
+      description: "Each partition's brokers. Omitted by a single broker and in lists of topics.",
+      items: object({
+        partition: unsigned('Partition number.'),
+        leader: { type: ['integer', 'null'], description: 'Null while no broker leads.' },
+        replicas: { type: 'array', items: unsigned('An assigned broker.') },
+        isr: { type: 'array', items: unsigned('A running replica that counts towards the quorum.') },
+      }, ['partition', 'leader', 'replicas', 'isr']),
+    },
   },
   ['id', 'name', 'partitions', 'settings'],
 )
@@ -131,7 +142,7 @@ export const TOPIC: Schema = object(
 export const NEW_TOPIC: Schema = {
   type: 'object',
   additionalProperties: false,
-  properties: { partitions: { type: 'integer', minimum: 1 }, settings },
+  properties: { partitions: { type: 'integer', minimum: 1 }, replicas: { type: 'integer', minimum: 1 }, settings },
 }
 
 const groupOffset = {

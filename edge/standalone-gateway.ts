@@ -14,9 +14,11 @@ import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
 import { guardOf, type AuthSettings } from './auth/settings.ts'
 import type { GatewayDeps } from './deps.ts'
-import { Brokers, type Fetch } from './upstream/brokers.ts'
+import { Brokers } from './upstream/brokers.ts'
+import type { Fetch } from './upstream/discovery.ts'
 import { HttpUpstream } from './upstream/http-upstream.ts'
 import { Relay } from './upstream/relay.ts'
+import type { Discovery, Topology } from './upstream/topology.ts'
 
 /** The ports and options of a standalone gateway. */
 export interface StandaloneOptions extends Omit<
@@ -28,6 +30,8 @@ export interface StandaloneOptions extends Omit<
   /** URLs of the brokers' HTTP ports. If empty, the gateway reads only the archive. */
   readonly brokers: readonly string[]
   readonly fetch: Fetch
+  /** If absent, the gateway does not look for further brokers. */
+  readonly discovery?: Discovery
   /** Access rules, or null to allow every request. */
   readonly auth: AuthSettings | null
   /** Size of the in-memory cache of archive blocks. */
@@ -36,6 +40,12 @@ export interface StandaloneOptions extends Omit<
   readonly sharedBlocks?: SharedBlocks | null
   /** Quota counters shared between gateways. If absent, each gateway counts separately. */
   readonly sharedQuotas?: SharedQuotas | null
+}
+
+/** The dependencies of a standalone gateway. */
+export interface StandaloneDeps extends GatewayDeps {
+  /** The view of the cluster, or null without brokers. */
+  readonly topology: Topology | null
 }
 
 /** Maximum size of the read buffer pool. */
@@ -47,18 +57,20 @@ const SERVER_LIMITS = { ...ARCHIVE_UPSTREAM_LIMITS, readBytesMax: 6 * MiB }
  * Builds the guard and the upstream, and an inbox if there is a store. Throws `refused` if there is
  * neither a store nor a broker.
  */
-export function standaloneDeps({ auth, ...options }: StandaloneOptions): GatewayDeps {
+export function standaloneDeps({ auth, ...options }: StandaloneOptions): StandaloneDeps {
+  const { store, brokers: urls, clock, crypto, compression, sharedBlocks } = options
+  const hasFallback = store !== null
+  const client = urls.length === 0 ? null : new Brokers({ ...options, urls, hasFallback })
   const deps = {
     ...options,
+    topology: client?.topology ?? null,
     ...(auth && { guard: guardOf(auth, options), origins: auth.origins }),
   }
-  const { store, brokers: urls, fetch, clock, crypto, compression, sharedBlocks } = deps
-  const hasFallback = store !== null
-  const brokers = urls.length === 0 ? null : new HttpUpstream({ urls, fetch, clock, hasFallback })
+  const brokers = client && new HttpUpstream(client)
   const { isolated = false } = deps
   const relayOver = (archived: Upstream | null): Pick<GatewayDeps, 'relay'> =>
-    isolated && brokers !== null
-      ? { relay: new Relay(new Brokers(urls, fetch, clock, hasFallback), archived) }
+    isolated && client !== null
+      ? { relay: new Relay(client, archived) }
       : {}
   if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? throwNoUpstream() }
   const memory = blockMemory(deps.cacheBytes)

@@ -229,7 +229,10 @@ function servingApp(
       work.catch((error: unknown) => failed(error, 'DELETE', name))
     },
   }
-  const sweeper = new Rounds(ports.clock, sweeps, () => sweepStreams(gatewayDeps).then(() => false))
+  const sweeper = new Rounds(ports.clock, sweeps, async () => {
+    if (broker.member.isController) await sweepStreams(gatewayDeps)
+    return false
+  })
   cleanups.push(() => sweeper.close())
   sweeper.start()
   const app = createHttpApp({
@@ -237,6 +240,7 @@ function servingApp(
     page: (context) => gateway.fetch(context.req.raw, context.env),
     about: () => ({ ...deps.about(), clusterId: broker.clusterId }),
     health: () => broker.health,
+    cluster: broker.member,
   })
   // The gateway handles all other routes.
   app.notFound((context) => gateway.fetch(context.req.raw, context.env))
@@ -245,6 +249,7 @@ function servingApp(
 
 /** Returns the HTTP address for gateways. A wildcard host is replaced by the Kafka clients' host. */
 function advertisedHttp(values: BrokerSettings, { port }: HostPort): HostPort {
+  if (values.httpAdvertised !== null) return values.httpAdvertised
   const named = [values.httpListen, ...values.advertisedListeners, values.internal.advertised]
   return { host: named.find(({ host }) => !isWildcard(host))?.host ?? os.hostname(), port }
 }

@@ -278,6 +278,7 @@ export class TieredUpstream implements Upstream {
 const LEADERLESS: readonly number[] = [
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
   ErrorCode.KAFKA_STORAGE_ERROR,
 ]
 

@@ -78,11 +78,13 @@ export interface Topic {
   readonly id: string
   readonly name: string
   readonly partitions: number
+  /** The replication factor. A single broker omits it. */
+  readonly replicas?: number
   readonly settings: Readonly<Record<string, string>>
 }
 
 /** Options of a new topic. Omitted values use the broker's defaults. */
-export type NewTopic = Partial<Pick<Topic, 'partitions' | 'settings'>>
+export type NewTopic = Partial<Pick<Topic, 'partitions' | 'replicas' | 'settings'>>
 
 /** A client of one gateway. Failed requests throw StratalogError. */
 export class Log {

@@ -13,6 +13,8 @@ export interface GatewayOptions {
   readonly store: string | null
   /** URLs of the brokers' HTTP ports. May be empty. */
   readonly brokers: readonly string[]
+  /** Whether to also use the addresses that the brokers advertise. Defaults to true. */
+  readonly discovery?: boolean
   /** Null disables authentication. */
   readonly auth: AuthSettings | null
   /** Whether a gateway without `auth` also serves remote clients. */
@@ -30,5 +32,7 @@ export interface Environment extends StoreSecrets {
   readonly BUCKET?: R2Binding
   readonly STORE?: string
   readonly BROKERS?: string
+  /** `off` restricts the Worker to the URLs in BROKERS. */
+  readonly DISCOVERY?: string
   readonly AUTH?: unknown
 }

@@ -19,14 +19,19 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
   const openRedis = cache && (await import('../../adapters/cache/redis.ts')).openRedis
   const shared = openRedis ? openRedis(cache, { ...ports, log }) : null
   const realm = store?.traits.url ?? brokers.toSorted().join()
+  const background = (work: Promise<void>): void =>
+ void work.catch((error: unknown) => failed(error, 'GET', '/brokers'))
   const deps = standaloneDeps({
     ...{ ...ports, store, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
     ...{ cacheBytes: 64 * MiB, isLocal: auth === null && open !== true },
+    ...(options.discovery !== false && { discovery: { probesMax: 16, background } }),
     sharedBlocks: shared?.blocks ?? null,
     sharedQuotas: auth?.quotas && shared ? shared.quotas(realm) : null,
   })
   const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax }
+  const unwatch = deps.topology?.watch()
   const release = async (): Promise<void> => {
+ unwatch?.()
     shared?.close()
     await store?.close()
   }

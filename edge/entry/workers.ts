@@ -19,7 +19,7 @@ import type { Environment } from './options.ts'
 const LIMITS = { ...GATEWAY_LIMITS, readBytesMax: 4 * MiB, decompressedBytesMax: 16 * MiB }
 
 function createDeps(environment: Environment, url: string): GatewayDeps {
-  const { BUCKET, STORE, BROKERS = '', AUTH } = environment
+  const { BUCKET, STORE, BROKERS = '', DISCOVERY, AUTH } = environment
   const bucket = STORE === undefined ? null : openWebStore(STORE, environment)
   return standaloneDeps({
     ...{ clock: createWebClock(), crypto: createWebCrypto(), fetch: fetch.bind(globalThis) },
@@ -27,6 +27,7 @@ function createDeps(environment: Environment, url: string): GatewayDeps {
     store: BUCKET === undefined ? bucket : openR2Store(BUCKET, 'BUCKET'),
     sharedBlocks: openDataCentreBlocks(url, waitUntil),
     ...{ brokers: BROKERS.split(',').filter(Boolean), auth: parseAuthVariable(AUTH) },
+    ...(DISCOVERY !== 'off' && { discovery: { probesMax: 4, background: waitUntil } }),
     ...{ isolated: true, decodesHeaders: true, failed: console.error },
   })
 }

@@ -17,6 +17,9 @@ import type { CachedTopic } from '../topic-cache.ts'
 import { appendOnce, producerIdFrom, type Idempotency } from './exactly-once.ts'
 import type { Records } from './records.ts'
 
+/** Rejections by a cluster that has lost the brokers of a partition. Nothing was appended. */
+const NO_QUORUM: readonly number[] = [ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_ENOUGH_REPLICAS]
+
 /** The ports that the intake uses. */
 export interface IntakeDeps extends SectionSource {
   readonly crypto: Pick<Crypto, 'crc32c' | 'sha256' | 'randomBytes'>
@@ -45,6 +48,7 @@ export class Intake {
    * idempotent request may.
    */
   canAccept(failure: unknown, idempotency: Idempotency | null): boolean {
+    if (failure instanceof KafkaError) return NO_QUORUM.includes(failure.code)
     if (!(failure instanceof OperatingError)) return false
     return failure.kind === 'retry' || (failure.kind === 'fenced' && idempotency !== null)
   }

@@ -74,7 +74,7 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
         200: { description: 'A matching topic already exists', content: { [JSON_TYPE]: TOPIC } },
         201: { description: 'The topic was created', content: { [JSON_TYPE]: TOPIC } },
         409: {
-          description: 'The topic exists with a different partition count or different settings',
+          description: 'The topic exists with other partitions, replicas or settings',
         },
       },
       handle: async (context) => {
@@ -106,8 +106,8 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
   ]
 }
 
-const toJson = ({ id, name, partitions, settings }: TopicInfo): TopicInfo => {
-  return { id, name, partitions, settings }
+const toJson = ({ id, name, partitions, replicas, settings, placement }: TopicInfo): object => {
+  return { id, name, partitions, replicas, settings, placement }
 }
 
 async function ensureTopic(
@@ -127,10 +127,12 @@ async function ensureTopic(
 }
 
 /** Returns `existing` if it matches every requested field. Otherwise throws a 409 problem. */
-function requireMatch(existing: TopicInfo, { partitions, settings }: NewTopicInfo): TopicInfo {
+function requireMatch(existing: TopicInfo, requested: NewTopicInfo): TopicInfo {
+ const { partitions, replicas, settings } = requested
   const differing = Object.keys(settings).filter(
     (name) => existing.settings[name] !== settings[name],
   )
+  if (replicas !== undefined && replicas !== (existing.replicas ?? 1)) differing.unshift('replicas')
   if (partitions !== undefined && partitions !== existing.partitions)
     differing.unshift('partitions')
   if (differing.length === 0) return existing
@@ -147,23 +149,22 @@ function parseNewTopic(name: string, body: Uint8Array): NewTopicInfo {
   const settings: [string, string][] = []
   if (body.length === 0) return { name, settings: {} }
   const reader = new JsonReader(jsonText(body))
-  let partitions: number | null = null
+  const counts: { partitions?: number; replicas?: number } = {}
   reader.object((member, at) => {
-    if (member === 'partitions') partitions = readPartitions(reader)
+    if (member === 'partitions' || member === 'replicas') counts[member] = readCount(reader, member)
     else if (member === 'settings') {
       reader.object((setting) => settings.push([setting, readSetting(reader)]))
-    } else throw reader.problem("A topic allows only 'partitions' and 'settings'", at)
+    } else throw reader.problem("A topic allows only 'partitions', 'replicas' and 'settings'", at)
   })
   reader.finish()
-  const requested = { name, settings: Object.fromEntries(settings) }
-  return partitions === null ? requested : { ...requested, partitions }
+  return { name, ...counts, settings: Object.fromEntries(settings) }
 }
 
-function readPartitions(reader: JsonReader): number {
+function readCount(reader: JsonReader, name: string): number {
   const at = reader.position()
   const count = reader.number()
   if (Number.isInteger(count) && count > 0 && count <= 0x7fffffff) return count
-  throw reader.problem("'partitions' must be an integer of at least 1", at)
+  throw reader.problem(`'${name}' must be an integer of at least 1`, at)
 }
 
 function readSetting(reader: JsonReader): string {

@@ -1,29 +1,26 @@
-// An HTTP client that fails over between brokers. It starts with the broker that last succeeded,
-// and tries the next if that one is unreachable or cannot serve the request. A write fails over
-// only if it was certainly not applied. Health checks detect a hung broker long before the
-// deadline, and the client then backs off from it.
-import { assert, must } from '../../src/base/assert.ts'
+// An HTTP client that fails over between brokers. It starts with the partition's leader or the
+// broker that last succeeded, and tries the next if that one cannot serve the request. A write
+// fails over only if it is idempotent or was certainly not applied. Health checks detect a hung
+// broker long before the deadline, and the client then backs off from it.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Clock } from '../../src/ports/clock.ts'
-import { withDefaultDeadline, type Call } from '../../src/ports/upstream.ts'
+import { withDefaultDeadline, type Call, type Place } from '../../src/ports/upstream.ts'
 import { TIME_LEFT } from '../deadline.ts'
-import { errorOf } from './responses.ts'
+import { errorOf, responseOfError } from './responses.ts'
 import type { BrokerResponse } from './responses.ts'
-import { HealthMonitor } from './health-monitor.ts'
+import type { Fetch } from './discovery.ts'
 import { withIdleTimeout } from './idle-timeout.ts'
-
-/** The standard `fetch` function. */
-export type Fetch = (url: string, init: RequestInit) => Promise<Response>
+import { Topology, type Peer, type TopologyOptions } from './topology.ts'
 
 /** Timeout of a write. Brokers take at most 30 s for an append. */
 const WRITE_TIMEOUT_MS = 35_000
 /**
- * Consecutive missed health checks after which a broker counts as hung. A busy broker may miss
- * some, so the limit is higher if there is no other broker or store to fall back to.
+ * A request fails after this many brokers of a cluster have reported that they cannot serve it.
+ * Each has already waited for a failover, but the first may be cut off from the leader.
  */
-const MISSES_MAX = 2
-const MISSES_MAX_ALONE = 4
+const REPORTS_MAX = 2
 /** Additional missed health checks before a write is aborted. */
 const WRITE_EXTRA_MISSES = 2
 /**
@@ -42,16 +39,14 @@ export interface BrokerRequest {
   /** Whether to return as soon as the headers arrive and stream the body. */
   readonly isStreaming?: boolean
   readonly body?: Uint8Array | string
-  /** The long-poll time, which extends the deadline. */
+  /** The partition whose leader should get the request. */
+  readonly place?: Place
+  /** Whether a write may be repeated although its outcome is unknown. */
+  readonly isIdempotent?: boolean
+  /** The long-poll time, which extends the deadline. The remainder is appended to the query. */
   readonly waitMs?: number
   /** The caller's abort signal and deadline. */
   readonly call: Call
-}
-
-/** One broker. */
-interface Peer {
-  readonly url: string
-  readonly health: HealthMonitor
 }
 
 /** Error texts with which Node, Bun and Deno report that no connection was made. */
@@ -71,59 +66,59 @@ const NEVER_SENT: readonly string[] = [
 
 /** Sends each request to the first broker that can serve it. */
 export class Brokers {
-  readonly #peers: readonly Peer[]
+  readonly topology: Topology
   readonly #fetch: Fetch
   readonly #clock: Clock
-  /** Index of the broker that last succeeded. */
-  #preferred = 0
 
-  /** `hasFallback` means that a store can take over when no broker responds. */
-  constructor(urls: readonly string[], fetch: Fetch, clock: Clock, hasFallback: boolean) {
-    assert(urls.length > 0, 'An upstream has an address')
-    const missesMax = hasFallback || urls.length > 1 ? MISSES_MAX : MISSES_MAX_ALONE
-    this.#peers = urls.map((address) => {
-      const url = address.replace(/\/+$/, '')
-      const check = async (signal: AbortSignal): Promise<void> => {
-        const { body } = await fetch(`${url}/healthz`, { signal })
-        await body?.cancel()
-      }
-      return { url, health: new HealthMonitor(clock, check, missesMax) }
-    })
-    this.#fetch = fetch
-    this.#clock = clock
+  constructor(options: TopologyOptions) {
+    this.topology = new Topology(options)
+    this.#fetch = options.fetch
+    this.#clock = options.clock
   }
 
   /**
    * Returns the first successful response. Throws at once for an error that forbids failover. If
-   * all brokers fail, throws the first error.
+   * all brokers fail, throws the first error. An unknown outcome takes precedence in both cases.
    */
   async send(request: BrokerRequest): Promise<BrokerResponse> {
-    const isWrite = request.method !== 'GET'
-    const first = this.#preferred
+    const { method, call, waitMs, isIdempotent = false } = request
+    const route = routeOf(request)
+    const startMs = this.#clock.monotonicMs()
+    const { deadlineMs } = withDefaultDeadline(call, startMs, waitMs)
+    let attempt = request
     let failure: unknown = null
-    const { call, waitMs } = request
-    const due = withDefaultDeadline(call, this.#clock.monotonicMs(), waitMs)
-    for (let i = 0; i < this.#peers.length; i++) {
-      const index = (first + i) % this.#peers.length
+    let unknownOutcome: OperatingError | null = null
+    let reports = 0
+    for (const peer of this.topology.candidates(route)) {
       try {
-        const peer = must(this.#peers[index], 'address')
-        const response = await this.#sendTo(peer, request, due.deadlineMs)
-        if (response.status >= 400) throw errorOf(response, isWrite)
-        this.#preferred = index
+        const response = await this.#sendTo(peer, attempt, deadlineMs)
+        if (response.status >= 400) throw errorOf(response, method !== 'GET')
+        this.topology.served(peer, route, response.headers)
         return response
       } catch (error) {
         if (call.signal?.aborted === true) {
-          throw new OperatingError('closed', 'The request was aborted', error)
+          throw unknownOutcome ?? new OperatingError('closed', 'The request was aborted', error)
         }
-        if (!canFailOver(error)) throw error
-        failure ??= error
+        const isUnknown = error instanceof OperatingError && error.kind === 'fenced'
+        if (isUnknown) unknownOutcome ??= error
+        if (isUnknown || canFailOver(error)) this.topology.failed(peer)
+        if (isUnknown ? !isIdempotent : !canFailOver(error)) throw unknownOutcome ?? error
+        // A cluster's own report explains more than a broker that is unreachable.
+        const isReport = responseOfError(error)?.headers.has(ROUTING.cluster) === true
+        if (isReport || failure === null) failure = error
+        if (isReport && ++reports === REPORTS_MAX) break
+      }
+      const nowMs = this.#clock.monotonicMs()
+      if (nowMs >= (method === 'GET' ? deadlineMs : startMs + WRITE_TIMEOUT_MS)) break
+      if (waitMs !== undefined) {
+        attempt = { ...request, waitMs: Math.max(0, Math.round(startMs + waitMs - nowMs)) }
       }
     }
-    throw failure
+    throw unknownOutcome ?? failure
   }
 
   async #sendTo(
-    { url, health }: Peer,
+    { url, health, clusterId }: Peer,
     request: BrokerRequest,
     deadlineMs: number,
   ): Promise<BrokerResponse> {
@@ -146,11 +141,14 @@ export class Brokers {
     const extraMisses = isWrite ? WRITE_EXTRA_MISSES : 0
     const unwatch = health.watch(extraMisses, waitMs, () => abortWith(UNRESPONSIVE))
     try {
-      const response = await this.#fetch(url + path, {
+      const wait = request.waitMs === undefined ? '' : `&waitMs=${waitMs}`
+      const response = await this.#fetch(url + path + wait, {
         method,
         signal: controller.signal,
         headers: {
           ...request.headers,
+ [ROUTING.route]: routeOf(request),
+ ...(clusterId !== null && { [ROUTING.cluster]: clusterId }),
           ...(type !== undefined && { 'content-type': type }),
           ...(!isWrite && { [TIME_LEFT]: timeLeft(leftMs - waitMs) }),
         },
@@ -177,6 +175,9 @@ export class Brokers {
     }
   }
 }
+
+const routeOf = ({ place }: BrokerRequest): string =>
+ place === undefined ? '-' : `${place.topic}/${place.partition}`
 
 const UNRESPONSIVE = 'does not answer'
 

@@ -24,7 +24,7 @@ type CheckResult = 'response' | 'timeout' | 'failure'
 export class HealthMonitor {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after' | 'turn'>
   readonly #check: (signal: AbortSignal) => Promise<unknown>
-  readonly #missesMax: number
+  readonly #missesMax: () => number
   /** Consecutive health checks that timed out. */
   #misses = 0
   #lastResponseMs = -Infinity
@@ -41,7 +41,7 @@ export class HealthMonitor {
   constructor(
     clock: Pick<Clock, 'monotonicMs' | 'after' | 'turn'>,
     check: (signal: AbortSignal) => Promise<unknown>,
-    missesMax: number,
+    missesMax: () => number,
   ) {
     this.#clock = clock
     this.#check = check
@@ -50,7 +50,7 @@ export class HealthMonitor {
 
   /** Whether the broker has missed `missesMax` health checks since its last response. */
   get isUnresponsive(): boolean {
-    return this.#misses >= this.#missesMax
+    return this.#misses > 0 && this.#misses >= this.#missesMax()
   }
 
   /** Returns whether an unresponsive broker has recovered. Probes once per backoff period. */
@@ -96,7 +96,7 @@ export class HealthMonitor {
       }
       const nowMs = this.#clock.monotonicMs()
       const dueMs = misses === 0 ? sinceMs + quietMs : nowMs
-      if (misses >= this.#missesMax + extraMisses) onHang()
+      if (misses >= this.#missesMax() + extraMisses) onHang()
       else if (nowMs < dueMs) schedule(dueMs)
       else if (nowMs < this.#checkDeadlineMs) schedule(this.#checkDeadlineMs)
       else void this.#runCheck(ended.signal).then(onResult)

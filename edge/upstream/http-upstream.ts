@@ -4,7 +4,6 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../src/cluster/topic-name.ts'
-import type { Clock } from '../../src/ports/clock.ts'
 import type {
   Appended,
   Batches,
@@ -14,34 +13,24 @@ import type {
   GroupPosition,
   NewTopicInfo,
   Place,
+  Placement,
   ReadRequest,
   TopicInfo,
   Upstream,
 } from '../../src/ports/upstream.ts'
+import { isIdempotent } from '../../src/record/header.ts'
 import { GATEWAY_LIMITS } from '../deps.ts'
 import { BATCH_TYPE, JSON_TYPE } from '../media-types.ts'
 import { jsonOf, invalidResponse, unsignedOf } from './responses.ts'
-import { Brokers } from './brokers.ts'
-import type { Fetch, BrokerRequest } from './brokers.ts'
-
-/** The broker addresses and the HTTP client. */
-export interface HttpUpstreamOptions {
-  /** URLs of the brokers' HTTP ports, such as `http://broker-1:8080`. At least one. */
-  readonly urls: readonly string[]
-  /** May be wrapped to add credentials that the brokers require. */
-  readonly fetch: Fetch
-  readonly clock: Clock
-  /** Whether a store can take over from the brokers. If so, a hung broker is abandoned sooner. */
-  readonly hasFallback?: boolean
-}
+import type { Brokers, BrokerRequest } from './brokers.ts'
 
 /** Serves the `Upstream` port from the brokers' HTTP ports. */
 export class HttpUpstream implements Upstream {
   readonly #brokers: Brokers
 
-  constructor({ urls, fetch, clock, hasFallback = false }: HttpUpstreamOptions) {
-    this.#brokers = new Brokers(urls, fetch, clock, hasFallback)
-  }
+  constructor(brokers: Brokers) {
+ this.#brokers = brokers
+ }
 
   async topics(call: Call = {}): Promise<readonly TopicInfo[]> {
     const response = await this.#brokers.send({ method: 'GET', path: '/v1/topics', call })
@@ -56,7 +45,8 @@ export class HttpUpstream implements Upstream {
   }
 
   async autoCreateTopic(name: string, call: Call = {}): Promise<TopicInfo | null> {
-    return this.#topic({ method: 'PUT', path: `${topicPath(name)}?auto=true`, call })
+    const path = `${topicPath(name)}?auto=true`
+ return this.#topic({ method: 'PUT', path, isIdempotent: true, call })
   }
 
   async #topic(request: BrokerRequest): Promise<TopicInfo | null> {
@@ -87,8 +77,8 @@ export class HttpUpstream implements Upstream {
 
   async append(to: Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {
     const path = `${topicPath(to.topic)}/records?partition=${to.partition}`
-    const request = { method: 'POST', path, type: BATCH_TYPE, body: batch, call } as const
-    const json = jsonOf(await this.#brokers.send(request))
+    const request = { method: 'POST', path, type: BATCH_TYPE, body: batch, place: to, call } as const
+    const json = jsonOf(await this.#brokers.send({ ...request, isIdempotent: isIdempotent(batch) }))
     return {
       baseOffset: unsignedOf(json['baseOffset'], true),
       endOffset: unsignedOf(json['endOffset'], true),
@@ -96,13 +86,13 @@ export class HttpUpstream implements Upstream {
     }
   }
 
-  async read(from: Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
+  async read(place: Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
     const { readBytesMax, waitMsMax } = GATEWAY_LIMITS
     const maxBytes = Math.max(1, Math.min(request.bytesMax, readBytesMax))
     const waitMs = Math.min(request.waitMs, waitMsMax)
-    const query = `offset=${request.from}&format=batch&maxBytes=${maxBytes}&waitMs=${waitMs}`
-    const path = `${partitionPath(from)}/records?${query}`
-    const { body, headers } = await this.#brokers.send({ method: 'GET', path, waitMs, call })
+    const query = `offset=${request.from}&format=batch&maxBytes=${maxBytes}`
+    const path = `${partitionPath(place)}/records?${query}`
+    const { body, headers } = await this.#brokers.send({ method: 'GET', path, place, waitMs, call })
     return {
       start: unsignedOf(headers.get('stratalog-start-offset')),
       end: unsignedOf(headers.get('stratalog-end-offset')),
@@ -113,7 +103,8 @@ export class HttpUpstream implements Upstream {
   }
 
   async bounds(place: Place, call: Call = {}): Promise<Bounds> {
-    const response = await this.#brokers.send({ method: 'GET', path: partitionPath(place), call })
+    const path = partitionPath(place)
+    const response = await this.#brokers.send({ method: 'GET', path, place, call })
     const { start, end, localStart, isArchiveEnd } = jsonOf(response)
     return {
       ...{ start: unsignedOf(start), end: unsignedOf(end) },
@@ -124,7 +115,8 @@ export class HttpUpstream implements Upstream {
 
   async offsetAt(place: Place, timestampMs: number, call: Call = {}): Promise<number> {
     const path = `${partitionPath(place)}/offset?time=${Math.max(0, timestampMs)}`
-    return unsignedOf(jsonOf(await this.#brokers.send({ method: 'GET', path, call }))['offset'])
+    const response = await this.#brokers.send({ method: 'GET', path, place, call })
+ return unsignedOf(jsonOf(response)['offset'])
   }
 
   async groupOffsets(
@@ -145,7 +137,7 @@ export class HttpUpstream implements Upstream {
   ): Promise<void> {
     const body = JSON.stringify(offsets)
     const request = { method: 'PUT', path: groupPath(group), type: JSON_TYPE, body } as const
-    await this.#brokers.send({ ...request, call })
+    await this.#brokers.send({ ...request, isIdempotent: true, call })
   }
 }
 
@@ -173,7 +165,7 @@ const isUnknownTopic = (error: unknown): boolean =>
 
 function topicOf(value: unknown, isWrite: boolean): TopicInfo {
   const json = typeof value === 'object' && value !== null ? value : {}
-  const { id, name, partitions, settings } = json as Readonly<Record<string, unknown>>
+  const { id, name, partitions, settings, replicas, placement } = json as Readonly<Record<string, unknown>>
   const isTopic = typeof id === 'string' && typeof name === 'string'
   if (!isTopic || typeof settings !== 'object' || settings === null) throw invalidResponse(isWrite)
   const entries = Object.entries(settings).map(([key, text]) => [key, String(text)] as const)
@@ -182,6 +174,9 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
     name,
     partitions: unsignedOf(partitions, isWrite),
     settings: Object.fromEntries(entries),
+ ...(replicas !== undefined && { replicas: unsignedOf(replicas, isWrite) }),
+ // The gateway only passes the placement on to its client.
+ ...(Array.isArray(placement) && { placement: placement as Placement[] }),
   }
 }
 

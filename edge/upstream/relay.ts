@@ -4,6 +4,7 @@
 // neither limit.
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
+import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
 import { responseOfError, invalidResponse, type BrokerResponse } from './responses.ts'
@@ -21,6 +22,8 @@ export interface RelayRule {
 /** Connection-specific and CORS headers, which are not forwarded to the client. */
 const DROPPED_HEADERS =
   /^(connection|keep-alive|transfer-encoding|content-length|date|vary|access-control-.*)$/
+/** Routing headers reveal internal addresses. */
+const ROUTING_HEADERS: readonly string[] = Object.values(ROUTING)
 
 /** Forwards whole requests to brokers. */
 export class Relay {
@@ -47,7 +50,9 @@ export class Relay {
 
   /** Forwards a POST with `body`. Throws like `Upstream.append`. */
   post({ req }: Context, rule: RelayRule, body: Uint8Array): Promise<Response> {
-    return this.#forward({ method: 'POST', ...copyRequest(req, rule), body }, rule)
+    const request = { method: 'POST', ...copyRequest(req, rule), body } as const
+    const isIdempotent = request.headers?.['idempotency-key'] !== undefined
+    return this.#forward({ ...request, isIdempotent }, rule)
   }
 
   /** Returns the broker's response, including a rejection. Throws if the broker is unavailable. */
@@ -89,7 +94,7 @@ function copyRequest(
 }
 
 function toResponse({ status, headers, body, stream }: BrokerResponse): Response {
-  const kept = [...headers].filter(([name]) => !DROPPED_HEADERS.test(name))
+  const kept = [...headers].filter(([name]) => !DROPPED_HEADERS.test(name) && !ROUTING_HEADERS.includes(name))
   const buffered = body as Uint8Array<ArrayBuffer>
   return new Response(stream === undefined ? buffered : stream, { status, headers: kept })
 }

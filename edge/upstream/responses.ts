@@ -29,9 +29,9 @@ const NOT_APPLIED: readonly string[] = ['unavailable', 'too-busy']
 
 /**
  * Statuses with which Cloudflare reports, also to Workers, that it never reached the origin:
- * connection refused, no route, and unknown name or tunnel.
+ * connection refused, no route, and unknown name or tunnel. A broker of another cluster sends 421.
  */
-const NEVER_REACHED: readonly number[] = [521, 523, 530]
+const NEVER_REACHED: readonly number[] = [421, 521, 523, 530]
 
 const codeNamed = (name: unknown): number | null =>
   typeof name === 'string' && Object.hasOwn(ErrorCode, name)

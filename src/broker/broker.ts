@@ -32,7 +32,7 @@ import { offsetsLog } from './groups/offsets-log.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { Partitions } from './partitions/partitions.ts'
-import { pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
+import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
 import { ProducePath } from './kafka/produce-path.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
@@ -40,7 +40,7 @@ import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { Maintenance } from './partitions/maintenance.ts'
 import { ListenerView } from './metadata/topic-view.ts'
-import { BrokerUpstream } from './upstream/broker-upstream.ts'
+import { ClusterUpstream } from './upstream/cluster-upstream.ts'
 
 /** Interval between deadline checks of pending Produce requests. */
 const EXPIRE_EVERY_MS = 100
@@ -60,7 +60,7 @@ export class Broker {
   #groups: GroupCoordinator | null = null
   #coordinators: Coordinators | null = null
   #listener: KafkaListener | null = null
-  #upstream: BrokerUpstream | null = null
+  #upstream: ClusterUpstream | null = null
   #partitions: Partitions | null = null
   #cancelExpiry: Cancel = () => undefined
   #maintenance: Maintenance | null = null
@@ -250,7 +250,9 @@ export class Broker {
       liveBrokers: () => member.image().liveBrokers().length,
       background: (name, work) => this.#background(name, work),
     })
-    this.#upstream = new BrokerUpstream({
+    this.#upstream = new ClusterUpstream({
+      member,
+      forwarded: forwardedMetric(telemetry),
       partitions,
       clock,
       controller,
@@ -305,7 +307,8 @@ export class Broker {
       member.image(),
     )
     this.#background('upkeep', this.#maintenance.start(settings))
-    this.#tiering?.start(partitions, { coordinators, upstream: this.#upstream })
+    this.#tiering?.start(partitions, { coordinators, upstream: this.#upstream.local })
+    this.#upstream.start()
     listener.serve()
     this.#ready = true
   }

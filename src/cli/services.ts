@@ -90,6 +90,7 @@ export interface GatewayStart {
   readonly http: HostPort
   readonly store: string | null
   readonly brokers: readonly string[]
+  readonly discovery?: boolean
   readonly authFile: string | null
   readonly open: boolean
   readonly cache: string | null

@@ -30,6 +30,12 @@ const checkListeners = (value: string): string | null => {
 const checkAddress = (value: string): string | null =>
   /^(\[[0-9A-Fa-f:.]+\]|[^\s:/]+):\d{1,5}$/.test(value) ? null : 'it must be HOST:PORT'
 
+const checkDialable = (value: string): string | null =>
+  checkAddress(value) ??
+  (/^(0\.0\.0\.0|\[::\]):|:0+$/.test(value) || Number(value.split(':').at(-1)) > 65_535
+    ? 'it must name one host and a port from 1 to 65535'
+    : null)
+
 const checkPeers = (value: string): string | null =>
   value === '' || value.split(',').every((item) => /^\d+@[^\s@]+:\d{1,5}$/.test(item))
     ? null
@@ -112,6 +118,9 @@ const network: readonly Setting[] = [
     check: checkListeners,
   }),
   string('http.listen', '127.0.0.1:8080', 'HTTP listen address.', { check: checkAddress }),
+  string('http.advertised', null, 'HTTP address that gateways dial, if not http.listen.', {
+    check: checkDialable,
+  }),
   string(
     'internal.listen',
     null,

@@ -48,6 +48,7 @@ export interface BrokerSettings {
   readonly listeners: readonly NamedAddress[]
   /** Defaults to `listeners`. */
   readonly advertisedListeners: readonly NamedAddress[]
+  readonly httpAdvertised: Address | null
   readonly httpListen: { readonly host: string; readonly port: number }
   readonly internal: InternalListener
   readonly allowsUnauthenticated: boolean
@@ -181,6 +182,8 @@ export const brokerValues = (lookup: (name: string) => string | null): BrokerSet
     diskReserveBytes: number('disk.reserve.bytes'),
     listeners: parseListeners(text('listeners')),
     advertisedListeners: parseListeners(lookup('advertised.listeners') ?? text('listeners')),
+    httpAdvertised:
+      lookup('http.advertised') === null ? null : parseAddress(text('http.advertised')),
     httpListen: parseAddress(text('http.listen')),
     internal: internalOf(lookup),
     allowsUnauthenticated: boolean('network.unauthenticated.allow'),

@@ -61,6 +61,20 @@ export interface TopicInfo {
   readonly partitions: number
   /** Settings that override the defaults, keyed by their Kafka names. */
   readonly settings: Readonly<Record<string, string>>
+  /** The replication factor. A single broker and the archive omit it. */
+  readonly replicas?: number
+  /** One entry per partition. Omitted like `replicas`, and in lists of topics. */
+  readonly placement?: readonly Placement[]
+}
+
+/** The brokers of one partition, by id. */
+export interface Placement {
+  readonly partition: number
+  /** Null while no broker leads. */
+  readonly leader: number | null
+  readonly replicas: readonly number[]
+  /** The running replicas that count towards the write quorum. */
+  readonly isr: readonly number[]
 }
 
 /** A topic to create. */
@@ -68,6 +82,8 @@ export interface NewTopicInfo {
   readonly name: string
   /** The partition count. Defaults to the broker's setting. */
   readonly partitions?: number
+  /** The replication factor. Defaults to the broker's setting. */
+  readonly replicas?: number
   readonly settings: Readonly<Record<string, string>>
 }
 

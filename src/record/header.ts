@@ -277,3 +277,7 @@ function patchTimestamp(
   const updated = crc32cCombine(change, crc(bytes, at), length - HEADER_BYTES)
   putInt32(bytes, at + Field.crc, updated)
 }
+
+/** Whether a batch has a producer id, so that the log deduplicates it. Accepts any bytes. */
+export const isIdempotent = (batch: Uint8Array): boolean =>
+  batch.length >= HEADER_BYTES && int32At(batch, Field.producerId) >= 0

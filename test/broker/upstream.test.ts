@@ -93,7 +93,7 @@ describe('BrokerUpstream', () => {
     const waits = new Waits(clock)
     const partitions = must(broker.partitions, 'partitions')
     const metrics = { requests: { value: 0 }, bytes: { value: 0 } }
-    const reads = new Reads({ partitions, clock, waits, memory, metrics })
+    const reads = new Reads({ member: broker.member, partitions, clock, waits, memory, metrics })
     const topic = must(partitions.byName('orders'), 'topic')
     const read = (from = 0) => reads.read(topic, 0, { from, bytesMax: MiB, waitMs: 0 }, undefined)
     const held = [await read()]

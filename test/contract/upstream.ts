@@ -64,7 +64,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
     it('topics() lists topics by name with their overridden settings', async () => {
       const settings = { 'retention.ms': '1000' }
       const made = await upstream.createTopic({ name: 'a', partitions: 3, settings })
-      expect(made).toEqual({
+      expect({ ...made, replicas: undefined, placement: undefined }).toEqual({
         id: expect.any(String) as unknown,
         name: 'a',
         partitions: 3,
@@ -72,7 +72,7 @@ export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>)
       })
       const all = await upstream.topics()
       expect(all.map(({ name }) => name)).toEqual(['a', 'orders'])
-      expect(all[0]).toEqual(made)
+      expect(all[0]).toEqual({ ...made, placement: undefined })
       expect(await upstream.topic('a')).toEqual(made)
       expect(await upstream.topic('b')).toBe(null)
     })

@@ -2,7 +2,8 @@
 // is unreachable or is not a gateway.
 import { describe, expect, test } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
-import type { Fetch } from '../../edge/upstream/brokers.ts'
+import { Brokers } from '../../edge/upstream/brokers.ts'
+import type { Fetch } from '../../edge/upstream/discovery.ts'
 import { HttpUpstream } from '../../edge/upstream/http-upstream.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Settings } from '../../src/config/settings.ts'
@@ -30,7 +31,7 @@ upstreamContract('HttpUpstream', async () => {
   })
   const fetch: Fetch = async (url, init) => gateway.fetch(new Request(url, init))
   return {
-    upstream: new HttpUpstream({ urls: ['http://broker'], fetch, clock }),
+    upstream: new HttpUpstream(new Brokers({ urls: ['http://broker'], fetch, clock })),
     stop: () => broker.close(),
     close: async () => {
       await broker.close()
@@ -57,7 +58,7 @@ describe('HttpUpstream', () => {
       return (answers[host] ?? appended)()
     }
     const urls = Object.keys(answers).map((host) => `http://${host}/`)
-    return { asked, upstream: new HttpUpstream({ urls, fetch, clock }) }
+    return { asked, upstream: new HttpUpstream(new Brokers({ urls, fetch, clock })) }
   }
   const append = (upstream: HttpUpstream): Promise<unknown> =>
     upstream.append(orders, batchOf(['a']))
@@ -81,12 +82,25 @@ describe('HttpUpstream', () => {
     expect(asked).toEqual(['a', 'b', 'c', 'd'])
   })
 
+  test('repeats an idempotent append, whose outcome stays unknown until it succeeds', async () => {
+    const batch = batchOf(['a'], { producerId: 7, producerEpoch: 0, baseSequence: 0 })
+    const a = (): Promise<Response> => failing('ECONNRESET')
+    expect(await over({ a, b: appended }).upstream.append(orders, batch)).toMatchObject({
+      baseOffset: 4,
+    })
+    const { upstream } = over({ a, b: () => problem(404, 'unknown-topic') })
+    await expect(upstream.append(orders, batch)).rejects.toMatchObject({ kind: 'fenced' })
+  })
+
   test('fails over a read, but not an append that may have arrived', async () => {
     const { asked, upstream } = over({ a: () => failing('ECONNRESET'), b: appended })
     await expect(append(upstream)).rejects.toMatchObject({ kind: 'fenced' })
     expect(asked).toEqual(['a'])
-    await expect(upstream.bounds(orders)).rejects.toMatchObject({ kind: 'retry' })
-    expect(asked).toEqual(['a', 'a', 'b'])
+    await append(upstream)
+    expect(asked).toEqual(['a', 'b'])
+    const reader = over({ a: () => failing('ECONNRESET'), b: appended })
+    await expect(reader.upstream.bounds(orders)).rejects.toMatchObject({ kind: 'retry' })
+    expect(reader.asked).toEqual(['a', 'b'])
   })
 
   test('throws `retry` when a Worker reaches its subrequest limit', async () => {
@@ -135,7 +149,7 @@ describe('HttpUpstream', () => {
 test("a broker's HTTP port has a gateway, which other gateways reach by the network", async () => {
   const broker = await startBroker({ memory: true })
   const url = `http://${broker.http.host}:${broker.http.port}`
-  const upstream = new HttpUpstream({ urls: [url], fetch, clock })
+  const upstream = new HttpUpstream(new Brokers({ urls: [url], fetch, clock }))
   expect(await upstream.autoCreateTopic('new')).toMatchObject({ name: 'new', partitions: 1 })
   await upstream.createTopic({ name: 'orders', settings: { 'max.message.bytes': '16000000' } })
   const large = 'x'.repeat(15_000_000)

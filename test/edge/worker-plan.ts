@@ -1,6 +1,6 @@
 // Simulates the Cloudflare limits that local workerd does not enforce. At most six subrequests may
 // await their headers, and further ones queue. The free plan allows 50 subrequests per request.
-import type { Fetch } from '../../edge/upstream/brokers.ts'
+import type { Fetch } from '../../edge/upstream/discovery.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 
 const WAITING_MAX = 6

@@ -4,9 +4,11 @@
 import { Hono } from 'hono'
 import type { Context, MiddlewareHandler } from 'hono'
 import { accepts } from 'hono/accepts'
+import { ROUTING } from '../../cluster/gateway-routing.ts'
 import { jsonError } from './json-error.ts'
 import { metricsFormat, METRICS_TYPES } from './metrics-format.ts'
 import type { MetricsFormat } from './metrics-format.ts'
+import { brokerList, withRouting, type ClusterView } from './routing.ts'
 
 /** The broker's current state. The texts are public and must not contain secrets. */
 export interface Health {
@@ -34,6 +36,8 @@ export interface HttpDeps {
   /** Serves `/` to browsers. Without it they get the JSON index. */
   page?(context: Context): Response | Promise<Response>
   health(): Health
+  /** Absent while the broker starts. */
+  readonly cluster?: ClusterView
   /** All metrics as text. */
   metrics(format: MetricsFormat): string
   /** Reports an unhandled route exception. The client gets a generic 500. */
@@ -52,8 +56,11 @@ export type HttpApp = Hono<{ Bindings: HttpBindings }>
 /** Creates the app with the built-in routes. */
 export function createHttpApp(deps: HttpDeps): HttpApp {
   const app: HttpApp = new Hono()
+  const { cluster } = deps
   app.use(async (context, next) => {
-    await next()
+    const route = context.req.header(ROUTING.route)
+    if (route === undefined || cluster === undefined) await next()
+    else await withRouting(context, next, cluster, route)
     context.res.headers.set('x-content-type-options', 'nosniff')
     // Disable caching unless the route sets its own policy.
     if (!context.res.headers.has('cache-control')) {
@@ -69,12 +76,15 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
   })
   app.get('/healthz', (context) => healthz(context, deps.health()))
   app.get('/readyz', (context) => readyz(context, deps.health()))
+  app.get('/brokers', (context) =>
+    cluster ? context.json(brokerList(cluster)) : context.notFound(),
+  )
   app.get('/metrics', (context) => {
     const format = metricsFormat(context.req.header('accept'))
     context.header('vary', 'accept')
     return context.body(deps.metrics(format), 200, { 'content-type': METRICS_TYPES[format] })
   })
-  for (const path of ['/', '/healthz', '/readyz', '/metrics']) {
+  for (const path of ['/', '/healthz', '/readyz', '/brokers', '/metrics']) {
     app.all(path, (context) => {
       context.header('allow', 'GET, HEAD')
       return jsonError(context, 405, 'method_not_allowed', 'This path takes GET and HEAD only.')
@@ -101,6 +111,7 @@ function index(context: Context, deps: HttpDeps): Response {
     paths: {
       '/healthz': '200 while the process is healthy, else 503',
       '/readyz': '200 while it serves clients, else 503 with the reason',
+      '/brokers': 'The brokers of the cluster and their HTTP addresses',
       '/metrics': 'Prometheus text, or OpenMetrics if the Accept header prefers it',
     },
   })

@@ -24,3 +24,7 @@ export const produceMetrics = (
     'Produce requests with a refused partition.',
   ),
 })
+
+/** Returns the counter of calls that the gateway forwards to other brokers. */
+export const forwardedMetric = (telemetry: Telemetry): Counter =>
+  telemetry.counter('stratalog_gateway_forwarded_total', 'Gateway calls sent to other brokers.')

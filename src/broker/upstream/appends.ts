@@ -15,7 +15,7 @@ import { leaderOf } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
 /** Time limit for an append, including backpressure and the write quorum's acknowledgement. */
-const APPEND_MAX_MS = 30_000
+export const APPEND_MAX_MS = 30_000
 /** Time allowed for appends in flight at shutdown. Matches the Kafka listener. */
 const DRAIN_MS = 2_000
 /** Validate as the newest Produce version, which allows all codecs. */
@@ -47,6 +47,7 @@ const MESSAGES: Readonly<Record<number, string>> = {
     'The sequence number is out of order for this producer: send the missing records first',
   [ErrorCode.INVALID_PRODUCER_EPOCH]:
     'A producer with the same id and a newer epoch has taken over: stop this one',
+  [ErrorCode.NOT_ENOUGH_REPLICAS]: 'Too few replicas of the partition are running: start the missing brokers, then retry',
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'This broker no longer leads the partition: retry',
 }
 

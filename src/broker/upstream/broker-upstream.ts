@@ -1,11 +1,12 @@
-// Implements the Upstream port for a gateway in the broker's process. It calls the controller and
-// the partition leaders directly, without the Kafka protocol. It does not forward requests: a
-// partition led by another broker fails with NOT_LEADER_OR_FOLLOWER.
+// The operations of the Upstream port that one broker can serve by itself. It calls the controller
+// and its own partition leaders directly, without the Kafka protocol. A partition led by another
+// broker fails with NOT_LEADER_OR_FOLLOWER; cluster-upstream.ts routes around that.
+import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Outcome } from '../../cluster/decision.ts'
-import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 import type {
@@ -13,10 +14,9 @@ import type {
   Batches,
   Bounds,
   Call,
-  GroupOffset,
-  GroupPosition,
   NewTopicInfo,
   Place,
+  Placement,
   ReadRequest,
   TopicInfo,
   Upstream,
@@ -29,11 +29,14 @@ import type { GroupsDeps } from './groups.ts'
 import { leaderOf, topicNamed, unknownTopic } from './partition-lookup.ts'
 import { Reads, boundsOf, withArchiveDeadline } from './reads.ts'
 import type { ReadsDeps } from './reads.ts'
+import { isAlone } from './router.ts'
 import { Waits } from './waits.ts'
 
 /** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps
-  extends Pick<GroupsDeps, 'groups' | 'partitions' | 'clock'>, Pick<ReadsDeps, 'memory'> {
+  extends
+    Pick<GroupsDeps, 'groups' | 'clock'>,
+    Pick<ReadsDeps, 'member' | 'memory' | 'partitions'> {
   readonly controller: Pick<ControllerApi, 'createTopics' | 'deleteTopics'>
   readonly creator: Pick<TopicCreator, 'createOne'>
   readonly produced: AppendsDeps['metrics']
@@ -46,22 +49,22 @@ export interface BrokerUpstreamDeps
 }
 
 /** The upstream over this broker's own partitions. */
-export class BrokerUpstream implements Upstream {
+export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOffsets'> {
+  readonly groups: Groups
   readonly #deps: BrokerUpstreamDeps
   readonly #waits: Waits
   readonly #appends: Appends
   readonly #reads: Reads
-  readonly #groups: Groups
 
   constructor(deps: BrokerUpstreamDeps) {
-    const { partitions, clock, memory } = deps
+    const { partitions, clock } = deps
     const waits = new Waits(clock)
     this.#deps = deps
     this.#waits = waits
     const { produced: metrics, mayBeBehind } = deps
     this.#appends = new Appends({ partitions, clock, waits, metrics, mayBeBehind })
-    this.#reads = new Reads({ partitions, clock, waits, memory, metrics: deps.fetched })
-    this.#groups = new Groups({ ...deps, waits })
+    this.#reads = new Reads({ ...deps, waits, metrics: deps.fetched })
+    this.groups = new Groups({ ...deps, waits })
   }
 
   async topics({ signal }: Call = {}): Promise<readonly TopicInfo[]> {
@@ -69,7 +72,7 @@ export class BrokerUpstream implements Upstream {
     const image = this.#deps.image()
     const names = image.topicNames().filter((name) => !INTERNAL_TOPICS.has(name))
     const inherited = this.#deps.inherited()
-    return names.flatMap((name) => infoOf(image.topicByName(name), inherited) ?? [])
+    return names.flatMap((name) => infoOf(image, name, inherited) ?? [])
   }
 
   async topic(name: string, { signal }: Call = {}): Promise<TopicInfo | null> {
@@ -78,15 +81,17 @@ export class BrokerUpstream implements Upstream {
   }
 
   #info(name: string): TopicInfo | null {
-    return infoOf(this.#deps.image().topicByName(name), this.#deps.inherited())
+    const image = this.#deps.image()
+    const info = infoOf(image, name, this.#deps.inherited())
+    return info === null || isAlone(image) ? info : { ...info, placement: placementOf(image, info) }
   }
 
   async createTopic(topic: NewTopicInfo, { signal }: Call = {}): Promise<TopicInfo> {
     this.#waits.check(signal)
-    const { name, partitions = -1, settings } = topic
+    const { name, partitions = -1, replicas = -1, settings } = topic
     rejectInternal(name)
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
-    const spec = { name, partitions, replicas: -1, assignments: [], configs }
+    const spec = { name, partitions, replicas, assignments: [], configs }
     const [created] = await metadataChange(this.#deps.controller.createTopics([spec], false))
     throwIfFailed(created)
     const info = this.#info(name)
@@ -164,22 +169,6 @@ export class BrokerUpstream implements Upstream {
     }
   }
 
-  groupOffsets(
-    group: string,
-    topic: string | null,
-    { signal }: Call = {},
-  ): Promise<readonly GroupPosition[]> {
-    return this.#groups.offsets(group, topic, signal)
-  }
-
-  commitOffsets(
-    group: string,
-    offsets: readonly GroupOffset[],
-    { signal }: Call = {},
-  ): Promise<void> {
-    return this.#groups.commit(group, offsets, signal)
-  }
-
   /** Rejects new calls, wakes all waiters and drains appends in flight. Idempotent. */
   async close(): Promise<void> {
     this.#waits.close()
@@ -187,20 +176,28 @@ export class BrokerUpstream implements Upstream {
   }
 }
 
-const infoOf = (
-  topic: TopicImage | undefined,
+function infoOf(
+  image: ClusterImage,
+  name: string,
   inherited: TopicInfo['settings'],
-): TopicInfo | null =>
-  topic === undefined
-    ? null
-    : {
-        id: topic.id,
-        name: topic.name,
-        partitions: topic.partitions.size,
-        settings: { ...inherited, ...Object.fromEntries(topic.configs) },
-      }
+): TopicInfo | null {
+  const topic = image.topicByName(name)
+  if (topic === undefined) return null
+  const settings = { ...inherited, ...Object.fromEntries(topic.configs) }
+  const info = { id: topic.id, name, partitions: topic.partitions.size, settings }
+  if (isAlone(image)) return info
+  return { ...info, replicas: topic.partitions.get(0)?.replicas.length ?? 1 }
+}
 
-function rejectInternal(name: string): void {
+const placementOf = (image: ClusterImage, { id, partitions }: TopicInfo): Placement[] =>
+  Array.from({ length: partitions }, (_, partition) => {
+    const { leader, replicas, copyset } = must(image.partition(id, partition), 'partition')
+    const isr = copyset.filter((member) => image.isLive(member))
+    return { partition, leader: image.isLive(leader) ? leader : null, replicas, isr }
+  })
+
+/** Throws INVALID_TOPIC_EXCEPTION for the name of an internal topic. */
+export function rejectInternal(name: string): void {
   if (!INTERNAL_TOPICS.has(name)) return
   const text = 'This name is reserved for an internal topic: choose another name'
   throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)

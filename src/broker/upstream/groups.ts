@@ -1,6 +1,5 @@
 // Reads and commits group offsets for the in-process gateway. It calls the coordinator as a
-// non-member, like Kafka's admin tools. The first commit creates the offsets topic. Calls wait
-// while the coordinator is loading.
+// non-member, like Kafka's admin tools. Calls wait while the coordinator is loading.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
@@ -9,12 +8,8 @@ import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets, fetchOffsets } from '../../group/offset-service.ts'
 import type { FetchTopic } from '../../group/offset-service.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { GroupOffset, GroupPosition, Place } from '../../ports/upstream.ts'
-import type { Partitions } from '../partitions/partitions.ts'
-import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
-import type { TopicCreator } from '../metadata/topic-creator.ts'
-import { leaderOf, topicNamed, unknownPartition, unknownTopic } from './partition-lookup.ts'
-import { boundsOf } from './reads.ts'
+import type { GroupOffset } from '../../ports/upstream.ts'
+import { unknownPartition, unknownTopic } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
 /** Maximum wait for the coordinator to load. */
@@ -25,8 +20,6 @@ const POLL_MS = 20
 /** Dependencies of Groups. */
 export interface GroupsDeps {
   readonly groups: GroupCoordinator
-  readonly creator: Pick<TopicCreator, 'createOne'>
-  readonly partitions: Partitions
   readonly clock: Clock
   readonly waits: Waits
   image(): ClusterImage
@@ -39,7 +32,7 @@ const MESSAGES: Readonly<Record<number, string>> = {
   [ErrorCode.INVALID_GROUP_ID]: 'The name of the group is too long',
   [ErrorCode.OFFSET_METADATA_TOO_LARGE]:
     'The metadata of an offset is too long: see the setting offset.metadata.max.bytes',
-  [ErrorCode.NOT_COORDINATOR]: 'Another broker coordinates this group: send the request there',
+  [ErrorCode.NOT_COORDINATOR]: 'The group is moving to another broker: try again',
 }
 
 const groupError = (code: number): KafkaError =>
@@ -57,24 +50,21 @@ export class Groups {
     this.#deps = deps
   }
 
-  /** Implements `Upstream.groupOffsets`. */
+  /** Implements `Upstream.groupOffsets`, without the end offsets. */
   async offsets(
     group: string,
     topic: string | null,
     signal: AbortSignal | undefined,
-  ): Promise<readonly GroupPosition[]> {
+  ): Promise<readonly GroupOffset[]> {
     const requested = topic === null ? null : [allPartitions(this.#topic(topic))]
-    // A read must not create the offsets topic.
-    if (this.#deps.image().topicByName(OFFSETS_TOPIC) === undefined) return []
     await this.#awaitCoordinator(group, signal)
     const { code, topics } = await fetchOffsets(this.#deps.groups, group, requested, false)
     if (code !== ErrorCode.NONE) throw groupError(code)
-    const positions: GroupPosition[] = []
+    const positions: GroupOffset[] = []
     for (const { topic: name, partitions } of topics) {
       for (const { partition, offset, metadata } of partitions) {
         if (offset < 0 || INTERNAL_TOPICS.has(name)) continue
-        const place = { topic: name, partition }
-        positions.push({ ...place, offset, metadata, end: await this.#endOf(place) })
+positions.push({ topic: name, partition, offset, metadata })
       }
     }
     return positions.sort((a, b) =>
@@ -88,9 +78,6 @@ export class Groups {
     offsets: readonly GroupOffset[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    if (offsets.length === 0) return
-    const { creator, image } = this.#deps
-    if (image().topicByName(OFFSETS_TOPIC) === undefined) await creator.createOne(OFFSETS_TOPIC)
     await this.#awaitCoordinator(groupId, signal)
     const codes = await commitOffsets(this.#deps.groups, {
       groupId,
@@ -127,19 +114,6 @@ export class Groups {
         throw groupError(found)
       }
       await waits.until(nowMs + POLL_MS, signal, () => () => undefined)
-    }
-  }
-
-  /** Returns the high watermark, or null if the partition is not available on this broker. */
-  async #endOf({ topic, partition }: Place): Promise<number | null> {
-    const { partitions } = this.#deps
-    try {
-      const leader = await leaderOf(partitions, topicNamed(partitions, topic), partition)
-      await leader.readable()
-      return boundsOf(leader).end
-    } catch (error) {
-      if (error instanceof KafkaError) return null
-      throw error
     }
   }
 }

@@ -5,6 +5,10 @@ import { KafkaError } from '../../base/errors.ts'
 import type { Leader } from '../../replication/leader.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 
+/** Whether `error` is a KafkaError with one of `codes`. */
+export const hasCode = (error: unknown, ...codes: readonly number[]): boolean =>
+  error instanceof KafkaError && codes.includes(error.code)
+
 /** Builds the error for an unknown topic. */
 export const unknownTopic = (): KafkaError =>
   new KafkaError(

@@ -25,12 +25,15 @@ import { wholeBatches } from '../../record/whole-batches.ts'
 
 /** A read fails after waiting this long for memory. */
 const MEMORY_WAIT_MS = 1_000
+/** In a cluster, a long poll checks this often that the broker is not cut off. */
+const LEASE_CHECK_MS = 2_000
 
 /** Dependencies of Reads. */
 export interface ReadsDeps {
   readonly partitions: Partitions
   readonly clock: Clock
   readonly waits: Waits
+  readonly member: { readonly isClustered: boolean; readonly hasLease: boolean }
   readonly memory: ResponseMemory
   readonly metrics: { readonly requests: Counter; readonly bytes: Counter }
 }
@@ -56,10 +59,10 @@ export class Reads {
     request: ReadRequest,
     call: Call = {},
   ): Promise<Batches> {
-    const { partitions, clock, waits, metrics } = this.#deps
+    const { partitions, clock, waits, metrics, member } = this.#deps
     const { signal } = call
     metrics.requests.value++
-    const deadlineMs = clock.monotonicMs() + request.waitMs
+    let deadlineMs = clock.monotonicMs() + request.waitMs
     const from = offset(request.from)
     for (;;) {
       waits.check(signal)
@@ -76,7 +79,10 @@ export class Reads {
       if (leader.offsets.highWatermark !== highWatermark) continue
       // Cache the read position, so the read after the wake-up needs no search.
       if (from === highWatermark) primeCursor(leader, from)
-      await waits.until(deadlineMs, signal, (wake) => leader.watch(wake))
+      const checkMs = member.isClustered ? clock.monotonicMs() + LEASE_CHECK_MS : Infinity
+      await waits.until(Math.min(deadlineMs, checkMs), signal, (wake) => leader.watch(wake))
+      // New records may be going to another leader. The response makes a gateway look for it.
+      if (!member.hasLease) deadlineMs = -Infinity
     }
   }
 

@@ -14,6 +14,11 @@ export class Waits {
     this.#clock = clock
   }
 
+  /** Whether the broker is stopping. */
+  get isClosed(): boolean {
+ return this.#closed
+ }
+
   /** Throws OperatingError `closed` if the call was aborted or the broker is stopping. */
   check(signal: AbortSignal | undefined): void {
     if (this.#closed) throw new OperatingError('closed', 'The broker is stopping: retry later')

@@ -13,6 +13,7 @@ interface Flags {
   readonly brokers?: string
   readonly auth?: string
   readonly cache?: string
+  readonly discovery: boolean
   readonly open: boolean
 }
 
@@ -23,6 +24,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
     .option('--http <host:port>', 'HTTP listen address', '127.0.0.1:8080')
     .option('--store <url>', 'object store for archive reads and for writes without a broker')
     .option('--brokers <urls>', 'HTTP addresses of brokers, such as http://broker-1:8080,…')
+    .option('--no-discovery', 'use only --brokers, not the addresses that the brokers advertise')
     .option('--auth <file>', 'authentication and permissions file (YAML)')
     .addOption(
       new Option('--cache <url>', 'shared Redis cache, such as redis://host:6379/0').env(
@@ -50,6 +52,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         http,
         store: flags.store ?? null,
         brokers,
+        ...(!flags.discovery && { discovery: false }),
         authFile: flags.auth ?? null,
         open: flags.open,
         cache: flags.cache ?? null,

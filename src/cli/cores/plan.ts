@@ -28,7 +28,7 @@ export type FreePort = (core: number, listener: string) => number
 /** Plans the brokers. Throws UsageError if the settings cannot be shared among them. */
 export function planCores(machine: BrokerSettings, count: number, free: FreePort): CorePlan[] {
   checkShareable(machine)
-  const { listeners, httpListen, internal } = machine
+  const { listeners, httpListen, httpAdvertised, internal } = machine
   const step = portStep([...listeners, httpListen, internal.listen].map(({ port }) => port))
   const addressOf = (core: number, listener: string, { host, port }: HostPort): string => {
     const shifted = port === 0 ? free(core, listener) : port + core * step
@@ -55,6 +55,7 @@ export function planCores(machine: BrokerSettings, count: number, free: FreePort
       listeners: listOf(core, listeners),
       'advertised.listeners': listOf(core, advertised),
       'http.listen': addressOf(core, 'http', httpListen),
+      ...(httpAdvertised && { 'http.advertised': addressOf(core, 'http', httpAdvertised) }),
       'internal.listen': addressOf(core, 'internal', internal.listen),
       ...(internal.advertised.host !== '' && {
         'internal.advertised': addressOf(core, 'internal', dialed),

@@ -1,0 +1,56 @@
+// Tells standalone gateways how to reach the other brokers and which of them leads a partition.
+// The information is only a hint, because every broker forwards the requests that it cannot serve.
+// src/cluster/gateway-routing.ts defines the exchange.
+import type { Context, Next } from 'hono'
+import { ROUTING, type BrokerList } from '../../cluster/gateway-routing.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import { jsonError } from './json-error.ts'
+
+/** This broker's view of the cluster. */
+export interface ClusterView {
+  image(): ClusterImage
+  /** False if the broker has lost contact with the controller, so its image may be outdated. */
+  readonly hasLease: boolean
+}
+
+function addressOf(image: ClusterImage, id: number): string | null {
+  const http = image.broker(id)?.http ?? null
+  if (http === null) return null
+  return http.host.includes(':') ? `[${http.host}]:${http.port}` : `${http.host}:${http.port}`
+}
+
+/** Builds the response of `GET /brokers`. */
+export function brokerList(view: ClusterView): BrokerList {
+  const image = view.image()
+  const brokers = [...image.state.brokers.keys()]
+    .sort((a, b) => a - b)
+    .map((id) => ({ id, http: addressOf(image, id), live: image.isLive(id) }))
+  return { clusterId: image.clusterId, isolated: !view.hasLease, brokers }
+}
+
+/** Serves a gateway's request, unless it is meant for another cluster. */
+export async function withRouting(
+  context: Context,
+  next: Next,
+  view: ClusterView,
+  route: string,
+): Promise<void> {
+  const expected = context.req.header(ROUTING.cluster)
+  if (expected !== undefined && expected !== view.image().clusterId) {
+    context.res = jsonError(context, 421, 'misdirected', 'This broker belongs to another cluster.')
+    return
+  }
+  await next()
+  addRouting(context.res.headers, view, route)
+}
+
+function addRouting(headers: Headers, view: ClusterView, route: string): void {
+  const image = view.image()
+  if (image.state.brokers.size <= 1) return
+  headers.set(ROUTING.cluster, image.clusterId)
+  if (!view.hasLease) return headers.set(ROUTING.isolated, 'true')
+  const [topic = '', index] = route.split('/')
+  const leader = image.topicByName(topic)?.partitions.get(Number(index))?.leader ?? -1
+  const address = addressOf(image, leader)
+  if (address !== null) headers.set(ROUTING.leader, address)
+}

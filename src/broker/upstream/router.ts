@@ -1,0 +1,175 @@
+// Runs a gateway's operation on the broker that leads its partition, and repeats it through a
+// failover. The metadata image names the leader. An operation travels at most one hop: a broker
+// that does not lead rejects it, and the origin tries again when its image changes.
+//
+// A write whose outcome is unknown is repeated only if it is idempotent. From then on it ends in
+// success or in `fenced`, because a later rejection says nothing about the earlier attempt.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import { isUnanswered, type CallOptions } from '../../peer/peers.ts'
+import type { Cancel, Clock } from '../../ports/clock.ts'
+import { hasCode, unknownPartition, unknownTopic } from './partition-lookup.ts'
+import type { Waits } from './waits.ts'
+
+/** How long an operation waits for a new leader. */
+const FAILOVER_MS = 5_000
+/** Bounds of the exponential backoff. A change of the leader ends it early. */
+const BACKOFF_MS_MIN = 5
+const BACKOFF_MS_MAX = 200
+/** Time for a replaced leader to report the outcome of a write. */
+const REPLACED_GRACE_MS = 500
+/** Time past the deadline in which the leader can still report its own cause. */
+const RESPONSE_GRACE_MS = 250
+
+/** Rejections that end when the failover does. Nothing was applied. */
+const MOVING: readonly number[] = [
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.NOT_COORDINATOR,
+  ErrorCode.COORDINATOR_NOT_AVAILABLE,
+  ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
+]
+
+/** A partition. Unlike its name, a topic's id is never reused. */
+export interface Target {
+  readonly topicId: string
+  readonly partition: number
+}
+
+/** One operation, in its local and its forwarded form. */
+export interface Operation<T> {
+  readonly kind: 'query' | 'write' | 'idempotent write'
+  /** Monotonic time after which no attempt starts. */
+  readonly deadlineMs: number
+  readonly signal: AbortSignal | undefined
+  local(): Promise<T>
+  remote(leader: number, options: CallOptions): Promise<T>
+}
+
+/** Dependencies of Router. */
+export interface RouterDeps {
+  readonly selfId: number
+  readonly clock: Clock
+  readonly waits: Waits
+  image(): ClusterImage
+}
+
+/** Whether the cluster has only one broker. */
+export const isAlone = (image: ClusterImage): boolean => image.state.brokers.size <= 1
+
+/** Sends operations to partition leaders. */
+export class Router {
+  readonly #deps: RouterDeps
+  /** One check for each operation that is forwarded or backing off. */
+  readonly #watchers = new Set<() => void>()
+  readonly #calls = new Set<Promise<unknown>>()
+
+  constructor(deps: RouterDeps) {
+    this.#deps = deps
+  }
+
+  /** Call this after every change of the image. */
+  changed(): void {
+    for (const check of [...this.#watchers]) check()
+  }
+
+  /** Ends the forwarded calls of a stopping broker. Writes get a grace period to complete. */
+  async drain(): Promise<void> {
+    this.changed()
+    await Promise.allSettled(this.#calls)
+  }
+
+  /** Returns the result of the first successful attempt. */
+  async run<T>(target: Target, operation: Operation<T>): Promise<T> {
+    const { clock, waits, selfId, image } = this.#deps
+    const { kind, deadlineMs, signal } = operation
+    let unknownOutcome: OperatingError | null = null
+    let giveUpMs = Infinity
+    for (let backoffMs = BACKOFF_MS_MIN; ; backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)) {
+      const leader = this.#leaderOf(target)
+      try {
+        waits.check(signal)
+        if (leader === selfId) return await operation.local()
+        if (leader < 0) throw this.#leaderless(target)
+        return await this.#forward(target, leader, operation)
+      } catch (error) {
+        const isUnknown = error instanceof OperatingError && error.kind === 'fenced'
+        if (isUnknown) unknownOutcome ??= error
+        const isDown = leader !== selfId && error instanceof OperatingError && error.kind === 'retry'
+        const mayRepeat = isUnknown ? kind !== 'write' : isDown || hasCode(error, ...MOVING)
+        const nowMs = clock.monotonicMs()
+        // A long poll can outlast several failovers, and each gets the full time.
+        if (kind === 'query' && nowMs > giveUpMs + FAILOVER_MS / 2) giveUpMs = Infinity
+        giveUpMs = Math.min(giveUpMs, nowMs + FAILOVER_MS, deadlineMs)
+        if (!mayRepeat || nowMs >= giveUpMs || isAlone(image())) throw unknownOutcome ?? error
+        const untilMs = Math.min(nowMs + backoffMs, giveUpMs)
+        await waits.until(untilMs, signal, (wake) => this.#onReplaced(target, leader, wake))
+      }
+    }
+  }
+
+  /** Makes one call. It ends early if the leader is replaced, because that leader may be hung. */
+  async #forward<T>(target: Target, leader: number, operation: Operation<T>): Promise<T> {
+    const { clock, waits } = this.#deps
+    const { kind, signal } = operation
+    const attempt = new AbortController()
+    const abort = (): void => attempt.abort()
+    let cancelGrace: Cancel = () => undefined
+    const unwatch = this.#onReplaced(target, leader, () => {
+      const isLast = kind === 'write' || (kind !== 'query' && waits.isClosed)
+ if (isLast) cancelGrace = clock.after(REPLACED_GRACE_MS, abort)
+      else abort()
+    })
+    signal?.addEventListener('abort', abort)
+    const deadlineMs = operation.deadlineMs + RESPONSE_GRACE_MS
+    const call = operation.remote(leader, { deadlineMs, signal: attempt.signal })
+    this.#calls.add(call)
+    try {
+      return await call
+    } catch (error) {
+      throw forwardingError(asError(error), leader, kind !== 'query', attempt.signal.aborted)
+    } finally {
+      this.#calls.delete(call)
+      unwatch()
+      cancelGrace()
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Calls `run` once, as soon as `leader` does not lead the target or this broker stops. */
+  #onReplaced(target: Target, leader: number, run: () => void): Cancel {
+    const check = (): void => {
+      const isOver = this.#deps.waits.isClosed || this.#leaderOf(target) !== leader
+      if (isOver && this.#watchers.delete(check)) run()
+    }
+    this.#watchers.add(check)
+    check()
+    return () => void this.#watchers.delete(check)
+  }
+
+  #leaderOf({ topicId, partition }: Target): number {
+    return this.#deps.image().partition(topicId, partition)?.leader ?? -1
+  }
+
+  #leaderless({ topicId, partition }: Target): KafkaError {
+    const topic = this.#deps.image().topicById(topicId)
+    if (topic === undefined) return unknownTopic()
+    const copyset = topic.partitions.get(partition)?.copyset
+    if (copyset === undefined) return unknownPartition()
+    const text = `The partition has no leader: start the brokers that hold it (${copyset.join(', ')})`
+    return new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, text)
+  }
+}
+
+/** Translates the failure of a forwarded call into the errors of the Upstream port. */
+function forwardingError(error: Error, leader: number, isWrite: boolean, aborted: boolean): Error {
+  if (isWrite && (aborted || isUnanswered(error))) {
+    const text = `Broker ${leader} did not respond, but may have applied the request`
+    return new OperatingError('fenced', text, error)
+  }
+  // The leader is stopping or rejects this broker. Neither is a fault of the request.
+  const isAway = error instanceof OperatingError && ['closed', 'refused'].includes(error.kind)
+  if (!aborted && !isAway) return error
+  return new OperatingError('retry', `Broker ${leader} is unavailable: try again later`, error)
+}
