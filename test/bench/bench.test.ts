@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { p99Between } from './cluster/stability.ts'
 import { startBareServer } from '../../src/cli/limits/bare-server.ts'
 import type { BareServer } from '../../src/cli/limits/bare-server.ts'
 import { createNetwork } from '../../src/platform/network.ts'
@@ -144,4 +145,12 @@ describe('the report', () => {
     const table = markdown([{ name: 'one-write', title: '16 KiB', figures: {}, checks: [check] }])
     expect(table).toContain('MISSED of bare 65 % (≥ 70 %)')
   })
+})
+
+test('p99Between() ignores the samples before the first scrape', () => {
+  const buckets = (...counts: number[]) =>
+    new Map([0.01, 0.1, Infinity].map((bound, at) => [bound, counts[at] ?? 0]))
+  expect(p99Between(buckets(0, 500, 500), buckets(99, 600, 600))).toBe(0.01)
+  expect(p99Between(buckets(9000, 9000, 9000), buckets(9098, 9100, 9100))).toBe(0.1)
+  expect(() => p99Between(buckets(1, 1, 1), buckets(1, 1, 1))).toThrow('no new samples')
 })

@@ -40,6 +40,8 @@ export interface Row {
   readonly name: string
   readonly title: string
   run(bench: Bench): Promise<Pick<RowReport, 'figures' | 'checks' | 'skipped'>>
+  /** Stops the servers that consecutive rows with this same function share. */
+  readonly release?: () => Promise<void>
 }
 
 /** Settings of our broker in every row, so that memory is comparable. */
@@ -76,22 +78,25 @@ export async function withTopic<T>(
   return result
 }
 
-/** Runs one load on one target, and measures what it cost the target. */
+/** Runs one load and measures its cost. With `pids`, CPU is their sum and memory their maximum. */
 export async function measure(
   bench: Bench,
-  target: Pick<Target, 'port' | 'pid'>,
+  target: Pick<Target, 'port' | 'pid'> & { readonly pids?: readonly number[] },
   mode: LoadMode,
   load: Partial<LoadOptions>,
 ): Promise<{ readonly figures: Figures; readonly result: LoadResult }> {
   const options = { seconds: bench.plan.seconds, warmup: bench.plan.warmup, ...load }
-  const cpu = cpuSeconds(target.pid)
-  let loadedMib = residentMib(target.pid)
+  const { pids = [target.pid] } = target
+  const totalCpu = (): number => pids.reduce((sum, pid) => sum + (cpuSeconds(pid) ?? 0), 0)
+  const largestMib = (): number => Math.max(...pids.map((pid) => residentMib(pid) ?? 0))
+  const cpu = cpuSeconds(target.pid) === null ? null : totalCpu()
+  let loadedMib = largestMib() || null
   const timer = setInterval(() => {
-    loadedMib = Math.max(loadedMib ?? 0, residentMib(target.pid) ?? 0) || null
+    loadedMib = Math.max(loadedMib ?? 0, largestMib()) || null
   }, SAMPLE_MS)
   try {
     const result = await bench.load.run(mode, { ...options, port: target.port })
-    const used = cpu === null ? null : (cpuSeconds(target.pid) ?? 0) - cpu
+    const used = cpu === null ? null : totalCpu() - cpu
     const reading = mode === 'fetch' || mode === 'random'
     const seconds = (result.seconds ?? options.seconds) + (reading ? 0 : options.warmup)
     const mib = (result.mib_per_s ?? 0) * seconds

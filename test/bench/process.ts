@@ -186,6 +186,13 @@ export function freePort(): Promise<number> {
   })
 }
 
+/** Returns `count` distinct free ports. */
+export async function freePorts(count: number): Promise<number[]> {
+  const ports = new Set<number>()
+  while (ports.size < count) ports.add(await freePort())
+  return [...ports]
+}
+
 /** Returns the ids of a process and its descendants. */
 function processTree(pid: number): number[] {
   const below = read(`/proc/${String(pid)}/task/${String(pid)}/children`) ?? ''

@@ -1,6 +1,9 @@
 // Lists the rows of `npm run bench` and their targets, in run order. A batch of 158 records of 100
 // bytes is just over 16 KiB.
 import type { Row } from './bench.ts'
+import { clusterScaleRows } from './cluster/scale.ts'
+import { clusterSpeedRows } from './cluster/speed.ts'
+import { clusterStabilityRows } from './cluster/stability.ts'
 import { withIdleConnections, withIdlePartitions } from './measures/idle-overhead.ts'
 import { coldGateway, streamsPeer } from './measures/gateway-peers.ts'
 import { gatewayRows } from './measures/gateway.ts'
@@ -94,4 +97,7 @@ export const ROWS: readonly Row[] = [
   ...gatewayRows,
   coldGateway,
   streamsPeer,
+  ...clusterSpeedRows,
+  ...clusterStabilityRows,
+  ...clusterScaleRows,
 ]

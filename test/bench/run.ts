@@ -63,15 +63,17 @@ async function main(): Promise<number> {
   const reports: RowReport[] = []
   const bench = await open(reports)
   let failures = 0
-  for (const row of rows) {
+  for (const [at, row] of rows.entries()) {
     say(`${row.name}: ${row.title}`)
     const { name, title } = row
     try {
       reports.push({ name, title, ...(await row.run(bench)) })
+      if (rows[at + 1]?.release !== row.release) await row.release?.()
     } catch (error) {
       // A failed row must not stop the remaining rows.
       failures++
       say(String(error))
+      await row.release?.()
       sweep()
       reports.push({ name, title, figures: {}, checks: [], skipped: firstLine(error) })
     }

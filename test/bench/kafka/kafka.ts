@@ -1,11 +1,13 @@
 // Runs Apache Kafka as a benchmark target, with broker and controller in one process. The JVM uses
 // the options of Kafka's start script and a 1 GiB heap. Maven packages are cached in the system's
 // temporary directory.
+import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { exists, freePort, makeDirectory, removeDirectory } from '../process.ts'
+import { must } from '../../../src/base/assert.ts'
+import { exists, freePorts, makeDirectory, removeDirectory } from '../process.ts'
 import { run, sleep, startListening } from '../process.ts'
 import { dropTopic, makeTopic } from '../targets/ours.ts'
 import type { Target } from '../targets/target.ts'
@@ -18,6 +20,18 @@ const GC_FLAGS = [
 ]
 /** Time for the broker to register with the controller. Topic creation fails until then. */
 const SETTLE_MS = 2000
+
+/** The ports and ids of one process. */
+interface Node {
+  readonly id: number
+  readonly port: number
+  /** The controller's `host:port`. */
+  readonly controller: string
+  readonly directoryId: string
+}
+
+/** Returns a Kafka UUID that cannot be mistaken for a flag. */
+const newId = (): string => randomBytes(16).toString('base64url').replaceAll('-', 'A')
 
 /** Kafka's packages on this machine. */
 export class KafkaHome {
@@ -49,18 +63,39 @@ export class KafkaHome {
     return run([...this.#java(['-Xmx512M']), main, ...args])
   }
 
-  /** Starts a broker; `settings` go into its properties. */
-  async start(parent: string, settings: Readonly<Record<string, string>> = {}): Promise<Target> {
+  /** Starts a single broker. */
+  async start(parent: string): Promise<Target> {
+    return must((await this.startCluster(parent, 1))[0], 'broker')
+  }
+
+  /** Starts brokers with the ids 1 to `count`. Each is also a voter. */
+  async startCluster(parent: string, count: number): Promise<Target[]> {
+    const ports = await freePorts(2 * count)
+    const nodes = ports.slice(0, count).map((port, at) => {
+      const controller = `127.0.0.1:${String(ports[count + at])}`
+      return { id: at + 1, port, controller, directoryId: newId() }
+    })
+    const clusterId = newId()
+    return Promise.all(nodes.map((node) => this.#startNode(parent, clusterId, node, nodes)))
+  }
+
+  async #startNode(
+    parent: string,
+    clusterId: string,
+    node: Node,
+    nodes: readonly Node[],
+  ): Promise<Target> {
+    const { port } = node
     const directory = makeDirectory(parent)
-    const port = await freePort()
-    const controller = await freePort()
     const properties = join(directory, 'server.properties')
-    const lines = Object.entries({ ...propertiesOf({ directory, port, controller }), ...settings })
+    const lines = Object.entries(propertiesOf(directory, node, nodes))
     writeFileSync(properties, lines.map(([name, value]) => `${name}=${value}\n`).join(''))
-    const id = await this.#newId()
+    const voters = nodes.map(
+      ({ id, controller, directoryId }) => `${id}@${controller}:${directoryId}`,
+    )
     await this.tool('kafka.tools.StorageTool', [
-      ...['format', '--cluster-id', id, '--config', properties],
-      ...['--initial-controllers', `1@127.0.0.1:${String(controller)}:${await this.#newId()}`],
+      ...['format', '--cluster-id', clusterId, '--config', properties],
+      ...['--initial-controllers', voters.join()],
     ])
     const began = performance.now()
     const running = await startListening(
@@ -88,32 +123,26 @@ export class KafkaHome {
     }
   }
 
-  async #newId(): Promise<string> {
-    const printed = await this.tool('kafka.tools.StorageTool', ['random-uuid'])
-    return printed.trim().split('\n').at(-1) ?? ''
-  }
-
   #java(options: readonly string[]): string[] {
     return ['java', ...options, '-cp', join(this.#home, 'jars', '*')]
   }
 }
 
-function propertiesOf(place: {
-  readonly directory: string
-  readonly port: number
-  readonly controller: number
-}): Record<string, string> {
-  const plain = `PLAINTEXT://127.0.0.1:${String(place.port)}`
-  const controller = `127.0.0.1:${String(place.controller)}`
+function propertiesOf(
+  directory: string,
+  { id, port, controller }: Node,
+  nodes: readonly Node[],
+): Record<string, string> {
+  const plain = `PLAINTEXT://127.0.0.1:${String(port)}`
   return {
     'process.roles': 'broker,controller',
-    'node.id': '1',
-    'controller.quorum.bootstrap.servers': controller,
+    'node.id': String(id),
+    'controller.quorum.bootstrap.servers': nodes.map((node) => node.controller).join(),
     'controller.listener.names': 'CONTROLLER',
     'inter.broker.listener.name': 'PLAINTEXT',
     listeners: `${plain},CONTROLLER://${controller}`,
     'advertised.listeners': `${plain},CONTROLLER://${controller}`,
-    'log.dirs': join(place.directory, 'data'),
+    'log.dirs': join(directory, 'data'),
     // Deleted topics leave the disk at once, so that runs do not add up.
     'log.segment.delete.delay.ms': '1000',
     'offsets.topic.replication.factor': '1',

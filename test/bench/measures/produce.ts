@@ -68,7 +68,7 @@ export async function produceFigures(
     targets.push({ target, idleMib: residentMib(target.pid), all: [] })
   }
   const kafka = targets.find(({ target }) => target.system === 'kafka')
-  if (kafka !== undefined) await warmUp(bench, kafka.target, row)
+  if (kafka !== undefined) await warmUp(bench, () => produceOnce(bench, kafka.target, row))
   for (let round = 0; round < bench.plan.rounds; round++) {
     for (const { target, idleMib, all } of targets) {
       await sleep(SETTLE_MS)
@@ -79,14 +79,11 @@ export async function produceFigures(
   return Object.fromEntries(targets.map(({ target, all }) => [target.system, medianFigures(all)]))
 }
 
-async function warmUp(
-  bench: Bench,
-  target: Target,
-  row: Pick<ProduceRow, 'ackAfter' | 'load'>,
-): Promise<void> {
+/** Repeats `run` until Kafka's JIT compiler has little more to gain. */
+export async function warmUp(bench: Bench, run: () => Promise<Figures>): Promise<void> {
   let before = 0
   for (let i = 1; i <= (bench.plan.isQuick ? 1 : KAFKA_WARMUPS_MAX); i++) {
-    const { perSecond } = await produceOnce(bench, target, row)
+    const { perSecond } = await run()
     if (i >= KAFKA_WARMUPS_MIN && perSecond < before * KAFKA_GAIN) return
     before = perSecond
   }

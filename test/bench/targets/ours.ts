@@ -8,10 +8,17 @@ export interface OurOptions {
   readonly parent: string
   readonly directory?: string
   readonly settings?: Readonly<Record<string, string>>
+  /** Further flags of `start`. */
+  readonly flags?: readonly string[]
+}
+
+/** A running Stratalog broker. */
+export interface OurTarget extends Target {
+  readonly httpPort: number
 }
 
 /** Starts our broker and waits until it serves. */
-export async function startOurs(options: OurOptions): Promise<Target> {
+export async function startOurs(options: OurOptions): Promise<OurTarget> {
   const directory = options.directory ?? makeDirectory(options.parent)
   const settings = Object.entries(options.settings ?? {})
   const began = performance.now()
@@ -19,15 +26,17 @@ export async function startOurs(options: OurOptions): Promise<Target> {
     [
       ...[STRATALOG, 'start', '--data-dir', directory],
       ...['--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0'],
+      ...(options.flags ?? []),
       ...settings.flatMap(([name, value]) => ['--set', `${name}=${value}`]),
     ],
-    { ready: /ready kafka=[^\s:]+:(\d+)/, cwd: ROOT },
+    { ready: /ready kafka=[^\s:]+:(\d+).* http=[^\s:]+:(\d+)/, cwd: ROOT },
   )
   const readyMs = performance.now() - began
   const port = Number(match[1])
   return {
     system: 'ours',
     port,
+    httpPort: Number(match[2]),
     pid: running.pid,
     directory,
     readyMs,

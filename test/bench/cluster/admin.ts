@@ -1,0 +1,82 @@
+// Manages topics on a cluster of any Kafka-compatible brokers. The load generators talk to one
+// broker, so the benchmark assigns each topic's leader itself.
+import { must } from '../../../src/base/assert.ts'
+import * as apis from '../../../src/cli/client/apis.ts'
+import { Client } from '../../../src/cli/client/client.ts'
+import { batchOf } from '../../broker/harness.ts'
+import { sleep } from '../process.ts'
+
+/** Time limit of each operation. */
+const LIMIT_MS = 120_000
+const RETRY_MS = 20
+
+/** Runs `work` with a client of the cluster at `port`. */
+export async function withClient<T>(
+  port: number,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const client = await Client.connect({ host: '127.0.0.1', port }, new AbortController().signal)
+  return work(client).finally(() => client.close())
+}
+
+/** Repeats `attempt` until it returns true. Throws after LIMIT_MS. */
+async function until(what: string, attempt: () => Promise<boolean>): Promise<void> {
+  const deadlineMs = performance.now() + LIMIT_MS
+  let cause: unknown = 'no error'
+  while (performance.now() < deadlineMs) {
+    try {
+      if (await attempt()) return
+    } catch (error) {
+      cause = error
+    }
+    await sleep(RETRY_MS)
+  }
+  throw new Error(`Timed out waiting for ${what}: ${String(cause)}`)
+}
+
+/** Waits until the broker at `port` lists `count` brokers. */
+export const awaitBrokers = (port: number, count: number): Promise<void> =>
+  until(`${count} brokers`, () => withClient(port, async ({ brokers }) => brokers.length === count))
+
+/** Creates a topic and writes to all partitions. `layout` lists each one's brokers, leader first. */
+export async function createAssigned(
+  client: Client,
+  name: string,
+  layout: readonly (readonly number[])[],
+  settings: Readonly<Record<string, string>>,
+): Promise<void> {
+  const assignments = layout.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
+  const topic = { name, numPartitions: -1, replicationFactor: -1, assignments, configs }
+  const { topics } = await client.callAny(apis.createTopics, { timeoutMs: 50_000, topics: [topic] })
+  const { errorCode, errorMessage } = must(topics[0], 'topic')
+  if (errorCode !== 0) throw new Error(`Cannot create ${name}: ${errorMessage ?? errorCode}`)
+  await writeToAll(client, name, layout.length)
+}
+
+/** Deletes a topic. */
+export async function deleteTopic(client: Client, name: string): Promise<void> {
+  await client.callAny(apis.deleteTopics, { topicNames: [name], timeoutMs: 50_000 })
+}
+
+/** Resolves once each partition has acknowledged one record with acks=all. */
+export function writeToAll(client: Client, name: string, partitions: number): Promise<void> {
+  const left = new Set(Array.from({ length: partitions }, (_, index) => index))
+  const records = batchOf(['x'])
+  const write = async (leader: number, indexes: readonly number[]): Promise<void> => {
+    const topicData = [{ name, partitionData: indexes.map((index) => ({ index, records })) }]
+    const broker = await client.node(leader)
+    const request = { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData }
+    const { responses } = await broker.call(apis.produce, request)
+    for (const { index, errorCode } of responses[0]?.partitionResponses ?? []) {
+      if (errorCode === 0) left.delete(index)
+    }
+  }
+  return until(`writes to ${name}`, async () => {
+    client.invalidate(name)
+    const { leaders } = await client.layout(name)
+    const byLeader = Map.groupBy(left, (index) => leaders[index] ?? -1)
+    await Promise.allSettled([...byLeader].map(([leader, indexes]) => write(leader, indexes)))
+    return left.size === 0
+  })
+}
