@@ -46,10 +46,12 @@ import { describeQuorumApi } from './handlers/55-describe-quorum.ts'
 import { updateFeaturesApi } from './handlers/57-update-features.ts'
 import { describeClusterApi } from './handlers/60-describe-cluster.ts'
 import { describeProducersApi } from './handlers/61-describe-producers.ts'
+import { unregisterBrokerApi } from './handlers/64-unregister-broker.ts'
 import { describeTransactionsApi } from './handlers/65-describe-transactions.ts'
 import { listTransactionsApi } from './handlers/66-list-transactions.ts'
 import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
+import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { produceApi } from './kafka/produce-path.ts'
 import { fetchApi } from './kafka/fetch-path.ts'
 import type { Api, ApiDeps } from './handlers/shared/api.ts'
@@ -100,12 +102,16 @@ const APIS: readonly (Api | ApiRange)[] = [
   updateFeaturesApi,
   describeClusterApi,
   describeProducersApi,
+  unregisterBrokerApi,
   describeTransactionsApi,
   listTransactionsApi,
   listConfigResourcesApi,
   describeTopicPartitionsApi,
 ]
 
+/** Stratalog's own APIs. They are served but not advertised. */
+const OWN_APIS: readonly Api[] = [alterClusterApi]
+
 /** Binds the APIs to a broker. Omits Produce and Fetch, which connections call directly. */
 export const servedApis = (deps: ApiDeps): readonly ServedApi[] =>
-  APIS.flatMap((api) => ('bind' in api ? [api.bind(deps, APIS)] : []))
+  APIS.concat(OWN_APIS).flatMap((api) => ('bind' in api ? [api.bind(deps, APIS)] : []))

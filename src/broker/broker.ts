@@ -247,7 +247,7 @@ export class Broker {
     const creator = new TopicCreator({
       controller,
       settings: () => settings.broker,
-      liveBrokers: () => member.image().liveBrokers().length,
+      brokerCount: () => member.image().state.brokers.size,
       background: (name, work) => this.#background(name, work),
     })
     this.#upstream = new ClusterUpstream({
@@ -269,6 +269,7 @@ export class Broker {
     const listener = this.#makeListener(partitions, {
       dispatch: new Dispatch(
         servedApis({
+          clock,
           selfId: nodeId,
           settings,
           controller,

@@ -4,6 +4,9 @@
 import type { BrokerRegistration, ProducerIdBlock } from './decide/brokers.ts'
 import type { ChangedConfigs, ConfigChange } from './decide/configs.ts'
 import type { EpochChange, EpochReference } from './decide/epochs.ts'
+import type { Move, PartitionName, Reassignment } from './decide/assignments.ts'
+import type { ElectionType, StuckPartition } from './decide/elections.ts'
+import type { FeatureUpdate } from './decide/features.ts'
 import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
 import type { BrokerIdentity, Outcome } from './decision.ts'
 import type { BrokerDetails } from './records.ts'
@@ -30,6 +33,15 @@ export interface ControllerApi {
   settleEpochs(broker: BrokerIdentity, items: readonly EpochReference[]): Promise<null>
   changeEpochs(broker: BrokerIdentity, items: readonly EpochChange[]): Promise<null>
   setProperty(name: string, expected: string | null, value: string | null): Promise<string | null>
+  reassign(items: readonly Reassignment[], allowsFactorChange: boolean): Promise<readonly Outcome[]>
+  setReplicationFactor(topic: string, factor: number): Promise<readonly Move[]>
+  electLeaders(type: ElectionType, items: readonly PartitionName[]): Promise<readonly Outcome[]>
+  acceptLoss(items: readonly StuckPartition[]): Promise<readonly Outcome[]>
+  drainBroker(id: number, draining: boolean): Promise<null>
+  removeBroker(id: number): Promise<null>
+  replaceBroker(ids: { readonly from: number; readonly to: number }): Promise<readonly Move[]>
+  rebalance(validateOnly: boolean): Promise<readonly Move[]>
+  updateFeatures(updates: readonly FeatureUpdate[], validateOnly: boolean): Promise<null>
 }
 
 const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
@@ -45,6 +57,15 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   settleEpochs: true,
   changeEpochs: true,
   setProperty: true,
+  reassign: true,
+  setReplicationFactor: true,
+  electLeaders: true,
+  acceptLoss: true,
+  drainBroker: true,
+  removeBroker: true,
+  replaceBroker: true,
+  rebalance: true,
+  updateFeatures: true,
 }
 
 /** The names of all methods of ControllerApi. */

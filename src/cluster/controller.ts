@@ -16,6 +16,15 @@ import type { ChangedConfigs, ConfigChange } from './decide/configs.ts'
 import { alterConfigs, setProperty } from './decide/configs.ts'
 import type { EpochChange, EpochReference } from './decide/epochs.ts'
 import * as epochs from './decide/epochs.ts'
+import type { Move, PartitionName, Reassignment } from './decide/assignments.ts'
+import type { ElectionType, StuckPartition } from './decide/elections.ts'
+import type { FeatureUpdate } from './decide/features.ts'
+import { reassign, setReplicationFactor } from './decide/assignments.ts'
+import { drainBroker, removeBroker, replaceBroker } from './decide/decommission.ts'
+import { acceptLoss, electLeaders } from './decide/elections.ts'
+import { updateFeatures } from './decide/features.ts'
+import { rebalance } from './decide/rebalance.ts'
+import { Reconciler } from './decide/reconciler.ts'
 import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
 import {
   createPartitions,
@@ -25,7 +34,6 @@ import {
   deletionRequest,
   notCreated,
 } from './decide/topics.ts'
-import { chunked } from './decision.ts'
 import type { BrokerIdentity, ControllerPolicy, Decision, Outcome } from './decision.ts'
 import { applyEntry } from './image-apply.ts'
 import type { ClusterImage } from './image.ts'
@@ -76,6 +84,7 @@ export class Controller implements ControllerApi {
   /** The committed image plus all pending decisions. Null if none are pending. */
   #speculativeImage: ClusterImage | null = null
   #speculativeTerm = -1
+  #periodic: { readonly term: number | null; readonly reconciler: Reconciler } | null = null
   #queue: QueuedEntry[] = []
   /** The entries of the proposal in flight. They are no longer in the queue. */
   #inFlight: readonly QueuedEntry[] = []
@@ -198,12 +207,56 @@ export class Controller implements ControllerApi {
     return this.#decide((image) => setProperty(image, name, expected, value))
   }
 
-  /** Opens the epochs that an earlier controller left undone. */
-  reconcile(_absent: ReadonlySet<number>): Promise<null> {
-    return this.#decide((image) => ({
-      entries: chunked(epochs.repairEpochs(image, this.#policy)),
-      result: null,
-    }))
+  reassign(
+    items: readonly Reassignment[],
+    allowsFactorChange: boolean,
+  ): Promise<readonly Outcome[]> {
+    return this.#decide((image) => reassign(image, this.#policy, items, allowsFactorChange))
+  }
+
+  setReplicationFactor(topic: string, factor: number): Promise<readonly Move[]> {
+    return this.#decide((image) => setReplicationFactor(image, this.#policy, topic, factor))
+  }
+
+  electLeaders(type: ElectionType, items: readonly PartitionName[]): Promise<readonly Outcome[]> {
+    return this.#decide((image) => electLeaders(image, this.#policy, type, items))
+  }
+
+  acceptLoss(items: readonly StuckPartition[]): Promise<readonly Outcome[]> {
+    return this.#decide((image) => acceptLoss(image, this.#policy, items))
+  }
+
+  drainBroker(id: number, draining: boolean): Promise<null> {
+    return this.#decide((image) => drainBroker(image, id, draining))
+  }
+
+  removeBroker(id: number): Promise<null> {
+    return this.#decide((image) => removeBroker(image, id))
+  }
+
+  replaceBroker(ids: { readonly from: number; readonly to: number }): Promise<readonly Move[]> {
+    return this.#decide((image) => replaceBroker(image, ids))
+  }
+
+  rebalance(validateOnly: boolean): Promise<readonly Move[]> {
+    return this.#decide((image) => rebalance(image, this.#policy, validateOnly))
+  }
+
+  updateFeatures(updates: readonly FeatureUpdate[], validateOnly: boolean): Promise<null> {
+    return this.#decide((image) => updateFeatures(image, updates, validateOnly))
+  }
+
+  /**
+   * Does the periodic work of decide/reconciler.ts. Call it about once a second, with the brokers
+   * that are due for replacement and the monotonic time.
+   */
+  reconcile(absent: ReadonlySet<number>, nowMs: number): Promise<null> {
+    return this.#decide((image) => {
+      const term = this.#log.leadingTerm()
+      if (this.#periodic?.term !== term)
+        this.#periodic = { term, reconciler: new Reconciler(this.#policy) }
+      return this.#periodic.reconciler.decide(image, absent, nowMs)
+    })
   }
 
   allocateProducerIds(broker: BrokerIdentity): Promise<ProducerIdBlock> {

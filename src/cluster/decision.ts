@@ -27,8 +27,10 @@ export interface ConfigEntry {
 export interface ControllerPolicy {
   /** A random UUID, new each time. */
   newTopicId(): string
-  /** The default partition count and replication factor. */
-  topicDefaults(): { readonly partitions: number; readonly replicas: number }
+  /** The current cluster-wide settings. */
+  cluster(): ClusterRules
+  /** Whether a topic takes the durability of its acknowledgements from this broker setting. */
+  inheritsAckFrom(configs: ConfigMap, brokerSetting: string): boolean
   /**
    * Validates all settings of a topic with `replicas` replicas. Returns an error message, or null.
    * Ignores errors that already exist in `before`.
@@ -42,6 +44,18 @@ export interface ControllerPolicy {
   quorum(configs: ConfigMap, replicas: number): Quorum
   /** The replication rules of a topic with these settings. */
   replication(configs: ConfigMap): ReplicationRules
+}
+
+/** The broker settings that govern placement and the controller's periodic work. */
+export interface ClusterRules {
+  readonly defaultPartitions: number
+  /** Null selects three replicas, or one on every broker of a smaller cluster. */
+  readonly defaultReplicas: number | null
+  readonly offsetsReplicas: number
+  readonly scatterWidth: number
+  readonly balancesLeaders: boolean
+  readonly leaderCheckIntervalMs: number
+  readonly finalizesFeatures: boolean
 }
 
 /** The topic settings that govern epochs and copysets. */

@@ -32,3 +32,6 @@ export const validateTopicName = (name: string): string | null => {
 /** The name with each '.' replaced by '_'. Null if it has neither and so cannot collide. */
 export const collisionKey = (name: string): string | null =>
   name.includes('.') || name.includes('_') ? name.replaceAll('.', '_') : null
+
+/** The topic that holds the offsets of groups. */
+export const OFFSETS_TOPIC = '__consumer_offsets'

@@ -280,10 +280,37 @@ const topics: readonly Setting[] = [
   boolean('auto.create.topics.enable', 'true', 'Whether unknown topics are created on first use.'),
   boolean('delete.topic.enable', 'true', 'Whether topics can be deleted.'),
   int('num.partitions', 1, 'Default partition count of new topics.', { min: 1, dynamic: true }),
-  int('default.replication.factor', 1, 'Default replication factor of new topics.', {
+  int(
+    'default.replication.factor',
+    1,
+    'Replication factor of new topics. Unless set, it grows with the cluster up to 3.',
+    {
+      min: 1,
+      max: 32_767,
+    },
+  ),
+  int('replica.scatter.width', 4, 'Number of other brokers that a broker shares partitions with.', {
     min: 1,
-    max: 32_767,
+    max: 1000,
+    dynamic: true,
   }),
+  boolean(
+    'auto.leader.rebalance.enable',
+    'true',
+    'Whether leadership returns to preferred leaders.',
+  ),
+  long(
+    'leader.imbalance.check.interval.seconds',
+    300,
+    'Time that a preferred leader must be live before leadership returns to it.',
+    { min: 1 },
+  ),
+  boolean(
+    'auto.feature.upgrade.enable',
+    'true',
+    'Whether a feature level is finalized once all brokers support it. That prevents a rollback.',
+    { dynamic: true },
+  ),
   int('producer.id.expiration.ms', 86_400_000, 'Idle time after which a producer id expires.', {
     min: 1,
   }),
@@ -313,7 +340,7 @@ const groups: readonly Setting[] = [
   short(
     'offsets.topic.replication.factor',
     3,
-    'Replication factor of the offsets topic, capped at the number of live brokers.',
+    'Replication factor of the offsets topic. A smaller cluster reaches it as brokers join.',
     {
       min: 1,
     },

@@ -67,7 +67,12 @@ export interface BrokerSettings {
   readonly autoCreatesTopics: boolean
   readonly allowsTopicDeletion: boolean
   readonly defaultPartitions: number
-  readonly defaultReplicas: number
+  /** Null if the default follows the size of the cluster. */
+  readonly defaultReplicas: number | null
+  readonly scatterWidth: number
+  readonly balancesLeaders: boolean
+  readonly leaderCheckIntervalMs: number
+  readonly finalizesFeatures: boolean
   readonly producerIdExpirationMs: number
   readonly groupInitialRebalanceDelayMs: number
   readonly groupSessionMinMs: number
@@ -151,7 +156,10 @@ const internalOf = (lookup: (name: string) => string | null): InternalListener =
 }
 
 /** Builds the typed settings. `lookup` returns the text of a setting, or null if it is unset. */
-export const brokerValues = (lookup: (name: string) => string | null): BrokerSettings => {
+export const brokerValues = (
+  lookup: (name: string) => string | null,
+  isSet: (name: string) => boolean = () => true,
+): BrokerSettings => {
   const text = (name: string): string => lookup(name) ?? ''
   const number = (name: string): number => numberOf(text(name))
   const boolean = (name: string): boolean => booleanOf(text(name))
@@ -201,7 +209,13 @@ export const brokerValues = (lookup: (name: string) => string | null): BrokerSet
     autoCreatesTopics: boolean('auto.create.topics.enable'),
     allowsTopicDeletion: boolean('delete.topic.enable'),
     defaultPartitions: number('num.partitions'),
-    defaultReplicas: number('default.replication.factor'),
+    defaultReplicas: isSet('default.replication.factor')
+      ? number('default.replication.factor')
+      : null,
+    scatterWidth: number('replica.scatter.width'),
+    balancesLeaders: boolean('auto.leader.rebalance.enable'),
+    leaderCheckIntervalMs: number('leader.imbalance.check.interval.seconds') * 1000,
+    finalizesFeatures: boolean('auto.feature.upgrade.enable'),
     producerIdExpirationMs: number('producer.id.expiration.ms'),
     groupInitialRebalanceDelayMs: number('group.initial.rebalance.delay.ms'),
     groupSessionMinMs: number('group.min.session.timeout.ms'),

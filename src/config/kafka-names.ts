@@ -60,7 +60,6 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     `replica.fetch.backoff.ms replica.fetch.max.bytes replica.fetch.min.bytes
      replica.fetch.response.max.bytes replica.fetch.wait.max.ms replica.lag.time.max.ms
      replica.selector.class replica.socket.receive.buffer.bytes replica.socket.timeout.ms
-     auto.leader.rebalance.enable leader.imbalance.check.interval.seconds
      leader.imbalance.per.broker.percentage unclean.leader.election.interval.ms
      eligible.leader.replicas.enable`,
   ],

@@ -81,7 +81,10 @@ export class Settings {
 
   /** The current typed settings of this broker. */
   get broker(): BrokerSettings {
-    this.#broker ??= brokerValues((name) => this.#brokerText(name))
+    this.#broker ??= brokerValues(
+      (name) => this.#brokerText(name),
+      (name) => this.#statics.has(name),
+    )
     return this.#broker
   }
 

@@ -106,11 +106,40 @@ export const topicValues = (
  * `available` mode, which may lose acknowledged records. min.insync.replicas raises W, up to N.
  */
 export const quorumOf = (
-  settings: Pick<TopicSettings, 'replicationMode' | 'minInsyncReplicas'>,
+  settings: Pick<TopicSettings, 'replicationMode' | 'minInsyncReplicas' | 'writeQuorum'>,
   replicas: number,
 ): { readonly write: number; readonly seal: number } => {
-  const { replicationMode, minInsyncReplicas } = settings
+  const { replicationMode, minInsyncReplicas, writeQuorum } = settings
   const base = { majority: Math.floor(replicas / 2) + 1, strong: replicas, available: 1 }
-  const write = Math.min(replicas, Math.max(base[replicationMode], minInsyncReplicas))
+  // A partition with one replica has two members while it moves, and then needs both.
+  const explicit = Math.max(writeQuorum, replicationMode === 'available' ? 1 : 2)
+  const wanted = writeQuorum > 0 && replicationMode !== 'strong' ? explicit : base[replicationMode]
+  const write = Math.min(replicas, Math.max(wanted, minInsyncReplicas))
   return { write, seal: replicationMode === 'available' ? 1 : replicas - write + 1 }
+}
+
+/**
+ * Returns the reason why the quorum settings do not fit N `replicas`, or null. As in Kafka,
+ * min.insync.replicas may exceed N.
+ */
+export const quorumFault = (settings: TopicSettings, replicas: number): string | null => {
+  const { writeQuorum, readQuorum, replicationMode } = settings
+  if (writeQuorum === 0 || writeQuorum > replicas) {
+    return `write.quorum=${writeQuorum} does not fit ${replicas} replica(s): use 1 to ${replicas}, or -1`
+  }
+  if (writeQuorum > 0 && writeQuorum < replicas && replicationMode === 'strong') {
+    return `write.quorum=${writeQuorum} contradicts replication.mode=strong: set one of them`
+  }
+  if (writeQuorum === 1 && replicas > 1 && replicationMode !== 'available') {
+    return (
+      `write.quorum=1 with ${replicas} replicas can lose acknowledged records: ` +
+      'raise it, or accept that with replication.mode=available'
+    )
+  }
+  const { write } = quorumOf(settings, replicas)
+  if (readQuorum === 1 || (readQuorum >= write && readQuorum <= replicas)) return null
+  return (
+    `read.quorum=${readQuorum} does not fit ${replicas} replica(s) with a write quorum of ` +
+    `${write}: use 1, or ${write} to ${replicas}`
+  )
 }

@@ -1,6 +1,7 @@
 // Looks up Kafka APIs by key and selects their header versions. The registry lists everything the
 // codec supports. The broker's handlers decide which APIs and versions are actually served.
 import { assert } from '../base/assert.ts'
+import { ownMessages } from './cluster-admin.ts'
 import { allMessages } from './messages/all.ts'
 import type { Schema } from './schema.ts'
 
@@ -25,7 +26,7 @@ const API_VERSIONS_KEY = 18
 
 const byKey: (Api | undefined)[] = []
 
-for (const [name, request, response] of allMessages) {
+for (const [name, request, response] of [...allMessages, ...ownMessages]) {
   const { key, min, max, flexibleFrom } = request
   assert(key !== null, 'A request has no API key')
   // librdkafka disables compression unless the Produce range starts at 0 (KAFKA-18659). Versions 0

@@ -220,7 +220,7 @@ describe('client quotas', () => {
   })
 })
 
-test('UpdateFeatures supports no feature, matching ApiVersions', async () => {
+test('UpdateFeatures refuses a feature that the broker lacks', async () => {
   const api = Api.updateFeatures
   const featureUpdates = [{ feature: 'metadata.version', maxVersionLevel: 1 }]
   const refused = await inAll(api, { featureUpdates })

@@ -77,7 +77,7 @@ describe('Controller and its brokers', () => {
     expect(firsts).toEqual([0, 1, 2, 3, 4, 5].map((n) => n * PRODUCER_ID_BLOCK))
   })
 
-  it('moves a fenced broker’s partitions if a seal quorum is live', async () => {
+  it('moves a fenced broker’s partitions while any member is live', async () => {
     const { controller, log } = start(3)
     await controller.createTopics([topic('a', { replicas: 3, partitions: 1 })], false)
     const partition = () => log.image().topicByName('a')?.partitions.get(0)
@@ -88,12 +88,14 @@ describe('Controller and its brokers', () => {
     const second = partition()?.leader ?? 0
     expect(second).not.toBe(first)
     expect(partition()?.leaderEpoch).toBe(1)
-    // One live replica is below the seal quorum of two, so the partition has no leader.
+    // The last replica cannot seal, but it leads so that it can serve reads.
     await fence(second, true)
-    expect(partition()).toMatchObject({ leader: -1, leaderEpoch: 2 })
+    const third = 6 - first - second
+    expect(partition()).toMatchObject({ leader: third, leaderEpoch: 2 })
+    await fence(third, true)
+    expect(partition()).toMatchObject({ leader: -1, leaderEpoch: 3 })
     await fence(first, false)
-    expect(partition()?.leaderEpoch).toBe(3)
-    expect(partition()?.leader).toBeGreaterThan(0)
+    expect(partition()).toMatchObject({ leader: first, leaderEpoch: 4 })
   })
 })
 

@@ -22,7 +22,7 @@ describe('Controller.createTopics()', () => {
       leaderEpoch: 0,
       replicas: [1],
       quorum: { write: 1, seal: 1 },
-      lineage: [{ epoch: 0, startOffset: 0, replicas: [1] }],
+      unsettled: null,
     })
   })
 

@@ -18,7 +18,16 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
   let ids = 0
   return {
     newTopicId: () => uuid(++ids),
-    topicDefaults: () => defaults,
+    cluster: () => ({
+      defaultPartitions: defaults.partitions,
+      defaultReplicas: defaults.replicas,
+      offsetsReplicas: 3,
+      scatterWidth: 4,
+      balancesLeaders: true,
+      leaderCheckIntervalMs: 300_000,
+      finalizesFeatures: true,
+    }),
+    inheritsAckFrom: () => false,
     validateTopicConfig: (configs) => {
       for (const [name, value] of configs) {
         if (!['retention.ms', 'cleanup.policy', 'w'].includes(name)) {
@@ -146,4 +155,11 @@ export const topic = (name: string, changes: Partial<NewTopic> = {}): NewTopic =
 export const start = (brokers = 1, isManual = false): { log: TestLog; controller: Controller } => {
   const log = new TestLog(cluster(brokers), isManual)
   return { log, controller: new Controller(log, testPolicy()) }
+}
+
+/** The largest relative deviation from the mean in how often brokers 1 to `count` occur. */
+export const imbalance = (ids: readonly number[], count: number): number => {
+  const counts = new Array<number>(count).fill(0)
+  for (const id of ids) counts[id - 1] = (counts[id - 1] ?? 0) + 1
+  return Math.max(...counts.map((n) => Math.abs((n * count) / ids.length - 1)))
 }

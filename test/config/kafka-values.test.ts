@@ -56,7 +56,8 @@ describe('setting validation matches Kafka', () => {
 
   test('the table has every topic setting of Kafka', () => {
     const covered = new Set(rows.filter(({ kind }) => kind === 'topic').map(({ name }) => name))
-    const own = /^(tier\.|ack\.after|flush\.bytes|replication\.mode|write\.caching|remote\.storage)/
+    const own =
+      /^(tier\.|ack\.after|flush\.bytes|replication\.mode|write\.caching|remote\.storage)|quorum$/
     const missing = TOPIC_SETTINGS.filter(({ name }) => !covered.has(name) && !own.test(name))
     expect(missing.map(({ name }) => name)).toEqual([])
   })

@@ -111,7 +111,7 @@ describe('settingFault()', () => {
   it('rejects unsupported values with a reason', () => {
     expect(fault('remote.log.delete.on.disable', 'true')).toMatch('stays readable')
     expect(fault('remote.log.delete.on.disable', 'false')).toBeNull()
-    expect(fault('unclean.leader.election.enable', 'true')).toMatch('replication.mode=available')
+    expect(fault('unclean.leader.election.enable', 'true')).toBeNull()
   })
 
   it('answers an unknown name with the nearest one', () => {
@@ -286,14 +286,17 @@ describe('quorumOf()', () => {
     const replicas = fc.integer({ min: 1, max: 9 })
     fc.assert(
       fc.property(mode, replicas, fc.integer({ min: 1, max: 12 }), (replicationMode, n, least) => {
-        const { write, seal } = quorumOf({ replicationMode, minInsyncReplicas: least }, n)
+        const { write, seal } = quorumOf(
+          { writeQuorum: -1, replicationMode, minInsyncReplicas: least },
+          n,
+        )
         expect(write + seal).toBe(n + 1)
         expect(write).toBeGreaterThanOrEqual(Math.min(least, n))
         expect(seal).toBeGreaterThanOrEqual(1)
       }),
     )
     const three = (replicationMode: 'majority' | 'strong' | 'available') =>
-      quorumOf({ replicationMode, minInsyncReplicas: 1 }, 3)
+      quorumOf({ writeQuorum: -1, replicationMode, minInsyncReplicas: 1 }, 3)
     expect(three('majority')).toEqual({ write: 2, seal: 2 })
     expect(three('strong')).toEqual({ write: 3, seal: 1 })
     expect(three('available')).toEqual({ write: 1, seal: 1 })

@@ -6,6 +6,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Writer } from '../../base/writer.ts'
+import { SUPPORTED_FEATURES } from '../../cluster/decide/features.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type {
   ApiVersion,
@@ -78,7 +79,12 @@ export const apiVersionsApi: Api = {
       minVersion,
       maxVersion,
     }))
-    const handler = apiVersions({ served, features: [], image })
+    const features = SUPPORTED_FEATURES.map(({ name, min, max }) => ({
+      name,
+      minVersion: min,
+      maxVersion: max,
+    }))
+    const handler = apiVersions({ served, features, image })
     const supported = serve(RANGE, apiVersionsRequest, apiVersionsResponse, handler)
     return {
       ...supported,

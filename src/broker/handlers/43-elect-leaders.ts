@@ -1,89 +1,108 @@
-// ElectLeaders returns leadership to the preferred replica. Partitions have a single replica, so an
-// election is either unnecessary or impossible.
+// ElectLeaders returns leadership to preferred replicas, or continues partitions that lack a quorum.
+// A leader hands over only after its successor has caught up. The response waits for that until the
+// request's timeout, and the handover continues after a timeout.
 // v1 unclean elections (KIP-460) · v2 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
+import { KafkaError } from '../../base/errors.ts'
+import type { PartitionName } from '../../cluster/decide/assignments.ts'
+import type { Outcome } from '../../cluster/decision.ts'
+import { OK, errorOutcome } from '../../cluster/decision.ts'
+import { sleep } from '../../flow/backoff.ts'
 import type {
   ElectLeadersRequest,
   ElectLeadersResponse,
-  PartitionResult,
 } from '../../wire/messages/43-elect-leaders.ts'
 import { electLeadersRequest, electLeadersResponse } from '../../wire/messages/43-elect-leaders.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import type { Api } from './shared/api.ts'
+import { orKafkaError } from './shared/request-error.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
-const PREFERRED = 0
-const UNCLEAN = 1
+/** Election types by Kafka's code. */
+const TYPES = ['preferred', 'unclean'] as const
+const POLL_MS = 20
+const WAIT_MS_MAX = 60_000
 
-type Verdict = Pick<PartitionResult, 'errorCode' | 'errorMessage'>
+const TIMED_OUT = errorOutcome(
+  ErrorCode.REQUEST_TIMED_OUT,
+  'The preferred replica will lead once it has caught up.',
+)
+const ABANDONED = errorOutcome(
+  ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE,
+  'The preferred replica became unavailable during the handover.',
+)
 
-const verdict = (errorCode: number, errorMessage: string): Verdict => ({ errorCode, errorMessage })
+type Deps = Pick<ApiDeps, 'image' | 'controller' | 'clock'>
 
-const electionOf = (
-  image: ClusterImage,
-  electionType: number,
-  topic: string,
-  index: number,
-): Verdict => {
-  const known = image.topicByName(topic)
-  if (known === undefined) {
-    return verdict(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic ${topic}.`)
+/** Replaces the outcome of each accepted election with that of its handover. */
+const awaitHandovers = async (
+  { image, clock }: Deps,
+  items: readonly PartitionName[],
+  accepted: readonly Outcome[],
+  deadlineMs: number,
+): Promise<readonly Outcome[]> => {
+  for (;;) {
+    const current = image()
+    const outcomes = items.map(({ topic, index }, at) => {
+      const outcome = accepted[at] ?? OK
+      const partition = current.topicByName(topic)?.partitions.get(index)
+      if (outcome.code !== ErrorCode.NONE || partition === undefined) return outcome
+      if (partition.leader === partition.replicas[0]) return OK
+      return partition.wantedLeader === -1 ? ABANDONED : TIMED_OUT
+    })
+    if (!outcomes.includes(TIMED_OUT)) return outcomes
+    while (image() === current) {
+      if (clock.monotonicMs() >= deadlineMs) return outcomes
+      await sleep(clock, POLL_MS)
+    }
+    if (clock.monotonicMs() >= deadlineMs) return outcomes
   }
-  const partition = known.partitions.get(index)
-  if (partition === undefined) {
-    return verdict(
-      ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-      `Topic ${topic} has no partition ${index}.`,
-    )
-  }
-  if (partition.leader !== -1) {
-    return verdict(ErrorCode.ELECTION_NOT_NEEDED, 'The preferred replica is already the leader.')
-  }
-  return electionType === PREFERRED
-    ? verdict(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, 'The preferred replica is not available.')
-    : verdict(ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'No replica is available.')
+}
+
+const elect = async (
+  deps: Deps,
+  { electionType, timeoutMs }: ElectLeadersRequest,
+  items: readonly PartitionName[],
+): Promise<readonly Outcome[]> => {
+  const type = TYPES[electionType]
+  if (type === undefined)
+    throw new KafkaError(ErrorCode.INVALID_REQUEST, `Unknown election type ${electionType}.`)
+  const deadlineMs = deps.clock.monotonicMs() + Math.min(timeoutMs, WAIT_MS_MAX)
+  const outcomes = await deps.controller.electLeaders(type, items)
+  return type === 'unclean' ? outcomes : awaitHandovers(deps, items, outcomes, deadlineMs)
 }
 
 /** Handles ElectLeaders. */
-const electLeaders =
-  (deps: {
-    readonly image: () => ClusterImage
-  }): Handler<ElectLeadersRequest, Input<ElectLeadersResponse>> =>
-  ({ electionType, topicPartitions }) => {
-    const image = deps.image()
-    if (electionType !== PREFERRED && electionType !== UNCLEAN) {
-      const refused = verdict(ErrorCode.INVALID_REQUEST, `Unknown election type ${electionType}.`)
-      return {
-        errorCode: ErrorCode.INVALID_REQUEST,
-        replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
-          topic,
-          partitionResult: partitions.map((partitionId) => ({ partitionId, ...refused })),
-        })),
-      }
-    }
-    // A request for all partitions omits those that need no election.
-    if (topicPartitions === null) {
-      const replicaElectionResults = [...image.allTopics()].map(({ name: topic, partitions }) => ({
-        topic,
-        partitionResult: [...partitions.keys()]
-          .map((partitionId) => ({
-            partitionId,
-            ...electionOf(image, electionType, topic, partitionId),
-          }))
-          .filter(({ errorCode }) => errorCode !== ErrorCode.ELECTION_NOT_NEEDED),
+export const electLeaders =
+  (deps: Deps): Handler<ElectLeadersRequest, Input<ElectLeadersResponse>> =>
+  async (request) => {
+    const topics =
+      request.topicPartitions ??
+      [...deps.image().allTopics()].map(({ name, partitions }) => ({
+        topic: name,
+        partitions: [...partitions.keys()],
       }))
-      return { replicaElectionResults }
-    }
+    const items = topics.flatMap(({ topic, partitions }) =>
+      partitions.map((index) => ({ topic, index })),
+    )
+    const result = await orKafkaError(elect(deps, request, items))
+    const hasFailed = result instanceof KafkaError
+    // A request for all partitions omits those that need no election.
+    const isForAll = request.topicPartitions === null
+    let at = 0
     return {
-      replicaElectionResults: topicPartitions.map(({ topic, partitions }) => ({
-        topic,
-        partitionResult: partitions.map((partitionId) => ({
-          partitionId,
-          ...electionOf(image, electionType, topic, partitionId),
-        })),
-      })),
+      errorCode: hasFailed ? result.code : ErrorCode.NONE,
+      replicaElectionResults: (hasFailed && isForAll ? [] : topics).map(
+        ({ topic, partitions }) => ({
+          topic,
+          partitionResult: partitions.flatMap((partitionId) => {
+            const { code, message } = hasFailed ? result : (result[at++] ?? OK)
+            if (isForAll && code === ErrorCode.ELECTION_NOT_NEEDED) return []
+            return { partitionId, errorCode: code, errorMessage: message }
+          }),
+        }),
+      ),
     }
   }
 

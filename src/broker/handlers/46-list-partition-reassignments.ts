@@ -1,8 +1,11 @@
-// ListPartitionReassignments lists reassignments in progress (KIP-455). A cluster has one broker,
-// so the list is always empty.
+// ListPartitionReassignments lists reassignments in progress (KIP-455). It includes the moves that
+// the controller starts itself. As in Kafka, unknown topics and partitions are ignored.
+import type { PartitionImage } from '../../cluster/image.ts'
+import { holdersOf } from '../../cluster/image.ts'
 import type {
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse,
+  OngoingPartitionReassignment,
 } from '../../wire/messages/46-list-partition-reassignments.ts'
 import {
   listPartitionReassignmentsRequest,
@@ -10,14 +13,38 @@ import {
 } from '../../wire/messages/46-list-partition-reassignments.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import type { Api } from './shared/api.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
+const ongoing = (partition: PartitionImage | undefined): OngoingPartitionReassignment[] => {
+  const previous = partition?.previousReplicas ?? null
+  if (partition === undefined || previous === null) return []
+  const replicas = holdersOf(partition)
+  const addingReplicas = partition.replicas.filter((id) => !previous.includes(id))
+  const removingReplicas = replicas.filter((id) => !partition.replicas.includes(id))
+  return [{ partitionIndex: partition.index, replicas, addingReplicas, removingReplicas }]
+}
+
 /** Handles ListPartitionReassignments. */
-const listPartitionReassignments: Handler<
-  ListPartitionReassignmentsRequest,
-  Input<ListPartitionReassignmentsResponse>
-> = () => ({ errorMessage: null, topics: [] })
+export const listPartitionReassignments =
+  (
+    deps: Pick<ApiDeps, 'image'>,
+  ): Handler<ListPartitionReassignmentsRequest, Input<ListPartitionReassignmentsResponse>> =>
+  (request) => {
+    const image = deps.image()
+    const wanted =
+      request.topics ??
+      [...image.allTopics()].map(({ name, partitions }) => ({
+        name,
+        partitionIndexes: [...partitions.keys()],
+      }))
+    const topics = wanted.flatMap(({ name, partitionIndexes }) => {
+      const topic = image.topicByName(name)
+      const partitions = partitionIndexes.flatMap((index) => ongoing(topic?.partitions.get(index)))
+      return partitions.length === 0 ? [] : { name, partitions }
+    })
+    return { errorMessage: null, topics }
+  }
 
 /** The ListPartitionReassignments API. */
 export const listPartitionReassignmentsApi: Api = defineApi({
@@ -26,5 +53,5 @@ export const listPartitionReassignmentsApi: Api = defineApi({
   maxVersion: 0,
   request: listPartitionReassignmentsRequest,
   response: listPartitionReassignmentsResponse,
-  handler: () => listPartitionReassignments,
+  handler: listPartitionReassignments,
 })

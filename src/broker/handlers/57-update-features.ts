@@ -1,7 +1,7 @@
-// UpdateFeatures sets cluster-wide feature levels (KIP-584). This build supports no features. As in
-// Kafka, one unknown feature fails the whole request.
+// UpdateFeatures sets cluster-wide feature levels (KIP-584). Levels can only rise. As in Kafka,
+// one invalid update fails the whole request.
 // v1 upgrade types, validate-only · v2 no per-feature results.
-import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
 import type {
   UpdateFeaturesRequest,
   UpdateFeaturesResponse,
@@ -12,20 +12,28 @@ import {
 } from '../../wire/messages/57-update-features.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import type { Api } from './shared/api.ts'
+import { orKafkaError } from './shared/request-error.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 /** Handles UpdateFeatures. */
-const updateFeatures: Handler<UpdateFeaturesRequest, Input<UpdateFeaturesResponse>> = ({
-  featureUpdates,
-}) => {
-  const [first] = featureUpdates
-  if (first === undefined) return { errorCode: ErrorCode.NONE, errorMessage: null }
-  return {
-    errorCode: ErrorCode.INVALID_UPDATE_VERSION,
-    errorMessage: `No feature was updated: this broker does not know the feature ${first.feature}.`,
+export const updateFeatures =
+  ({
+    controller,
+  }: Pick<ApiDeps, 'controller'>): Handler<UpdateFeaturesRequest, Input<UpdateFeaturesResponse>> =>
+  async ({ featureUpdates, validateOnly }) => {
+    const updates = featureUpdates.map(({ feature, maxVersionLevel }) => ({
+      name: feature,
+      level: maxVersionLevel,
+    }))
+    const result = await orKafkaError(controller.updateFeatures(updates, validateOnly))
+    if (result instanceof KafkaError)
+      return { errorCode: result.code, errorMessage: result.message }
+    return {
+      errorMessage: null,
+      results: updates.map(({ name }) => ({ feature: name, errorMessage: null })),
+    }
   }
-}
 
 /** The UpdateFeatures API. */
 export const updateFeaturesApi: Api = defineApi({
@@ -34,5 +42,5 @@ export const updateFeaturesApi: Api = defineApi({
   maxVersion: 2,
   request: updateFeaturesRequest,
   response: updateFeaturesResponse,
-  handler: () => updateFeatures,
+  handler: updateFeatures,
 })

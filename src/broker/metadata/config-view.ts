@@ -6,6 +6,8 @@ import type { ResolvedSetting, Settings } from '../../config/settings.ts'
 import { brokerConfigFault, listDefault } from '../../config/settings.ts'
 import { storedNoEffectWarnings } from '../../config/no-effect.ts'
 import { SettingTypeCode } from '../../config/setting.ts'
+import { topicSetting } from '../../config/topic-settings.ts'
+import { quorumFault } from '../../config/topic-values.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { DescribeConfigsResourceResult } from '../../wire/messages/32-describe-configs.ts'
 
@@ -75,13 +77,27 @@ export const controllerPolicy = (
   newTopicId: () => string,
 ): ControllerPolicy => ({
   newTopicId,
-  topicDefaults: () => ({
-    partitions: settings.broker.defaultPartitions,
-    replicas: settings.broker.defaultReplicas,
+  cluster: () => ({
+    defaultPartitions: settings.broker.defaultPartitions,
+    defaultReplicas: settings.broker.defaultReplicas,
+    offsetsReplicas: settings.broker.offsetsReplicas,
+    scatterWidth: settings.broker.scatterWidth,
+    balancesLeaders: settings.broker.balancesLeaders,
+    leaderCheckIntervalMs: settings.broker.leaderCheckIntervalMs,
+    finalizesFeatures: settings.broker.finalizesFeatures,
   }),
-  validateTopicConfig: (configs, _, before) => settings.topicFault(configs, before),
+  inheritsAckFrom: (configs, brokerSetting) =>
+    !configs.has('ack.after') &&
+    (topicSetting('ack.after')?.synonyms ?? []).some(({ name }) => name === brokerSetting),
+  validateTopicConfig: (configs, replicas, before) =>
+    settings.topicFault(configs, before) ??
+    (configs.size === 0 ? null : quorumFault(settings.topic(configs), replicas)),
   validateBrokerConfig: (_, configs, before) => brokerConfigFault(configs, before),
   listDefault,
-  replication: (configs) => settings.topic(configs),
+  replication: (configs) => {
+    const { replicationMode, minInsyncReplicas, allowsUncleanElection, ackAfter } =
+      settings.topic(configs)
+    return { replicationMode, minInsyncReplicas, allowsUncleanElection, ackAfter }
+  },
   quorum: (configs, replicas) => settings.quorum(configs, replicas),
 })

@@ -3,11 +3,10 @@
 // creation, and the number in flight is bounded.
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import { INTERNAL_TOPICS, OFFSETS_TOPIC } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 
-/** The topic that holds the offsets of groups. */
-export const OFFSETS_TOPIC = '__consumer_offsets'
+export { OFFSETS_TOPIC }
 
 /** Maximum creations in flight. Further topics are skipped until the client retries. */
 export const CREATIONS_MAX = 100
@@ -16,7 +15,7 @@ export const CREATIONS_MAX = 100
 export interface TopicCreatorDeps {
   readonly controller: Pick<ControllerApi, 'createTopics'>
   readonly settings: () => BrokerSettings
-  readonly liveBrokers: () => number
+  readonly brokerCount: () => number
   /** Supervises a promise. A failure is logged under `name` and is not fatal. */
   readonly background: (name: string, work: Promise<unknown>) => void
 }
@@ -62,7 +61,7 @@ export class TopicCreator {
     return {
       ...defaults,
       partitions: settings.offsetsPartitions,
-      replicas: Math.max(1, Math.min(settings.offsetsReplicas, this.#deps.liveBrokers())),
+      replicas: Math.max(1, Math.min(settings.offsetsReplicas, this.#deps.brokerCount())),
       configs: [
         { name: 'cleanup.policy', value: 'compact' },
         { name: 'compression.type', value: 'producer' },

@@ -3,6 +3,7 @@
 // advertised address identifies the listener. Brokers without that listener count as unreachable.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { BrokerImage, ClusterImage, PartitionImage } from '../../cluster/image.ts'
+import { holdersOf, sameMembers } from '../../cluster/image.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 
 /** A broker with its address on the client's listener. */
@@ -22,10 +23,7 @@ export interface PartitionView {
   readonly leader: number
   readonly leaderEpoch: number
   readonly replicas: readonly number[]
-  /**
-   * The metadata does not track lag, so this lists the live replicas. A write quorum of them holds
-   * every acknowledged record.
-   */
+  /** The live members of the copyset. The metadata does not track their lag. */
   readonly inSync: readonly number[]
   readonly offline: readonly number[]
 }
@@ -76,7 +74,10 @@ export class ListenerView {
 
   /** Describes a partition. Sets an error code if its leader is unreachable. */
   partition(partition: PartitionImage): PartitionView {
-    const { replicas, leaderEpoch } = partition
+    const { copyset, leaderEpoch } = partition
+    // As in Kafka, the replicas include those that a reassignment adds and removes.
+    const isPlain = partition.unsettled === null && sameMembers(copyset, partition.replicas)
+    const replicas = isPlain ? partition.replicas : holdersOf(partition)
     const isReachable = this.reach(partition.leader) !== undefined
     return {
       code: isReachable
@@ -85,7 +86,7 @@ export class ListenerView {
       leader: isReachable ? partition.leader : -1,
       leaderEpoch,
       replicas,
-      inSync: replicas.filter((id) => this.#image.broker(id)?.fenced === false),
+      inSync: replicas.filter((id) => copyset.includes(id) && this.#image.isLive(id)),
       offline: replicas.filter((id) => this.reach(id) === undefined),
     }
   }

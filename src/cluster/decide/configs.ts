@@ -1,10 +1,10 @@
 // Controller decisions for AlterConfigs and IncrementalAlterConfigs (KIP-339). Changes are atomic
 // per resource, so one invalid setting rejects all changes to that resource. Changing a topic's
-// quorums opens a new leader epoch, because quorum sizes are fixed within an epoch.
+// quorums or durability opens a new leader epoch, because both are fixed within an epoch.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
-import { OK, errorOutcome, findDuplicates } from '../decision.ts'
-import type { ClusterImage, ConfigMap } from '../image.ts'
+import { OK, errorOutcome, findDuplicates, imageWith } from '../decision.ts'
+import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
@@ -143,9 +143,6 @@ const applySteps = (
   return next
 }
 
-const replicationFactor = (image: ClusterImage, topicId: string): number =>
-  image.partition(topicId, 0)?.replicas.length ?? 1
-
 const validateConfigs = (
   image: ClusterImage,
   policy: ControllerPolicy,
@@ -153,9 +150,15 @@ const validateConfigs = (
   next: ConfigMap,
 ): Outcome => {
   if (target.owner === 'topic') {
-    const replicas = replicationFactor(image, target.ownerId)
-    const error = policy.validateTopicConfig(next, replicas, target.configs)
-    return error === null ? OK : errorOutcome(ErrorCode.INVALID_CONFIG, error)
+    const factors = new Set<number>()
+    image
+      .topicById(target.ownerId)
+      ?.partitions.forEach(({ replicas }) => factors.add(replicas.length))
+    for (const factor of factors) {
+      const error = policy.validateTopicConfig(next, factor, target.configs)
+      if (error !== null) return errorOutcome(ErrorCode.INVALID_CONFIG, error)
+    }
+    return OK
   }
   const error = policy.validateBrokerConfig(target.ownerId, next, target.configs)
   return error === null ? OK : errorOutcome(ErrorCode.INVALID_REQUEST, error)
@@ -172,26 +175,44 @@ const configRecords = (target: Target, next: ConfigMap): MetadataRecord[] => {
   return records
 }
 
-/** New epochs for the partitions whose quorums the new settings change. */
-const quorumRecords = (
-  image: ClusterImage,
+/** New epochs for the partitions of `topic` whose quorums or durability change. */
+const epochRecords = (
   policy: ControllerPolicy,
-  topicId: string,
+  topic: TopicImage,
   next: ConfigMap,
+  changesAck: boolean,
 ): MetadataRecord[] => {
   const records: MetadataRecord[] = []
-  const before = image.topicById(topicId)?.configs ?? NO_CONFIGS
-  const changesAck = policy.replication(before).ackAfter !== policy.replication(next).ackAfter
-  for (const partition of image.topicById(topicId)?.partitions.values() ?? []) {
+  for (const partition of topic.partitions.values()) {
     const quorum = policy.quorum(next, partition.copyset.length)
     const isAffected = changesAck && holdersOf(partition).length > 1
     if (!isAffected && sameQuorum(quorum, partition.quorum)) continue
     const { index, leader, leaderBrokerEpoch } = partition
     const leaderEpoch = partition.leaderEpoch + 1
-    const open = { topicId, index, leader, leaderEpoch, leaderBrokerEpoch }
+    const open = { topicId: topic.id, index, leader, leaderEpoch, leaderBrokerEpoch }
     records.push({ kind: 'openEpoch', ...open, copyset: null, quorum, acceptsLoss: false })
   }
   return records
+}
+
+/** The epochs that new settings require. The reconciler applies inherited changes of quorums. */
+const epochsFor = (
+  image: ClusterImage,
+  policy: ControllerPolicy,
+  { owner, ownerId, configs }: Target,
+  next: ConfigMap,
+): MetadataRecord[] => {
+  const topic = owner === 'topic' ? image.topicById(ownerId) : undefined
+  if (topic !== undefined) {
+    const changesAck = policy.replication(configs).ackAfter !== policy.replication(next).ackAfter
+    return epochRecords(policy, topic, next, changesAck)
+  }
+  const changed = [...configs.keys(), ...next.keys()].filter(
+    (name) => configs.get(name) !== next.get(name),
+  )
+  return [...image.allTopics()]
+    .filter((heir) => changed.some((name) => policy.inheritsAckFrom(heir.configs, name)))
+    .flatMap((heir) => epochRecords(policy, heir, heir.configs, true))
 }
 
 const keyOf = ({ resourceType, resourceName }: ConfigChange): string =>
@@ -216,6 +237,8 @@ export const alterConfigs = (
 ): Decision<readonly ChangedConfigs[]> => {
   const entries: MetadataRecord[][] = []
   const duplicates = findDuplicates(changes.map(keyOf))
+  // Two resources of one request may both open an epoch of the same partition.
+  let current = image
   const decide = (change: ConfigChange): Outcome => {
     const uniqueness = checkDuplicates(change, duplicates)
     if (uniqueness.code !== 0) return uniqueness
@@ -228,10 +251,8 @@ export const alterConfigs = (
     if ('code' in next) return next
     const error = validateConfigs(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
     if (error.code !== 0) return error
-    const records = configRecords(target, next)
-    if (target.owner === 'topic') {
-      records.push(...quorumRecords(image, policy, target.ownerId, next))
-    }
+    const records = [...configRecords(target, next), ...epochsFor(current, policy, target, next)]
+    current = imageWith(current, records)
     if (records.length > 0) entries.push(records)
     return OK
   }

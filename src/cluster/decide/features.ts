@@ -3,8 +3,10 @@
 // format only from then on. A finalized level never decreases, because its formats may be on disk.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import type { Decision } from '../decision.ts'
+import { chunked } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import type { FeatureRange } from '../records.ts'
+import type { FeatureRange, MetadataRecord } from '../records.ts'
 
 /** The features of this build. Level 1 of `stratalog.version` is replication by epochs. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
@@ -31,4 +33,57 @@ export const requireFeatures = (
         `supports ${min} to ${max}; ${advice}`,
     )
   }
+}
+
+/** A requested level of a feature. */
+export interface FeatureUpdate {
+  readonly name: string
+  readonly level: number
+}
+
+/** Returns the reason why a level cannot be finalized, or null. Fenced brokers count too. */
+const updateFault = (image: ClusterImage, { name, level }: FeatureUpdate): string | null => {
+  const current = image.state.features.get(name) ?? 0
+  if (level < current) return `${name} is at level ${current} and cannot be downgraded`
+  for (const { id, features } of image.brokers()) {
+    const { min, max } = rangeOf(features, name)
+    if (max === 0) return `broker ${id} has not registered the feature ${name}`
+    if (level < min || level > max) {
+      return `broker ${id} supports ${name} ${min} to ${max}, not ${level}; upgrade or remove it`
+    }
+  }
+  return null
+}
+
+const upgradeRecords = (image: ClusterImage, updates: readonly FeatureUpdate[]): MetadataRecord[] =>
+  updates
+    .filter(({ name, level }) => level !== image.state.features.get(name))
+    .map(({ name, level }) => ({ kind: 'feature', name, level }))
+
+/** Raises each feature to the highest level that all registered brokers support. */
+export const finalizeFeatures = (image: ClusterImage): MetadataRecord[] => {
+  const brokers = image.brokers()
+  const updates = (brokers[0]?.features ?? []).map(({ name }) => ({
+    name,
+    level: Math.min(...brokers.map(({ features }) => rangeOf(features, name).max)),
+  }))
+  return upgradeRecords(
+    image,
+    updates.filter((update) => updateFault(image, update) === null),
+  )
+}
+
+/** Finalizes the given levels. As in Kafka, one invalid update fails all with a KafkaError. */
+export const updateFeatures = (
+  image: ClusterImage,
+  updates: readonly FeatureUpdate[],
+  validateOnly: boolean,
+): Decision<null> => {
+  const distinct = [...new Map(updates.map((update) => [update.name, update])).values()]
+  for (const update of distinct) {
+    const fault = updateFault(image, update)
+    if (fault === null) continue
+    throw new KafkaError(ErrorCode.INVALID_UPDATE_VERSION, `No feature was updated: ${fault}.`)
+  }
+  return { entries: validateOnly ? [] : chunked(upgradeRecords(image, distinct)), result: null }
 }

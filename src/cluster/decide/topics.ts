@@ -5,11 +5,10 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, errorOutcome, findDuplicates } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
-import type { Load } from '../placement.ts'
-import { placePartitions } from '../placement.ts'
+import { Placer } from '../placement/placer.ts'
 import type { EpochMembers, MetadataRecord } from '../records.ts'
 import { settledOn } from '../records.ts'
-import { collisionKey, METADATA_TOPIC, validateTopicName } from '../topic-name.ts'
+import { collisionKey, METADATA_TOPIC, OFFSETS_TOPIC, validateTopicName } from '../topic-name.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -60,20 +59,8 @@ export interface NewPartitions {
 
 type Placement = { readonly replicas: readonly (readonly number[])[] } | Outcome
 
-const loadOf = (image: ClusterImage): ((id: number) => Load) => {
-  const loads = new Map<number, { replicas: number; leaders: number }>()
-  for (const topic of image.allTopics()) {
-    for (const partition of topic.partitions.values()) {
-      for (const id of partition.replicas) {
-        const load = loads.get(id) ?? { replicas: 0, leaders: 0 }
-        load.replicas += 1
-        if (partition.replicas[0] === id) load.leaders += 1
-        loads.set(id, load)
-      }
-    }
-  }
-  return (id) => loads.get(id) ?? { replicas: 0, leaders: 0 }
-}
+/** The replication factor if neither the request nor a setting gives one. */
+const DEFAULT_REPLICAS = 3
 
 const validateName = (
   image: ClusterImage,
@@ -148,21 +135,18 @@ const placeManually = (image: ClusterImage, topic: NewTopic): Placement => {
   return { replicas: sorted.map(({ brokerIds }) => brokerIds) }
 }
 
-const tooFewBrokers = (replicas: number, live: number): Outcome =>
-  errorOutcome(
+const placeByCount = (placer: Placer, count: number, size: number): Placement => {
+  const replicas = placer.place({ count, size })
+  if (replicas !== null) return { replicas }
+  const registered = placer.image.state.brokers.size
+  const reason =
+    registered < size
+      ? `only ${registered} broker(s) are registered. Add brokers or ask for fewer replicas.`
+      : 'all brokers are fenced.'
+  return errorOutcome(
     ErrorCode.INVALID_REPLICATION_FACTOR,
-    `Unable to replicate the partition ${replicas} time(s): only ${live} broker(s) are available.`,
+    `Unable to replicate the partition ${size} time(s): ${reason}`,
   )
-
-const placeByCount = (
-  image: ClusterImage,
-  count: number,
-  replicas: number,
-  load: (id: number) => Load,
-): Placement => {
-  const brokers = image.liveBrokers()
-  const placed = placePartitions({ brokers, count, replicas, load })
-  return placed === null ? tooFewBrokers(replicas, brokers.length) : { replicas: placed }
 }
 
 const place = (
@@ -170,10 +154,10 @@ const place = (
   topic: NewTopic,
   policy: ControllerPolicy,
   partitionsLeft: number,
-  load: (id: number) => Load,
+  placer: Placer,
 ): Placement => {
   if (topic.assignments.length > 0) return placeManually(image, topic)
-  const defaults = policy.topicDefaults()
+  const { defaultPartitions, defaultReplicas } = policy.cluster()
   if (topic.replicas < -1 || topic.replicas === 0) {
     return errorOutcome(
       ErrorCode.INVALID_REPLICATION_FACTOR,
@@ -186,10 +170,10 @@ const place = (
       'Number of partitions must be larger than 0, or -1 to use the default value.',
     )
   }
-  const count = topic.partitions === -1 ? defaults.partitions : topic.partitions
+  const count = topic.partitions === -1 ? defaultPartitions : topic.partitions
   if (count > partitionsLeft) return tooManyPartitions()
-  const replicas = topic.replicas === -1 ? defaults.replicas : topic.replicas
-  return placeByCount(image, count, replicas, load)
+  const fallback = defaultReplicas ?? Math.min(DEFAULT_REPLICAS, image.state.brokers.size)
+  return placeByCount(placer, count, topic.replicas === -1 ? fallback : topic.replicas)
 }
 
 const tooManyPartitions = (): Outcome =>
@@ -247,8 +231,8 @@ export interface CreationRequest {
   readonly duplicates: ReadonlySet<string>
   /** The names accepted so far, by collision key. */
   readonly pending: Map<string, string>
-  /** Load of the brokers before the request. */
-  load: ((id: number) => Load) | null
+  /** Counts the load of the topics placed so far. */
+  placer: Placer | null
   /** Number of partitions that the request may still create. */
   partitionsLeft: number
 }
@@ -257,7 +241,7 @@ export interface CreationRequest {
 export const creationRequest = (topics: readonly NewTopic[]): CreationRequest => ({
   duplicates: findDuplicates(topics.map(({ name }) => name)),
   pending: new Map(),
-  load: null,
+  placer: null,
   partitionsLeft: PARTITIONS_PER_REQUEST_MAX,
 })
 
@@ -294,8 +278,10 @@ export const createTopics = (
       fail(configs)
       continue
     }
-    request.load ??= loadOf(image)
-    const placed = place(image, topic, policy, request.partitionsLeft, request.load)
+    if (request.placer?.image.state.brokers !== image.state.brokers) {
+      request.placer = new Placer(image, policy.cluster().scatterWidth)
+    }
+    const placed = place(image, topic, policy, request.partitionsLeft, request.placer)
     if ('code' in placed) {
       fail(placed)
       continue
@@ -422,6 +408,13 @@ const validateNewPartitions = (
           `${request.count} would not be an increase.`
     return errorOutcome(ErrorCode.INVALID_PARTITIONS, message)
   }
+  if (topic.name === OFFSETS_TOPIC && image.state.brokers.size > 1) {
+    return errorOutcome(
+      ErrorCode.INVALID_PARTITIONS,
+      `Cannot add partitions to ${OFFSETS_TOPIC} in a cluster of several brokers: ` +
+        'groups would lose their committed offsets.',
+    )
+  }
   const addedCount = request.count - currentCount
   if (request.assignments === null) return OK
   let error: string | null = null
@@ -448,7 +441,8 @@ export const createPartitions = (
   const results = new Map<string, Outcome & { readonly name: string }>()
   const duplicates = findDuplicates(requests.map(({ name }) => name))
   let partitionsLeft = PARTITIONS_PER_REQUEST_MAX
-  let load: ((id: number) => Load) | null = null
+  const { scatterWidth } = policy.cluster()
+  let placer: Placer | null = null
   for (const request of requests) {
     const { name } = request
     const topic = image.topicByName(name)
@@ -463,7 +457,7 @@ export const createPartitions = (
         count > partitionsLeft
           ? tooManyPartitions()
           : request.assignments === null
-            ? placeByCount(image, count, size, (load ??= loadOf(image)))
+            ? placeByCount((placer ??= new Placer(image, scatterWidth)), count, size)
             : { replicas: request.assignments }
       if ('code' in placed) outcome = placed
       else {

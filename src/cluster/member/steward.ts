@@ -72,7 +72,7 @@ export class Steward {
     if (sessions.now % REVIEW_TICKS !== 0) return
     this.#reviewMembers()
     const absent = [...this.#fencedSince.keys()].filter((id) => this.#isAbsent(id))
-    this.#run('reconcile', () => this.#controller.reconcile(new Set(absent)))
+    this.#run('reconcile', () => this.#controller.reconcile(new Set(absent), this.#context.clock.monotonicMs()))
   }
 
   /** Acts on a change without waiting for the next tick. */

@@ -27,7 +27,7 @@ const creatorOf = (made: ReturnType<typeof world>) => {
   const creator = new TopicCreator({
     controller: made.controller,
     settings: () => made.settings.broker,
-    liveBrokers: () => made.image().liveBrokers().length,
+    brokerCount: () => made.image().liveBrokers().length,
     background: (_, promise) => void work.push(promise),
   })
   return { creator, work, settled: () => Promise.all(work) }

@@ -5,6 +5,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import type { QuorumStatus } from '../../../cluster/member/methods.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { GroupCoordinator } from '../../../group/coordinator.ts'
+import type { Clock } from '../../../ports/clock.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
@@ -19,6 +20,7 @@ import type { Handler } from './handler.ts'
 export interface ApiDeps {
   /** This broker's node id. */
   readonly selfId: number
+  readonly clock: Clock
   readonly settings: Settings
   readonly controller: ControllerApi
   readonly partitions: Partitions

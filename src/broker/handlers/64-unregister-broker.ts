@@ -1,0 +1,27 @@
+// UnregisterBroker removes a broker from the cluster (KIP-631). Unlike Kafka, the controller refuses
+// while the broker runs or holds replicas, so the request cannot strand a partition.
+import { KafkaError } from '../../base/errors.ts'
+import {
+  unregisterBrokerRequest,
+  unregisterBrokerResponse,
+} from '../../wire/messages/64-unregister-broker.ts'
+import type { Api } from './shared/api.ts'
+import { defineApi } from './shared/api.ts'
+import { orKafkaError } from './shared/request-error.ts'
+
+/** The UnregisterBroker API. */
+export const unregisterBrokerApi: Api = defineApi({
+  key: 64,
+  minVersion: 0,
+  maxVersion: 0,
+  request: unregisterBrokerRequest,
+  response: unregisterBrokerResponse,
+  handler:
+    ({ controller }) =>
+    async ({ brokerId }) => {
+      const result = await orKafkaError(controller.removeBroker(brokerId))
+      return result instanceof KafkaError
+        ? { errorCode: result.code, errorMessage: result.message }
+        : { errorMessage: null }
+    },
+})

@@ -1,0 +1,166 @@
+// Stratalog's own APIs on the Kafka listener. The `cluster` commands use them where Kafka has no
+// API. They have Kafka's framing and headers, and keys far above Kafka's. ApiVersions omits them,
+// because some clients fail on unknown keys. Add new fields as tagged fields.
+import type { Field, Schema } from './schema.ts'
+
+/** The lowest key of Stratalog's own APIs. */
+export const OWN_API_KEY_MIN = 1000
+
+/** Asks one broker for the state of its replicas. */
+export interface DescribeReplicasRequest {
+  readonly includeMetadata: boolean
+}
+
+/** The state of one replica, as its broker reports it. */
+export interface ReplicaReport {
+  readonly topicId: string
+  readonly index: number
+  readonly epoch: number
+  /** A leader is `sealing`, `starting` or `open`. Any other value means a follower. */
+  readonly stage: string
+  readonly end: number
+  readonly highWatermark: number
+  /** False if the replica may lack records that it has acknowledged. */
+  readonly whole: boolean
+  readonly unarchivedBytes: number
+  /** The end that each follower has acknowledged to this leader. */
+  readonly followers: readonly { readonly id: number; readonly end: number }[]
+}
+
+/** The effective replication settings of a topic. */
+export interface TopicReport {
+  readonly topicId: string
+  readonly replicationMode: string
+  readonly minInsyncReplicas: number
+  readonly ackAfter: string
+}
+
+/** A broker's replicas. `metadata` and `topics` are empty unless requested. */
+export interface DescribeReplicasResponse {
+  /** The metadata records that rebuild the broker's image, without any settings. */
+  readonly metadata: Uint8Array
+  readonly topics: readonly TopicReport[]
+  readonly replicas: readonly ReplicaReport[]
+}
+
+/** The actions of AlterCluster. */
+export const ClusterAction = {
+  DRAIN: 1,
+  UNDRAIN: 2,
+  REPLACE: 3,
+  REBALANCE: 4,
+  PLAN_REBALANCE: 5,
+  SET_REPLICATION_FACTOR: 6,
+  ACCEPT_LOSS: 7,
+} as const
+
+/** One action. Each action reads only the fields that it needs. */
+export interface AlterClusterRequest {
+  readonly action: number
+  readonly brokerId: number
+  readonly replacementId: number
+  readonly topic: string
+  readonly replicationFactor: number
+  readonly partitions: readonly {
+    readonly topic: string
+    readonly index: number
+    readonly epoch: number
+  }[]
+}
+
+/** The result of an action. */
+export interface AlterClusterResponse {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+  readonly moves: readonly {
+    readonly topic: string
+    readonly index: number
+    readonly from: readonly number[]
+    readonly to: readonly number[]
+  }[]
+  /** One outcome for each of the request's partitions, in order. */
+  readonly outcomes: readonly { readonly code: number; readonly message: string | null }[]
+}
+
+const DESCRIBE_REPLICAS = { key: OWN_API_KEY_MIN, min: 0, max: 0, flexibleFrom: 0 }
+const ALTER_CLUSTER = { key: OWN_API_KEY_MIN + 1, min: 0, max: 0, flexibleFrom: 0 }
+
+const followerFields: readonly Field[] = [
+  ['id', 'int32'],
+  ['end', 'int64'],
+]
+const replicaFields: readonly Field[] = [
+  ['topicId', 'uuid'],
+  ['index', 'int32'],
+  ['epoch', 'int32'],
+  ['stage', 'string'],
+  ['end', 'int64'],
+  ['highWatermark', 'int64'],
+  ['whole', 'bool'],
+  ['unarchivedBytes', 'int64'],
+  ['followers', '[]struct', { fields: followerFields }],
+]
+const topicFields: readonly Field[] = [
+  ['topicId', 'uuid'],
+  ['replicationMode', 'string'],
+  ['minInsyncReplicas', 'int32'],
+  ['ackAfter', 'string'],
+]
+const partitionFields: readonly Field[] = [
+  ['topic', 'string'],
+  ['index', 'int32'],
+]
+const outcomeFields: readonly Field[] = [
+  ['code', 'int16'],
+  ['message', 'string', { nullFrom: 0 }],
+]
+
+/** DescribeReplicasRequest, version 0. */
+export const describeReplicasRequest: Schema<DescribeReplicasRequest> = {
+  name: 'DescribeReplicasRequest',
+  ...DESCRIBE_REPLICAS,
+  fields: [['includeMetadata', 'bool']],
+}
+
+/** DescribeReplicasResponse, version 0. */
+export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
+  name: 'DescribeReplicasResponse',
+  ...DESCRIBE_REPLICAS,
+  fields: [
+    ['metadata', 'bytes'],
+    ['topics', '[]struct', { fields: topicFields }],
+    ['replicas', '[]struct', { fields: replicaFields }],
+  ],
+}
+
+/** AlterClusterRequest, version 0. */
+export const alterClusterRequest: Schema<AlterClusterRequest> = {
+  name: 'AlterClusterRequest',
+  ...ALTER_CLUSTER,
+  fields: [
+    ['action', 'int8'],
+    ['brokerId', 'int32', { default: -1 }],
+    ['replacementId', 'int32', { default: -1 }],
+    ['topic', 'string'],
+    ['replicationFactor', 'int16'],
+    ['partitions', '[]struct', { fields: [...partitionFields, ['epoch', 'int32']] }],
+  ],
+}
+
+/** AlterClusterResponse, version 0. */
+export const alterClusterResponse: Schema<AlterClusterResponse> = {
+  name: 'AlterClusterResponse',
+  ...ALTER_CLUSTER,
+  fields: [
+    ['errorCode', 'int16'],
+    ['errorMessage', 'string', { nullFrom: 0, default: null }],
+    ['moves', '[]struct', { fields: [...partitionFields, ['from', '[]int32'], ['to', '[]int32']] }],
+    ['outcomes', '[]struct', { fields: outcomeFields }],
+  ],
+}
+
+/** The name, request and response of each API. */
+export const ownMessages: readonly (readonly [string, Schema<unknown>, Schema<unknown>])[] = [
+  ['DescribeReplicas', describeReplicasRequest, describeReplicasResponse],
+  ['AlterCluster', alterClusterRequest, alterClusterResponse],
+]
