@@ -75,13 +75,15 @@ describe('a journal on a full disk', () => {
 
   it('keeps staged frames after their partition and its memory are released', async () => {
     const { harness, makeRoom } = await stalled()
-    await harness.run(harness.store.remove(partition(2)))
+    const removing = harness.store.remove(partition(2))
+    await harness.settle()
     // Another partition fills the cache, and its appends queue behind the stalled frames.
     harness.fillCache(1)
     harness.startEpoch(0)
     await harness.settle()
     makeRoom()
     await harness.scheduler.advance(1_500)
+    await harness.run(removing)
     harness.append(0)
     await harness.settle()
     for (const index of [0, 1]) {

@@ -37,6 +37,9 @@ async function populatedStore(): Promise<SimHarness> {
   }
   await harness.settle()
   expect(harness.models[0]?.acked).toBe(60)
+  // Without its sidecar, recovery scans the whole segment and finds any damage.
+  await harness.run(harness.disk.remove(SEGMENT.replace('.seg', '.tail')))
+  await harness.run(harness.disk.syncDirectory(DIRECTORY))
   return harness
 }
 

@@ -164,6 +164,7 @@ function frameRow(frame: Frame, at: number, payload: Payload): DumpRow {
     what: 'frame',
     at,
     kind: kindNames.get(kind) ?? kind,
+    ...(frame.generation > 0 && { generation: frame.generation }),
     topicId,
     partition,
     epoch,

@@ -47,6 +47,8 @@ export class SegmentBytes implements ChunkOwner {
   readonly chunks: Chunk[] = []
   /** Bytes appended since this process opened the segment. Determines the chunk size. */
   appended = 0
+  /** The file holds no batches at or after this position, and none are being written there. */
+  issuedTo: number
   readonly #file: SegmentFile
   #inFlight = 0
   #flushableTo = Infinity
@@ -75,6 +77,7 @@ export class SegmentBytes implements ChunkOwner {
     this.path = location.path
     this.length = state.length
     this.synced = state.synced
+    this.issuedTo = state.length
     this.#file = new SegmentFile(host, location, state.exists, (error) => this.#fail(error))
     this.#partialBlock = state.stub
   }
@@ -272,11 +275,36 @@ export class SegmentBytes implements ChunkOwner {
     }
   }
 
-  /** Copies the bytes from `at` to the end. Evicted bytes are read from the file. */
-  async copyFrom(at: number): Promise<Uint8Array> {
-    const into = new Uint8Array(this.length - at)
-    const cached = Math.max(at, this.cachedFrom)
-    if (cached < this.length) this.copy(cached, into.subarray(cached - at))
+  /**
+   * Stops writing and returns a successor that holds the first `length` bytes in its own chunks.
+   * The successor serves reads immediately, and writes after `takeOver`.
+   */
+  async fork(length: number): Promise<SegmentBytes> {
+    const flushed = Math.min(this.flushed, length)
+    const from = alignDown(flushed, DIRECT_ALIGNMENT)
+    const rest = await this.copyFrom(from, length)
+    const stub = flushed > from ? rest.subarray(0, flushed - from) : null
+    const synced = Math.min(this.synced, flushed)
+    const state = { length: flushed, synced, exists: flushed > 0, stub }
+    const next = new SegmentBytes(this.host, { directory: this.directory, path: this.path }, state)
+    this.restrict(0)
+    next.restrict(0)
+    next.append(rest.subarray(flushed - from))
+    next.issuedTo = Math.min(this.issuedTo, length)
+    return next
+  }
+
+  /** Starts writing to the file of `previous`, which forked this object and is now closed. */
+  takeOver(previous: SegmentBytes): void {
+    this.#file.takeOver(previous.#file)
+    this.allow(this.length)
+  }
+
+  /** Copies the bytes [at, to). Evicted bytes are read from the file. */
+  async copyFrom(at: number, to: number = this.length): Promise<Uint8Array> {
+    const into = new Uint8Array(to - at)
+    const cached = Math.min(Math.max(at, this.cachedFrom), to)
+    if (cached < to) this.copy(cached, into.subarray(cached - at))
     if (cached === at) return into
     const from = alignDown(at, DIRECT_ALIGNMENT)
     const size = alignDown(cached - from + DIRECT_ALIGNMENT - 1, DIRECT_ALIGNMENT)
@@ -366,6 +394,7 @@ export class SegmentBytes implements ChunkOwner {
   #write(chunk: Chunk, target: number): void {
     const from = alignDown(chunk.issued, DIRECT_ALIGNMENT)
     chunk.issued = target
+    this.issuedTo = Math.max(this.issuedTo, chunk.position + target)
     this.#inFlight++
     // Bypass the queue if the file is closed. Opens are slow and should run concurrently.
     if (target - from > SMALL_BYTES || !this.#file.isOpen) void this.#writeNow(chunk, from, target)

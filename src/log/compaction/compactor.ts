@@ -178,6 +178,7 @@ export class Compactor {
   #planFor({ log, limit }: CompactedPartition): CompactionPlan | null {
     const settings = log.settings.compaction
     if (settings === null || log.closed || this.#uncleanable.has(log)) return null
+    if (log.isTruncating) return null
     const { active } = log
     const nowMs = this.#nowFor(settings)
     if (!this.#deps.isFull() && mustRoll(active.firstAppendMs, settings, nowMs)) log.roll()

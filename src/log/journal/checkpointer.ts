@@ -1,10 +1,11 @@
 // Checkpoints completed journal files. A checkpoint syncs the segments of every partition with
-// appends in the oldest file, so that the journal can recycle that file.
+// appends in the oldest file and saves the ledger, so that the journal can recycle that file.
 //
 // A checkpoint costs one sync per partition, however little data it covers. With few partitions it
 // runs early, which keeps the journal small and hot. With many it waits for more data per sync.
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { Ledger } from '../ledger/ledger.ts'
 import type { Journal, JournalFile, JournalOptions, JournalOwner } from './journal.ts'
 import { MiB } from '../../base/units.ts'
 
@@ -17,13 +18,19 @@ const RETRY_MS = 500
 /** Runs checkpoints, one at a time. */
 export class Checkpointer {
   readonly #clock: Clock
+  readonly #ledger: Ledger
   readonly #onFailure: (error: unknown) => void
   #running: Promise<void> | null = null
   #stopped = false
   #cancelRetry: () => void = () => undefined
 
-  constructor(deps: { readonly clock: Clock; readonly onFailure: (error: unknown) => void }) {
+  constructor(deps: {
+    readonly clock: Clock
+    readonly ledger: Ledger
+    readonly onFailure: (error: unknown) => void
+  }) {
     this.#clock = deps.clock
+    this.#ledger = deps.ledger
     this.#onFailure = deps.onFailure
   }
 
@@ -69,6 +76,7 @@ export class Checkpointer {
         if (file.owners.has(owner) && owner.persistedEnd < end) await owner.persist()
       })
       if (this.#stopped) return
+      await this.#ledger.save()
       await journal.release(file)
     }
   }

@@ -38,6 +38,8 @@ export interface Frame {
   /** Topic id as UUID text. */
   topicId: string
   partition: number
+  /** The number of times that the log had been truncated, reset or removed. See the ledger. */
+  generation: number
   epoch: number
   /** Offset of the first record in the payload, or the epoch's first offset. */
   baseOffset: number
@@ -124,7 +126,8 @@ export function writeFrameHeader(
   setInt64(view, at + 48, frame.segmentBase)
   setInt64(view, at + 56, frame.position)
   setInt64(view, at + 64, frame.durable)
-  setInt64(view, at + 72, 0)
+  view.setUint32(at + 72, frame.generation)
+  view.setUint32(at + 76, 0)
   const seed = seedOf(location)
   view.setUint32(at, crc32cRange(bytes, at + 4, at + FRAME_HEADER_BYTES, seed))
 }
@@ -150,6 +153,7 @@ export function readFrameHeader(
     digest: view.getUint32(at + 12),
     topicId: uuidText(bytes, at + 16),
     partition: view.getInt32(at + 32),
+    generation: view.getUint32(at + 72),
     epoch: view.getInt32(at + 36),
     baseOffset: getInt64(view, at + 40),
     segmentBase: getInt64(view, at + 48),

@@ -217,12 +217,12 @@ export class Journal {
 
   /**
    * Stages a frame for the next `commit`. `parts` must not change until then. `owner` must persist
-   * up to offset `ownerEnd` before the current file is recycled.
+   * up to offset `ownerEnd` before the current file is recycled. Frames without batches have none.
    */
   stage(
     frame: FrameFields,
     parts: readonly Uint8Array[],
-    owner: JournalOwner,
+    owner: JournalOwner | null,
     ownerEnd: number,
   ): void {
     let length = 0
@@ -236,7 +236,14 @@ export class Journal {
     const location = { salt, fileSequence, filePosition: at + this.#staged.bytes }
     this.#staged.add({ ...frame, length, durable: this.#durable }, location, parts)
     if (this.#stalled) this.#staged.detach()
-    owners.set(owner, ownerEnd)
+    if (owner !== null) owners.set(owner, ownerEnd)
+  }
+
+  /** Records that the appends of `owner` from offset `end` on no longer need to be persisted. */
+  truncated(owner: JournalOwner, end: number): void {
+    for (const { owners } of [...this.#full, this.#current]) {
+      if ((owners.get(owner) ?? 0) > end) owners.set(owner, end)
+    }
   }
 
   /**

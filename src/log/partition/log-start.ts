@@ -71,7 +71,7 @@ export function decodeLogStart(bytes: Uint8Array): LogStarts | null {
   return { log, local: bytes.length === SIZE ? log : offset(from.int64()) }
 }
 
-/** Tracks the start offsets of an open log in memory and on disk. They never decrease. */
+/** Tracks the start offsets of an open log in memory and on disk. Only `reset` lowers them. */
 export class LogBounds {
   readonly #write: (starts: LogStarts) => Promise<void>
   #starts: LogStarts
@@ -119,6 +119,12 @@ export class LogBounds {
   /** Raises the offsets in memory only. Call `save` first to make them durable. */
   raise(to: LogStarts): void {
     this.#starts = maxStarts(this.#starts, to)
+  }
+
+  /** Replaces the offsets with ones that the caller persists. No save may be in flight. */
+  reset(to: LogStarts): void {
+    this.#starts = to
+    this.#written = to
   }
 
   /** Rejects further saves and waits for the one in flight, ignoring its outcome. */

@@ -1,29 +1,35 @@
 // The local log of one partition: a sequence of segments, the last of which is active. It assigns
 // offsets, copies batches into the write cache, stages each turn's appends in the journal, and
 // rolls and seals segments. The partition leader decides on acknowledgements and read limits.
-// SegmentBytes writes the files.
+// SegmentBytes writes the files. A follower appends its leader's batches and may truncate.
 //
 //   opening ──▶ open ──▶ closed        (a deleted partition is closed before its files are removed)
+//                ▲└──▶ truncating
+//                └─────────┘
 import { assert, must } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
-import { KiB, leaderEpoch, offset } from '../../base/units.ts'
+import { OperatingError, asError, isClosed } from '../../base/errors.ts'
+import { leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import * as header from '../../record/header.ts'
 import type { Journal, JournalOwner } from '../journal/journal.ts'
 import { FrameKind, uuidBytes } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
-import type { StopFrame } from '../journal/stop-file.ts'
+import { snapshotBelow } from '../state/producer-rollback.ts'
+import { ignoreTransient } from '../store/free-space.ts'
+import type { LogReset, Truncation } from '../truncation/truncation.ts'
+import { commitTruncation, prepareReset, prepareTruncation } from '../truncation/truncation.ts'
 import { Segment } from '../segment/segment.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 
-/** A log may use the stop file if at most this many bytes follow its last sidecar checkpoint. */
-const STOP_FILE_BYTES_MAX = 512 * KiB
+/** A log is persisted after this many truncations, which bounds its ledger entry. */
+const VALID_ENDS_MAX = 8
 
 /** Callbacks from the local log to the partition leader. */
 export interface LogListener {
-  /** Offsets below `end` have reached the topic's `ackAfter` level on this replica. */
+  /** Offsets below `end` have reached the `ackAfter` level. Also called for an epoch start. */
   held(end: Offset): void
   /** Offsets below `end` are written to the local journal, but not necessarily synced. */
   written(end: Offset): void
@@ -46,6 +52,17 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #persistedEnd: Offset
   #persisting: Promise<void> | null = null
   #closed = false
+  /** The generation in the ledger, which every frame repeats. */
+  #generation: number
+  /** Number of truncations and resets that are queued or running. */
+  #truncations = 0
+  /** The error of a truncation that stopped halfway. Only recovery can complete it. */
+  #truncationFailure: Error | null = null
+  #heldEnd: Offset
+  #heldEpoch: number
+  /** Number of group commits that are written but not yet held. */
+  #commitsInFlight = 0
+  #onHeld: (() => void) | null = null
 
   // Position in the active segment up to which appends have been staged.
   #stagedTo: number
@@ -63,6 +80,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   dirty = false
   /** Exclusive end offset of the appends that are staged or bypass the journal. */
   stagedEnd: Offset
+  /** The newest epoch start that is staged, or -1. */
+  stagedEpoch: number
 
   /** Set once by the partition leader, which decides on acknowledgements. */
   listener: LogListener | null = null
@@ -89,13 +108,17 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.segments = opened.segments
     this.state = opened.state
     this.#bounds = new LogBounds({ log: opened.logStart, local: opened.localStart }, (starts) =>
-      host.saveLogStart(identity, starts),
+      this.#saveStarts(starts),
     )
     this.#nextOffset = opened.nextOffset
     this.#persistedEnd = opened.persistedEnd
     this.#epoch = opened.state.lineage.latestEpoch ?? leaderEpoch(0)
     this.#stagedTo = this.active.bytes.length
-    this.stagedEnd = opened.nextOffset
+    this.#generation = host.ledger.get(identity).generation
+    this.stagedEnd = this.#heldEnd = opened.nextOffset
+    this.stagedEpoch = this.#heldEpoch = opened.state.lineage.latestEpoch ?? -1
+    // An earlier run may have written the bytes that recovery replayed.
+    this.active.bytes.issuedTo = this.#stagedTo
     if (settings.ackAfter !== 'memory') this.active.bytes.restrict(this.#stagedTo)
   }
 
@@ -117,6 +140,26 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   /** Epoch of the current leader. */
   get epoch(): LeaderEpoch {
     return this.#epoch
+  }
+
+  /** Offsets below this have reached the topic's `ackAfter` level. */
+  get heldEnd(): Offset {
+    return this.#heldEnd
+  }
+
+  /** The newest epoch whose start has reached the topic's `ackAfter` level, or -1. */
+  get heldEpoch(): number {
+    return this.#heldEpoch
+  }
+
+  /** Whether a truncation or reset is unfinished. The log accepts no appends meanwhile. */
+  get isTruncating(): boolean {
+    return this.#truncations > 0 || this.#truncationFailure !== null
+  }
+
+  /** Whether the log's directory was deleted while the broker was down. `reset` clears this. */
+  get hasLostFiles(): boolean {
+    return this.host.ledger.get(this.identity).files === 'lost'
   }
 
   /** Offsets below this are durable in segment files. */
@@ -167,6 +210,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
    */
   async #joinJournal(): Promise<void> {
     while (this.#pendingSettings !== null && !this.#closed) {
+      if (this.isTruncating) await this.#changing
       await this.persist()
       const { bytes } = this.active
       const from = bytes.synced
@@ -176,6 +220,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       if (
         this.#pendingSettings === null ||
         this.#closed ||
+        this.isTruncating ||
         !othersSealed ||
         bytes.cachedFrom > from
       )
@@ -204,14 +249,19 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   startEpoch(epoch: LeaderEpoch): void {
     const latest = this.state.lineage.latestEpoch
     assert(latest === null || epoch > latest, 'A new epoch is newer than all before it')
+    assert(!this.isTruncating, 'No epoch starts during a truncation')
+    if (this.#closed) return
     this.state.lineage.append(epoch, this.#nextOffset)
+    this.host.ledger.update(this.identity, { lineage: this.state.lineage })
     this.stage(this.host.journal)
+    this.stagedEpoch = epoch
     this.#epoch = epoch
     this.host.journal.stage(
       {
         kind: FrameKind.epochStart,
         topicIdBytes: this.#topicIdBytes,
         partition: this.identity.index,
+        generation: this.#generation,
         epoch,
         baseOffset: this.#nextOffset,
         segmentBase: this.active.base,
@@ -219,7 +269,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
         digest: 0,
       },
       [],
-      this,
+      null,
       this.#nextOffset,
     )
     this.host.markDirty(this)
@@ -231,12 +281,30 @@ export class PartitionLog implements JournalOwner, DirtyLog {
    * `batch` afterwards.
    */
   append(batch: Uint8Array, nowMs: number): Offset {
-    assert(!this.#closed, 'A closed log takes no appends')
-    assert(header.batchLength(batch, 0) === batch.length, 'An append is one whole batch')
-    if (this.#mustRoll(batch, nowMs)) this.roll()
-    const active = this.active
     const base = this.#nextOffset
     header.stamp(batch, 0, { baseOffset: base, leaderEpoch: this.#epoch })
+    if (this.#isFullFor(batch) || this.#isOldFor(batch, nowMs)) this.roll()
+    this.#add(batch, nowMs)
+    return base
+  }
+
+  /**
+   * Appends a copy of a verified batch from the leader. The batch must start at the log end offset
+   * and belong to the latest epoch. The leader decides on rolling by time.
+   */
+  appendReplicated(batch: Uint8Array, nowMs: number): void {
+    assert(header.uncheckedBaseOffset(batch, 0) === this.#nextOffset, 'A batch continues the log')
+    assert(header.leaderEpoch(batch, 0) === this.#epoch, 'A batch belongs to the latest epoch')
+    if (this.#isFullFor(batch)) this.roll()
+    this.#add(batch, nowMs)
+  }
+
+  #add(batch: Uint8Array, nowMs: number): void {
+    assert(!this.#closed, 'A closed log takes no appends')
+    assert(!this.isTruncating, 'A log takes no appends during a truncation')
+    assert(header.batchLength(batch, 0) === batch.length, 'An append is one whole batch')
+    const active = this.active
+    const base = this.#nextOffset
     const position = active.bytes.length
     active.bytes.append(batch)
     if (position === this.#stagedTo) {
@@ -248,7 +316,6 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.state.apply(batch, 0, batch.length, nowMs, active.aborted)
     this.#nextOffset = offset(base + header.lastOffsetDelta(batch, 0) + 1)
     this.host.markDirty(this)
-    return base
   }
 
   /** Stages the appends since the previous call, unless the topic bypasses the journal. */
@@ -272,6 +339,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
         kind: FrameKind.append,
         topicIdBytes: this.#topicIdBytes,
         partition: this.identity.index,
+        generation: this.#generation,
         epoch: this.#epoch,
         baseOffset: this.#runBase,
         segmentBase: this.active.base,
@@ -284,7 +352,12 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     )
   }
 
-  held(end: Offset): void {
+  held(end: Offset, epoch: number): void {
+    this.#commitsInFlight--
+    // After a change of `ackAfter`, a commit can overtake one that waits for its sync.
+    if (end > this.#heldEnd) this.#heldEnd = end
+    if (epoch > this.#heldEpoch) this.#heldEpoch = epoch
+    this.#onHeld?.()
     let count = 0
     for (const { bytes, to, end: due } of this.#awaitingJournal) {
       if (due > end) break
@@ -296,6 +369,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   written(end: Offset): void {
+    this.#commitsInFlight++
     this.listener?.written(end)
   }
 
@@ -310,26 +384,30 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /** Writes all appends to the segment file without syncing. */
   flush(): Promise<void> {
-    return this.active.bytes.flush()
+    return this.active.bytes.flush().catch((error: unknown) => {
+      // A truncation replaced the segment, and schedules another flush.
+      if (this.#closed || !isClosed(error)) throw error
+    })
   }
 
-  #mustRoll(batch: Uint8Array, nowMs: number): boolean {
-    const active = this.active
-    const length = active.bytes.length
-    if (length === 0) return false
-    if (length + batch.length > this.#settings.segmentBytes) return true
-    if (this.#nextOffset - active.base + header.lastOffsetDelta(batch, 0) >= 0x7fffffff) return true
-    const first = active.firstAppendMs
+  #isFullFor(batch: Uint8Array): boolean {
+    const { bytes, base } = this.active
+    if (bytes.length + batch.length > this.#settings.segmentBytes) return true
+    return this.#nextOffset - base + header.lastOffsetDelta(batch, 0) >= 0x7fffffff
+  }
+
+  #isOldFor(batch: Uint8Array, nowMs: number): boolean {
+    const first = this.active.firstAppendMs
     return (
       first >= 0 &&
       Math.max(nowMs, header.uncheckedMaxTimestamp(batch, 0)) - first >= this.#settings.segmentMs
     )
   }
 
-  /** Seals the active segment and starts a new one. Does nothing if the segment is empty. */
+  /** Seals the active segment and starts a new one. Does nothing if it is empty or truncating. */
   roll(): void {
     const active = this.active
-    if (active.bytes.length === 0) return
+    if (active.bytes.length === 0 || this.isTruncating) return
     this.stage(this.host.journal)
     active.finish(this.state)
     this.host.background(`seal ${active.bytes.path}`, active.seal())
@@ -341,9 +419,14 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   /** Makes all appends so far durable in segment files. Concurrent calls run sequentially. */
-  async persist(): Promise<void> {
-    while (this.#persisting !== null) await this.#persisting
-    this.#persisting = this.#persistOnce()
+  persist(): Promise<void> {
+    return this.#withPersistLock(() => this.#persistOnce())
+  }
+
+  async #withPersistLock(work: () => Promise<void>): Promise<void> {
+    while (this.#persisting !== null) await this.#persisting.catch(() => undefined)
+    if (this.#truncationFailure !== null) throw this.#truncationFailure
+    this.#persisting = work()
     try {
       await this.#persisting
     } finally {
@@ -360,6 +443,98 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       })
     }
     if (end > this.#persistedEnd) this.#persistedEnd = end
+    if (this.#closed) return
+    const { ledger } = this.host
+    const { validEnds, files } = ledger.get(this.identity)
+    // The segments now hold all valid batches of earlier generations.
+    if (validEnds.length > 0) ledger.update(this.identity, { validEnds: [] })
+    if (files === 'none' && end > 0) ledger.update(this.identity, { files: 'present' })
+  }
+
+  /**
+   * Durably removes the batches from `end` on and the epochs after `lastEpoch`, and rolls back the
+   * producer state. The log ends below `end` if that is inside a batch or a compacted segment. On a
+   * full disk this waits, or throws `full` and changes nothing. Do not append until it settles.
+   */
+  truncate(end: Offset, lastEpoch: number): Promise<void> {
+    return this.#truncate(async () => {
+      if (end >= this.#nextOffset && lastEpoch >= (this.state.lineage.latestEpoch ?? -1))
+        return null
+      const { ledger, truncations } = this.host
+      if (ledger.get(this.identity).validEnds.length >= VALID_ENDS_MAX) await this.#persistOnce()
+      return truncations.with(1, () => prepareTruncation(this, { end, lastEpoch }))
+    })
+  }
+
+  /** Durably empties the log and restarts it at `to.base`, with the guarantees of `truncate`. */
+  reset(to: LogReset): Promise<void> {
+    const producers = to.producers === null ? null : Uint8Array.from(to.producers)
+    return this.#truncate(() => Promise.resolve(prepareReset(this, { ...to, producers })))
+  }
+
+  /** Encodes the current producer state without the batches from `end` on, for `reset`. */
+  producersBelow(end: Offset): Uint8Array {
+    return snapshotBelow(this.state.producers, end)
+  }
+
+  /** Runs a truncation while no compaction, deletion, checkpoint or group commit uses the log. */
+  async #truncate(prepare: () => Promise<Truncation | null>): Promise<void> {
+    const run = async (): Promise<void> => {
+      while (!this.#closed && (this.dirty || this.#commitsInFlight > 0)) {
+        await new Promise<void>((resolve) => (this.#onHeld = resolve))
+      }
+      this.#onHeld = null
+      if (this.#closed || this.host.stopped) {
+        throw new OperatingError('closed', 'Cannot truncate a log: it is closed')
+      }
+      const truncation = await prepare()
+      if (truncation === null) return
+      try {
+        await commitTruncation(this, truncation, () => this.#onTruncated(truncation))
+      } catch (error) {
+        this.#truncationFailure = asError(error)
+        throw error
+      }
+      const isUnflushed = this.#settings.ackAfter === 'memory' && this.unflushedBytes > 0
+      if (isUnflushed && !this.#closed) this.host.background('flush', this.flush())
+    }
+    this.#truncations++
+    try {
+      await this.compacting?.abort()
+      await this.withSegmentLock(() => this.#withPersistLock(run))
+    } finally {
+      this.#truncations--
+    }
+  }
+
+  #onTruncated({ starts }: Truncation): void {
+    const { end, bytes } = this.active
+    const latest = this.state.lineage.latestEpoch
+    this.#generation++
+    this.#nextOffset = this.stagedEnd = this.#heldEnd = end
+    this.stagedEpoch = this.#heldEpoch = latest ?? -1
+    this.#epoch = latest ?? leaderEpoch(0)
+    this.#stagedTo = bytes.length
+    this.host.journal.truncated(this, end)
+    if (starts !== null || end < this.#persistedEnd) this.#persistedEnd = end
+    if (starts === null) return
+    this.#bounds.reset(starts)
+    bytes.restrict(0)
+  }
+
+  /**
+   * The start offsets may be ahead of the durable batches. A crash then leaves an empty log at the
+   * new start, which needs the epochs up to there. Deletion must proceed on a full disk, though.
+   */
+  async #saveStarts(starts: LogStarts): Promise<void> {
+    const { ledger } = this.host
+    if (!ledger.isSaved(this.identity)) await ledger.save().catch(ignoreTransient)
+    await this.host.saveLogStart(this.identity, starts)
+  }
+
+  #raiseStarts(starts: LogStarts): void {
+    this.#bounds.raise(starts)
+    this.state.truncateFront(this.logStart)
   }
 
   /**
@@ -369,10 +544,13 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   async advanceLogStart(to: Offset): Promise<void> {
     assert(to <= this.#nextOffset, 'The log start stays at or below the end')
     if (to <= this.logStart) return
-    await this.#bounds.save({ log: to, local: to })
-    this.#bounds.raise({ log: to, local: to })
-    this.state.truncateFront(this.logStart)
-    await this.dropSegmentsBelow(to)
+    await this.withSegmentLock(async () => {
+      // A truncation may have run meanwhile.
+      const start = offset(Math.min(to, this.#nextOffset))
+      await this.#bounds.save({ log: start, local: start })
+      this.#raiseStarts({ log: start, local: start })
+    })
+    await this.dropSegmentsBelow(this.logStart)
   }
 
   /** Deletes sealed segments entirely below `to`. The log then starts at the first one left. */
@@ -400,7 +578,9 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       await this.#bounds.save(starts)
       // If the log was closed meanwhile, the next open deletes the segments.
       if (this.#closed) return
-      this.#bounds.raise(starts)
+      this.#raiseStarts(starts)
+      const { ledger } = this.host
+      if (ledger.get(this.identity).seed !== null) ledger.update(this.identity, { seed: null })
       const dropped: Segment[] = []
       while (this.segments.length > 1) {
         const next = must(this.segments[1], 'A second segment')
@@ -418,57 +598,6 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return run
   }
 
-  /**
-   * Whether shutdown may use `stopFrames`, which requires that the next open has little to scan.
-   */
-  get canUseStopFile(): boolean {
-    const othersSealed = this.segments.every(
-      (segment) => segment === this.active || segment.sealed !== null,
-    )
-    return othersSealed && this.active.bytesSinceCheckpoint <= STOP_FILE_BYTES_MAX
-  }
-
-  /**
-   * Returns the frames for the stop file: the unsynced end of the active segment, and the epochs
-   * that start at its boundaries.
-   */
-  async stopFrames(): Promise<readonly StopFrame[]> {
-    assert(this.canUseStopFile, 'The log is eligible for the stop file')
-    const { bytes, base: segmentBase } = this.active
-    const position = bytes.synced
-    const payload = await bytes.copyFrom(position)
-    const baseOffset =
-      payload.length > 0 ? header.uncheckedBaseOffset(payload, 0) : this.#nextOffset
-    let digest = 0
-    for (let at = 0; at < payload.length; at += header.batchLength(payload, at)) {
-      digest = crc32cRange(payload, at, at + header.CRC_EXCLUDED_BYTES, digest)
-    }
-    const { topicId, index: partition } = this.identity
-    const common = { topicId, partition, segmentBase, position, durable: 0 }
-    const epochs = this.state.lineage.entries().map(({ epoch, start }): StopFrame => {
-      const kind = FrameKind.epochStart
-      const frame = { ...common, kind, epoch, baseOffset: start, length: 0, digest: 0 }
-      return { frame, payload: new Uint8Array(0) }
-    })
-    const before = epochs.filter(({ frame }) => frame.baseOffset === baseOffset)
-    if (bytes.length === 0) return before
-    // Emit the frame even without a payload, because it records the segment's minimum length.
-    const { append: kind } = FrameKind
-    const frame = {
-      ...common,
-      kind,
-      epoch: this.#epoch,
-      baseOffset,
-      length: payload.length,
-      digest,
-    }
-    const end = this.#nextOffset
-    const after = epochs.filter(
-      (entry) => entry.frame.baseOffset === end && !before.includes(entry),
-    )
-    return [...before, { frame, payload }, ...after]
-  }
-
   /** Syncs all data, writes a final checkpoint so that the next open needs no scan, and closes. */
   async close(): Promise<void> {
     if (this.#closed) return
@@ -481,6 +610,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   async abandon(): Promise<void> {
     if (this.#closed) return
     this.#closed = true
+    this.#onHeld?.()
     const saved = this.#bounds.close()
     await this.compacting?.abort()
     for (const segment of [...this.segments]) await segment.close()

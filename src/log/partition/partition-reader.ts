@@ -47,7 +47,7 @@ export class PartitionReader {
    */
   read(from: Offset, limits: ReadLimits): LogRead | Promise<LogRead> {
     assert(from >= this.#log.localStart, 'A read starts at or above the local start offset')
-    if (from >= limits.end) {
+    if (from >= limits.end || from >= this.#log.nextOffset) {
       // A tailing reader will request this offset again, so record its future position.
       const active = this.#log.active
       if (from === this.#log.nextOffset) this.#saveHint(from, active, active.bytes.length)
@@ -178,7 +178,7 @@ export class PartitionReader {
     try {
       read = await this.#fromFile(segment, from, limits)
     } catch (error) {
-      // Retry if compaction replaced the segment. The replacement covers the same offsets.
+      // Retry if compaction or truncation replaced the segment.
       const replaced = segment.removed && !this.#log.closed && from >= this.#log.localStart
       if (!replaced || this.#segmentOf(from) === segment) throw error
       return this.read(from, limits)

@@ -23,6 +23,11 @@ import { PartitionLog } from '../partition/partition-log.ts'
 import { PartitionState } from '../state/partition-state.ts'
 import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
 import { endOfBatches } from '../segment/segment-ends.ts'
+import type { EpochStart } from '../state/lineage.ts'
+import { Producers } from '../state/producers.ts'
+import { seededProducers } from '../truncation/truncation.ts'
+import type { LedgerEntry } from '../ledger/ledger-format.ts'
+import { recoveredLineage, validPayload } from './history.ts'
 import type { Hole } from './segment-opener.ts'
 import { SegmentOpener } from './segment-opener.ts'
 
@@ -43,6 +48,10 @@ export class PartitionOpening {
   readonly #settings: LogSettings
   readonly #state: PartitionState
   readonly #opener: SegmentOpener
+  /** The partition's ledger entry before recovery. */
+  readonly #entry: LedgerEntry
+  /** The epoch starts of the replayed frames. */
+  readonly #epochStarts: EpochStart[] = []
   readonly #segments: Segment[] = []
   /** Segments on disk that wait for the journal to complete the one before them, ascending. */
   #pending: Offset[] = []
@@ -65,6 +74,7 @@ export class PartitionOpening {
     this.#host = host
     this.identity = identity
     this.#settings = settings
+    this.#entry = host.ledger.get(identity)
     this.#state = new PartitionState(settings.producerExpirationMs)
     this.#opener = new SegmentOpener(host, identity, this.#state, names)
     this.#hasQuarantineFile = names.includes(QUARANTINE_FILE_NAME)
@@ -109,6 +119,10 @@ export class PartitionOpening {
     }
     for (const name of names) {
       if (isUnfinished(name)) await this.#host.disk.remove(`${directory}/${name}`)
+    }
+    const { seed } = this.#entry
+    if (seed !== null) {
+      this.#state.producers = seededProducers(this.#state, seed, bases[0] ?? this.#starts.local)
     }
     this.#pending = bases
     await this.#openPending()
@@ -185,13 +199,11 @@ export class PartitionOpening {
   }
 
   /** Returns whether the last segment has all of the frame's batches now. */
-  async #apply(frame: Frame, payload: Uint8Array): Promise<boolean> {
+  async #apply(frame: Frame, written: Uint8Array): Promise<boolean> {
+    const payload = validPayload(this.#entry, frame, written)
+    if (payload === null) return false
     if (frame.kind === FrameKind.epochStart) {
-      const epoch = leaderEpoch(frame.epoch)
-      const latest = this.#state.lineage.latestEpoch ?? -1
-      if (epoch > latest && frame.baseOffset === this.#end) {
-        this.#state.lineage.append(epoch, offset(frame.baseOffset))
-      }
+      this.#epochStarts.push({ epoch: leaderEpoch(frame.epoch), start: offset(frame.baseOffset) })
       return false
     }
     if (this.#followsDeletedGap(frame)) await this.#removeLeftovers()
@@ -353,6 +365,8 @@ export class PartitionOpening {
     } else if (last.end < this.#starts.local) {
       // Records were deleted before they became durable. Their offsets must not be reused.
       await this.#removeLeftovers()
+      // The sequences are outdated and would reject the producers' next batches.
+      this.#state.producers = new Producers(this.#state.producers.limits)
       this.#segments.push(Segment.create(this.#host, this.identity, this.#starts.local))
     } else if (last.sealed !== null) {
       this.#segments.push(Segment.create(this.#host, this.identity, last.end))
@@ -361,14 +375,34 @@ export class PartitionOpening {
     const nextOffset = must(this.#segments.at(-1), 'A log has a segment').end
     const localStart = offset(Math.max(this.#starts.local, first.base))
     const isArchived = this.#starts.log < this.#starts.local
+    const logStart = isArchived ? this.#starts.log : localStart
+    await this.#recoverLineage(logStart, nextOffset)
     return new PartitionLog(this.#host, this.identity, this.#settings, {
       segments: this.#segments,
       state: this.#state,
-      logStart: isArchived ? this.#starts.log : localStart,
+      logStart,
       localStart,
       nextOffset,
       persistedEnd: first.base,
     })
+  }
+
+  /** Completes the lineage and updates the ledger entry to match the recovered log. */
+  async #recoverLineage(logStart: Offset, end: Offset): Promise<void> {
+    const { ledger } = this.#host
+    const { lineage: saved, files } = this.#entry
+    const found = [...this.#state.lineage.entries(), ...this.#epochStarts]
+    const lineage = recoveredLineage(saved, found, end)
+    lineage.truncateFromStart(logStart)
+    this.#state.lineage = lineage
+    const isLost = files === 'present' && !this.#hasFiles
+    // An epoch start beyond the end would look valid again once the log has grown past it.
+    const isAhead = saved.epochAt(end) !== saved.latestEpoch
+    const mustSave = isLost || isAhead || this.#hasQuarantineFile || !ledger.isSaved(this.identity)
+    if (mustSave || lineage.latestEpoch !== saved.latestEpoch) {
+      ledger.update(this.identity, { lineage, files: isLost ? 'lost' : files })
+    }
+    if (mustSave) await ledger.save()
   }
 
   /**

@@ -245,8 +245,12 @@ export class SegmentOpener {
     const { tail, checkpoint } = loaded
     if (checkpoint === null) return { ...none, tail }
     this.#state.producers = checkpoint.producers
-    this.#mergeLineage(checkpoint.lineage)
-    const { builder, aborted } = checkpoint
+    const { builder, aborted, lineage } = checkpoint
+    // A truncation may have removed epochs without touching the sidecar. The ledger has the rest.
+    if (this.#host.ledger.get(this.#identity).generation > 0) {
+      lineage.truncateFromEnd(builder.endOffset)
+    }
+    this.#mergeLineage(lineage)
     return { builder, aborted, tail }
   }
 }

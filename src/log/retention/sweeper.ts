@@ -21,6 +21,8 @@ export interface SweptPartition {
   readonly archive: SweptArchive | null
   /** Whether the broker sets the record timestamps (LogAppendTime). The default is false. */
   readonly isStampedHere?: boolean
+  /** A follower deletes segments when its leader does, so the sweeper only expires producers. */
+  readonly isFollower?: boolean
   /** Durably advances the log start to `to`, deletes the data below it and notifies waiters. */
   advance(to: Offset): Promise<unknown>
 }
@@ -154,6 +156,7 @@ export class RetentionSweeper {
     this.#expiredProducers.value += log.state.producers.expire(
       this.#time.nowFor(log.settings.producerExpirationMs),
     )
+    if (partition.isFollower === true) return 0
     if (partition.archive !== null)
       return this.#sweepArchived(partition, partition.archive, countMax)
     const plan = planRetention(log.segments, log.settings, {

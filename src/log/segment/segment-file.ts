@@ -63,6 +63,13 @@ export class SegmentFile implements SuspendableFile {
     this.#entrySynced = exists
   }
 
+  /** Continues with the file of `previous`, which is closed and may have created it. */
+  takeOver(previous: SegmentFile): void {
+    assert(previous.#closed, 'A file has one writer')
+    this.#exists = previous.#exists
+    this.#entrySynced = previous.#entrySynced
+  }
+
   /** Whether the handle is open. If not, the next operation opens it. */
   get isOpen(): boolean {
     return this.#file !== null

@@ -31,6 +31,14 @@ export interface TailCheckpoint extends TailState {
   readonly closed: boolean
 }
 
+/** A sidecar as it was read. */
+export interface LoadedTail {
+  readonly tail: SegmentTail
+  readonly checkpoint: TailCheckpoint | null
+  /** Size of the file in bytes. */
+  readonly size: number
+}
+
 /** Identifies the segment of a sidecar and configures the restored state. */
 export interface TailOptions {
   readonly crypto: Crypto
@@ -77,11 +85,15 @@ export class SegmentTail {
    * `checkpoint` is null if there is none. Throws FormatError if a block has a valid CRC but cannot
    * be decoded. That indicates another format version, and the caller recreates the file.
    */
-  static async load(
-    file: DiskFile,
-    dataSize: number,
-    options: TailOptions,
-  ): Promise<{ readonly tail: SegmentTail; readonly checkpoint: TailCheckpoint | null }> {
+  static async load(file: DiskFile, dataSize: number, options: TailOptions): Promise<LoadedTail> {
+    const loaded = await SegmentTail.read(file, dataSize, options)
+    const end = loaded.tail.#marks.at(-1)?.fileEnd ?? 0
+    if (end < loaded.size) await file.truncate(end)
+    return loaded
+  }
+
+  /** Like `load`, but leaves the file unchanged. */
+  static async read(file: DiskFile, dataSize: number, options: TailOptions): Promise<LoadedTail> {
     const size = await file.size()
     const { crypto, baseOffset, producerLimits } = options
     const builder = new SegmentBuilder(baseOffset, crypto, options.indexInterval)
@@ -103,13 +115,13 @@ export class SegmentTail {
       at += block.length
       marks.push(markOf(builder, aborted, at))
     }
-    if (at < size) await file.truncate(at)
     const tail = new SegmentTail(options, marks)
-    if (producers === null) return { tail, checkpoint: null }
+    if (producers === null) return { tail, size, checkpoint: null }
     const state = decodeProducers(producers, producerLimits)
     const closedCleanly = closed && at === size
     return {
       tail,
+      size,
       checkpoint: { builder, aborted, lineage, producers: state, closed: closedCleanly },
     }
   }

@@ -1,7 +1,8 @@
 // The leader epoch history of a partition: an ascending list of (epoch, start offset). It locates
 // the point where two replicas diverge (KIP-101, KIP-320), which OffsetForLeaderEpoch exposes to
 // clients. An epoch without records keeps its entry, with the same start offset as the next epoch.
-// The lineage is independent of segments and the high watermark.
+// The number of such entries per offset is limited, because an idle partition gains one with every
+// election. The lineage is independent of segments and the high watermark.
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
@@ -21,11 +22,23 @@ export interface EpochEnd {
 }
 
 const ENTRY_BYTES = 12
+/**
+ * Maximum number of epochs that start at one offset. The first and the newest are kept. A replica
+ * whose last epoch was dropped still finds the first, which yields the same truncation offset.
+ */
+export const EPOCHS_PER_OFFSET_MAX = 32
 
 /** A leader epoch history. Epochs strictly increase, and start offsets never decrease. */
 export class Lineage {
   readonly #epochs: LeaderEpoch[] = []
   readonly #starts: Offset[] = []
+
+  /** Creates a lineage from ascending entries. */
+  static of(entries: readonly EpochStart[]): Lineage {
+    const lineage = new Lineage()
+    for (const { epoch, start } of entries) lineage.append(epoch, start)
+    return lineage
+  }
 
   /** Number of epochs. */
   get length(): number {
@@ -55,6 +68,11 @@ export class Lineage {
     }
     assert(epoch >= 0, 'Lineage takes no negative epoch')
     assert(start >= 0, 'Lineage takes no negative offset')
+    const first = this.#starts.length - EPOCHS_PER_OFFSET_MAX
+    if (first >= 0 && this.#starts[first] === start) {
+      this.#epochs.splice(first + 1, 1)
+      this.#starts.pop()
+    }
     this.#epochs.push(epoch)
     this.#starts.push(start)
     return true
@@ -105,10 +123,11 @@ export class Lineage {
   }
 
   /**
-   * Removes the epochs that end at or before `start`. The first remaining one then starts there.
+   * Removes the epochs that end before `start`. The first remaining one then starts there. An epoch
+   * that ends exactly at `start` stays, because it may be another replica's last epoch.
    */
   truncateFromStart(start: Offset): void {
-    const floor = this.#floor(this.#starts, start)
+    const floor = this.#floor(this.#starts, start - 1)
     if (floor < 0) return
     this.#epochs.splice(0, floor)
     this.#starts.splice(0, floor)

@@ -2,6 +2,7 @@
 // directory is not durable. Each level is therefore created, and its parent synced, before data in
 // it is acknowledged. Created directories are cached, so a new segment costs one directory sync.
 // Topic listings are cached too, so one listing shows which partitions have a directory.
+import { OperatingError } from '../../base/errors.ts'
 import type { Disk } from '../../ports/disk.ts'
 
 /** Creates directories that survive a power cut. */
@@ -36,6 +37,13 @@ export class Directories {
     }
     const exists = this.#created.has(path) || (await listing).has(`${path.slice(slash + 1)}/`)
     return exists ? this.#disk.list(path) : []
+  }
+
+  /** Makes the entries of a directory durable, unless it does not exist. */
+  async syncIfPresent(path: string): Promise<void> {
+    await this.#disk.syncDirectory(path).catch((error: unknown) => {
+      if (!(error instanceof OperatingError && error.kind === 'absent')) throw error
+    })
   }
 
   /** Drops a removed partition directory from the cache. */

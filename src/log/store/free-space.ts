@@ -19,6 +19,11 @@ export interface RetryableWriter {
 export const isTransient = (error: unknown): error is OperatingError =>
   error instanceof OperatingError && (error.kind === 'full' || error.kind === 'retry')
 
+/** Rethrows `error` unless it is transient. For writes that a full disk may skip. */
+export function ignoreTransient(error: unknown): void {
+  if (!isTransient(error)) throw error
+}
+
 /** Watches the free space of one disk. */
 export class FreeSpace {
   readonly #disk: Disk

@@ -9,6 +9,8 @@ import type { Journal } from '../journal/journal.ts'
 import type { IndexCache } from '../segment/sealed-segment.ts'
 import type { SegmentHost } from '../cache/segment-bytes.ts'
 import type { Frame } from '../journal/journal-format.ts'
+import type { Ledger } from '../ledger/ledger.ts'
+import type { Semaphore } from '../../flow/semaphore.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 
 /** The durability level at which this replica acknowledges an append. */
@@ -80,10 +82,12 @@ export interface DirtyLog {
   readonly settings: LogSettings
   /** Exclusive end offset of the appends that are staged or bypass the journal. */
   readonly stagedEnd: Offset
+  /** The newest epoch start that is staged, or -1. */
+  readonly stagedEpoch: number
   /** Stages the appends since the previous call. */
   stage(journal: Journal): void
-  /** Reports that offsets below `end` have reached the topic's `ackAfter` level on this replica. */
-  held(end: Offset): void
+  /** Reports that offsets below `end` and the start of `epoch` have reached the `ackAfter` level. */
+  held(end: Offset, epoch: number): void
   /**
    * Reports that offsets below `end` are journaled, but maybe not synced. This satisfies acks=1.
    */
@@ -118,6 +122,11 @@ export interface LogHost extends SegmentHost {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly journal: Journal
+  readonly ledger: Ledger
+  /** Limits the number of truncations that read their segments at the same time. */
+  readonly truncations: Semaphore
+  /** Whether the store is closing or has failed. */
+  readonly stopped: boolean
   readonly cursor: BatchCursor
   /** The segment data that was unsynced at the last clean shutdown. */
   readonly stopFile: StopFrames
@@ -129,6 +138,11 @@ export interface LogHost extends SegmentHost {
   markDirty(log: DirtyLog): void
   /** Supervises a background task. */
   background(name: string, work: Promise<void>): void
+  /**
+   * Runs `write` until it succeeds, waiting while the disk is full. Throws `closed` if `owner` or
+   * the store closes meanwhile. A permanent error fails the store.
+   */
+  retry(write: () => Promise<void>, owner?: { readonly closed: boolean }): Promise<void>
   /** Durably records a partition's start offsets. */
   saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void>
 }

@@ -10,9 +10,10 @@
 //   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
-import type { Offset } from '../../base/units.ts'
+import { offset, type Offset } from '../../base/units.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
+import { Semaphore } from '../../flow/semaphore.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -28,6 +29,9 @@ import { type StopFrame, StopFile } from '../journal/stop-file.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from './log-host.ts'
 import { partitionDirectory } from './log-host.ts'
 import { type LogStarts, saveLogStart } from '../partition/log-start.ts'
+import { canUseStopFile, stopFrames } from '../partition/stop-frames.ts'
+import { Ledger, emptyEntry } from '../ledger/ledger.ts'
+import { finishFileChange, finishFileChanges } from '../truncation/file-change.ts'
 import { LazyFlush } from '../cache/lazy-flush.ts'
 import { OpenFiles } from '../cache/open-files.ts'
 import { SmallWrites } from '../cache/small-writes.ts'
@@ -37,13 +41,17 @@ import { Backpressure } from './backpressure.ts'
 import type { LogRecovery } from '../recovery/recover-logs.ts'
 import { recoverLogs } from '../recovery/recover-logs.ts'
 import type { RetryableWriter } from './free-space.ts'
-import { FreeSpace, isTransient } from './free-space.ts'
+import { FreeSpace, ignoreTransient, isTransient } from './free-space.ts'
 import { IndexCache } from '../segment/sealed-segment.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 import { chunkClassFor } from '../cache/segment-bytes.ts'
 
 /** Maximum number of logs closed concurrently. */
 const CLOSE_CONCURRENCY = 16
+/** Maximum number of truncations that are prepared concurrently. A log queues at most one. */
+const TRUNCATION_CONCURRENCY = 32
+/** Delay before a truncation or removal retries a write. */
+const RETRY_MS = 250
 /** Default of `LogStoreOptions.stopFileThreshold`. */
 const STOP_FILE_THRESHOLD = 256
 
@@ -80,6 +88,11 @@ export class LogStore implements LogHost {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly arena: Arena
+  readonly ledger: Ledger
+  readonly truncations: Semaphore = new Semaphore({
+    unitsMax: TRUNCATION_CONCURRENCY,
+    waitersMax: Infinity,
+  })
   readonly smallWrites: SmallWrites = new SmallWrites()
   readonly indexes: IndexCache
   readonly diskReader: DiskReader
@@ -99,7 +112,12 @@ export class LogStore implements LogHost {
   #spareDirty: DirtyLog[] = []
   #scheduled = false
   readonly #lazyFlush: LazyFlush
-  #syncQueue: { readonly log: DirtyLog; readonly end: Offset; readonly position: number }[] = []
+  #syncQueue: {
+    readonly log: DirtyLog
+    readonly end: Offset
+    readonly epoch: number
+    readonly position: number
+  }[] = []
   #syncHead = 0
   #syncStartedMs = 0
   readonly #pressure: Backpressure
@@ -140,7 +158,9 @@ export class LogStore implements LogHost {
       'stratalog_log_read_errors_total',
       'Reads of segment files that failed.',
     )
+    this.ledger = new Ledger(deps)
     this.#checkpointer = new Checkpointer({
+      ledger: this.ledger,
       clock: deps.clock,
       onFailure: (error) => this.#onWriteError(error),
     })
@@ -150,7 +170,7 @@ export class LogStore implements LogHost {
     this.#pressure = new Backpressure(this.arena, {
       clock: deps.clock,
       journalBacklogged: () => this.#journal?.backlogged ?? false,
-      stopped: () => this.#closed || this.#failure !== null,
+      stopped: () => this.stopped,
       rejecting: () => this.#failure !== null || this.full,
       checkpoint: () => this.#checkpointer.run(this.journal, options.journal),
       logs: () => this.#logs.values(),
@@ -180,10 +200,13 @@ export class LogStore implements LogHost {
   ): Promise<LogStore> {
     const store = new LogStore(deps, options, recovery, onFailure)
     store.#stopFile = await StopFile.open(store, recovery.clean)
+    await store.ledger.load(recovery.clean)
+    await finishFileChanges(store)
     const journal = { fileBytes: options.journal.fileBytes }
     const start = await recoverLogs(store, journal, recovery, deps.telemetry, (key, log) => {
       store.#logs.set(key, log)
     })
+    await store.ledger.save()
     store.#journal = await Journal.open(
       deps.disk,
       options.journal,
@@ -195,6 +218,10 @@ export class LogStore implements LogHost {
       },
       start,
     )
+    // The journal is empty now, so only the stop file can have frames that an entry must revoke.
+    await store.ledger
+      .prune((entry) => !store.#isKnown(entry) && store.stopFile.generationOf(entry) === null)
+      .catch(ignoreTransient)
     store.#registerGauges()
     store.#space.start()
     return store
@@ -251,6 +278,10 @@ export class LogStore implements LogHost {
     return this.#failure
   }
 
+  get stopped(): boolean {
+    return this.#closed || this.#failure !== null
+  }
+
   /** Whether the disk is full or below its reserve. Callers reject appends but serve reads. */
   get full(): boolean {
     return this.#space.full || this.stalled
@@ -292,7 +323,7 @@ export class LogStore implements LogHost {
   /** Opens or creates the log of a partition. Concurrent calls return the same log. */
   async open(identity: PartitionIdentity, settings: LogSettings): Promise<PartitionLog> {
     const key = partitionDirectory(identity)
-    await this.#removing.get(key)
+    while (this.#removing.has(key)) await this.#removing.get(key)
     const open = this.#logs.get(key)
     if (open !== undefined) return open
     let opening = this.#opening.get(key)
@@ -313,37 +344,76 @@ export class LogStore implements LogHost {
     return opening
   }
 
-  /** Closes a partition's log and removes its files. */
-  async remove(identity: PartitionIdentity): Promise<void> {
+  /**
+   * Durably removes a partition's log, which may be open, closed or damaged. Opening the partition
+   * again yields an empty log.
+   */
+  remove(identity: PartitionIdentity): Promise<void> {
+    return this.#closeAndRemove(identity, async () => {
+      const { ledger, stopFile } = this
+      const last = Math.max(ledger.get(identity).generation, stopFile.generationOf(identity) ?? 0)
+      const change = { kind: 'reset', logStart: offset(0), base: offset(0) } as const
+      ledger.update(identity, { ...emptyEntry(identity), generation: last + 1, change })
+      stopFile.markOpened(identity)
+      // On a full disk the files go first, because that may be the only way to gain space.
+      await this.retry(() => ledger.save().catch(ignoreTransient))
+      await this.retry(() => finishFileChange(this, identity))
+    })
+  }
+
+  /** Closes the logs of a deleted topic and removes its files. The id must not be used again. */
+  async removeTopic(topicId: string): Promise<void> {
+    const directory = `topics/${topicId}`
+    const keys = [...this.#logs.keys(), ...this.#opening.keys(), ...this.#removing.keys()]
+    for (const key of keys.filter((path) => path.startsWith(directory))) {
+      const index = Number(key.slice(directory.length + 1))
+      await this.#closeAndRemove({ topicId, index }, () => this.disk.remove(key))
+      this.directories.forget(key)
+    }
+    await this.disk.remove(directory)
+    this.directories.forgetTopic(directory)
+    this.ledger.forgetTopic(topicId)
+  }
+
+  /** Closes a partition's log, then runs `remove`. The partition cannot be opened meanwhile. */
+  #closeAndRemove(identity: PartitionIdentity, remove: () => Promise<void>): Promise<void> {
     const key = partitionDirectory(identity)
-    await this.#opening.get(key)?.catch(() => undefined)
-    const log = this.#logs.get(key)
-    this.#logs.delete(key)
+    const earlier = this.#removing.get(key) ?? this.#opening.get(key)
     const work = (async (): Promise<void> => {
+      await earlier?.catch(() => undefined)
+      const log = this.#logs.get(key)
+      this.#logs.delete(key)
       if (log !== undefined) {
-        this.#lazyFlush.forget(log)
         // Commit first, because staged frames borrow memory that is about to be released.
         if (this.#scheduled) this.#commit()
+        this.#lazyFlush.forget(log)
         const abandoned = log.abandon()
         this.#checkpointer.forget(this.journal, log)
         await abandoned
       }
-      await this.disk.remove(key)
-      this.directories.forget(key)
-    })()
+      await remove()
+    })().finally(() => {
+      if (this.#removing.get(key) === work) this.#removing.delete(key)
+    })
     this.#removing.set(key, work)
-    try {
-      await work
-    } finally {
-      this.#removing.delete(key)
-    }
+    return work
   }
 
-  /** Removes the directory of a topic whose logs were removed or never opened. */
-  async removeTopic(topicId: string): Promise<void> {
-    const directory = `topics/${topicId}`
-    await this.disk.remove(directory)
-    this.directories.forgetTopic(directory)
+  async retry(write: () => Promise<void>, owner?: { readonly closed: boolean }): Promise<void> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await write()
+      } catch (error) {
+        this.#onWriteError(error)
+        ignoreTransient(error)
+        if (attempt === 0)
+          this.#telemetry.log('warn', 'truncation delayed', { error: String(error) })
+      }
+      await new Promise<void>((resolve) => this.clock.after(RETRY_MS, resolve))
+      if (this.stopped || owner?.closed === true) {
+        throw new OperatingError('closed', 'Cannot truncate a log: it is closed')
+      }
+    }
   }
 
   markDirty(log: DirtyLog): void {
@@ -425,13 +495,14 @@ export class LogStore implements LogHost {
       log.dirty = false
       const mode = log.settings.ackAfter
       const end = log.stagedEnd
+      const epoch = log.stagedEpoch
       log.written(end)
       if (mode === 'fsync') {
-        this.#syncQueue.push({ log, end, position })
+        this.#syncQueue.push({ log, end, epoch, position })
         sync = true
       } else {
         if (mode === 'memory') this.#lazyFlush.appended(log)
-        log.held(end)
+        log.held(end, epoch)
       }
     }
     dirty.length = 0
@@ -454,7 +525,7 @@ export class LogStore implements LogHost {
       const entry = must(queue[head], 'queued sync')
       if (entry.position > position) break
       head++
-      entry.log.held(entry.end)
+      entry.log.held(entry.end, entry.epoch)
     }
     if (head === queue.length) {
       queue.length = 0
@@ -507,8 +578,8 @@ export class LogStore implements LogHost {
   async #closeLogs(): Promise<void> {
     const logs = [...this.#logs.values()]
     const useStopFile = logs.length > (this.#options.stopFileThreshold ?? STOP_FILE_THRESHOLD)
-    const deferred = logs.filter((log) => useStopFile && log.canUseStopFile)
-    const toSync = logs.filter((log) => !useStopFile || !log.canUseStopFile)
+    const deferred = logs.filter((log) => useStopFile && canUseStopFile(log))
+    const toSync = logs.filter((log) => !useStopFile || !canUseStopFile(log))
     await forEachConcurrent(toSync, CLOSE_CONCURRENCY, async (log) => {
       await log.close().catch((error: unknown) => {
         // Ignore the error if the topic was deleted concurrently.
@@ -516,8 +587,9 @@ export class LogStore implements LogHost {
       })
     })
     const frames = async function* (): AsyncGenerator<readonly StopFrame[]> {
-      for (const log of deferred) if (!log.closed) yield await log.stopFrames()
+      for (const log of deferred) if (!log.closed) yield await stopFrames(log)
     }
+    await this.ledger.save()
     await this.stopFile.replace(frames(), this.#isKnown)
   }
 

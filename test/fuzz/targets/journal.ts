@@ -66,6 +66,7 @@ function addFrame(
     length: batch.length,
     topicIdBytes,
     partition: 0,
+    generation: 0,
     epoch: 0,
     baseOffset: where.offset,
     segmentBase: 0,
