@@ -37,10 +37,15 @@ async function populatedStore(): Promise<SimHarness> {
   }
   await harness.settle()
   expect(harness.models[0]?.acked).toBe(60)
-  // Without its sidecar, recovery scans the whole segment and finds any damage.
-  await harness.run(harness.disk.remove(SEGMENT.replace('.seg', '.tail')))
-  await harness.run(harness.disk.syncDirectory(DIRECTORY))
   return harness
+}
+
+/** Cuts the power. The sidecar is lost, so recovery scans the whole segment and finds any damage. */
+async function crash({ scheduler, clock, disk }: SimHarness): Promise<void> {
+  clock.kill()
+  disk.crash()
+  await scheduler.settle(disk.remove(SEGMENT.replace('.seg', '.tail')))
+  await scheduler.settle(disk.syncDirectory(DIRECTORY))
 }
 
 const failsToOpen = async (harness: SimHarness): Promise<void> => {
@@ -67,7 +72,7 @@ async function overwrite(
 describe('a partition that is damaged when the store opens', () => {
   it('is quarantined alone and loses nothing once its file is restored', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
     const damaged = old.disk.peek(SEGMENT)
@@ -99,7 +104,7 @@ describe('a partition that is damaged when the store opens', () => {
 
   it('is quarantined alone on a read error and opens once reads succeed', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     old.disk.faults.failNth('read', 1, 'EIO', SEGMENT)
     const harness = await restart(old)
     expect(harness.telemetry.events).toContain('error partition quarantined')
@@ -110,7 +115,7 @@ describe('a partition that is damaged when the store opens', () => {
 
   it('keeps its data across clean shutdowns and power cuts', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
     let harness = await restart(old)
@@ -131,7 +136,7 @@ describe('a partition that is damaged when the store opens', () => {
 
   it('recovers from a crash at any point of the quarantine', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
     old.clock.kill()
@@ -189,7 +194,7 @@ describe('a partition that is damaged when the store opens', () => {
 
   it('releases all memory and files after each failed open', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     old.disk.rot(SEGMENT, 3_000)
     const harness = await restart(old)
     await failsToOpen(harness)
@@ -202,7 +207,7 @@ describe('a partition that is damaged when the store opens', () => {
 
   it('reports a damaged quarantine file', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     const intact = old.disk.peek(SEGMENT)
     old.disk.rot(SEGMENT, 3_000)
     const harness = await restart(old)
@@ -219,7 +224,7 @@ describe('a partition that is damaged when the store opens', () => {
 
   it('loses its quarantine file when it is removed', async () => {
     const old = await populatedStore()
-    old.disk.crash()
+    await crash(old)
     old.disk.rot(SEGMENT, 3_000)
     const harness = await restart(old)
     expect(await listed(harness)).toContain('unapplied.wal')

@@ -4,6 +4,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { FileDecoder } from '../services.ts'
 import { archiveDecoders } from './archive.ts'
 import { journalDecoder } from './journal.ts'
+import { ledgerDecoder } from './ledger.ts'
 import { raftLogDecoder } from './raft-log.ts'
 import { raftSnapshotDecoder, raftStateDecoder } from './raft-state.ts'
 import { segmentDecoder } from './segment.ts'
@@ -19,6 +20,7 @@ export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   raftSnapshotDecoder(crypto),
   raftLogDecoder(crypto),
   journalDecoder(crypto),
+  ledgerDecoder(crypto),
   tailDecoder(crypto),
   segmentDecoder(crypto),
 ]
