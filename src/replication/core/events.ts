@@ -136,7 +136,9 @@ export function resume(core: Core, hasSucceeded: boolean): void {
   const { state } = core
   const { lead, inbound } = state
   state.isBusy = false
-  state.highWatermark = Math.min(Math.max(state.highWatermark, core.log.logStart), core.log.end)
+  if (hasSucceeded && state.staysWhole) core.log.markWhole()
+  state.staysWhole = false
+  state.highWatermark = Math.min(Math.max(state.highWatermark, core.log.localStart), core.log.end)
   if (hasSucceeded && lead?.stage === 'preparing') return startEpoch(core, lead)
   if (!hasSucceeded || inbound === null) return restart(core)
   startFlowing(core, inbound)

@@ -63,7 +63,7 @@ export interface Behind {
 export interface Baseline {
   readonly logStart: number
   readonly base: number
-  /** The epochs that start below `base`. */
+  /** The epochs that start below `base`. If there are none, a reset has the first one at `base`. */
   readonly lineage: readonly EpochStart[]
   /** The encoded producer state at `base`. */
   readonly producers: Uint8Array

@@ -47,11 +47,16 @@ function usablePrefix({ log }: Core, message: Begin): Position | null {
 }
 
 /** Replaces the log with the sender's baseline. */
-export function onReset({ state, log }: Core, from: number, message: Reset): void {
+export function onReset(core: Core, from: number, message: Reset): void {
+  const { state, log } = core
   const { inbound } = state
   if (inbound?.from !== from || inbound.stage !== 'behind') return
   inbound.stage = 'rewinding'
-  state.highWatermark = message.base
+  // The old records may be uncommitted, and they stay if the reset fails.
+  state.highWatermark = Math.min(state.highWatermark, message.base)
+  // The baseline covers all that this log shares with the sender, unless it lies before this log.
+  const movesForward = message.lineage.length > 0 && message.base >= log.localStart
+  state.staysWhole = movesForward && promiseOf(core).isWhole
   state.isBusy = true
   log.reset(message)
 }

@@ -46,7 +46,13 @@ export function onBehind(core: Core, from: number, message: Behind): void {
   stream.stage = 'resetting'
   stream.ackedEnd = -1
   const baseline = core.log.baseline(message.hasArchive)
-  core.send(from, { kind: 'reset', epoch: message.epoch, ...baseline })
+  // A log without an epoch has no position that a seal could compare.
+  const first = core.log
+    .lineage()
+    .slice(0, 1)
+    .filter(({ start }) => start <= baseline.base)
+  const lineage = baseline.lineage.length > 0 ? baseline.lineage : first
+  core.send(from, { kind: 'reset', epoch: message.epoch, ...baseline, lineage })
 }
 
 /** Records an acknowledgement. */

@@ -79,6 +79,8 @@ export interface ReplicaState {
   inbound: Inbound | null
   /** Whether a slow log operation is running. The core does not use the log meanwhile. */
   isBusy: boolean
+  /** Whether the running reset only moves a whole log forward, so that it is whole afterwards. */
+  staysWhole: boolean
 }
 
 /** The local log. After `truncate`, `reset` and `prepare`, the driver calls `resume`. */
@@ -137,6 +139,7 @@ export const initialState = (self: number, highWatermark: number): ReplicaState 
   streams: [],
   inbound: null,
   isBusy: false,
+  staysWhole: false,
 })
 
 /** Whether the replica leads and has written the start of its epoch. */
