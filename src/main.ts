@@ -18,7 +18,7 @@ import { sweepStreams } from '../edge/streams/routes.ts'
 import { GiB } from './base/units.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
-import { resolveSettings } from './broker/start-options.ts'
+import { hostPortText, resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
 import { isWildcard } from './config/internal-listener.ts'
@@ -165,6 +165,7 @@ async function assemble(
   cleanups.push(() => broker.close())
   app = servingApp(broker, { ports, store: stores[0]?.store, deps }, cleanups)
   http ??= await listen()
+  telemetry.log('info', 'broker started', { internal: hostPortText(broker.internalAddress) })
   return {
     kafka: broker.address,
     http: { host: http.host, port: http.port },
@@ -199,7 +200,7 @@ function startingApp(deps: EarlyHttpDeps): HttpApp {
     problemResponse(context, {
       status: 503,
       type: 'unavailable',
-      title: 'Unavailable',
+      title: 'Service unavailable',
       detail: 'The broker is starting; try again.',
       headers: { 'retry-after': '1' },
     }),

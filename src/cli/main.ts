@@ -11,3 +11,6 @@ const { run } = await import('./program.ts')
 const { services } = await import('./wiring.ts')
 
 process.exitCode = await run(process.argv.slice(2), processIo(), services)
+
+// A supervised broker still reads standard input, and Deno cannot cancel that read.
+if (process.argv[2] === 'start' && process.argv.includes('--supervised')) process.exit()

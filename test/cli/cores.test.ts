@@ -3,9 +3,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { choosePorts } from '../../src/cli/cores/free-ports.ts'
 import { planCores } from '../../src/cli/cores/plan.ts'
 import { loadSettings } from '../../src/config/load.ts'
 import { Settings } from '../../src/config/settings.ts'
+import { startBroker } from '../../src/main.ts'
 import { startProcess, type BrokerProcess } from '../broker/broker-process.ts'
 import { runCli } from './harness.ts'
 
@@ -46,6 +48,13 @@ test.each([
   ['http.listen=127.0.0.1:65535', 'lower port'],
 ])('planCores() refuses %s', (flag, message) => {
   expect(() => coresOf(flag)).toThrow(message)
+})
+
+test("--cores refuses another broker's internal port instead of joining that broker", async () => {
+  const other = await startBroker({ memory: true })
+  onTestFinished(() => other.close())
+  const machine = valuesOf([`internal.listen=127.0.0.1:${other.internal.port}`])
+  await expect(choosePorts(machine, 2)).rejects.toThrow('another process uses it')
 })
 
 test('--cores 2 keeps old records, restarts a killed core and leaves no orphan', async () => {

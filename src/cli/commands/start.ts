@@ -3,7 +3,7 @@
 import { Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import { CORES_MAX } from '../cores/plan.ts'
-import { followSupervisor, leaveSupervisor } from '../cores/lifeline.ts'
+import { followSupervisor } from '../cores/lifeline.ts'
 import type { Io } from '../io.ts'
 import type { PeerAddress, RunningBroker, Services, StartOptions } from '../services.ts'
 import { hostPort, hostPortText, keyValue, wholeNumber } from '../values.ts'
@@ -50,11 +50,7 @@ export function startCommand(io: Io, startBroker: NonNullable<Services['startBro
     .addOption(new Option('--supervised').hideHelp())
     .action(async (flags: Flags) => {
       const stopped = flags.supervised ? followSupervisor(io.stopped) : io.stopped
-      try {
-        await runBroker(io, startBroker(startOptions(flags), stopped), stopped)
-      } finally {
-        if (flags.supervised) leaveSupervisor()
-      }
+      await runBroker(io, startBroker(startOptions(flags), stopped), stopped)
     })
 }
 

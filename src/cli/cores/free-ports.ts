@@ -29,7 +29,7 @@ export async function freePorts(count: number): Promise<number[]> {
   return listeners.map(({ port }) => port)
 }
 
-/** Chooses a port for each core and each listener that has port 0. */
+/** Chooses a port for each core and each listener that has port 0. Throws OperatingError. */
 export async function choosePorts(machine: BrokerSettings, cores: number): Promise<FreePort> {
   const unset = [
     ...machine.listeners,
@@ -40,6 +40,10 @@ export async function choosePorts(machine: BrokerSettings, cores: number): Promi
   const ports = new Map(unset.map(({ listener }) => [listener, free.splice(0, cores)]))
   const internal = ports.get('internal')
   if (internal !== undefined) ports.set('internal', remember(machine.dataDir, internal))
+  // A lone core 0 would move away from a taken port, and the other cores would join its owner.
+  const { host, port } = machine.internal.listen
+  const first = { host, port: ports.get('internal')?.[0] ?? port }
+  await (await createNetwork().listen(first, refuse)).close()
   return (core, listener) => must(ports.get(listener)?.[core], 'Each port 0 was replaced')
 }
 

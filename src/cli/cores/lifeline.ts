@@ -5,14 +5,10 @@
 /** Returns a signal that aborts with `stopped` or at the supervisor's request. */
 export function followSupervisor(stopped: AbortSignal): AbortSignal {
   const stop = new AbortController()
+  if (stopped.aborted) stop.abort()
   stopped.addEventListener('abort', () => stop.abort())
   process.stdin.on('data', () => stop.abort())
   // Die at once, so that a restarted supervisor finds the ports and the directory free.
   process.stdin.on('end', () => process.kill(process.pid, 'SIGKILL'))
   return stop.signal
-}
-
-/** Stops following the supervisor, so that the process can exit. */
-export function leaveSupervisor(): void {
-  process.stdin.removeAllListeners('end').destroy()
 }
