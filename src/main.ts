@@ -21,7 +21,7 @@ import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
-import { isWildcard } from './config/internal-listener.ts'
+import { isWildcard } from './peer/internal-listener.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import { PeerLog } from './peer/peer-log.ts'
 import type { Network } from './ports/network.ts'
@@ -248,7 +248,7 @@ function servingApp(
   return app
 }
 
-/** Returns the HTTP address for gateways. A wildcard host is replaced by the Kafka clients' host. */
+/** Returns the HTTP address for gateways. An advertised host replaces a wildcard. */
 function advertisedHttp(values: BrokerSettings, { port }: HostPort): HostPort {
   if (values.httpAdvertised !== null) return values.httpAdvertised
   const named = [values.httpListen, ...values.advertisedListeners, values.internal.advertised]

@@ -1,8 +1,8 @@
 // Converts broker settings from text to typed values. The text must already be validated and in
 // canonical form. Defaults and limits are in broker-settings.ts.
 import type { Address } from '../ports/network.ts'
-import type { InternalListener } from './internal-listener.ts'
-import { internalListener } from './internal-listener.ts'
+import type { InternalListener } from '../peer/internal-listener.ts'
+import { internalListener } from '../peer/internal-listener.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 
 /** The bind address or the advertised address of a listener. */

@@ -11,7 +11,7 @@ export const FRAME_BYTES_MAX: number = GiB
 const LENGTH_BYTES = 4
 /** A shorter remainder is copied, because the same read can then fetch the frames behind it. */
 const DIRECT_BYTES_MIN = 32 * KiB
-/** Frames up to this size are copied behind their length, which is cheaper than a vectored write. */
+/** Frames up to this size are copied behind their length, which avoids a vectored write. */
 const INLINE_BYTES_MAX = 512
 const SLAB_BYTES = 16 * KiB
 const EMPTY = new Uint8Array(0)

@@ -17,7 +17,7 @@ import type { PeerLog } from './peer-log.ts'
 import type { Channel, LinkHandler, OpenLink, PeerLink } from './peers.ts'
 
 const CONNECT_MS = 1000
-/** The limit on inbound handshakes. A new one evicts the oldest, so idle strangers block no peer. */
+/** The limit on inbound handshakes. A new one evicts the oldest, so strangers block no peer. */
 const HANDSHAKES_MAX = 256
 /** Only this many characters of a cluster id are compared, so that a Hello fits in its frame. */
 const CLUSTER_ID_LENGTH_MAX = 200

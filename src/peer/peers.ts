@@ -1,4 +1,4 @@
-// The interface through which brokers talk to each other. It offers two styles. A link is an ordered
+// The interface through which brokers talk to each other, in two styles. A link is an ordered
 // stream of frames, which Raft and replication use. A call is one request and its response. Both
 // run over authenticated connections. PeerNetwork in peer-network.ts is the implementation.
 import { OperatingError } from '../base/errors.ts'

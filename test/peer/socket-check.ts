@@ -55,6 +55,14 @@ for (const network of [createNetwork(), secured('broker')]) {
   assert.equal(await down, two.selfId)
 }
 
+// The port of a closed listener is free at once.
+let port = 0
+for (let round = 0; round < 3; round++) {
+  const listener = await createNetwork().listen({ host: '127.0.0.1', port }, () => assert.fail())
+  port = listener.port
+  await listener.close()
+}
+
 const good = await start(secured('broker'))
 const foreign = await start(secured('foreign'))
 const plain = await start(createNetwork())

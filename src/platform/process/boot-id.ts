@@ -1,4 +1,4 @@
-// Identifies the current boot of the machine. A broker that restarts within the same boot knows that
+// Identifies the current boot of the machine. A broker that restarts in the same boot knows that
 // the page cache has kept its unsynced writes.
 import { readFileSync } from 'node:fs'
 

@@ -70,11 +70,13 @@ export const denoListen = async (address: Address, accept: Accept): Promise<List
       }
     }
   }
-  void loop()
+  const accepting = loop()
   const close = async (): Promise<void> => {
     if (!open) return
     open = false
     listener.close()
+    // The port stays bound until the pending accept has ended.
+    await accepting
   }
   return { host: address.host, port: listener.addr.port, close }
 }

@@ -64,7 +64,7 @@ function defaultAddress(clientListeners: readonly Address[]): Address {
 
 function faultOf(address: Address, inputs: InternalInputs): string | null {
   if (inputs.clientListeners.some((other) => overlap(address, other))) {
-    return `The internal port ${address.port} is also a Kafka or HTTP port: choose another --internal`
+    return `The internal port ${address.port} is also a Kafka or HTTP port: change --internal`
   }
   if (isLoopback(address.host) || inputs.isAuthenticated) return null
   return (
