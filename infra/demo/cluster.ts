@@ -1,4 +1,4 @@
-// `npm run cluster` runs three brokers and a gateway on loopback, and shows who leads what. The keys
+// `npm run cluster` runs three brokers and a gateway on loopback, and shows their status. The keys
 // 1 to 3 kill or restart a broker. The data lives in a temporary directory that is deleted at exit.
 // Without a terminal, the status is printed whenever it changes and keys come from standard input.
 import { mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'

@@ -23,7 +23,7 @@ export async function loadMachine(
     throw new OperatingError(
       'refused',
       `The data directory holds ${core + 1} brokers: start with --cores ${core + 1}. To use ` +
-        `fewer, drain and remove the last broker with "stratalog cluster", then delete ${directory}`,
+        `fewer, drain and remove the last broker with "stratalog cluster" and delete ${directory}`,
     )
   }
   return machine
