@@ -53,7 +53,7 @@ import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
 import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { produceApi } from './kafka/produce-path.ts'
-import { fetchApi } from './kafka/fetch-path.ts'
+import { fetchApi } from './kafka/fetch/fetch-path.ts'
 import type { Api, ApiDeps } from './handlers/shared/api.ts'
 import type { ApiRange, ServedApi } from './kafka/dispatch.ts'
 

@@ -13,7 +13,6 @@ import { ClusterMember } from '../cluster/member/cluster-member.ts'
 import { newClusterId } from '../cluster/member/discovery.ts'
 import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
-import type { Cancel } from '../ports/clock.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { servedApis } from './apis.ts'
@@ -22,8 +21,8 @@ import { DataDirectory } from './data-directory.ts'
 import { hasPeers, memberOptions } from './member-options.ts'
 import type { BrokerOptions, BrokerPorts } from './options.ts'
 import { Dispatch } from './kafka/dispatch.ts'
-import { FetchPath } from './kafka/fetch-path.ts'
-import { FetchSessions } from './kafka/fetch-session.ts'
+import { FetchPath } from './kafka/fetch/fetch-path.ts'
+import { FetchSessions } from './kafka/fetch/fetch-session.ts'
 import { FrameMemory } from './kafka/frame-memory.ts'
 import { Coordinators, isDeletedTopic } from './groups/coordinators.ts'
 import { groupLimits } from './groups/group-limits.ts'
@@ -31,6 +30,8 @@ import { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
+import { markIncomplete, removeOrphans } from './partitions/startup.ts'
+import type { Reach } from './kafka/leader-endpoints.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
 import { ProducePath } from './kafka/produce-path.ts'
@@ -42,8 +43,6 @@ import { Maintenance } from './partitions/maintenance.ts'
 import { ListenerView } from './metadata/topic-view.ts'
 import { ClusterUpstream } from './upstream/cluster-upstream.ts'
 
-/** Interval between deadline checks of pending Produce requests. */
-const EXPIRE_EVERY_MS = 100
 const READ_CACHE_BYTES = 32 * MiB
 const INDEX_CACHE_BYTES = 16 * MiB
 const JOURNAL_FILES_TARGET = 4
@@ -62,7 +61,6 @@ export class Broker {
   #listener: KafkaListener | null = null
   #upstream: ClusterUpstream | null = null
   #partitions: Partitions | null = null
-  #cancelExpiry: Cancel = () => undefined
   #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
   #address = { host: '', port: 0 }
@@ -191,18 +189,18 @@ export class Broker {
     const stores = (await this.#ports.openStores?.()) ?? []
     const ports = { ...this.#ports, stores, member }
     this.#tiering = await Tiering.open(ports, settings, directory.clusterId, background)
-    const partitions = new Partitions({
-      store,
-      tier: this.#tiering?.tier ?? null,
-      tools,
-      settings,
-      nodeId,
-      image: () => member.image(),
+    const startup = { store, settings, telemetry, image }
+    await removeOrphans(startup)
+    const incomplete = await markIncomplete(startup, {
+      bootId: this.#options.bootId ?? null,
+      wasClean: directory.wasClean,
+      incarnation: member.incarnation,
     })
+    const tier = this.#tiering?.tier ?? null
+    const partitions = new Partitions({ ...startup, tier, tools, incomplete, member })
     this.#partitions = partitions
     this.#onMetadata(imageDelta(image, member.image()), partitions)
     member.subscribe((delta) => this.#onMetadata(delta, partitions))
-    await partitions.removeOrphanedTopics()
     warnInvalidSettings(member.image(), settings, telemetry)
     await this.#serve(member, partitions)
   }
@@ -300,9 +298,9 @@ export class Broker {
       host: hostLabel ?? hostName,
       http: this.#options.http ?? null,
     })
+    partitions.start()
     this.#coordinators = coordinators
     coordinators.start()
-    this.#expire(partitions)
     const tools = { crypto, compression }
     this.#maintenance = new Maintenance(partitions, { clock, telemetry, tools }, () =>
       member.image(),
@@ -318,9 +316,11 @@ export class Broker {
     const { clock, crypto, telemetry } = this.#ports
     const values = this.#options.settings.broker
     const responseMemory = new ResponseMemory(values.queuedResponseBytesMax)
+    const reach: Reach = (id, advertised) =>
+      new ListenerView(partitions.image(), values.nodeId, advertised).reach(id)
     return new KafkaListener(
       {
-        produce: new ProducePath({ partitions, clock, metrics: produceMetrics(telemetry) }),
+        produce: new ProducePath({ partitions, clock, reach, metrics: produceMetrics(telemetry) }),
         fetch: new FetchPath({
           partitions,
           sessions: new FetchSessions(crypto, values.fetchSessionsMax),
@@ -329,11 +329,7 @@ export class Broker {
           bytesMax: values.fetchBytesMax,
           archivedWaitMs: () => this.#options.settings.broker.archivedFetchMaxWaitMs,
           metrics: pathMetrics(telemetry, 'fetch'),
-          reach: (id, advertised) => {
-            const image = this.#member?.image()
-            const { nodeId } = values
-            return image && new ListenerView(image, nodeId, advertised).reach(id)
-          },
+          reach,
         }),
         dispatch: paths.dispatch,
         log: partitions.store,
@@ -362,13 +358,9 @@ export class Broker {
     this.#tiering?.applied(delta)
     for (const { id } of removedTopics) {
       if (partitions.wasTiered(before, id)) this.#tiering?.topicRemoved(id)
-      this.#background('remove topic', partitions.topicRemoved(id))
     }
-    for (const id of delta.topicConfigs) partitions.configChanged(id)
-    if (delta.brokerConfigs) {
-      this.#applyBrokerSettings(image)
-      partitions.defaultsChanged()
-    }
+    if (delta.brokerConfigs) this.#applyBrokerSettings(image)
+    partitions.apply(delta)
     this.#coordinators?.applied(delta)
   }
 
@@ -378,12 +370,6 @@ export class Broker {
       own: image.brokerConfigs(String(settings.broker.nodeId)),
       shared: image.brokerConfigs(''),
     })
-  }
-
-  #expire(partitions: Partitions): void {
-    const { clock } = this.#ports
-    partitions.expire(clock.monotonicMs())
-    this.#cancelExpiry = clock.after(EXPIRE_EVERY_MS, () => this.#expire(partitions))
   }
 
   #background(name: string, work: Promise<unknown>): void {
@@ -408,7 +394,6 @@ export class Broker {
 
   async #close(): Promise<void> {
     this.#ready = false
-    this.#cancelExpiry()
     let failure = this.#failure
     // Keep closing after an error, so that the process can exit.
     const attempt = async (close: () => Promise<void> | undefined): Promise<void> => {
@@ -419,6 +404,7 @@ export class Broker {
       }
     }
     await attempt(() => this.#tiering?.prepareToLeave(failure === null))
+    if (failure === null) await attempt(() => this.#partitions?.handOver())
     await attempt(() => this.#member?.leave())
     await attempt(() => this.#upstream?.close())
     await attempt(() => this.#listener?.close())
@@ -426,6 +412,7 @@ export class Broker {
     this.#groups?.close()
     await attempt(() => this.#maintenance?.close())
     await attempt(() => this.#tiering?.close())
+    await attempt(() => this.#partitions?.close())
     await attempt(() => this.#store?.close())
     await attempt(() => this.#member?.close())
     await attempt(() =>

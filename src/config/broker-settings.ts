@@ -311,6 +311,22 @@ const topics: readonly Setting[] = [
     'Whether a feature level is finalized once all brokers support it. That prevents a rollback.',
     { dynamic: true },
   ),
+  long(
+    'leader.replication.throttled.rate',
+    Number.MAX_SAFE_INTEGER,
+    'Bytes per second that this broker sends to all replicas that are being added.',
+    { min: 1, dynamic: true },
+  ),
+  long(
+    'follower.replication.throttled.rate',
+    Number.MAX_SAFE_INTEGER,
+    'Bytes per second that replicas on this broker receive while they are being added.',
+    {
+      min: 1,
+      dynamic: true,
+      noEffect: 'The sender limits the rate. Use leader.replication.throttled.rate instead.',
+    },
+  ),
   int('producer.id.expiration.ms', 86_400_000, 'Idle time after which a producer id expires.', {
     min: 1,
   }),

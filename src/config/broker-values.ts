@@ -104,6 +104,7 @@ export interface BrokerSettings {
   readonly compactionMapBytesMax: number
   readonly compactionMapLoadFactor: number
   readonly compactionBytesPerSecondMax: number
+  readonly backfillBytesPerSecond: number
 }
 
 /** Splits a validated `HOST:PORT` and strips the brackets from an IPv6 host. */
@@ -247,5 +248,6 @@ export const brokerValues = (
     compactionMapBytesMax: number('log.cleaner.dedupe.buffer.size'),
     compactionMapLoadFactor: number('log.cleaner.io.buffer.load.factor'),
     compactionBytesPerSecondMax: number('log.cleaner.io.max.bytes.per.second'),
+    backfillBytesPerSecond: number('leader.replication.throttled.rate'),
   }
 }

@@ -122,7 +122,6 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      alter.log.dirs.replication.quota.window.num
      alter.log.dirs.replication.quota.window.size.seconds controller.quota.window.num
      controller.quota.window.size.seconds client.quota.callback.class
-     leader.replication.throttled.rate follower.replication.throttled.rate
      replica.alter.log.dirs.io.max.bytes.per.second`,
   ],
   [

@@ -314,7 +314,8 @@ const durability: readonly Setting[] = [
       repeatable: true,
       blankable: true,
       check: checkThrottledReplicas,
-      noEffect: 'This version runs a single broker and does not replicate. Remove the setting.',
+      noEffect:
+        'All replicas that are being added are throttled. Use leader.replication.throttled.rate.',
     },
   ),
   list(
@@ -325,7 +326,8 @@ const durability: readonly Setting[] = [
       repeatable: true,
       blankable: true,
       check: checkThrottledReplicas,
-      noEffect: 'This version runs a single broker and does not replicate. Remove the setting.',
+      noEffect:
+        'All replicas that are being added are throttled. Use leader.replication.throttled.rate.',
     },
   ),
 ]

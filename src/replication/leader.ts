@@ -1,23 +1,14 @@
-// The leader of one partition. It validates and de-duplicates produced batches, appends them to the
-// local log and counts acknowledgements in the epoch's quorum. When the high watermark advances, it
-// completes produce requests and wakes readers. The copyset contains only the local replica, so
-// that replica is the quorum.
+// The leader of one partition as requests see it. It validates and de-duplicates produced batches,
+// appends them to the local log, and completes requests when the high watermark passes them. Its
+// replica runs the replication protocol, and a PartitionView serves the reads.
 //
-// Reads and timestamp searches span the archive and the local disk. Both return the same outcomes,
-// so clients cannot tell where a record is stored.
-//
-//   leading ──▶ resigned (partition deleted or leadership moved; all waiters fail)
+//   taking over ◀──▶ open        either ──▶ resigned (deleted or deposed; all waiters fail)
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
-import { asError, isClosed } from '../base/errors.ts'
+import { isClosed } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'
-import { offset } from '../base/units.ts'
-import type { Lineage } from '../log/state/lineage.ts'
-import type { LogRead } from '../log/cache/log-read.ts'
-import type { AbortedSpan } from '../log/state/aborted.ts'
-import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
-import type { PartitionReader } from '../log/partition/partition-reader.ts'
-import { findMaxTimestamp, findTimestamp } from '../log/partition/timestamp-search.ts'
+import { leaderEpoch, offset } from '../base/units.ts'
+import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { LogStore } from '../log/store/log-store.ts'
 import type { Codec } from '../ports/compression.ts'
 import { recompress } from '../record/builder.ts'
@@ -25,10 +16,11 @@ import * as header from '../record/header.ts'
 import type { RecordTools } from '../record/section.ts'
 import { type BatchRules, BatchVerdict, validateBatch } from '../record/validate.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
-import type { ColdLimits } from '../tier/read/cold-reader.ts'
-import { hasRecords } from './empty-batches.ts'
+import { countMembers, heldBy } from './core/quorum.ts'
+import type { Core } from './core/state.ts'
+import type { ReplicaHost } from './host.ts'
+import type { PartitionView } from './partition-view.ts'
 import type {
-  AbortedTransaction,
   AppendOutcome,
   FetchLimits,
   Isolation,
@@ -37,15 +29,16 @@ import type {
   ReadOutcome,
   TimestampHit,
 } from './partition.ts'
-import { DataQuorum } from './quorum.ts'
-import { Waiters } from './waiters.ts'
+import { Conditions, Waiters } from './waiters.ts'
 
 const NONE = offset(-1)
 const NO_INDEXES: readonly number[] = []
-/** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
-const ARCHIVED_BYTES = 2 ** 31
 /** Maximum time that an offset lookup waits for a pending sync. */
 const READABLE_WAIT_MS = 5000
+/** Maximum time that a read waits for its `read.quorum`. */
+const CONFIRM_WAIT_MS = 1000
+/** Maximum time that DeleteRecords waits for the write quorum. */
+const DELETE_WAIT_MS = 10_000
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
@@ -53,87 +46,99 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 export interface TopicRules extends BatchRules {
   /** The topic's `compression.type`. `producer` keeps the client's codec. */
   readonly compression: Codec | 'producer'
+  /** Members that must confirm the leader before a read. 1 is the leader alone. */
+  readonly readQuorum: number
 }
 
-/** Dependencies of a leader. */
-export interface LeaderDeps {
-  readonly store: LogStore
-  readonly log: PartitionLog
-  readonly reader: PartitionReader
-  readonly tools: RecordTools
-  /** Id of this broker: the replica that acknowledges local appends. */
-  readonly replicaId: number
+/** A reason to reject appends without trying them. */
+export interface Refusal {
+  readonly code: number
+  readonly message: string | null
+}
+
+const NOT_LEADER: Refusal = { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, message: null }
+const NOT_OPEN: Refusal = {
+  code: ErrorCode.NOT_ENOUGH_REPLICAS,
+  message: 'The partition waits for its replicas; "cluster status" shows which',
+}
+
+/** The replica that leads. */
+export interface LeadingReplica {
+  readonly host: ReplicaHost
+  readonly core: Core
+  readonly view: PartitionView
+  /** The leader has appended a batch. */
+  appended(): void
+  /** The leader has advanced the log start offset. */
+  trimmed(): void
 }
 
 /** A partition led by this broker. */
-export class Leader implements Partition, LogListener {
+export class Leader implements Partition {
   readonly topicId: string
   readonly topic: string
   readonly index: number
   readonly log: PartitionLog
-  /** The partition's archive; null while its topic is not tiered. */
-  tier: PartitionTier | null = null
+  readonly view: PartitionView
+  leaderEpoch: LeaderEpoch = leaderEpoch(-1)
+  /** Set while an epoch opens or leadership is handed over. Producers wait for it. */
+  pending: Promise<void> | null = null
+  readonly #replica: LeadingReplica
+  readonly #core: Core
   readonly #store: LogStore
-  readonly #reader: PartitionReader
   readonly #tools: RecordTools
-  readonly #replicaId: number
-  readonly #quorum: DataQuorum
   #rules: Mutable<TopicRules>
-  #highWatermark: Offset
   /** End offset of the records written to the local journal. */
-  #writtenEnd: Offset
+  #writtenEnd = 0
   /** End offset of the acks=1 appends that have been or are about to be acknowledged. */
   #leaderAckedEnd = NONE
   #resigned = false
+  #refusal: Refusal | null = null
+  #endPending: (() => void) | null = null
+  /** Number of the latest leadership check. */
+  #round = 0
   readonly #commitWaiters = new Waiters()
   readonly #writeWaiters = new Waiters()
-  #watchers = new Set<() => void>()
+  readonly #conditions = new Conditions()
   readonly #verdict = new BatchVerdict()
   readonly #outcome = newOutcome()
 
-  constructor(
-    deps: LeaderDeps,
-    topic: { readonly id: string; readonly name: string; readonly index: number },
-    rules: TopicRules,
-    epoch: LeaderEpoch,
-  ) {
-    this.topicId = topic.id
-    this.topic = topic.name
-    this.index = topic.index
-    this.log = deps.log
-    this.#store = deps.store
-    this.#reader = deps.reader
-    this.#tools = deps.tools
-    this.#replicaId = deps.replicaId
+  constructor(replica: LeadingReplica, topicName: string, rules: TopicRules) {
+    this.view = replica.view
+    this.log = replica.view.log
+    this.topicId = this.log.identity.topicId
+    this.topic = topicName
+    this.index = this.log.identity.index
+    this.#replica = replica
+    this.#core = replica.core
+    this.#store = replica.host.store
+    this.#tools = replica.host.tools
     this.#rules = { ...rules }
-    const latest = this.log.state.lineage.latestEpoch
-    if (latest === null || epoch > latest) this.log.startEpoch(epoch)
-    // With a single replica, every recovered record is committed.
-    this.#highWatermark = this.log.nextOffset
-    this.#writtenEnd = this.#highWatermark
-    this.#quorum = new DataQuorum({
-      copyset: [deps.replicaId],
-      writeQuorum: 1,
-      sealQuorum: 1,
-      consistency: 'safe',
-      epoch: this.log.epoch,
-      start: this.#highWatermark,
-      highWatermark: this.#highWatermark,
-    })
-    this.log.listener = this
   }
 
-  get leaderEpoch(): LeaderEpoch {
-    return this.log.epoch
+  /** Whether the epoch is open. Until then `offsets` may be lower than what clients have seen. */
+  get isOpen(): boolean {
+    return !this.#resigned && this.view.isOpen
+  }
+
+  /** The partition's archive; null while its topic is not tiered. */
+  get tier(): PartitionTier | null {
+    return this.view.tier
   }
 
   get offsets(): PartitionOffsets {
-    return {
-      logStart: this.log.logStart,
-      lastStable: this.#lastStable(),
-      highWatermark: this.#highWatermark,
-      logEnd: this.log.nextOffset,
-    }
+    return this.view.offsets
+  }
+
+  /** Exclusive end of the records that every future leader has, and that may thus be archived. */
+  get archiveLimit(): Offset {
+    const { copyset, isAvailable } = this.#core.state.assignment
+    const held = isAvailable ? copyset.map((id) => heldBy(this.#core, id)) : []
+    return offset(Math.max(Math.min(this.offsets.lastStable, ...held), 0))
+  }
+
+  get #highWatermark(): number {
+    return this.#core.state.highWatermark
   }
 
   get sizeBytes(): number {
@@ -145,9 +150,34 @@ export class Leader implements Partition, LogListener {
     this.#rules = { ...rules }
   }
 
-  append(batch: Uint8Array, produceVersion: number): AppendOutcome {
+  /** Makes producers wait for `pending`. */
+  hold(): void {
+    this.pending ??= new Promise((resolve) => (this.#endPending = resolve))
+  }
+
+  /** Lets the waiting producers continue. */
+  release(): void {
+    this.pending = null
+    this.#endPending?.()
+  }
+
+  /** Rejects appends until it is called with null. Sends clients away if the broker is cut off. */
+  refuse(refusal: Refusal | null): void {
+    this.#refusal = refusal
+    if (refusal?.code === NOT_LEADER.code) this.#commitWaiters.fail(refusal.code)
+  }
+
+  #refusalFor(needsQuorum: boolean): Refusal | null {
+    if (this.#resigned) return NOT_LEADER
+    const refusal = this.#refusal
+    if (refusal !== null && (needsQuorum || refusal.code === NOT_LEADER.code)) return refusal
+    return this.view.isOpen ? null : NOT_OPEN
+  }
+
+  append(batch: Uint8Array, produceVersion: number, needsQuorum = true): AppendOutcome {
     const outcome = clearOutcome(this.#outcome)
-    if (this.#resigned) return this.#reject(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
+    const refusal = this.#refusalFor(needsQuorum)
+    if (refusal !== null) return this.#reject(refusal.code, refusal.message)
     if (this.#store.failure !== null) {
       return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker cannot write to its disk')
     }
@@ -211,6 +241,7 @@ export class Leader implements Partition, LogListener {
     this.#outcome.baseOffset = base
     this.#outcome.endOffset = this.log.nextOffset
     assert(this.#outcome.endOffset > base, 'A batch takes at least one offset')
+    this.#replica.appended()
     return this.#outcome
   }
 
@@ -223,40 +254,45 @@ export class Leader implements Partition, LogListener {
   /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome {
     clearOutcome(this.#outcome)
-    if (this.#resigned) return this.#reject(ErrorCode.NOT_LEADER_OR_FOLLOWER, null)
+    const refusal = this.#refusalFor(true)
+    if (refusal !== null) return this.#reject(refusal.code, refusal.message)
     const { failure, stalled } = this.#store
     if (failure !== null || stalled) return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, null)
     return this.#accept(this.log.append(batch, this.#store.clock.wallMs()))
   }
 
   acknowledged(end: Offset, deadlineMs: number, done: (code: number) => void): void {
-    if (end <= this.#highWatermark) done(0)
-    else if (this.#resigned) done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    // After a resignation, the high watermark belongs to another leader's log.
+    if (this.#resigned) done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    else if (end <= this.#highWatermark) done(0)
     else this.#commitWaiters.add(end, deadlineMs, done)
   }
 
   appended(end: Offset, done: (code: number) => void): void {
+    if (this.#resigned) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (end <= this.#highWatermark) return done(0)
     if (end > this.#leaderAckedEnd) this.#leaderAckedEnd = end
-    this.#writeWaiters.add(end, Infinity, done)
+    if (end <= this.#writtenEnd) done(0)
+    else this.#writeWaiters.add(end, Infinity, done)
   }
 
   /**
    * Resolves once all records acknowledged with acks=1 are readable. Returns null if they already
    * are. An acks=1 response precedes the sync, so a lookup of the log end has to wait for that
-   * sync. With followers, acks=1 guarantees nothing to readers and the result is always null.
+   * sync. The wait is bounded, and it is skipped if too few replicas are reachable.
    */
   readable(): Promise<void> | null {
     const end = this.#leaderAckedEnd
     if (end <= this.#highWatermark || this.#resigned) return null
-    if (this.#quorum.copyset.length > 1) return null
+    if (this.#refusal !== null) return null
     const deadlineMs = this.#store.clock.monotonicMs() + READABLE_WAIT_MS
     return new Promise((resolve) => this.#commitWaiters.add(end, deadlineMs, () => resolve()))
   }
 
   /** Completes acks=1 requests. Called when the local journal has all records below `end`. */
-  written(end: Offset): void {
-    this.#writtenEnd = end
+  written(end: number): void {
+    // Until the epoch opens, the log may still be truncated.
+    if (this.isOpen) this.#writtenEnd = end
     this.#writeWaiters.completeUpTo(end)
   }
 
@@ -269,175 +305,94 @@ export class Leader implements Partition, LogListener {
     this.#commitWaiters.failAbove(this.#writtenEnd, ErrorCode.KAFKA_STORAGE_ERROR)
   }
 
-  /** Acknowledges the local replica's records below `end`, now at the topic's durability level. */
-  held(end: Offset): void {
-    const before = this.#highWatermark
-    const after = this.#quorum.acknowledge(this.#replicaId, end)
-    if (after <= before) return
-    assert(after <= this.log.nextOffset, 'High watermark exceeds the log end offset')
-    this.#highWatermark = after
-    this.#commitWaiters.completeUpTo(after)
-    this.#wake()
+  /** Completes the requests that the replicas' acknowledgements now satisfy. */
+  update(): void {
+    if (this.#commitWaiters.size > 0) this.#commitWaiters.completeUpTo(this.#highWatermark)
+    this.#conditions.check()
   }
 
-  /** Fails produce requests that are past their deadline. The broker calls it periodically. */
+  /** Fails the requests that are past their deadline. */
   expire(nowMs: number): void {
     if (this.#commitWaiters.size > 0) this.#commitWaiters.expire(nowMs, ErrorCode.REQUEST_TIMED_OUT)
+    this.#conditions.expire(nowMs)
   }
 
   /** Stops leading and fails all waiters with `code`. */
   resign(code: number): void {
-    if (this.#resigned) return
     this.#resigned = true
-    this.log.listener = null
     this.#commitWaiters.fail(code)
     this.#writeWaiters.fail(code)
-    this.#wake()
+    this.#conditions.expire(Infinity)
+    this.release()
+    this.view.wake()
+  }
+
+  /**
+   * Checks with `read.quorum` members that no newer epoch has opened. A read that follows is
+   * linearizable. Returns null if the topic needs no check.
+   */
+  confirm(): Promise<boolean> | null {
+    if (this.#rules.readQuorum <= 1) return null
+    if (!this.isOpen) return Promise.resolve(false)
+    const core = this.#core
+    const { epoch, copyset, write } = core.state.assignment
+    const needed = Math.min(Math.max(this.#rules.readQuorum, write), copyset.length)
+    const round = ++this.#round
+    for (const id of copyset) core.send(id, { kind: 'confirm', epoch, round })
+    const isConfirmed = (): boolean =>
+      countMembers(core, ({ confirmed }) => confirmed >= round) >= needed
+    return this.#conditions.wait(isConfirmed, this.#store.clock.monotonicMs() + CONFIRM_WAIT_MS)
   }
 
   read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
-    const read = this.#readFrom(from, limits)
-    if (!(read instanceof Promise)) return this.#skipEmptyBatches(read, limits)
-    return read.then((found) => this.#skipEmptyBatches(found, limits))
-  }
-
-  /** Reads past a result that has only empty batches. Some clients get stuck on such a result. */
-  #skipEmptyBatches(read: ReadOutcome, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
-    if (read.bytes === 0 || hasRecords(read.parts)) return read
-    if (read.nextOffset >= this.#visibleEnd(limits.isolation)) return read
-    read.release()
-    return this.read(read.nextOffset, limits)
-  }
-
-  /** Exclusive end offset of the records visible at this isolation level. */
-  #visibleEnd(isolation: Isolation): Offset {
-    return isolation === 1 ? this.#lastStable() : this.#highWatermark
-  }
-
-  #readFrom(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
-    if (from < this.log.logStart || from > this.log.nextOffset) {
-      return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
-    }
-    const { maxBytes, atLeastOne, isolation } = limits
-    const end = this.#visibleEnd(isolation)
-    if (from < this.log.localStart) return this.#readArchived(from, { ...limits, end })
-    const read = this.#reader.read(from, { end, maxBytes, atLeastOne })
-    if (!(read instanceof Promise)) return this.#toReadOutcome(read, from, isolation)
-    return read.then(
-      (found) => {
-        this.#store.reportRead(this, from)
-        return this.#toReadOutcome(found, from, isolation)
-      },
-      (error: unknown) => this.#readFailure(error, from),
-    )
-  }
-
-  #toReadOutcome(read: LogRead, from: Offset, isolation: Isolation): ReadOutcome {
-    const aborted = isolation === 1 ? this.#abortedIn(from, read.nextOffset) : null
-    const { parts, bytes, nextOffset, release } = read
-    return { code: 0, parts, bytes, nextOffset, aborted, release }
-  }
-
-  /** Reads records that have been evicted from the local disk. */
-  #readArchived(from: Offset, limits: ArchivedLimits): Promise<ReadOutcome> {
-    if (this.tier === null) {
-      return Promise.resolve(failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from))
-    }
-    return readArchived(this.tier, from, limits).then(
-      (read) => {
-        this.#store.reportRead(this, from)
-        // Compaction may have removed the last archived batches. Continue with the local log.
-        return read.bytes === 0 && read.nextOffset > from
-          ? this.read(read.nextOffset, limits)
-          : read
-      },
-      (error: unknown) => this.#readFailure(error, from),
-    )
-  }
-
-  #readFailure(error: unknown, from: Offset): ReadOutcome {
-    // Retention deleted the segment during the read, so the offset is now out of range.
-    if (from < this.log.logStart) return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
-    if (!isClosed(error)) this.#store.reportReadError(error, this, from)
-    return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, asError(error).message)
+    return this.view.read(from, limits)
   }
 
   readableBytes(from: Offset, isolation: Isolation): number {
-    if (from < this.log.logStart) return 0
-    if (from < this.log.localStart && this.tier?.hasRecords(from) !== false) return ARCHIVED_BYTES
-    return this.#reader.bytesBetween(from, this.#visibleEnd(isolation))
+    return this.view.readableBytes(from, isolation)
   }
 
   watch(wake: () => void): () => void {
-    this.#watchers.add(wake)
-    return () => this.#watchers.delete(wake)
+    return this.view.watch(wake)
   }
 
   findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null> {
-    const end = this.#visibleEnd(isolation)
-    return searchArchiveThenLocal(
-      this.log,
-      () => this.#archive?.findTimestamp(this.#tools, timestampMs) ?? null,
-      () => findTimestamp(this.log, this.#reader, this.#tools, timestampMs, end),
-    )
+    return this.view.findTimestamp(timestampMs, isolation)
   }
 
-  async findMaxTimestamp(): Promise<TimestampHit | null> {
-    const local = await findMaxTimestamp(this.log, this.#reader, this.#tools, this.#highWatermark)
-    const archived = (await this.#archive?.findMaxTimestamp(this.#tools)) ?? null
-    return newerOf(archived, local)
-  }
-
-  /** The archive, or null if all records are on the local disk. */
-  get #archive(): PartitionTier | null {
-    return this.log.logStart < this.log.localStart ? this.tier : null
-  }
-
-  get #lineage(): Lineage {
-    return this.#archive?.lineage() ?? this.log.state.lineage
+  findMaxTimestamp(): Promise<TimestampHit | null> {
+    return this.view.findMaxTimestamp()
   }
 
   endOfEpoch(epoch: LeaderEpoch): { readonly epoch: LeaderEpoch; readonly end: Offset } | null {
-    return this.#lineage.endOfEpoch(epoch, this.log.nextOffset)
+    return this.view.endOfEpoch(epoch)
   }
 
-  /** Epoch of the record at `at`, or the current one at the end of the log. */
-  epochAt(at: number): LeaderEpoch {
-    return this.#lineage.epochAt(offset(at)) ?? this.log.epoch
-  }
-
-  async deleteRecords(to: Offset): Promise<{ readonly code: number; readonly logStart: Offset }> {
-    if (to < 0 || to > this.#highWatermark) {
-      return { code: ErrorCode.OFFSET_OUT_OF_RANGE, logStart: NONE }
-    }
+  /** Durably advances the local log start and returns an error code. Followers follow later. */
+  async advanceLogStart(to: Offset): Promise<number> {
+    if (!this.isOpen) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (to < 0 || to > this.#highWatermark) return ErrorCode.OFFSET_OUT_OF_RANGE
     try {
       await this.log.advanceLogStart(to)
     } catch (error) {
       if (!isClosed(error)) throw error
-      return { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, logStart: NONE }
+      return ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
-    this.#wake()
-    return { code: 0, logStart: this.log.logStart }
+    this.#replica.trimmed()
+    return ErrorCode.NONE
   }
 
-  #lastStable(): Offset {
-    return this.log.state.lastStable(this.#highWatermark)
-  }
-
-  #abortedIn(from: Offset, to: Offset): AbortedTransaction[] {
-    const spans: AbortedSpan[] = []
-    for (const segment of this.log.segments) {
-      if (segment.end <= from) continue
-      if (segment.aborted.collect(from, to, spans)) break
-    }
-    return spans.map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
-  }
-
-  #wake(): void {
-    if (this.#watchers.size === 0) return
-    const waiting = this.#watchers
-    this.#watchers = new Set()
-    for (const wake of waiting) wake()
+  async deleteRecords(to: Offset): Promise<{ readonly code: number; readonly logStart: Offset }> {
+    const code = await this.advanceLogStart(to)
+    if (code !== 0) return { code, logStart: NONE }
+    const core = this.#core
+    const isHeld = (): boolean =>
+      this.isOpen &&
+      countMembers(core, ({ ackedLogStart }) => ackedLogStart >= to) >= core.state.assignment.write
+    const deadlineMs = this.#store.clock.monotonicMs() + DELETE_WAIT_MS
+    if (!this.#resigned && (await this.#conditions.wait(isHeld, deadlineMs)))
+      return { code, logStart: this.log.logStart }
+    return { code: this.#resigned ? NOT_LEADER.code : ErrorCode.REQUEST_TIMED_OUT, logStart: NONE }
   }
 }
 
@@ -462,60 +417,4 @@ function clearOutcome(outcome: Mutable<AppendOutcome>): Mutable<AppendOutcome> {
   outcome.message = null
   outcome.badRecordIndexes = NO_INDEXES
   return outcome
-}
-
-/** Limits of a read from the archive. */
-interface ArchivedLimits extends ColdLimits {
-  readonly isolation: Isolation
-}
-
-/** Reads archived batches, starting with the one that contains `from`. Throws archive errors. */
-async function readArchived(
-  tier: PartitionTier,
-  from: Offset,
-  limits: ArchivedLimits,
-): Promise<ReadOutcome> {
-  const read = await tier.read(from, limits)
-  // The records are neither on disk nor archived. An empty result would look like the log end.
-  if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
-    return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
-  }
-  const aborted = limits.isolation === 1 ? await tier.aborted(from, read.nextOffset) : null
-  return { ...read, code: 0, aborted, release: () => read.release() }
-}
-
-/**
- * Searches the archive, then the local disk, and returns the first hit. Restarts if a segment is
- * evicted from disk meanwhile, because both searches could miss that segment.
- */
-async function searchArchiveThenLocal(
-  log: Pick<PartitionLog, 'localStart'>,
-  archived: () => Promise<TimestampHit | null> | null,
-  local: () => Promise<TimestampHit | null>,
-): Promise<TimestampHit | null> {
-  for (;;) {
-    const { localStart } = log
-    const archivedHit = await archived()
-    if (archivedHit !== null) return archivedHit
-    if (log.localStart > localStart) continue
-    const localHit = await local()
-    if (log.localStart === localStart) return localHit
-  }
-}
-
-/** An empty read result with an error code and an optional reason. */
-const failedRead = (code: number, from: Offset, why?: string): ReadOutcome => ({
-  code,
-  ...(why !== undefined && { why }),
-  parts: [],
-  bytes: 0,
-  nextOffset: from,
-  aborted: null,
-  release: () => undefined,
-})
-
-/** The hit with the later timestamp. A tie goes to `first`, which has the lower offset. */
-function newerOf(first: TimestampHit | null, second: TimestampHit | null): TimestampHit | null {
-  if (first === null || second === null) return first ?? second
-  return second.timestampMs > first.timestampMs ? second : first
 }

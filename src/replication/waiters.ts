@@ -70,3 +70,39 @@ export class Waiters {
     for (const waiter of waiting) waiter.done(code)
   }
 }
+
+interface Condition {
+  readonly isMet: () => boolean
+  readonly deadlineMs: number
+  readonly resolve: (wasMet: boolean) => void
+}
+
+/** Requests that wait for something other than an offset. Each check tests all of them. */
+export class Conditions {
+  #waiting: Condition[] = []
+
+  /** Resolves with true once `isMet` holds, or with false at the deadline. */
+  wait(isMet: () => boolean, deadlineMs: number): Promise<boolean> {
+    if (isMet()) return Promise.resolve(true)
+    return new Promise((resolve) => this.#waiting.push({ isMet, deadlineMs, resolve }))
+  }
+
+  /** Completes the conditions that are met. */
+  check(): void {
+    if (this.#waiting.length > 0) this.#finish(({ isMet }) => isMet(), true)
+  }
+
+  /** Fails the conditions whose deadline is at or before `nowMs`. */
+  expire(nowMs: number): void {
+    if (this.#waiting.length > 0) this.#finish(({ deadlineMs }) => deadlineMs <= nowMs, false)
+  }
+
+  #finish(isDue: (condition: Condition) => boolean, wasMet: boolean): void {
+    const waiting = this.#waiting
+    this.#waiting = []
+    for (const condition of waiting) {
+      if (isDue(condition)) condition.resolve(wasMet)
+      else this.#waiting.push(condition)
+    }
+  }
+}

@@ -2,21 +2,15 @@
 import { expect, test } from 'vitest'
 import { offsetsLog } from '../../src/broker/groups/offsets-log.ts'
 import type { Partitions } from '../../src/broker/partitions/partitions.ts'
-import { Leader } from '../../src/replication/leader.ts'
-import { leaderEpoch } from '../../src/base/units.ts'
+import { soleLeader } from '../replication/support.ts'
 import { Harness } from '../log/store-harness.ts'
-import { RULES, build, plainRecords, tools } from '../record/support.ts'
+import { RULES, build, plainRecords } from '../record/support.ts'
 
 test('read() waits until it is settled whether the last append is part of the log', async () => {
   const harness = await Harness.fresh()
   const { store } = harness
   const log = harness.at(0)
-  const leader = new Leader(
-    { store, log, reader: harness.reader(log), tools, replicaId: 1 },
-    { id: 'a', name: '__consumer_offsets', index: 0 },
-    { ...RULES, compression: 'producer' },
-    leaderEpoch(0),
-  )
+  const leader = soleLeader(store, log, { ...RULES, compression: 'producer' })
   const found = { byName: () => ({}), lead: () => Promise.resolve(leader) }
   const offsets = offsetsLog(found as unknown as Partitions, harness.clock, {
     timeoutMs: () => 5000,

@@ -2,19 +2,17 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { leaderEpoch, offset } from '../../src/base/units.ts'
-import { Leader } from '../../src/replication/leader.ts'
+import { offset } from '../../src/base/units.ts'
+import { soleLeader } from './support.ts'
 import { Harness } from '../log/store-harness.ts'
-import { RULES, build, plainRecords, tools } from '../record/support.ts'
+import { RULES, build, plainRecords } from '../record/support.ts'
 
 test('Leader.delayed() fails unwritten appends and recognizes their retries', async () => {
   const harness = await Harness.fresh()
   const log = harness.at(0)
   const { store } = harness
-  const deps = { store, log, reader: harness.reader(log), tools, replicaId: 1 }
   const rules = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15 }
-  const topic = { id: 'a', name: 'a', index: 0 }
-  const leader = new Leader(deps, topic, rules, leaderEpoch(0))
+  const leader = soleLeader(store, log, rules)
   const events: [string, number][] = []
   const send = (name: string, baseSequence: number): number => {
     const id = { producerId: 7, producerEpoch: 0, baseSequence }
@@ -62,9 +60,8 @@ test('Leader.deleteRecords() fails if the log closes before the change is durabl
   const harness = await Harness.fresh()
   const log = harness.at(0)
   const { store } = harness
-  const deps = { store, log, reader: harness.reader(log), tools, replicaId: 1 }
   const rules = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15 }
-  const leader = new Leader(deps, { id: 'a', name: 'a', index: 0 }, rules, leaderEpoch(0))
+  const leader = soleLeader(store, log, rules)
   for (let i = 0; i < 3; i++) leader.append(build(plainRecords(1)), 9)
   await harness.settle()
 

@@ -19,6 +19,8 @@ import { distinctPartitions } from './shared/named-partitions.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
+/** First version whose clients retry on OFFSET_NOT_AVAILABLE (KIP-207). */
+const FIRST_OFFSET_NOT_AVAILABLE = 5
 const LATEST = -1
 const EARLIEST = -2
 const MAX_TIMESTAMP = -3
@@ -88,14 +90,19 @@ async function findOffset(
   const { partitionIndex, currentLeaderEpoch: epoch, timestamp } = query
   if (epoch >= 0 && epoch < leader.leaderEpoch) return failed(query, ErrorCode.FENCED_LEADER_EPOCH)
   if (epoch > leader.leaderEpoch) return failed(query, ErrorCode.UNKNOWN_LEADER_EPOCH)
+  if ((await leader.confirm()) === false) return failed(query, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   if (timestamp !== EARLIEST) await leader.readable()
+  if (!leader.isOpen) {
+    const isKnown = version >= FIRST_OFFSET_NOT_AVAILABLE
+    return failed(query, isKnown ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.LEADER_NOT_AVAILABLE)
+  }
   const { offsets } = leader
   const at = (offset: number): Result => ({
     partitionIndex,
     errorCode: 0,
     timestamp: -1,
     offset,
-    leaderEpoch: offset < 0 ? -1 : leader.epochAt(offset),
+    leaderEpoch: offset < 0 ? -1 : leader.view.epochAt(offset),
   })
   const atRecord = (hit: Awaited<ReturnType<Leader['findTimestamp']>>): Result => {
     if (hit === null) return at(-1)

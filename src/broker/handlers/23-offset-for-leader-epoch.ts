@@ -40,6 +40,7 @@ const offsetForLeaderEpoch =
         if (currentLeaderEpoch > leader.leaderEpoch) {
           return result(ErrorCode.UNKNOWN_LEADER_EPOCH, -1, -1)
         }
+        if (!leader.isOpen) return result(ErrorCode.OFFSET_NOT_AVAILABLE, -1, -1)
         const found = leader.endOfEpoch(leaderEpoch(query.leaderEpoch))
         return found === null ? result(0, -1, -1) : result(0, found.epoch, found.end)
       })

@@ -20,8 +20,11 @@ import { defineApi } from './shared/api.ts'
 /** Dependencies of the DescribeLogDirs handler. */
 export interface DescribeLogDirsDeps {
   readonly image: () => ClusterImage
-  /** Returns the partition, opening it if it has not been used since startup. */
-  readonly partition: (topicId: string, index: number) => Promise<Partition | undefined>
+  /** Returns the local replica, opening it if it has not been used since startup. */
+  readonly partition: (
+    topicId: string,
+    index: number,
+  ) => Promise<Pick<Partition, 'sizeBytes'> | undefined>
   /** Absolute path of the data directory. */
   readonly directory: string
   /** Returns the volume's total and free bytes. Unknown values are -1. */
@@ -78,7 +81,7 @@ export const describeLogDirsApi: Api = defineApi({
       volume,
       partition: async (topicId, index) => {
         const topic = partitions.byId(topicId)
-        return topic === null ? undefined : partitions.lead(topic, index)
+        return topic === null ? undefined : (await partitions.replica(topic, index))?.log
       },
     }),
 })

@@ -32,6 +32,8 @@ export interface ProduceFrame {
 /** The part of a connection that request paths use. */
 export interface RequestSource {
   readonly id: number
+  /** The advertised address of the connection's listener. */
+  readonly advertised: RequestContext['advertised']
   readonly responses: ResponseQueue
   readonly closed: boolean
   /** Signals that a slot in `responses` was filled. */

@@ -16,7 +16,7 @@ import type { RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
 import type { ConnectionHost } from './connection-host.ts'
-import { fetchApi } from './fetch-path.ts'
+import { fetchApi } from './fetch/fetch-path.ts'
 import { FIRST_PRODUCE_VERSION, produceApi } from './produce-path.ts'
 
 const PRODUCE = produceApi.key
@@ -46,7 +46,7 @@ export class KafkaConnection implements ConnectionHandler {
   readonly id: number
   readonly #host: ConnectionHost
   /** The advertised address of the listener that accepted this connection. */
-  readonly #advertised: Address
+  readonly advertised: Address
   readonly #connection: Connection
   readonly #input: FrameInput
   readonly responses: ResponseQueue = new ResponseQueue()
@@ -77,7 +77,7 @@ export class KafkaConnection implements ConnectionHandler {
   readonly #onMemory = (): void => this.#memoryFreed()
 
   constructor(host: ConnectionHost, connection: Connection, id: number, advertised: Address) {
-    this.#advertised = advertised
+    this.advertised = advertised
     this.id = id
     this.#host = host
     this.#connection = connection
@@ -331,7 +331,7 @@ export class KafkaConnection implements ConnectionHandler {
       clientId,
       connectionId: this.id,
       peer: this.#connection.peer,
-      advertised: this.#advertised,
+      advertised: this.advertised,
     }
     if (apiKey === FETCH) {
       if (this.#closed) return

@@ -14,6 +14,8 @@ import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import type { ApiRange } from './dispatch.ts'
+import { FirstBatches } from './first-batches.ts'
+import { leaderEndpoints, type Reach } from './leader-endpoints.ts'
 
 /**
  * The Produce API. It is advertised from version 0 because older librdkafka otherwise disables
@@ -26,6 +28,13 @@ export const FIRST_PRODUCE_VERSION = 3
 const FIRST_TOPIC_ID = 13
 /** Maximum topics plus partitions per request. Even unknown ones need a response entry. */
 export const PRODUCE_ENTRIES_MAX = 100_000
+/** The errors of a partition that is about to become available. */
+const TRANSIENT: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+])
 const ADMIN_CLIENT = '__admin_client'
 const decoder = new TextDecoder()
 
@@ -41,6 +50,7 @@ export interface ProduceDeps {
   readonly partitions: Partitions
   readonly clock: Clock
   readonly metrics: ProduceMetrics
+  readonly reach: Reach
 }
 
 /** Handles produce requests of all connections. */
@@ -48,6 +58,8 @@ export class ProducePath {
   readonly #partitions: Partitions
   readonly #clock: Clock
   readonly #metrics: ProduceMetrics
+  readonly #reach: Reach
+  readonly #firstBatches: FirstBatches
   readonly #cursor = new ProduceRequestCursor()
   /** Caches the last topic, since consecutive requests usually share it. */
   #lastTopic: TopicEntry | null = null
@@ -56,6 +68,8 @@ export class ProducePath {
     this.#partitions = deps.partitions
     this.#clock = deps.clock
     this.#metrics = deps.metrics
+    this.#reach = deps.reach
+    this.#firstBatches = new FirstBatches(deps.clock)
   }
 
   /**
@@ -79,15 +93,20 @@ export class ProducePath {
     return null
   }
 
-  /** Opens the request's closed partitions. Returns null if there are none. */
+  /** Waits for partitions that are closed or changing epochs. Returns null if there are none. */
   #openAll(frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
     let missing: Promise<unknown>[] | null = null
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
       while (cursor.nextPartition()) {
-        if (topic === null || topic.leaders[cursor.partition] !== undefined) continue
-        if (!this.#partitions.isClosed(topic, cursor.partition)) continue
+        if (topic === null) continue
+        const leader = topic.leaders[cursor.partition]
+        const mustWait =
+          leader === undefined
+            ? this.#partitions.isClosed(topic, cursor.partition)
+            : leader.pending !== null
+        if (!mustWait) continue
         missing ??= []
         missing.push(this.#partitions.lead(topic, cursor.partition))
       }
@@ -118,13 +137,13 @@ export class ProducePath {
       while (cursor.nextPartition()) {
         const partition = cursor.partition
         const leader = topic?.leaders[partition]
-        const code = this.#validate(frame, topic, leader)
+        const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
+        const code = this.#validate(frame, topic, leader, batch)
         if (code !== 0 || leader === undefined || topic === null) {
-          this.#rejectSingle(source, frame, partitionError(partition, code, null))
+          this.#rejectSingle(source, frame, this.#error(topic, partition, code))
           return
         }
-        const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
-        const outcome = leader.append(batch, frame.version)
+        const outcome = leader.append(batch, frame.version, acks === -1)
         if (outcome.code !== 0) {
           this.#rejectSingle(source, frame, partitionResult(partition, outcome, leader))
           return
@@ -161,7 +180,7 @@ export class ProducePath {
     const done = (code: number): void => {
       if (source.closed) return
       if (code === 0) slot.state = 1
-      else this.#fillOne(slot, key, partitionError(to.partition, code, null))
+      else this.#fillOne(source, slot, key, this.#error(topic, to.partition, code))
       source.responseReady()
     }
     if (to.acks === 1) leader.appended(outcome.endOffset, done)
@@ -169,7 +188,12 @@ export class ProducePath {
   }
 
   /** Runs the checks that precede batch validation. Returns an error code or 0. */
-  #validate(frame: ProduceFrame, topic: TopicEntry | null, leader: Leader | undefined): number {
+  #validate(
+    frame: ProduceFrame,
+    topic: TopicEntry | null,
+    leader: Leader | undefined,
+    batch: Uint8Array,
+  ): number {
     const { acks, partition, recordsAt, version } = this.#cursor
     if (acks < -1 || acks > 1) return ErrorCode.INVALID_REQUIRED_ACKS
     if (topic === null) {
@@ -188,28 +212,55 @@ export class ProducePath {
     if (recordsAt < 0) return ErrorCode.INVALID_RECORD
     // No transaction can be open: transactional producers get no id from this broker.
     if (this.#cursor.transactionalIdAt >= 0) return ErrorCode.INVALID_TXN_STATE
-    return 0
+    return this.#firstBatches.overtakes(batch, leader) ? ErrorCode.NOT_ENOUGH_REPLICAS : 0
+  }
+
+  /** An error result. It names the current leader if that is another broker. */
+  #error(topic: TopicEntry | null, index: number, code: number): ProducedPartition {
+    const result = partitionError(index, code)
+    if (topic === null || code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
+    const known = this.#partitions.describe(topic.id, index)
+    if (known === undefined || known.leader < 0 || topic.leaders[index] !== undefined) return result
+    return { ...result, currentLeader: { leaderId: known.leader, leaderEpoch: known.leaderEpoch } }
+  }
+
+  /** Remembers that the cursor's batch was rejected, if the client will retry it. */
+  #noteRejection(frame: ProduceFrame, code: number): void {
+    const { recordsAt, recordsEnd, partition } = this.#cursor
+    if (recordsAt < 0 || !TRANSIENT.has(code)) return
+    this.#firstBatches.rejected(frame.bytes.subarray(recordsAt, recordsEnd), partition)
   }
 
   /** Rejects a single-partition request. With acks=0 it closes the connection instead. */
   #rejectSingle(source: RequestSource, frame: ProduceFrame, partition: ProducedPartition): void {
     const { acks, topicAt, topicEnd } = this.#cursor
     this.#metrics.refused.value++
+    this.#noteRejection(frame, partition.errorCode)
     if (acks === 0) {
       source.closeAfterResponses()
       return
     }
     const slot = source.responses.take(frame.version, frame.correlationId)
-    this.#fillOne(slot, Uint8Array.from(frame.bytes.subarray(topicAt, topicEnd)), partition)
+    this.#fillOne(source, slot, Uint8Array.from(frame.bytes.subarray(topicAt, topicEnd)), partition)
     source.responseReady()
   }
 
-  #fillOne(slot: ResponseSlot, key: Uint8Array, partition: ProducedPartition): void {
-    this.#fill(slot, [{ source: key, start: 0, end: key.length, partitions: [partition] }])
+  #fillOne(
+    source: RequestSource,
+    slot: ResponseSlot,
+    key: Uint8Array,
+    partition: ProducedPartition,
+  ): void {
+    this.#fill(source, slot, [{ source: key, start: 0, end: key.length, partitions: [partition] }])
   }
 
-  #fill(slot: ResponseSlot, topics: readonly ProducedTopic[]): void {
-    const produced = { topics, throttleTimeMs: 0, nodeEndpoints: [] }
+  #fill(source: RequestSource, slot: ResponseSlot, topics: readonly ProducedTopic[]): void {
+    const results =
+      topics.length === 1
+        ? (topics[0]?.partitions ?? [])
+        : topics.flatMap(({ partitions }) => partitions)
+    const nodeEndpoints = leaderEndpoints(results, this.#reach, source.advertised)
+    const produced = { topics, throttleTimeMs: 0, nodeEndpoints }
     const bytes = new Uint8Array(produceResponseBytes(slot.version, produced))
     writeProduceResponse(bytes, 0, slot, produced)
     slot.parts = [bytes]
@@ -232,7 +283,7 @@ export class ProducePath {
     const settle = (): void => {
       left--
       if (left > 0 || slot === null || source.closed) return
-      this.#fill(slot, topics)
+      this.#fill(source, slot, topics)
       source.responseReady()
     }
     while (cursor.nextTopic()) {
@@ -244,23 +295,25 @@ export class ProducePath {
         const index = cursor.partition
         const at = partitions.length
         const leader = topic?.leaders[index]
-        const code = this.#validate(frame, topic, leader)
+        const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
+        const code = this.#validate(frame, topic, leader, batch)
         if (code !== 0 || leader === undefined) {
-          partitions.push(partitionError(index, code, null))
+          partitions.push(this.#error(topic, index, code))
+          this.#noteRejection(frame, code)
           failed = true
           settle()
           continue
         }
-        const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
-        const outcome = leader.append(batch, frame.version)
+        const outcome = leader.append(batch, frame.version, acks === -1)
         partitions.push(partitionResult(index, outcome, leader))
         if (outcome.code !== 0) {
+          this.#noteRejection(frame, outcome.code)
           failed = true
           settle()
           continue
         }
         const done = (ackCode: number): void => {
-          if (ackCode !== 0) partitions[at] = partitionError(index, ackCode, null)
+          if (ackCode !== 0) partitions[at] = this.#error(topic, index, ackCode)
           settle()
         }
         if (acks === 1) leader.appended(outcome.endOffset, done)
@@ -271,7 +324,7 @@ export class ProducePath {
     if (failed) this.#metrics.refused.value++
     if (slot === null && failed) source.closeAfterResponses()
     if (slot !== null && partitionCount === 0) {
-      this.#fill(slot, topics)
+      this.#fill(source, slot, topics)
       source.responseReady()
     }
   }
@@ -288,7 +341,7 @@ function clientIdOf(frame: ProduceFrame): string {
   return length <= 0 ? '' : decoder.decode(frame.bytes.subarray(at + 2, at + 2 + length))
 }
 
-function partitionError(index: number, code: number, message: string | null): ProducedPartition {
+function partitionError(index: number, code: number): ProducedPartition {
   return {
     index,
     errorCode: code,
@@ -296,7 +349,7 @@ function partitionError(index: number, code: number, message: string | null): Pr
     logAppendTimeMs: -1,
     logStartOffset: -1,
     recordErrors: [],
-    errorMessage: message,
+    errorMessage: null,
     currentLeader: null,
   }
 }

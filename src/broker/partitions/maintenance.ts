@@ -46,7 +46,7 @@ export class Maintenance {
       for (const { index } of topic.partitions.values()) {
         if (this.#closed) return
         const entry = this.#partitions.byId(topic.id)
-        if (entry !== null) await this.#partitions.lead(entry, index)
+        if (entry !== null) await this.#partitions.replica(entry, index)
         if (++opened % OPENED_MAX === 0) await sleep(this.#ports.clock, PAUSE_MS)
       }
     }
@@ -107,13 +107,20 @@ function* sweptPartitions(
   partitions: Partitions,
   stamped: ReadonlySet<string>,
 ): Generator<SweptPartition> {
-  for (const leader of partitions.open()) {
+  for (const replica of partitions.replicas()) {
+    const { log, view } = replica
+    // A round takes a while, and the replica may change its role meanwhile.
     yield {
-      log: leader.log,
-      limit: () => leader.offsets.highWatermark,
-      archive: leader.tier,
-      isStampedHere: stamped.has(leader.log.identity.topicId),
-      advance: (to) => leader.deleteRecords(to),
+      log,
+      limit: () => view.offsets.highWatermark,
+      get archive(): SweptPartition['archive'] {
+        return view.tier
+      },
+      get isFollower(): boolean {
+        return !view.isOpen || view.tierOpening !== null
+      },
+      isStampedHere: stamped.has(log.identity.topicId),
+      advance: async (to) => replica.leader?.advanceLogStart(to),
     }
   }
 }

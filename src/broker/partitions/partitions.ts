@@ -1,26 +1,29 @@
-// The registry of partitions that this broker leads. Topics can be looked up by name, by id, or by
-// the raw request bytes of either. Logs open on first use, so idle partitions do not slow startup.
-// The registry follows the metadata: it applies setting changes and removes deleted topics.
-import type { Settings } from '../../config/settings.ts'
-import type { TopicSettings } from '../../config/topic-values.ts'
-import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+// The registry of this broker's partitions. Topics can be looked up by name, by id, or by the raw
+// request bytes of either. The registry follows the metadata: it opens, updates and removes replicas.
+// A partition with a single replica opens on first use, so idle ones do not slow startup.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { Reader } from '../../base/reader.ts'
-import { MiB, leaderEpoch, type LeaderEpoch } from '../../base/units.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
+import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
+import { holdersOf } from '../../cluster/image.ts'
+import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
+import type { Settings } from '../../config/settings.ts'
+import type { TopicSettings } from '../../config/topic-values.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
-import type { LogSettings } from '../../log/store/log-host.ts'
 import { uuidBytes } from '../../log/journal/journal-format.ts'
+import type { LogSettings, PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
-import { PartitionReader } from '../../log/partition/partition-reader.ts'
-import type { RecordTools } from '../../record/section.ts'
-import { Leader } from '../../replication/leader.ts'
-import type { Tier } from '../../tier/tier.ts'
-import type { TopicRules } from '../../replication/leader.ts'
+import type { Cancel } from '../../ports/clock.ts'
+import type { Placement } from '../../replication/host.ts'
+import type { Leader } from '../../replication/leader.ts'
+import { Replica } from '../../replication/replica.ts'
+import { statusOf, type ReplicaStatus } from '../../replication/status.ts'
+import { isLedBy, placementOf } from './placement.ts'
+import { Replication, type ReplicationDeps } from './replication.ts'
+import { logSettings, topicRules } from './topic-rules.ts'
 
-/** Lower bound of the limit on a produced batch's decompressed size. */
-const DECOMPRESSED_MIN = 64 * MiB
-
+/** Interval between the deadline checks of requests and replicas. */
+const TICK_MS = 100
 /** Backoff after a partition fails to open. */
 const RETRY_OPEN_MS = 5000
 
@@ -37,7 +40,7 @@ const REMOVALS_MAX = 1_000_000
 const utf8 = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** A topic with its open leaders, cached for the request paths. */
+/** A topic with its open replicas, cached for the request paths. */
 export interface TopicEntry {
   readonly id: string
   readonly name: string
@@ -45,37 +48,75 @@ export interface TopicEntry {
   readonly idBytes: Uint8Array
   readonly internal: boolean
   /** Indexed by partition. Undefined until the partition is open. */
+  readonly replicas: (Replica | undefined)[]
+  /** Indexed by partition. Undefined unless the partition is open and led here. */
   readonly leaders: (Leader | undefined)[]
   /** Set when the topic is deleted. Holders must look it up again. */
   dead: boolean
 }
 
-/** Dependencies of Partitions. */
-export interface PartitionsDeps {
-  readonly store: LogStore
-  readonly tools: RecordTools
-  readonly settings: Settings
-  readonly nodeId: number
-  /** Null if no object store is configured. */
-  readonly tier: Tier | null
-  /** The current metadata. */
-  image(): ClusterImage
-}
-
-/** The partitions that this broker leads. */
+/** The partitions that this broker holds. */
 export class Partitions {
-  readonly #deps: PartitionsDeps
+  readonly #deps: ReplicationDeps
+  readonly #replication: Replication
+  #isRunning = false
+  #cancelTick: Cancel | null = null
   readonly #topics = new Map<string, TopicEntry>()
-  readonly #opening = new Map<string, Promise<Leader | undefined>>()
+  readonly #opening = new Map<string, Promise<void>>()
   /** Monotonic time of each partition's last failed open. */
-  readonly #failed = new Map<string, number>()
+  readonly #failed = new Map<string, PartitionIdentity & { readonly atMs: number }>()
   readonly #openings = new Semaphore({ unitsMax: OPEN_CONCURRENCY, waitersMax: OPENINGS_MAX })
   /** When opening last yielded to the event loop. */
   #pausedMs = 0
   readonly #removals = new Semaphore({ unitsMax: REMOVAL_CONCURRENCY, waitersMax: REMOVALS_MAX })
 
-  constructor(deps: PartitionsDeps) {
+  constructor(deps: ReplicationDeps) {
     this.#deps = deps
+    this.#replication = new Replication(deps)
+  }
+
+  /** The current metadata. */
+  image(): ClusterImage {
+    return this.#deps.member.image()
+  }
+
+  /**
+   * Starts replicating. The image must contain this process's registration, so that it has every
+   * epoch that an earlier process promised.
+   */
+  start(): void {
+    this.#isRunning = true
+    this.#replication.links.start(this.#deps.member.peers)
+    this.#linkBrokers()
+    if (this.image().brokers().length > 1 || this.#deps.incomplete.size > 0) {
+      for (const { id: topicId, partitions } of this.image().allTopics()) {
+        for (const index of partitions.keys()) this.#refresh({ topicId, index })
+      }
+    }
+    this.#tick()
+  }
+
+  /** Hands leadership to other brokers before a shutdown. */
+  handOver(): Promise<void> {
+    return this.#replication.handOver()
+  }
+
+  /** Stops all replicas. The log store closes their logs. */
+  close(): Promise<void> {
+    this.#isRunning = false
+    this.#cancelTick?.()
+    return this.#replication.close()
+  }
+
+  #tick(): void {
+    const { clock } = this.store
+    this.#cancelTick = clock.after(TICK_MS, () => this.#tick())
+    this.#replication.tick(clock.monotonicMs())
+    for (const [key, { topicId, index }] of this.#failed) {
+      if (this.isBroken(topicId, index)) continue
+      this.#failed.delete(key)
+      this.#refresh({ topicId, index })
+    }
   }
 
   /** The topic named by `bytes[at, end)`, or null. */
@@ -89,12 +130,12 @@ export class Partitions {
   }
 
   byName(name: string): TopicEntry | null {
-    const topic = this.#deps.image().topicByName(name)
+    const topic = this.image().topicByName(name)
     return topic === undefined ? null : this.#entry(topic)
   }
 
   byId(id: string): TopicEntry | null {
-    const topic = this.#deps.image().topicById(id)
+    const topic = this.image().topicById(id)
     return topic === undefined ? null : this.#entry(topic)
   }
 
@@ -107,6 +148,7 @@ export class Partitions {
         nameBytes: utf8.encode(topic.name),
         idBytes: uuidBytes(topic.id),
         internal: INTERNAL_TOPICS.has(topic.name),
+        replicas: [],
         leaders: [],
         dead: false,
       }
@@ -117,7 +159,7 @@ export class Partitions {
 
   /** Returns the partition's metadata, or undefined if it does not exist. */
   describe(topicId: string, index: number): PartitionImage | undefined {
-    return this.#deps.image().partition(topicId, index)
+    return this.image().partition(topicId, index)
   }
 
   /** The leader if it is open. */
@@ -125,95 +167,115 @@ export class Partitions {
     return this.#topics.get(topicId)?.leaders[index]
   }
 
-  /** Fails Produce requests that are past their deadline. */
-  expire(nowMs: number): void {
-    for (const { leaders } of this.#topics.values()) {
-      for (let i = 0; i < leaders.length; i++) leaders[i]?.expire(nowMs)
-    }
+  /** All leaders whose logs are open. */
+  *open(): Generator<Leader> {
+    for (const { leader } of this.replicas()) if (leader !== undefined) yield leader
   }
 
-  /** All leaders that are open. */
-  *open(): Generator<Leader> {
-    for (const topic of this.#topics.values()) {
-      for (const leader of topic.leaders) if (leader !== undefined) yield leader
-    }
+  /** All replicas whose logs are open. */
+  replicas(): Iterable<Replica> {
+    return this.#replication.replicas
+  }
+
+  /** Describes the open replicas. */
+  status(): ReplicaStatus[] {
+    return Array.from(this.replicas(), statusOf)
   }
 
   /** Whether the partition is led here and could be opened, but is not open yet. */
   isClosed(topic: TopicEntry, index: number): boolean {
-    if (topic.leaders[index] !== undefined) return false
+    if (topic.replicas[index] !== undefined || !this.#isRunning) return false
     const partition = this.describe(topic.id, index)
-    return partition?.leader === this.#deps.nodeId && !this.isBroken(topic.id, index)
+    if (partition === undefined || !isLedBy(partition, this.#deps.member.identity)) return false
+    return !this.isBroken(topic.id, index)
   }
 
   /** Returns true if the partition failed to open within the last RETRY_OPEN_MS. */
   isBroken(topicId: string, index: number): boolean {
-    const failedMs = this.#failed.get(`${topicId}/${index}`)
+    const failedMs = this.#failed.get(`${topicId}/${index}`)?.atMs
     if (failedMs === undefined) return false
     return this.#deps.store.clock.monotonicMs() - failedMs < RETRY_OPEN_MS
   }
 
   /**
-   * Returns the leader, opening its log if needed. Returns undefined if the partition is unknown,
-   * is led by another broker or fails to open.
+   * Returns the leader after a bounded wait for its epoch to open. Returns undefined if the
+   * partition is unknown, is led by another broker or fails to open.
    */
   async lead(topic: TopicEntry, index: number): Promise<Leader | undefined> {
-    const open = topic.leaders[index]
-    if (open !== undefined) return open
-    const partition = this.describe(topic.id, index)
-    if (partition === undefined || partition.leader !== this.#deps.nodeId) return undefined
+    if (this.isClosed(topic, index)) await this.#open(topic, index)
+    await topic.leaders[index]?.pending
+    await topic.leaders[index]?.view.tierOpening
+    return topic.leaders[index]
+  }
+
+  /** Returns the local replica, opening its log if needed. */
+  async replica(topic: TopicEntry, index: number): Promise<Replica | undefined> {
+    const isWanted = this.#placement({ topicId: topic.id, index }) !== null
+    if (isWanted && topic.replicas[index] === undefined) await this.#open(topic, index)
+    return topic.replicas[index]
+  }
+
+  #open(topic: TopicEntry, index: number): Promise<void> {
+    const { store } = this
+    const identity = { topicId: topic.id, index }
     const key = `${topic.id}/${index}`
     let opening = this.#opening.get(key)
-    if (opening === undefined) {
-      if (this.isBroken(topic.id, index)) return undefined
-      const open = async (): Promise<Leader | undefined> => {
-        await this.#pause()
-        return this.#openLeader(topic, partition)
-      }
-      opening = this.#openings.with(1, open).then(
-        (leader) => {
-          this.#opening.delete(key)
-          this.#deps.store.reportRead({ topicId: topic.id, index }, -1)
-          return leader
-        },
+    if (opening !== undefined) return opening
+    if (this.isBroken(topic.id, index)) return Promise.resolve()
+    opening = this.#openings
+      .with(1, () => this.#openReplica(topic, identity))
+      .then(
+        () => store.reportRead(identity, -1),
         (error: unknown) => {
-          this.#opening.delete(key)
-          this.#failed.set(key, this.#deps.store.clock.monotonicMs())
-          this.#deps.store.reportReadError(error, { topicId: topic.id, index }, -1)
-          return undefined
+          this.#failed.set(key, { ...identity, atMs: store.clock.monotonicMs() })
+          if (this.#isRunning) store.reportReadError(error, identity, -1)
         },
       )
-      this.#opening.set(key, opening)
-    }
+      .then(() => {
+        this.#opening.delete(key)
+        if (topic.replicas[index] === undefined) this.#refresh(identity)
+      })
+    this.#opening.set(key, opening)
     return opening
   }
 
-  async #openLeader(topic: TopicEntry, partition: PartitionImage): Promise<Leader | undefined> {
-    const { store, tools, nodeId } = this.#deps
+  async #openReplica(topic: TopicEntry, identity: PartitionIdentity): Promise<void> {
+    const { store, settings } = this.#deps
+    await this.#pause()
+    const before = this.#topicSettings(topic.id)
+    if (before === null || this.#placement(identity) === null) return
+    const log = await store.open(identity, logSettings(before, settings))
+    // The metadata may have changed meanwhile.
+    if (!this.#isRunning || store.get(identity) !== log) return
     const values = this.#topicSettings(topic.id)
-    if (values === null) return undefined
-    const identity = { topicId: topic.id, index: partition.index }
-    const log = await store.open(identity, logSettings(values, this.#deps.settings))
-    if (topic.dead) {
-      await store.remove(identity)
-      return undefined
-    }
-    const epoch = leaderEpoch(partition.leaderEpoch)
-    const leader = new Leader(
-      {
-        store,
-        log,
-        reader: new PartitionReader(log, store.diskReader, store.cursor),
-        tools,
-        replicaId: nodeId,
-      },
-      { id: topic.id, name: topic.name, index: partition.index },
-      topicRules(values),
-      epoch,
-    )
-    await this.#openTier(leader, epoch)
-    topic.leaders[partition.index] = leader
-    return leader
+    const placement = this.#placement(identity)
+    // The removal of a deleted topic closes its logs.
+    if (values === null) return
+    if (placement === null) return store.remove(identity)
+    log.configure(logSettings(values, settings))
+    const replica = new Replica(this.#replication, {
+      topicName: topic.name,
+      log,
+      rules: topicRules(values),
+      placement,
+      onLeader: (leader) => (topic.leaders[identity.index] = leader),
+    })
+    topic.replicas[identity.index] = replica
+    this.#replication.replicas.add(replica)
+    await replica.view.tierOpening
+  }
+
+  /** The partition's placement, or null if this broker should have no open replica of it. */
+  #placement({ topicId, index }: PartitionIdentity): Placement | null {
+    const { identity } = this.#deps.member
+    const partition = this.describe(topicId, index)
+    if (!this.#isRunning || partition === undefined || !this.#holds(partition)) return null
+    const values = this.#topicSettings(topicId)
+    return values && placementOf(this.image(), partition, values, identity)
+  }
+
+  #holds(partition: PartitionImage | undefined): boolean {
+    return partition !== undefined && holdersOf(partition).includes(this.#replication.selfId)
   }
 
   /** Yields periodically. New partitions open without I/O and would block the event loop. */
@@ -224,22 +286,8 @@ export class Partitions {
     this.#pausedMs = clock.monotonicMs()
   }
 
-  /** Attaches the archive to a leader whose topic is or was tiered. */
-  async #openTier(leader: Leader, epoch: LeaderEpoch): Promise<void> {
-    const { log } = leader
-    const wanted = log.settings.archive !== null || log.logStart < log.localStart
-    if (this.#deps.tier === null || !wanted || leader.tier !== null) return
-    const owner = {
-      topicId: leader.topicId,
-      topicName: leader.topic,
-      partition: leader.index,
-      epoch,
-    }
-    leader.tier = await this.#deps.tier.open(owner, log)
-  }
-
   #topicSettings(topicId: string): TopicSettings | null {
-    const topic = this.#deps.image().topicById(topicId)
+    const topic = this.image().topicById(topicId)
     return topic === undefined ? null : this.#deps.settings.topic(topic.configs)
   }
 
@@ -259,103 +307,108 @@ export class Partitions {
     return this.#deps.store
   }
 
-  /** Removes topic directories left behind by an interrupted deletion. */
-  async removeOrphanedTopics(): Promise<void> {
-    const { store } = this.#deps
-    for (const name of await store.disk.list('topics')) {
-      const id = name.replace(/\/$/, '')
-      if (this.#deps.image().topicById(id) === undefined) await store.disk.remove(`topics/${id}`)
-    }
-  }
-
   /** Returns true if the topic, as of `image`, may have data in the object store. */
   wasTiered(image: ClusterImage, topicId: string): boolean {
     const topic = image.topicById(topicId)
     if (topic === undefined) return false
-    const isOpen = this.#topics
-      .get(topicId)
-      ?.leaders.some((leader) => (leader?.tier ?? null) !== null)
+    const hasArchive = (replica: Replica | undefined): boolean =>
+      replica !== undefined &&
+      (replica.view.tier !== null || replica.log.logStart < replica.log.localStart)
+    const isOpen = this.#topics.get(topicId)?.replicas.some(hasArchive)
     return isOpen === true || this.#deps.settings.topic(topic.configs).isArchiving
   }
 
-  /** Resigns a deleted topic's leaders and removes its files. */
-  async topicRemoved(topicId: string): Promise<void> {
-    const topic = this.#topics.get(topicId)
-    this.#topics.delete(topicId)
-    if (topic !== undefined) topic.dead = true
-    const leaders = (topic?.leaders ?? []).filter((leader) => leader !== undefined)
-    for (const leader of leaders) leader.resign(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    const { store } = this.#deps
-    // Limit concurrency so that mass deletion does not starve producers of disk I/O.
-    await this.#removals.with(1, async () => {
-      for (const { index } of leaders) await store.remove({ topicId, index })
-      await store.removeTopic(topicId)
-    })
+  /** Applies a change of the metadata. The broker's dynamic settings must already reflect it. */
+  apply(delta: ImageDelta): void {
+    for (const topic of delta.removedTopics)
+      this.#background('remove topic', this.#removeTopic(topic))
+    for (const id of delta.brokerConfigs ? this.#topics.keys() : delta.topicConfigs)
+      this.#configure(id)
+    for (const identity of delta.partitions) {
+      const { topicId, index } = identity
+      if (this.#holds(delta.image.partition(topicId, index))) this.#refresh(identity)
+      else if (this.#holds(delta.before.partition(topicId, index))) {
+        this.#closeReplica(identity, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        this.#background('remove partition', this.store.remove(identity))
+      }
+    }
+    if (delta.brokers.length === 0) return
+    this.#linkBrokers()
+    for (const { identity } of this.replicas()) this.#refresh(identity)
   }
 
-  /** Applies a topic's current settings to its open partitions. */
-  configChanged(topicId: string): void {
+  #linkBrokers(): void {
+    this.#replication.links.setBrokers(
+      this.image()
+        .brokers()
+        .map(({ id }) => id),
+    )
+  }
+
+  /** Passes the current placement to the replica, and opens it if other brokers depend on it. */
+  #refresh(identity: PartitionIdentity): void {
+    const { topicId, index } = identity
+    const placement = this.#placement(identity)
+    const topic = placement === null ? null : this.byId(topicId)
+    if (placement === null || topic === null) return
+    const replica = topic.replicas[index]
+    if (replica !== undefined) return replica.assign(placement)
+    if (this.isBroken(topicId, index)) return this.#abdicate(identity, placement)
+    const isAlone =
+      placement.copyset.length + placement.learners.length === 1 && placement.isSettled
+    if (!isAlone || this.#deps.incomplete.has(identity)) void this.#open(topic, index)
+  }
+
+  /** Lets another member lead a partition whose local log cannot be opened. */
+  #abdicate(identity: PartitionIdentity, { leader, copyset, live, epoch }: Placement): void {
+    const { selfId, requests } = this.#replication
+    const candidates = copyset.filter((id) => live.includes(id))
+    const next = candidates[(candidates.indexOf(selfId) + 1) % candidates.length] ?? selfId
+    if (leader !== selfId || next === selfId) return
+    // The delay limits the rate of epochs if every replica is damaged.
+    this.store.clock.after(TICK_MS, () =>
+      requests.change(identity, epoch, { copyset, leader: next }),
+    )
+  }
+
+  #closeReplica(identity: PartitionIdentity, code: number): void {
+    const replicas = this.#topics.get(identity.topicId)?.replicas ?? []
+    const replica = replicas[identity.index]
+    this.#deps.incomplete.delete(identity)
+    if (replica === undefined) return
+    replicas[identity.index] = undefined
+    this.#replication.replicas.delete(replica)
+    replica.close(code)
+  }
+
+  /** Closes a deleted topic's replicas and removes its files. */
+  async #removeTopic({ id: topicId, partitions }: TopicImage): Promise<void> {
+    const { store } = this
     const topic = this.#topics.get(topicId)
+    const identities = Array.from(partitions.keys(), (index) => ({ topicId, index }))
+    if (topic !== undefined) topic.dead = true
+    for (const identity of identities)
+      this.#closeReplica(identity, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    this.#topics.delete(topicId)
+    // Limit concurrency so that mass deletion does not starve producers of disk I/O.
+    await this.#removals.with(1, () => store.removeTopic(topicId))
+  }
+
+  /** Applies a topic's current settings to its open replicas. */
+  #configure(topicId: string): void {
     const values = this.#topicSettings(topicId)
-    if (topic === undefined || values === null) return
-    for (const leader of topic.leaders) {
-      if (leader === undefined) continue
-      leader.configure(topicRules(values))
-      leader.log.configure(logSettings(values, this.#deps.settings))
-      this.#deps.store.background('open archive', this.#openTier(leader, leader.leaderEpoch))
+    if (values === null) return
+    for (const replica of this.#topics.get(topicId)?.replicas ?? []) {
+      if (replica === undefined) continue
+      replica.log.configure(logSettings(values, this.#deps.settings))
+      replica.configure(topicRules(values))
+      this.#refresh(replica.identity)
     }
   }
 
-  /** Reapplies all topic settings after the broker's defaults change. */
-  defaultsChanged(): void {
-    for (const id of this.#topics.keys()) this.configChanged(id)
-  }
-}
-
-function logSettings(values: TopicSettings, settings: Settings): LogSettings {
-  const { isCompacting, maxCompactionLagMs } = values
-  return {
-    ackAfter: values.ackAfter,
-    segmentBytes: values.segmentBytes,
-    // The active segment is never compacted, so it must roll within the maximum compaction lag.
-    segmentMs: isCompacting ? Math.min(values.segmentMs, maxCompactionLagMs) : values.segmentMs,
-    retentionBytes: values.retentionBytes,
-    retentionMs: values.retentionMs,
-    deletes: values.isDeleting,
-    compaction: isCompacting
-      ? {
-          deleteRetentionMs: values.deleteRetentionMs,
-          lagMinMs: values.minCompactionLagMs,
-          lagMaxMs: maxCompactionLagMs,
-          dirtyRatioMin: values.minCleanableDirtyRatio,
-        }
-      : null,
-    archive: values.isArchiving
-      ? {
-          localRetentionMs: values.localRetentionMs,
-          localRetentionBytes: values.localRetentionBytes,
-          lagMaxMs: values.uploadLagMaxMs,
-        }
-      : null,
-    stores: values.stores,
-    ackStores: values.ackStores,
-    flushMs: values.flushMs,
-    flushBytes: values.flushBytes,
-    producerExpirationMs: settings.broker.producerIdExpirationMs,
-  }
-}
-
-function topicRules(values: TopicSettings): TopicRules {
-  const { compressionType } = values
-  return {
-    maxBytes: values.messageBytesMax,
-    decompressedMax: Math.max(DECOMPRESSED_MIN, values.messageBytesMax * 4),
-    compacted: values.isCompacting,
-    timestampType: values.timestampType === 'LogAppendTime' ? 'append' : 'create',
-    beforeMaxMs: values.timestampBeforeMaxMs,
-    afterMaxMs: values.timestampAfterMaxMs,
-    nowMs: 0,
-    produceVersion: 0,
-    compression: compressionType === 'uncompressed' ? 'none' : compressionType,
+  #background(name: string, work: Promise<void>): void {
+    work.catch((error: unknown) => {
+      this.#deps.telemetry.log('error', 'background work failed', { name, error: String(error) })
+    })
   }
 }

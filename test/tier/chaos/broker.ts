@@ -8,11 +8,10 @@ import { partitionDirectory } from '../../../src/log/store/log-host.ts'
 import { decodeLogStart } from '../../../src/log/partition/log-start.ts'
 import { LogStore } from '../../../src/log/store/log-store.ts'
 import type { LogStoreOptions } from '../../../src/log/store/log-store.ts'
-import { PartitionReader } from '../../../src/log/partition/partition-reader.ts'
 import { RetentionSweeper, type SweptPartition } from '../../../src/log/retention/sweeper.ts'
 import { decodeFooter } from '../../../src/log/segment/segment-format.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
-import { Leader } from '../../../src/replication/leader.ts'
+import { soleLeader } from '../../replication/support.ts'
 import { Scrubber } from '../../../src/tier/audit/scrubber.ts'
 import {
   checkOwner,
@@ -182,21 +181,10 @@ export class ChaosBroker implements Leading {
     const { store } = this
     const { identity, settings, epoch } = partition
     const log = await store.open({ topicId: identity.topicId, index: identity.partition }, settings)
-    const leader = new Leader(
-      {
-        store,
-        log,
-        reader: new PartitionReader(log, store.diskReader, store.cursor),
-        tools,
-        replicaId: 1,
-      },
-      { id: identity.topicId, name: 'chaos', index: identity.partition },
-      RULED,
-      leaderEpoch(epoch),
-    )
+    const leader = soleLeader(store, log, RULED, epoch)
     const owner = { ...identity, topicName: 'chaos', epoch: leaderEpoch(epoch) }
     const { flaw } = this.world
-    leader.tier = await this.tier.open(owner, flaw.log?.(log, partition.truth) ?? log)
+    leader.view.tier = await this.tier.open(owner, flaw.log?.(log, partition.truth) ?? log)
     this.led.set(partition, { partition, leader, frozen: Infinity })
   }
 

@@ -1,23 +1,23 @@
 // Tracks archive reads that outlived their fetch. Each read continues and fills the cache for the
 // consumer's next request. Until it ends, fetches do not repeat it and treat its partition as
 // having no data. An unresponsive object store therefore does not delay other partitions.
-import type { Cancel } from '../../ports/clock.ts'
-import type { Leader } from '../../replication/leader.ts'
-import type { ReadOutcome } from '../../replication/partition.ts'
+import type { Cancel } from '../../../ports/clock.ts'
+import type { PartitionView } from '../../../replication/partition-view.ts'
+import type { ReadOutcome } from '../../../replication/partition.ts'
 
 /** The late reads of a broker, by partition and offset. */
 export class LateReads {
-  readonly #reads = new WeakMap<Leader, Map<number, Set<() => void>>>()
+  readonly #reads = new WeakMap<PartitionView, Map<number, Set<() => void>>>()
 
   /** Returns true if a late read at `offset` is in flight. */
-  has(leader: Leader, offset: number): boolean {
-    return this.#reads.get(leader)?.has(offset) === true
+  has(view: PartitionView, offset: number): boolean {
+    return this.#reads.get(view)?.has(offset) === true
   }
 
   /** Takes ownership of a read whose fetch stopped waiting. */
-  add(leader: Leader, offset: number, reading: Promise<ReadOutcome>): void {
-    const reads = this.#reads.get(leader) ?? new Map<number, Set<() => void>>()
-    this.#reads.set(leader, reads)
+  add(view: PartitionView, offset: number, reading: Promise<ReadOutcome>): void {
+    const reads = this.#reads.get(view) ?? new Map<number, Set<() => void>>()
+    this.#reads.set(view, reads)
     const watchers = reads.get(offset) ?? new Set()
     reads.set(offset, watchers)
     void reading.then((read) => {
@@ -28,8 +28,8 @@ export class LateReads {
   }
 
   /** Calls `wake` when the late read at `offset` ends. Returns a cancel function. */
-  watch(leader: Leader, offset: number, wake: () => void): Cancel {
-    const watchers = this.#reads.get(leader)?.get(offset)
+  watch(view: PartitionView, offset: number, wake: () => void): Cancel {
+    const watchers = this.#reads.get(view)?.get(offset)
     watchers?.add(wake)
     return () => watchers?.delete(wake)
   }

@@ -1,22 +1,23 @@
 // The Fetch request path. It decodes the request, resolves its session (fetch-session.ts), runs a
 // FetchTask (fetch-task.ts) and encodes the response without copying records. A fetch with too
 // little data waits for new records, its deadline or a disconnect.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { UnservedError } from '../../base/errors.ts'
-import type { Reader } from '../../base/reader.ts'
-import type { Counter } from '../../ports/telemetry.ts'
-import { decodeFetchRequest } from '../../wire/fast/fetch-request.ts'
-import type { NodeEndpoint } from '../../wire/messages/01-fetch.ts'
-import type { FetchedPartition, FetchedTopic } from '../../wire/fast/fetch-response.ts'
-import { encodeFetchResponse } from '../../wire/fast/fetch-response.ts'
-import type { RequestSource } from './connection-host.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { UnservedError } from '../../../base/errors.ts'
+import type { Reader } from '../../../base/reader.ts'
+import type { Counter } from '../../../ports/telemetry.ts'
+import { decodeFetchRequest } from '../../../wire/fast/fetch-request.ts'
+import type { FetchedPartition, FetchedTopic } from '../../../wire/fast/fetch-response.ts'
+import { encodeFetchResponse } from '../../../wire/fast/fetch-response.ts'
+import type { RequestSource } from '../connection-host.ts'
 import type { SessionFetch } from './fetch-session.ts'
 import type { FetchSessions } from './fetch-session.ts'
-import type { RequestContext } from '../handlers/shared/handler.ts'
+import type { RequestContext } from '../../handlers/shared/handler.ts'
 import { LateReads } from './late-reads.ts'
-import { FIRST_TOPIC_ID, FetchTask, type FetchTaskDeps, type PartitionFetch } from './fetch-task.ts'
-import type { ResponseSlot } from './response-queue.ts'
-import type { ApiRange } from './dispatch.ts'
+import { FIRST_TOPIC_ID, FetchTask, type FetchTaskDeps } from './fetch-task.ts'
+import type { PartitionFetch } from './fetch-part.ts'
+import { leaderEndpoints, type Reach } from '../leader-endpoints.ts'
+import type { ResponseSlot } from '../response-queue.ts'
+import type { ApiRange } from '../dispatch.ts'
 
 /** The Fetch API. */
 export const fetchApi: ApiRange = { key: 1, minVersion: 4, maxVersion: 18 }
@@ -30,15 +31,7 @@ export interface FetchDeps extends Omit<FetchTaskDeps, 'late'> {
   /** Maximum response size: `fetch.max.bytes`. */
   readonly bytesMax: number
   readonly metrics: { readonly requests: Counter; readonly bytes: Counter }
-  /** Returns a live broker's address on the listener identified by `advertised`. */
-  reach(id: number, advertised: RequestContext['advertised']): NodeAddress | undefined
-}
-
-/** A broker's address and rack. */
-export interface NodeAddress {
-  readonly host: string
-  readonly port: number
-  readonly rack: string | null
+  readonly reach: Reach
 }
 
 /** Handles fetch requests of all connections. */
@@ -74,6 +67,7 @@ export class FetchPath {
       minBytes: request.minBytes,
       maxBytes: Math.min(Math.max(request.maxBytes, 0), this.#deps.bytesMax),
       maxWaitMs: request.maxWaitMs,
+      rack: request.rackId,
     })
     const parts = task.run()
     if (!(parts instanceof Promise)) {
@@ -125,7 +119,7 @@ export class FetchPath {
       errorCode: session.code,
       sessionId: session.id,
       topics,
-      nodeEndpoints: this.#endpoints(parts, context),
+      nodeEndpoints: leaderEndpoints(parts, this.#deps.reach, context.advertised),
     })
     metrics.bytes.value += frame.bytes
     slot.parts = frame.parts
@@ -133,31 +127,18 @@ export class FetchPath {
     slot.state = 2
     source.responseReady()
   }
-
-  /** Returns the distinct endpoints of the leaders that `parts` redirect to. */
-  #endpoints(parts: readonly PartitionFetch[], { advertised }: RequestContext): NodeEndpoint[] {
-    const endpoints: NodeEndpoint[] = []
-    for (const { currentLeader } of parts) {
-      if (currentLeader === null) continue
-      const { leaderId: nodeId } = currentLeader
-      const address = this.#deps.reach(nodeId, advertised)
-      if (address === undefined || endpoints.some((known) => known.nodeId === nodeId)) continue
-      const { host, port, rack } = address
-      endpoints.push({ nodeId, host, port, rack })
-    }
-    return endpoints
-  }
 }
 
 /** Builds the response for one partition. */
 function toResponse(part: PartitionFetch, version: number): FetchedPartition {
-  const { leader, read } = part
+  const { view, read } = part
   let code = part.code !== 0 ? part.code : (read?.code ?? 0)
   if (code === ErrorCode.KAFKA_STORAGE_ERROR && version <= LAST_WITHOUT_STORAGE_ERROR) {
     code = ErrorCode.NOT_LEADER_OR_FOLLOWER
   }
-  const known = leader !== null && code === 0
-  const offsets = leader?.offsets
+  // A new leader reports no offsets until its epoch is open. They could be lower than earlier ones.
+  const known = view !== null && code === 0 && (view.isOpen || view.isFollowing)
+  const offsets = view?.offsets
   return {
     partitionIndex: part.index,
     errorCode: code,
@@ -168,7 +149,7 @@ function toResponse(part: PartitionFetch, version: number): FetchedPartition {
     currentLeader: part.currentLeader,
     snapshotId: null,
     abortedTransactions: read?.aborted ?? null,
-    preferredReadReplica: -1,
+    preferredReadReplica: part.readReplica,
     parts: read?.parts ?? [],
     bytes: read?.bytes ?? 0,
   }

@@ -1,10 +1,10 @@
 // Incremental fetch sessions (KIP-227). Within a session, requests and responses list only the
 // partitions that changed. Sessions live in a bounded LRU cache. A client whose session was evicted
 // gets FETCH_SESSION_ID_NOT_FOUND and starts a new one.
-import { ErrorCode } from '../../base/error-codes.ts'
-import type { Crypto } from '../../ports/crypto.ts'
-import type { FetchPartition, FetchRequest } from '../../wire/messages/01-fetch.ts'
-import type { FetchedPartition } from '../../wire/fast/fetch-response.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import type { Crypto } from '../../../ports/crypto.ts'
+import type { FetchPartition, FetchRequest } from '../../../wire/messages/01-fetch.ts'
+import type { FetchedPartition } from '../../../wire/fast/fetch-response.ts'
 
 const INITIAL_EPOCH = 0
 const FINAL_EPOCH = -1

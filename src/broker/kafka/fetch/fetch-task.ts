@@ -5,17 +5,19 @@
 // The completion conditions match Kafka's ReplicaManager and DelayedFetch. A partition that is
 // unknown when the request arrives does not end the wait. Otherwise a consumer that still lists a
 // deleted topic would poll thousands of times a second.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { leaderEpoch, offset } from '../../base/units.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
-import type { Leader } from '../../replication/leader.ts'
-import type { Isolation, ReadOutcome } from '../../replication/partition.ts'
-import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
-import type { RequestSource } from './connection-host.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { offset } from '../../../base/units.ts'
+import type { Cancel, Clock } from '../../../ports/clock.ts'
+import { checkedPart, isArchived, isDecided, isSegmentBehind, partOf } from './fetch-part.ts'
+import type { FetchTarget, PartitionFetch } from './fetch-part.ts'
+import { preferredReplica } from './read-replica.ts'
+import type { Isolation, ReadOutcome } from '../../../replication/partition.ts'
+import type { Partitions, TopicEntry } from '../../partitions/partitions.ts'
+import type { RequestSource } from '../connection-host.ts'
 import type { SessionFetch } from './fetch-session.ts'
 import type { LateReads } from './late-reads.ts'
-import type { ResponseMemory } from './response-memory.ts'
-import type { ResponseSlot } from './response-queue.ts'
+import type { ResponseMemory } from '../response-memory.ts'
+import type { ResponseSlot } from '../response-queue.ts'
 
 /** First version that names topics by their ids. */
 export const FIRST_TOPIC_ID = 13
@@ -43,30 +45,14 @@ export interface FetchLimits {
   readonly minBytes: number
   readonly maxBytes: number
   readonly maxWaitMs: number
+  /** The client's rack, or ''. */
+  readonly rack: string
 }
-
-type FetchTarget = SessionFetch['targets'][number]
 
 /** The bytes left in a response, and whether it is still empty. */
 interface Budget {
   readonly left: number
   readonly empty: boolean
-}
-
-/** The state of one partition during a fetch. */
-export interface PartitionFetch {
-  readonly topic: string
-  readonly topicId: string
-  readonly index: number
-  readonly offset: number
-  readonly bytesMax: number
-  readonly leader: Leader | null
-  /** An error that was found before reading. */
-  readonly code: number
-  readonly diverging: { readonly epoch: number; readonly endOffset: number } | null
-  /** The current leader, set if the client's metadata is stale. */
-  readonly currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | null
-  read: ReadOutcome | null
 }
 
 /** One fetch in flight. */
@@ -79,6 +65,8 @@ export class FetchTask {
   #targets: readonly FetchTarget[]
   /** Results for unknown partitions. They come last in the response. */
   #absent: readonly PartitionFetch[] = []
+  /** Partitions whose `read.quorum` did not confirm this leader. */
+  #unconfirmed: Set<FetchTarget> | null = null
   /** Bytes reserved in ResponseMemory. The caller of `run` must release them. */
   reservedBytes = 0
 
@@ -115,8 +103,8 @@ export class FetchTask {
   }
 
   /**
-   * Opens closed partitions and moves unknown ones to `#absent`. Returns null if none needs
-   * opening.
+   * Opens closed partitions, starts `read.quorum` checks and moves unknown partitions to `#absent`.
+   * Returns null if there is nothing to wait for.
    */
   #open(): Promise<unknown> | null {
     const { partitions } = this.#deps
@@ -124,8 +112,13 @@ export class FetchTask {
     let absent: Map<FetchTarget, PartitionFetch> | null = null
     for (const target of this.#targets) {
       const topic = this.#topic(target)
-      if (topic?.leaders[target.partition] !== undefined) continue
-      if (topic === null || partitions.describe(topic.id, target.partition) === undefined) {
+      const leader = topic?.leaders[target.partition]
+      if (leader !== undefined) {
+        const confirming = leader.confirm()
+        if (confirming === null) continue
+        opening ??= []
+        opening.push(this.#awaitConfirmation(target, confirming))
+      } else if (topic === null || partitions.describe(topic.id, target.partition) === undefined) {
         absent ??= new Map()
         absent.set(target, partOf(target, null, this.#unknownCode(topic)))
       } else if (partitions.isClosed(topic, target.partition)) {
@@ -139,6 +132,10 @@ export class FetchTask {
       this.#absent = [...absent.values()]
     }
     return opening === null ? null : Promise.all(opening)
+  }
+
+  async #awaitConfirmation(target: FetchTarget, confirming: Promise<boolean>): Promise<void> {
+    if (!(await confirming)) (this.#unconfirmed ??= new Set()).add(target)
   }
 
   /** Returns the error code for an unknown topic or partition. */
@@ -186,12 +183,12 @@ export class FetchTask {
         return
       }
       for (const part of parts) {
-        if (part.leader === null) continue
+        if (part.view === null) continue
         // Cache the read position, so the read after the wake-up needs no search.
         this.#primeCursor(part)
-        cancels.push(part.leader.watch(wake))
+        cancels.push(part.view.watch(wake))
         if (this.#isLate(part)) {
-          cancels.push(this.#deps.late.watch(part.leader, part.offset, wake))
+          cancels.push(this.#deps.late.watch(part.view, part.offset, wake))
         }
       }
     })
@@ -202,10 +199,10 @@ export class FetchTask {
   }
 
   #primeCursor(part: PartitionFetch): void {
-    if (part.leader === null) return
+    if (part.view === null) return
     const at = offset(part.offset)
-    if (at !== part.leader.offsets.highWatermark) return
-    const read = part.leader.read(at, { maxBytes: 0, atLeastOne: false, isolation: 0 })
+    if (at !== part.view.offsets.highWatermark) return
+    const read = part.view.read(at, { maxBytes: 0, atLeastOne: false, isolation: 0 })
     if (!(read instanceof Promise)) read.release()
   }
 
@@ -216,31 +213,30 @@ export class FetchTask {
     if (topic === null) return partOf(target, null, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const refuse = (code: number): PartitionFetch =>
       partOf(target, null, code, null, this.#leaderFor(code, topic, target.partition))
-    const leader = topic.leaders[target.partition]
-    if (leader === undefined) {
+    const replica = topic.replicas[target.partition]
+    if (replica === undefined) {
       if (partitions.describe(topic.id, target.partition) === undefined) {
         return refuse(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       }
       const broken = partitions.isBroken(topic.id, target.partition)
       return refuse(broken ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
-    const epoch = target.currentLeaderEpoch
-    if (epoch >= 0 && epoch < leader.leaderEpoch) return refuse(ErrorCode.FENCED_LEADER_EPOCH)
-    if (epoch > leader.leaderEpoch) return refuse(ErrorCode.UNKNOWN_LEADER_EPOCH)
-    const { logStart, logEnd } = leader.offsets
-    if (target.lastFetchedEpoch >= 0) {
-      const known = leader.endOfEpoch(leaderEpoch(target.lastFetchedEpoch))
-      // The epoch is unknown, so there is no divergence point to return.
-      if (known === null) return partOf(target, leader, ErrorCode.OFFSET_OUT_OF_RANGE)
-      if (known.epoch < target.lastFetchedEpoch || known.end < target.fetchOffset) {
-        const diverging = { epoch: known.epoch, endOffset: known.end }
-        return partOf(target, leader, 0, diverging)
-      }
+    const { view, leader, placement } = replica
+    const { rack } = this.#limits
+    const { currentLeaderEpoch: epoch, fetchOffset } = target
+    const mayFollow = rack !== '' && view.isFollowing && replica.allowsFollowerReads
+    const canServe = leader !== undefined || (mayFollow && fetchOffset >= view.log.localStart)
+    if (!canServe || this.#unconfirmed?.has(target) === true) {
+      return refuse(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     }
-    if (target.fetchOffset < logStart || target.fetchOffset > logEnd) {
-      return partOf(target, leader, ErrorCode.OFFSET_OUT_OF_RANGE)
+    if (epoch >= 0 && epoch < placement.epoch) return refuse(ErrorCode.FENCED_LEADER_EPOCH)
+    if (epoch > placement.epoch) return refuse(ErrorCode.UNKNOWN_LEADER_EPOCH)
+    const part = checkedPart(target, view)
+    if (rack === '' || part.code !== 0 || part.diverging !== null) return part
+    return {
+      ...part,
+      readReplica: preferredReplica(partitions.image(), replica, rack, fetchOffset),
     }
-    return partOf(target, leader, 0)
   }
 
   /** Returns the current leader if `code` indicates stale metadata and the version supports it. */
@@ -250,7 +246,7 @@ export class FetchTask {
       return null
     }
     const known = this.#deps.partitions.describe(topic.id, index)
-    if (known === undefined) return null
+    if (known === undefined || known.leader < 0) return null
     return { leaderId: known.leader, leaderEpoch: known.leaderEpoch }
   }
 
@@ -264,19 +260,19 @@ export class FetchTask {
     if (maxWaitMs <= 0 || parts.length === 0 || wanted <= 0) return true
     let bytes = 0
     for (const part of parts) {
-      if (part.code !== 0 || part.diverging !== null || part.leader === null) return true
+      if (part.view === null || isDecided(part)) return true
       if (this.#isLate(part)) continue
-      const available = part.leader.readableBytes(offset(part.offset), isolation)
+      const available = part.view.readableBytes(offset(part.offset), isolation)
       bytes += Math.min(available, Math.max(part.bytesMax, 1))
       if (bytes >= wanted && bytes > 0) return true
-      if (available > 0 && isSegmentBehind(part.leader, part.offset, isolation)) return true
+      if (available > 0 && isSegmentBehind(part.view, part.offset, isolation)) return true
     }
     return false
   }
 
   /** Returns true if an earlier fetch left an archive read in flight at this offset. */
   #isLate(part: PartitionFetch): boolean {
-    return isArchived(part) && part.leader !== null && this.#deps.late.has(part.leader, part.offset)
+    return isArchived(part) && part.view !== null && this.#deps.late.has(part.view, part.offset)
   }
 
   /** Reads partitions in order until the response is full. */
@@ -350,8 +346,8 @@ export class FetchTask {
     for (const [i, part] of remote.entries()) {
       const read = reads[i] ?? null
       const outcome = inFlight[i] ?? null
-      if (read === null && outcome instanceof Promise && part.leader !== null) {
-        late.add(part.leader, part.offset, outcome)
+      if (read === null && outcome instanceof Promise && part.view !== null) {
+        late.add(part.view, part.offset, outcome)
         isNewlyLate = true
       }
       // A read that does not fit is dropped. The next fetch finds it in the cache.
@@ -393,9 +389,9 @@ export class FetchTask {
     { left, empty }: Budget,
     signal?: AbortSignal,
   ): ReadOutcome | Promise<ReadOutcome> | null {
-    if (part.leader === null || part.code !== 0 || part.diverging !== null) return null
+    if (part.view === null || isDecided(part)) return null
     if (left <= 0 && !empty) return null
-    return part.leader.read(offset(part.offset), {
+    return part.view.read(offset(part.offset), {
       maxBytes: Math.max(0, Math.min(left, part.bytesMax)),
       atLeastOne: empty,
       isolation: this.#limits.isolation,
@@ -403,36 +399,3 @@ export class FetchTask {
     })
   }
 }
-
-const partOf = (
-  target: FetchTarget,
-  leader: Leader | null,
-  code: number,
-  diverging: PartitionFetch['diverging'] = null,
-  currentLeader: PartitionFetch['currentLeader'] = null,
-): PartitionFetch => ({
-  topic: target.topic,
-  topicId: target.topicId,
-  index: target.partition,
-  offset: target.fetchOffset,
-  bytesMax: target.partitionMaxBytes,
-  leader,
-  code,
-  diverging,
-  currentLeader,
-  read: null,
-})
-
-/** Returns true if the last visible record is in a later segment than `from`. */
-const isSegmentBehind = (leader: Leader, from: number, isolation: Isolation): boolean => {
-  const { log } = leader
-  if (from >= log.active.base) return false
-  const { offsets } = leader
-  const end = isolation === 1 ? offsets.lastStable : offsets.highWatermark
-  const last = log.segments.findLast(({ base }) => base < end)
-  return last !== undefined && from < last.base
-}
-
-/** Returns true if the fetch offset exists only in the archive. */
-const isArchived = ({ leader, offset: at, code, diverging }: PartitionFetch): boolean =>
-  leader !== null && code === 0 && diverging === null && at < leader.log.localStart

@@ -1,0 +1,92 @@
+// One partition of a fetch, and the checks of its position that precede the read.
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { leaderEpoch } from '../../../base/units.ts'
+import type { PartitionView } from '../../../replication/partition-view.ts'
+import type { Isolation, ReadOutcome } from '../../../replication/partition.ts'
+import type { SessionFetch } from './fetch-session.ts'
+
+/** A partition and the position that the client asks for. */
+export type FetchTarget = SessionFetch['targets'][number]
+
+/** The state of one partition during a fetch. */
+export interface PartitionFetch {
+  readonly topic: string
+  readonly topicId: string
+  readonly index: number
+  readonly offset: number
+  readonly bytesMax: number
+  readonly view: PartitionView | null
+  /** An error that was found before reading. */
+  readonly code: number
+  readonly diverging: { readonly epoch: number; readonly endOffset: number } | null
+  /** The current leader, set if the client's metadata is stale. */
+  readonly currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | null
+  /** The follower that the client should fetch from instead, or -1. */
+  readonly readReplica: number
+  read: ReadOutcome | null
+}
+
+/** Creates the state of a partition that has not been read. */
+export const partOf = (
+  target: FetchTarget,
+  view: PartitionView | null,
+  code: number,
+  diverging: PartitionFetch['diverging'] = null,
+  currentLeader: PartitionFetch['currentLeader'] = null,
+): PartitionFetch => ({
+  topic: target.topic,
+  topicId: target.topicId,
+  index: target.partition,
+  offset: target.fetchOffset,
+  bytesMax: target.partitionMaxBytes,
+  view,
+  code,
+  diverging,
+  currentLeader,
+  readReplica: -1,
+  read: null,
+})
+
+/** Returns true if the last visible record is in a later segment than `from`. */
+export const isSegmentBehind = (
+  view: PartitionView,
+  from: number,
+  isolation: Isolation,
+): boolean => {
+  const { log } = view
+  if (from >= log.active.base) return false
+  const { offsets } = view
+  const end = isolation === 1 ? offsets.lastStable : offsets.highWatermark
+  const last = log.segments.findLast(({ base }) => base < end)
+  return last !== undefined && from < last.base
+}
+
+/** Returns true if the fetch offset exists only in the archive. */
+export const isArchived = ({ view, offset: at, code, diverging }: PartitionFetch): boolean =>
+  view !== null && code === 0 && diverging === null && at < view.log.localStart
+
+/** Returns true if the partition's response needs no read. */
+export const isDecided = ({ code, diverging, readReplica }: PartitionFetch): boolean =>
+  code !== 0 || diverging !== null || readReplica >= 0
+
+/** Checks the client's position against the log. */
+export function checkedPart(target: FetchTarget, view: PartitionView): PartitionFetch {
+  const { fetchOffset, lastFetchedEpoch } = target
+  const { logStart, logEnd } = view.offsets
+  if (!view.isOpen) {
+    // This log may still lack what the client has seen. OFFSET_OUT_OF_RANGE would make it reset.
+    if (fetchOffset < logStart) return partOf(target, view, ErrorCode.OFFSET_OUT_OF_RANGE)
+    const isAhead = view.isFollowing && fetchOffset > logEnd
+    return partOf(target, view, isAhead ? ErrorCode.OFFSET_NOT_AVAILABLE : 0)
+  }
+  if (lastFetchedEpoch >= 0) {
+    const known = view.endOfEpoch(leaderEpoch(lastFetchedEpoch))
+    // The epoch is unknown, so there is no divergence point to return.
+    if (known === null) return partOf(target, view, ErrorCode.OFFSET_OUT_OF_RANGE)
+    if (known.epoch < lastFetchedEpoch || known.end < fetchOffset) {
+      return partOf(target, view, 0, { epoch: known.epoch, endOffset: known.end })
+    }
+  }
+  const isOutside = fetchOffset < logStart || fetchOffset > logEnd
+  return partOf(target, view, isOutside ? ErrorCode.OFFSET_OUT_OF_RANGE : 0)
+}

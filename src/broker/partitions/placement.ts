@@ -1,0 +1,39 @@
+// Translates a partition's metadata and settings into the terms of the replication protocol.
+import type { BrokerIdentity } from '../../cluster/decision.ts'
+import type { ClusterImage, PartitionImage } from '../../cluster/image.ts'
+import { holdersOf } from '../../cluster/image.ts'
+import type { TopicSettings } from '../../config/topic-values.ts'
+import type { Placement } from '../../replication/host.ts'
+
+/** Whether the metadata names this process as the leader. An earlier process does not count. */
+export const isLedBy = (partition: PartitionImage, self: BrokerIdentity): boolean =>
+  partition.leader === self.id && partition.leaderBrokerEpoch === self.epoch
+
+/** The placement of a partition as the broker `self` sees it. */
+export function placementOf(
+  image: ClusterImage,
+  partition: PartitionImage,
+  values: TopicSettings,
+  self: BrokerIdentity,
+): Placement {
+  const { copyset, replicas, quorum, unsettled, wantedLeader } = partition
+  const settled = unsettled ?? partition
+  const isAvailable = quorum.write + quorum.seal <= copyset.length
+  const isUnclean = partition.acceptsLoss || values.allowsUncleanElection || isAvailable
+  // Weaker levels lose records in an ordinary power cut. With fsync, disks must have been destroyed.
+  const ordinaryLoss = values.ackAfter === 'fsync' ? 'never' : 'all-responded'
+  return {
+    epoch: partition.leaderEpoch,
+    leader: partition.leader === self.id && !isLedBy(partition, self) ? -1 : partition.leader,
+    copyset,
+    write: quorum.write,
+    learners: replicas.filter((id) => !copyset.includes(id)),
+    live: holdersOf(partition).filter((id) => image.isLive(id)),
+    sealing: { copyset: settled.copyset, quorum: settled.quorum.seal },
+    isSettled: unsettled === null,
+    isAvailable,
+    acceptsLoss: isUnclean ? 'always' : ordinaryLoss,
+    replicas,
+    wantedLeader,
+  }
+}

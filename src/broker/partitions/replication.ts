@@ -1,0 +1,129 @@
+// Provides the broker's services to its replicas: links to the other brokers, requests to the
+// controller and the archive. It also ticks the replicas and hands leadership over at shutdown.
+import { ErrorCode } from '../../base/error-codes.ts'
+import type { LeaderEpoch } from '../../base/units.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { BrokerIdentity } from '../../cluster/decision.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
+import type { Settings } from '../../config/settings.ts'
+import { sleep } from '../../flow/backoff.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
+import type { LogStore } from '../../log/store/log-store.ts'
+import type { Peers } from '../../peer/peers.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { RecordTools } from '../../record/section.ts'
+import type { EpochRequests, ReplicaHost } from '../../replication/host.ts'
+import type { IncompleteReplicas } from '../../replication/incomplete.ts'
+import { replicationMetrics, type ReplicationMetrics } from '../../replication/metrics.ts'
+import type { Replica } from '../../replication/replica.ts'
+import { Links } from '../../replication/transport/links.ts'
+import { Pacing } from '../../replication/transport/pacing.ts'
+import type { PartitionTier } from '../../tier/partition-tier.ts'
+import type { Tier } from '../../tier/tier.ts'
+import { epochRequests } from './epoch-requests.ts'
+import { ReplicationHealth } from './replication-health.ts'
+
+/** Limit of the handover at shutdown. The controller moves the remaining partitions. */
+const HAND_OVER_MS = 1000
+const HAND_OVER_CHECK_MS = 5
+
+/** Dependencies of Replication. */
+export interface ReplicationDeps {
+  readonly store: LogStore
+  readonly tools: RecordTools
+  readonly telemetry: Telemetry
+  readonly settings: Settings
+  readonly incomplete: IncompleteReplicas
+  /** Null if no object store is configured. */
+  readonly tier: Tier | null
+  /** This broker's membership in the cluster. */
+  readonly member: {
+    readonly identity: BrokerIdentity
+    readonly hasLease: boolean
+    readonly peers: Peers
+    readonly controller: ControllerApi
+    image(): ClusterImage
+  }
+}
+
+/** The host of one broker's replicas. */
+export class Replication implements ReplicaHost {
+  readonly selfId: number
+  readonly store: LogStore
+  readonly tools: RecordTools
+  readonly telemetry: Telemetry
+  readonly incomplete: IncompleteReplicas
+  readonly metrics: ReplicationMetrics
+  readonly links: Links
+  readonly pacing: Pacing
+  readonly requests: EpochRequests
+  /** The open replicas. */
+  readonly replicas: Set<Replica> = new Set()
+  readonly #deps: ReplicationDeps
+  readonly #health: ReplicationHealth
+  #isLeaving = false
+
+  constructor(deps: ReplicationDeps) {
+    const { store, telemetry, settings, member } = deps
+    this.#deps = deps
+    this.selfId = settings.broker.nodeId
+    this.store = store
+    this.tools = deps.tools
+    this.telemetry = telemetry
+    this.incomplete = deps.incomplete
+    this.metrics = replicationMetrics(telemetry)
+    this.links = new Links({ store, isUnfit: () => this.isUnfit() })
+    this.pacing = new Pacing(store.clock, () => settings.broker.backfillBytesPerSecond)
+    this.requests = epochRequests({ clock: store.clock, telemetry }, member)
+    this.#health = new ReplicationHealth(telemetry, this.replicas)
+  }
+
+  hasLease(): boolean {
+    return this.#deps.member.hasLease
+  }
+
+  isUnfit(): boolean {
+    return this.#isLeaving || this.store.full
+  }
+
+  hasArchive(): boolean {
+    return this.#deps.tier?.isShared ?? false
+  }
+
+  openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null {
+    const { tier, member } = this.#deps
+    const isOrWasTiered = log.settings.archive !== null || log.logStart < log.localStart
+    if (tier === null || !isOrWasTiered) return null
+    const { topicId, index: partition } = log.identity
+    const topicName = member.image().topicById(topicId)?.name ?? topicId
+    return tier.open({ topicId, topicName, partition, epoch }, log)
+  }
+
+  tick(nowMs: number): void {
+    for (const replica of this.replicas) replica.tick(nowMs)
+    this.links.grant()
+    this.#health.tick(nowMs)
+    if (!this.store.full) this.incomplete.retry()
+  }
+
+  /** Gives each partition to a replica that has caught up, and waits briefly for the new epochs. */
+  async handOver(): Promise<void> {
+    const { clock } = this.store
+    const deadlineMs = clock.monotonicMs() + HAND_OVER_MS
+    this.#isLeaving = true
+    this.links.grant()
+    for (const { monitor } of this.replicas) monitor?.plan(clock.monotonicMs())
+    const isPending = ({ monitor }: Replica): boolean => monitor?.isHandingOver === true
+    while ([...this.replicas].some(isPending) && clock.monotonicMs() < deadlineMs) {
+      await sleep(clock, HAND_OVER_CHECK_MS)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.links.close()
+    for (const replica of this.replicas) replica.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    this.replicas.clear()
+    this.pacing.close()
+    await this.incomplete.close()
+  }
+}

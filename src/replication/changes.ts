@@ -1,0 +1,57 @@
+// Decides which new epoch the leader of an open partition asks for. Only the leader knows which
+// replicas have caught up. The controller checks the request and computes the write quorum.
+import type { Change, Placement } from './host.ts'
+
+/** What the leader has observed. */
+export interface Observation {
+  /** The live replicas that have caught up, including the leader. */
+  readonly caughtUp: readonly number[]
+  /** Members that have held back the high watermark for a long time. */
+  readonly stalling: readonly number[]
+  /** Whether a replica should not lead, because its disk is full or it is stopping. */
+  isUnfit(id: number): boolean
+}
+
+/** Returns the change that brings the partition closer to its wanted state, or null. */
+export function planChange(placement: Placement, seen: Observation): Change | null {
+  const copyset = nextCopyset(placement, seen)
+  const leader = nextLeader(placement, copyset, seen)
+  if (leader === undefined) return null
+  const isSame =
+    copyset.length === placement.copyset.length &&
+    copyset.every((id) => placement.copyset.includes(id))
+  return isSame && leader === placement.leader ? null : { copyset, leader }
+}
+
+function nextCopyset(
+  placement: Placement,
+  { caughtUp, stalling, isUnfit }: Observation,
+): readonly number[] {
+  const { copyset, replicas, learners, live, write } = placement
+  // With W = N, one slow member blocks all writes. It rejoins as a learner.
+  const rest = copyset.filter((id) => !stalling.includes(id))
+  if (write === copyset.length && rest.length < write && rest.length * 2 > replicas.length)
+    return rest
+  const ready = learners.filter((id) => caughtUp.includes(id) && !isUnfit(id))
+  const wanted = replicas.filter((id) => copyset.includes(id) || ready.includes(id))
+  const hasMajority = wanted.filter((id) => caughtUp.includes(id)).length * 2 > wanted.length
+  if (!hasMajority) return copyset
+  // A member leaves only after its replacement has the log.
+  if (copyset.some((id) => !replicas.includes(id)))
+    return wanted.length === replicas.length ? wanted : copyset
+  // Learners join together. An even copyset on the way would tolerate no additional failure.
+  const isAwaited = (id: number): boolean =>
+    live.includes(id) && !isUnfit(id) && !ready.includes(id)
+  return learners.some(isAwaited) ? copyset : wanted
+}
+
+function nextLeader(
+  { leader, wantedLeader }: Placement,
+  copyset: readonly number[],
+  seen: Observation,
+): number | undefined {
+  const fit = copyset.filter((id) => seen.caughtUp.includes(id) && !seen.isUnfit(id))
+  if (fit.includes(wantedLeader)) return wantedLeader
+  if (fit.includes(leader)) return leader
+  return fit[0] ?? (copyset.includes(leader) ? leader : undefined)
+}

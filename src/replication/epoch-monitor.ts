@@ -1,0 +1,228 @@
+// The timed duties of a leader during one epoch. The monitor asks the controller to settle or change
+// the copyset, hands leadership over, and decides whether produce requests are held or rejected.
+// Safety does not depend on any of these timers.
+//
+// A handover holds new requests until the successor has the whole log. No request then fails after
+// its records were appended.
+import { ErrorCode } from '../base/error-codes.ts'
+import { planChange } from './changes.ts'
+import { losePatience } from './core/events.ts'
+import { heldBy, wantsSettle } from './core/quorum.ts'
+import type { Core, Leadership } from './core/state.ts'
+import type { Change, Placement, ReplicaHost } from './host.ts'
+import type { Leader, Refusal } from './leader.ts'
+
+/** How long produce requests wait for an epoch to open. They block their connections meanwhile. */
+const HOLD_MS = 1500
+/** How long a leader waits for replicas that it can do without. */
+const PATIENCE_MS = 1000
+/** The same before an unclean election. Brokers that restart together should not cause one. */
+const UNCLEAN_PATIENCE_MS = 3000
+/** Interval between repeated requests to the controller, and the limit of a handover. */
+const RETRY_MS = 1000
+/** A new leader that still lacks this many offsets after this time lets the source lead. */
+const COPY_OFFSETS_MAX = 1000
+const COPY_MS = 200
+/** A leader that cannot reach its quorum for this long lets another member try. */
+const ISOLATED_MS = 2000
+/** A member that holds back the high watermark for this long is stalling. */
+const STALLED_MS = 5000
+/** A leader without a lease assumes that it was replaced if no write commits for this long. */
+const CUT_OFF_MS = 500
+
+const TOO_FEW: Refusal = {
+  code: ErrorCode.NOT_ENOUGH_REPLICAS,
+  message: 'Too few replicas are reachable; start the missing brokers',
+}
+const CUT_OFF: Refusal = {
+  code: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  message: 'The broker has lost contact with the cluster',
+}
+
+/** The replica that a monitor works for. */
+export interface Monitored {
+  readonly host: ReplicaHost
+  readonly core: Core
+  readonly placement: Placement
+}
+
+/** Watches over one epoch of a leader. */
+export class EpochMonitor {
+  readonly lead: Leadership
+  readonly #replica: Monitored
+  readonly #leader: Leader
+  readonly #startedMs: number
+  #nextRequestMs = 0
+  /** The last time at which nothing waited for a commit, or something was committed. */
+  #progressMs: number
+  /** The last time at which enough members were connected. */
+  #connectedMs: number
+  /** The high watermark at the last two ticks. A replica that has the older one has caught up. */
+  #olderMark = Infinity
+  #newerMark = Infinity
+  #handover: { readonly change: Change; readonly untilMs: number } | null = null
+
+  constructor(replica: Monitored, leader: Leader, lead: Leadership) {
+    this.#replica = replica
+    this.#leader = leader
+    this.lead = lead
+    this.#startedMs = this.#nowMs
+    this.#progressMs = this.#startedMs
+    this.#connectedMs = this.#startedMs
+    if (lead.stage !== 'open') leader.hold()
+    this.checkReach()
+  }
+
+  get #nowMs(): number {
+    return this.#replica.host.store.clock.monotonicMs()
+  }
+
+  /** Why writes have not committed for some time, or null if they do. */
+  get blockage(): string | null {
+    const { lead } = this
+    const { placement, core } = this.#replica
+    const sinceMs = Math.min(this.#progressMs, this.#connectedMs)
+    if (this.#nowMs - sinceMs < STALLED_MS) return null
+    if (lead.stage === 'sealing') {
+      const silent = placement.sealing.copyset.filter(
+        (id) => !lead.votes.some(({ from }) => from === id),
+      )
+      const remedy = silent.length > 0 ? `start broker ${silent.join(' or ')}` : 'restore a disk'
+      return `too few whole replicas have responded; ${remedy}, or run "cluster elect --accept-loss"`
+    }
+    if (lead.stage === 'copying')
+      return `the log is being copied from broker ${String(lead.chosen?.from)}`
+    if (lead.stage === 'preparing')
+      return 'the end of the archive is unknown; check the object store'
+    if (wantsSettle(core)) return 'the controller does not respond; start a majority of the voters'
+    const behind = placement.copyset.filter((id) => heldBy(core, id) < core.log.end)
+    return `too few replicas acknowledge; check broker ${behind.join(' and ')}`
+  }
+
+  /** Whether replica `id` has caught up, to within two ticks. */
+  hasCaughtUp(id: number): boolean {
+    const { core, placement } = this.#replica
+    if (id === placement.leader) return true
+    const mark = Math.max(Math.min(this.#olderMark, core.state.highWatermark), this.lead.openAt, 0)
+    return placement.live.includes(id) && heldBy(core, id) >= mark
+  }
+
+  /** Reacts to an event of the core. It is cheap while the epoch is open. */
+  update(): void {
+    const { core, host, placement } = this.#replica
+    if (this.lead.stage !== 'open') {
+      if (wantsSettle(core) && this.#mayRequest())
+        host.requests.settle(this.#leader.log.identity, placement.epoch)
+    } else if (this.#handover !== null) {
+      const { change } = this.#handover
+      const drainedTo = Math.min(heldBy(core, change.leader), core.state.highWatermark)
+      if (drainedTo === core.log.end) this.#request(change)
+    } else if (this.#leader.pending !== null) {
+      this.#nextRequestMs = 0
+      this.#leader.release()
+    }
+  }
+
+  tick(nowMs: number): void {
+    const { core } = this.#replica
+    const { highWatermark } = core.state
+    const isOpen = this.lead.stage === 'open'
+    if (isOpen && (highWatermark === core.log.end || highWatermark !== this.#newerMark))
+      this.#progressMs = nowMs
+    this.#olderMark = this.#newerMark
+    this.#newerMark = highWatermark
+    this.checkReach(nowMs)
+    if (nowMs - this.#connectedMs >= ISOLATED_MS) this.#passOn()
+    if (isOpen) this.plan(nowMs)
+    else this.#tickOpening(nowMs - this.#startedMs)
+  }
+
+  #tickOpening(elapsedMs: number): void {
+    const { core, placement, host } = this.#replica
+    const { copyset, live, acceptsLoss, isAvailable, sealing } = placement
+    const isUnclean = acceptsLoss === 'always' && !isAvailable && sealing.copyset.length > 0
+    if (this.lead.isPatient && elapsedMs >= (isUnclean ? UNCLEAN_PATIENCE_MS : PATIENCE_MS))
+      losePatience(core)
+    if (elapsedMs >= HOLD_MS) this.#leader.release()
+    const { stage, chosen, isLossy } = this.lead
+    // An operator's consent to a loss applies to this epoch only.
+    if (stage !== 'copying' || chosen === null || isLossy || elapsedMs < COPY_MS) return
+    const isSlow = chosen.end - core.log.end > COPY_OFFSETS_MAX || host.isUnfit()
+    const canLead = copyset.includes(chosen.from) && live.includes(chosen.from)
+    if (isSlow && canLead) this.#request({ copyset, leader: chosen.from })
+  }
+
+  /** Starts the next change of copyset or leader, if one is due. */
+  plan(nowMs: number): void {
+    const { core, placement, host } = this.#replica
+    const { copyset, learners, replicas, wantedLeader } = placement
+    if (this.#handover !== null && nowMs >= this.#handover.untilMs) {
+      this.#handover = null
+      this.#leader.release()
+      this.#nextRequestMs = nowMs + STALLED_MS
+    }
+    if (this.lead.stage !== 'open' || this.#handover !== null || nowMs < this.#nextRequestMs) return
+    const isStalled = nowMs - this.#progressMs >= STALLED_MS
+    const isPlaced = learners.length === 0 && replicas.length === copyset.length && wantedLeader < 0
+    if ((isPlaced && !isStalled && !host.isUnfit()) || !host.hasLease()) return
+    const holdsBack = (id: number): boolean => heldBy(core, id) <= core.state.highWatermark
+    const change = planChange(placement, {
+      caughtUp: [...copyset, ...learners].filter((id) => this.hasCaughtUp(id)),
+      stalling: isStalled ? copyset.filter(holdsBack) : [],
+      isUnfit: (id) =>
+        id === host.selfId ? host.isUnfit() : host.links.to(id)?.isPeerUnfit === true,
+    })
+    if (change === null) return
+    if (change.leader === host.selfId || isStalled) return this.#request(change)
+    this.#handover = { change, untilMs: nowMs + RETRY_MS }
+    this.#leader.hold()
+    this.update()
+  }
+
+  /** Whether leadership is being handed over. */
+  get isHandingOver(): boolean {
+    return this.#handover !== null
+  }
+
+  /** Rejects produce requests at once if they cannot reach a write quorum. */
+  checkReach(nowMs: number = this.#nowMs): void {
+    const { placement, host } = this.#replica
+    const { copyset, write, isAvailable, sealing } = placement
+    let connected = 0
+    let ended = 0
+    for (const id of copyset) {
+      if (id === host.selfId || host.links.to(id) !== undefined) connected++
+      else if (host.links.wasReset(id)) ended++
+    }
+    const needed = this.lead.stage === 'sealing' ? Math.min(sealing.quorum, copyset.length) : write
+    if (connected >= needed) this.#connectedMs = nowMs
+    const isDoubtful = isAvailable || connected < write || nowMs - this.#progressMs >= CUT_OFF_MS
+    const hasRivals = copyset.length - ended >= Math.max(write, 2)
+    // With a majority left, the controller may be about to shrink the copyset.
+    const mayShrink = connected * 2 > copyset.length && nowMs - this.#connectedMs < CUT_OFF_MS
+    if (isDoubtful && hasRivals && !host.hasLease()) this.#leader.refuse(CUT_OFF)
+    else this.#leader.refuse(connected < write && !mayShrink ? TOO_FEW : null)
+  }
+
+  /** Lets the next member lead if the controller reaches members that this broker does not. */
+  #passOn(): void {
+    const { placement, host } = this.#replica
+    const { copyset, live, write, sealing } = placement
+    const candidates = copyset.filter((id) => live.includes(id))
+    if (candidates.length < Math.max(write, sealing.quorum, 2) || !host.hasLease()) return
+    const leader = candidates[(candidates.indexOf(host.selfId) + 1) % candidates.length]
+    if (leader !== undefined) this.#request({ copyset, leader })
+  }
+
+  #request(change: Change): void {
+    const { host, placement } = this.#replica
+    if (this.#mayRequest()) host.requests.change(this.#leader.log.identity, placement.epoch, change)
+  }
+
+  #mayRequest(): boolean {
+    const nowMs = this.#nowMs
+    if (nowMs < this.#nextRequestMs) return false
+    this.#nextRequestMs = nowMs + RETRY_MS
+    return true
+  }
+}

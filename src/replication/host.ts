@@ -1,0 +1,55 @@
+// The services that a broker provides to its replicas, and what it tells them about a partition.
+// Replication does not depend on the cluster metadata or the settings directly.
+import type { LeaderEpoch } from '../base/units.ts'
+import type { PartitionLog } from '../log/partition/partition-log.ts'
+import type { PartitionIdentity } from '../log/store/log-host.ts'
+import type { LogStore } from '../log/store/log-store.ts'
+import type { Telemetry } from '../ports/telemetry.ts'
+import type { RecordTools } from '../record/section.ts'
+import type { PartitionTier } from '../tier/partition-tier.ts'
+import type { Assignment } from './core/state.ts'
+import type { IncompleteReplicas } from './incomplete.ts'
+import type { ReplicationMetrics } from './metrics.ts'
+import type { Links } from './transport/links.ts'
+import type { Pacing } from './transport/pacing.ts'
+
+/** A partition's assignment and the state that the administrator wants it to reach. */
+export interface Placement extends Assignment {
+  /** The wanted copyset, preferred leader first. */
+  readonly replicas: readonly number[]
+  /** The broker that should lead once it has caught up, or -1. */
+  readonly wantedLeader: number
+}
+
+/** The copyset and the leader of the next epoch. */
+export interface Change {
+  readonly copyset: readonly number[]
+  readonly leader: number
+}
+
+/** A leader's requests to the controller. They may be lost, so the leader repeats them. */
+export interface EpochRequests {
+  settle(partition: PartitionIdentity, epoch: number): void
+  change(partition: PartitionIdentity, epoch: number, change: Change): void
+}
+
+/** The broker as a replica sees it. */
+export interface ReplicaHost {
+  readonly selfId: number
+  readonly store: LogStore
+  readonly tools: RecordTools
+  readonly telemetry: Pick<Telemetry, 'log'>
+  readonly metrics: ReplicationMetrics
+  readonly links: Links
+  readonly pacing: Pacing
+  readonly incomplete: Pick<IncompleteReplicas, 'has' | 'add' | 'delete'>
+  readonly requests: EpochRequests
+  /** Whether the controller has responded within the session timeout. */
+  hasLease(): boolean
+  /** Whether this broker should give its leadership away. */
+  isUnfit(): boolean
+  /** Whether this broker can read the cluster's bucket. */
+  hasArchive(): boolean
+  /** Opens the archive for a leader. Returns null if the partition has none. */
+  openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null
+}

@@ -1,0 +1,139 @@
+// Records which local replicas may have lost something that they acknowledged. Such a replica does not
+// count in a seal until it has caught up. The same file identifies the machine's boot and the recent
+// processes of this broker, from which the next start concludes what may have been lost.
+//
+// Marking a replica must be durable before its log changes. Clearing a mark may be late, because a
+// stale mark only delays a failover.
+import { OperatingError } from '../base/errors.ts'
+import { readFile, replaceFile } from '../flow/whole-file.ts'
+import type { AckAfter, PartitionIdentity } from '../log/store/log-host.ts'
+import type { Disk } from '../ports/disk.ts'
+
+const NAME = 'replicas.json'
+const FORMAT = 1
+/** A registration can commit after its process has died, so several incarnations are kept. */
+const INCARNATIONS_MAX = 16
+
+interface Content {
+  readonly format: number
+  readonly bootId: string | null
+  readonly incarnations: readonly string[]
+  readonly incomplete: readonly string[]
+}
+
+/** The circumstances of a start. */
+export interface Restart {
+  /** Changes when the machine restarts. Null if the platform has none. */
+  readonly bootId: string | null
+  readonly wasClean: boolean
+  /** The last incarnation of this broker that the controller knows, if any. */
+  readonly registered: string | null
+  readonly incarnation: string
+}
+
+/** What did not survive since the previous process. */
+export type Damage = 'none' | 'memory' | 'page cache' | 'disk'
+
+/** Whether the damage can take records that were acknowledged at this level. */
+export const canLose = (damage: Damage, level: AckAfter): boolean =>
+  damage === 'disk' ||
+  (damage === 'page cache' && level !== 'fsync') ||
+  (damage === 'memory' && level === 'memory')
+
+const keyOf = ({ topicId, index }: PartitionIdentity): string => `${topicId}/${index}`
+
+/** The durable set of incomplete replicas. */
+export class IncompleteReplicas {
+  readonly #disk: Disk
+  #bootId: string | null = null
+  #incarnations: readonly string[] = []
+  #keys = new Set<string>()
+  #writing: Promise<unknown> = Promise.resolve()
+  /** The write that has not started yet. All changes until then share it. */
+  #nextWrite: Promise<void> | null = null
+  #isDirty = false
+
+  constructor(disk: Disk) {
+    this.#disk = disk
+  }
+
+  /** Reads the file and assesses the restart. A missing or damaged file counts as a lost disk. */
+  async load({ bootId, wasClean, registered, incarnation }: Restart): Promise<Damage> {
+    const found = await readContent(this.#disk)
+    const known = found?.incarnations ?? []
+    const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
+    this.#keys = new Set(found?.incomplete)
+    this.#bootId = bootId
+    this.#incarnations = [...new Set(recent)]
+    if (registered !== null && !known.includes(registered)) return 'disk'
+    if (wasClean) return 'none'
+    return bootId !== null && bootId === found?.bootId ? 'memory' : 'page cache'
+  }
+
+  get size(): number {
+    return this.#keys.size
+  }
+
+  has(partition: PartitionIdentity): boolean {
+    return this.#keys.size > 0 && this.#keys.has(keyOf(partition))
+  }
+
+  /** Replaces the set, and durably records it together with this start. */
+  replace(partitions: readonly PartitionIdentity[]): Promise<void> {
+    this.#keys = new Set(partitions.map(keyOf))
+    return this.#save()
+  }
+
+  /** Marks a replica and resolves once that is durable. */
+  add(partition: PartitionIdentity): Promise<void> {
+    this.#keys.add(keyOf(partition))
+    return this.#save()
+  }
+
+  /** Clears a mark and saves that in the background. */
+  delete(partition: PartitionIdentity): void {
+    if (this.#keys.delete(keyOf(partition))) void this.#save()
+  }
+
+  /** Repeats the last write if it failed. */
+  retry(): void {
+    if (this.#isDirty) void this.#save()
+  }
+
+  /** Waits for the writes in flight. Never rejects. */
+  async close(): Promise<void> {
+    await this.#writing
+  }
+
+  #save(): Promise<void> {
+    if (this.#nextWrite !== null) return this.#nextWrite
+    const write = this.#writing.then(() => {
+      this.#nextWrite = null
+      this.#isDirty = false
+      const content: Content = {
+        format: FORMAT,
+        bootId: this.#bootId,
+        incarnations: this.#incarnations,
+        incomplete: [...this.#keys],
+      }
+      const bytes = new TextEncoder().encode(`${JSON.stringify(content, null, 2)}\n`)
+      return replaceFile(this.#disk, NAME, bytes, { durable: true })
+    })
+    this.#nextWrite = write
+    this.#writing = write.catch(() => (this.#isDirty = true))
+    return write
+  }
+}
+
+async function readContent(disk: Disk): Promise<Content | null> {
+  try {
+    const text = new TextDecoder().decode(await readFile(disk, NAME))
+    const content = JSON.parse(text) as Content | null
+    if (content?.format !== FORMAT) return null
+    return Array.isArray(content.incarnations) && Array.isArray(content.incomplete) ? content : null
+  } catch (error) {
+    if (error instanceof SyntaxError) return null
+    if (error instanceof OperatingError && error.kind === 'absent') return null
+    throw error
+  }
+}

@@ -1,0 +1,302 @@
+// The readable part of a replica: the records below its high watermark, and the readers that wait for
+// more. On a leader, reads and timestamp searches span the archive and the local disk. Both return
+// the same outcomes, so clients cannot tell where a record is stored.
+import { ErrorCode } from '../base/error-codes.ts'
+import { asError, isClosed } from '../base/errors.ts'
+import type { LeaderEpoch, Offset } from '../base/units.ts'
+import { offset } from '../base/units.ts'
+import type { LogRead } from '../log/cache/log-read.ts'
+import type { PartitionLog } from '../log/partition/partition-log.ts'
+import type { PartitionReader } from '../log/partition/partition-reader.ts'
+import { findMaxTimestamp, findTimestamp } from '../log/partition/timestamp-search.ts'
+import type { AbortedSpan } from '../log/state/aborted.ts'
+import type { Lineage } from '../log/state/lineage.ts'
+import type { LogStore } from '../log/store/log-store.ts'
+import type { RecordTools } from '../record/section.ts'
+import type { PartitionTier } from '../tier/partition-tier.ts'
+import type { ColdLimits } from '../tier/read/cold-reader.ts'
+import type { ReplicaState } from './core/state.ts'
+import { hasRecords } from './empty-batches.ts'
+import type { ReplicaHost } from './host.ts'
+import type {
+  AbortedTransaction,
+  FetchLimits,
+  Isolation,
+  PartitionOffsets,
+  ReadOutcome,
+  TimestampHit,
+} from './partition.ts'
+
+/** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
+const ARCHIVED_BYTES = 2 ** 31
+
+/** Serves the reads of one replica. See Partition for the contracts of its methods. */
+export class PartitionView {
+  readonly log: PartitionLog
+  /** The archive. Null on a follower, and while the topic is not tiered. */
+  tier: PartitionTier | null = null
+  /** Resolves once `tier` is set. Null unless an archive is being opened. */
+  tierOpening: Promise<void> | null = null
+  readonly #store: LogStore
+  readonly #tools: RecordTools
+  readonly #reader: PartitionReader
+  readonly #state: ReplicaState
+  #watchers = new Set<() => void>()
+  /** The state at the last `update`. */
+  #seenHighWatermark = -1
+  #seenEpoch = -1
+  #wasServing = false
+
+  constructor(host: ReplicaHost, log: PartitionLog, reader: PartitionReader, state: ReplicaState) {
+    this.log = log
+    this.#store = host.store
+    this.#tools = host.tools
+    this.#reader = reader
+    this.#state = state
+  }
+
+  /** Whether this replica leads an open epoch. Only then does it know where the log ends. */
+  get isOpen(): boolean {
+    return this.#state.lead?.stage === 'open'
+  }
+
+  /** Whether this replica is receiving its leader's log. */
+  get isFollowing(): boolean {
+    return this.#state.lead === null && this.#state.inbound?.stage === 'flowing'
+  }
+
+  get offsets(): PartitionOffsets {
+    return {
+      logStart: this.log.logStart,
+      lastStable: this.#lastStable(),
+      highWatermark: this.#highWatermark,
+      logEnd: this.log.nextOffset,
+    }
+  }
+
+  /** Nothing is readable while the log is being truncated or replaced. */
+  get #highWatermark(): Offset {
+    return this.#state.isBusy ? this.log.logStart : offset(this.#state.highWatermark)
+  }
+
+  /** Replaces the archive. The previous one stops its work. */
+  attach(opening: Promise<PartitionTier> | null): void {
+    this.tier?.resign()
+    this.tier = null
+    this.tierOpening = null
+    if (opening === null) return
+    const finish = (tier: PartitionTier | null): void => {
+      if (this.tierOpening !== attached) return tier?.resign()
+      this.tier = tier
+      this.tierOpening = null
+    }
+    const attached: Promise<void> = opening.then(finish, (error: unknown) => {
+      this.#store.reportReadError(error, this.log.identity, -1)
+      finish(null)
+    })
+    this.tierOpening = attached
+  }
+
+  /** Wakes the readers if the high watermark, the epoch or the role has changed. */
+  update(): void {
+    const { highWatermark, assignment } = this.#state
+    const isServing = this.isOpen || this.isFollowing
+    const isSame = highWatermark === this.#seenHighWatermark && assignment.epoch === this.#seenEpoch
+    if (isSame && isServing === this.#wasServing) return
+    this.#seenHighWatermark = highWatermark
+    this.#seenEpoch = assignment.epoch
+    this.#wasServing = isServing
+    this.wake()
+  }
+
+  read(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
+    const read = this.#readFrom(from, limits)
+    if (!(read instanceof Promise)) return this.#skipEmptyBatches(read, limits)
+    return read.then((found) => this.#skipEmptyBatches(found, limits))
+  }
+
+  /** Reads past a result that has only empty batches. Some clients get stuck on such a result. */
+  #skipEmptyBatches(read: ReadOutcome, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
+    if (read.bytes === 0 || hasRecords(read.parts)) return read
+    if (read.nextOffset >= this.#visibleEnd(limits.isolation)) return read
+    read.release()
+    return this.read(read.nextOffset, limits)
+  }
+
+  /** Exclusive end offset of the records visible at this isolation level. */
+  #visibleEnd(isolation: Isolation): Offset {
+    return isolation === 1 ? this.#lastStable() : this.#highWatermark
+  }
+
+  #readFrom(from: Offset, limits: FetchLimits): ReadOutcome | Promise<ReadOutcome> {
+    if (from < this.log.logStart || (from > this.log.nextOffset && this.isOpen)) {
+      return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
+    }
+    const { maxBytes, atLeastOne, isolation } = limits
+    const end = this.#visibleEnd(isolation)
+    if (from < this.log.localStart) return this.#readArchived(from, { ...limits, end })
+    const read = this.#reader.read(from, { end, maxBytes, atLeastOne })
+    if (!(read instanceof Promise)) return this.#toReadOutcome(read, from, isolation)
+    return read.then(
+      (found) => {
+        this.#store.reportRead(this.log.identity, from)
+        return this.#toReadOutcome(found, from, isolation)
+      },
+      (error: unknown) => this.#readFailure(error, from),
+    )
+  }
+
+  #toReadOutcome(read: LogRead, from: Offset, isolation: Isolation): ReadOutcome {
+    const aborted = isolation === 1 ? this.#abortedIn(from, read.nextOffset) : null
+    const { parts, bytes, nextOffset, release } = read
+    return { code: 0, parts, bytes, nextOffset, aborted, release }
+  }
+
+  /** Reads records that have been evicted from the local disk. */
+  #readArchived(from: Offset, limits: ArchivedLimits): Promise<ReadOutcome> {
+    if (this.tierOpening !== null) return this.tierOpening.then(() => this.#readFrom(from, limits))
+    if (from >= limits.end) return Promise.resolve(failedRead(ErrorCode.NONE, from))
+    if (this.tier === null) {
+      const code =
+        this.#state.lead === null ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.KAFKA_STORAGE_ERROR
+      return Promise.resolve(failedRead(code, from))
+    }
+    return readArchived(this.tier, from, limits).then(
+      (read) => {
+        this.#store.reportRead(this.log.identity, from)
+        // Compaction may have removed the last archived batches. Continue with the local log.
+        return read.bytes === 0 && read.nextOffset > from
+          ? this.read(read.nextOffset, limits)
+          : read
+      },
+      (error: unknown) => this.#readFailure(error, from),
+    )
+  }
+
+  #readFailure(error: unknown, from: Offset): ReadOutcome {
+    // Retention deleted the segment during the read, so the offset is now out of range.
+    if (from < this.log.logStart) return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
+    if (!isClosed(error)) this.#store.reportReadError(error, this.log.identity, from)
+    return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, asError(error).message)
+  }
+
+  readableBytes(from: Offset, isolation: Isolation): number {
+    if (from < this.log.logStart || from >= this.#highWatermark) return 0
+    if (from < this.log.localStart && this.tier?.hasRecords(from) !== false) return ARCHIVED_BYTES
+    return this.#reader.bytesBetween(from, this.#visibleEnd(isolation))
+  }
+
+  watch(wake: () => void): () => void {
+    this.#watchers.add(wake)
+    return () => this.#watchers.delete(wake)
+  }
+
+  findTimestamp(timestampMs: number, isolation: Isolation): Promise<TimestampHit | null> {
+    const end = this.#visibleEnd(isolation)
+    return searchArchiveThenLocal(
+      this.log,
+      () => this.#archive?.findTimestamp(this.#tools, timestampMs) ?? null,
+      () => findTimestamp(this.log, this.#reader, this.#tools, timestampMs, end),
+    )
+  }
+
+  async findMaxTimestamp(): Promise<TimestampHit | null> {
+    const local = await findMaxTimestamp(this.log, this.#reader, this.#tools, this.#highWatermark)
+    const archived = (await this.#archive?.findMaxTimestamp(this.#tools)) ?? null
+    return newerOf(archived, local)
+  }
+
+  /** The archive, or null if all records are on the local disk. */
+  get #archive(): PartitionTier | null {
+    return this.log.logStart < this.log.localStart ? this.tier : null
+  }
+
+  get #lineage(): Lineage {
+    return this.#archive?.lineage() ?? this.log.state.lineage
+  }
+
+  endOfEpoch(epoch: LeaderEpoch): { readonly epoch: LeaderEpoch; readonly end: Offset } | null {
+    return this.#lineage.endOfEpoch(epoch, this.log.nextOffset)
+  }
+
+  /** Epoch of the record at `at`, or the current one at the end of the log. */
+  epochAt(at: number): LeaderEpoch {
+    return this.#lineage.epochAt(offset(at)) ?? this.log.epoch
+  }
+
+  #lastStable(): Offset {
+    return this.log.state.lastStable(this.#highWatermark)
+  }
+
+  #abortedIn(from: Offset, to: Offset): AbortedTransaction[] {
+    const spans: AbortedSpan[] = []
+    for (const segment of this.log.segments) {
+      if (segment.end <= from) continue
+      if (segment.aborted.collect(from, to, spans)) break
+    }
+    return spans.map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
+  }
+
+  wake(): void {
+    if (this.#watchers.size === 0) return
+    const waiting = this.#watchers
+    this.#watchers = new Set()
+    for (const wake of waiting) wake()
+  }
+}
+
+/** Limits of a read from the archive. */
+interface ArchivedLimits extends ColdLimits {
+  readonly isolation: Isolation
+}
+
+/** Reads archived batches, starting with the one that contains `from`. Throws archive errors. */
+async function readArchived(
+  tier: PartitionTier,
+  from: Offset,
+  limits: ArchivedLimits,
+): Promise<ReadOutcome> {
+  const read = await tier.read(from, limits)
+  // The records are neither on disk nor archived. An empty result would look like the log end.
+  if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
+    return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
+  }
+  const aborted = limits.isolation === 1 ? await tier.aborted(from, read.nextOffset) : null
+  return { ...read, code: 0, aborted, release: () => read.release() }
+}
+
+/**
+ * Searches the archive, then the local disk, and returns the first hit. Restarts if a segment is
+ * evicted from disk meanwhile, because both searches could miss that segment.
+ */
+async function searchArchiveThenLocal(
+  log: Pick<PartitionLog, 'localStart'>,
+  archived: () => Promise<TimestampHit | null> | null,
+  local: () => Promise<TimestampHit | null>,
+): Promise<TimestampHit | null> {
+  for (;;) {
+    const { localStart } = log
+    const archivedHit = await archived()
+    if (archivedHit !== null) return archivedHit
+    if (log.localStart > localStart) continue
+    const localHit = await local()
+    if (log.localStart === localStart) return localHit
+  }
+}
+
+/** An empty read result with an error code and an optional reason. */
+const failedRead = (code: number, from: Offset, why?: string): ReadOutcome => ({
+  code,
+  ...(why !== undefined && { why }),
+  parts: [],
+  bytes: 0,
+  nextOffset: from,
+  aborted: null,
+  release: () => undefined,
+})
+
+/** The hit with the later timestamp. A tie goes to `first`, which has the lower offset. */
+function newerOf(first: TimestampHit | null, second: TimestampHit | null): TimestampHit | null {
+  if (first === null || second === null) return first ?? second
+  return second.timestampMs > first.timestampMs ? second : first
+}

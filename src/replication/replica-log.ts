@@ -1,0 +1,278 @@
+// Implements the replication core's log on a PartitionLog. It verifies received batches and fills the
+// holes that compaction left on the sender with empty batches, so that the local log stays
+// contiguous. It also follows the leader's segment boundaries and start offsets.
+import { concatBytes } from '../base/bytes.ts'
+import { FormatError, OperatingError } from '../base/errors.ts'
+import { leaderEpoch, offset } from '../base/units.ts'
+import type { PartitionLog } from '../log/partition/partition-log.ts'
+import type { PartitionReader } from '../log/partition/partition-reader.ts'
+import { BATCH_BYTES_MAX, batchFaultName, checkBatch } from '../log/segment/batch-check.ts'
+import type { Continuity } from '../log/segment/batch-check.ts'
+import { buildBatch } from '../record/builder.ts'
+import * as header from '../record/header.ts'
+import { OffsetGap } from '../tier/bucket/offset-gap.ts'
+import type { Append, Baseline, EpochStart, Position } from './core/messages.ts'
+import type { CoreLog } from './core/state.ts'
+import type { ReplicaHost } from './host.ts'
+import type { PartitionView } from './partition-view.ts'
+
+/** Maximum offsets of one empty batch. The offset delta has 31 bits. */
+const FILLER_OFFSETS_MAX = 2_000_000_000
+/** Offsets and epochs are checked against the message instead. */
+const ANY_POSITION: Continuity = {
+  nextOffset: offset(0),
+  epoch: leaderEpoch(-1),
+  gaps: true,
+  offsetLimit: Infinity,
+}
+
+/** The replica that owns the log. */
+export interface ReplicaLogOwner {
+  /** Resumes the core when a slow operation has finished. */
+  supervise(work: Promise<void>): void
+  /** The log start offset has advanced. */
+  trimmed(): void
+}
+
+/** The local log of a replica. */
+export class ReplicaLog implements CoreLog {
+  isIncomplete: boolean
+  readonly #host: ReplicaHost
+  readonly #view: PartitionView
+  readonly #log: PartitionLog
+  readonly #owner: ReplicaLogOwner
+  /** The sender's start offsets, capped at what this log has received from it. */
+  #wantedLogStart = 0
+  #wantedLocalStart = 0
+  #trimming: Promise<void> | null = null
+  #firstBatch: { readonly contains: number; readonly base: number } | null = null
+
+  constructor(host: ReplicaHost, view: PartitionView, owner: ReplicaLogOwner) {
+    this.#host = host
+    this.#view = view
+    this.#log = view.log
+    this.#owner = owner
+    this.isIncomplete = host.incomplete.has(view.log.identity)
+  }
+
+  get end(): number {
+    return this.#log.nextOffset
+  }
+
+  get lastEpoch(): number {
+    return this.#log.state.lineage.latestEpoch ?? -1
+  }
+
+  get logStart(): number {
+    return this.#log.logStart
+  }
+
+  /** Includes the deleted part of the first batch once that batch is located. */
+  get localStart(): number {
+    const { localStart } = this.#log
+    return this.#firstBatch?.contains === localStart ? this.#firstBatch.base : localStart
+  }
+
+  get heldEnd(): number {
+    return this.#log.heldEnd
+  }
+
+  get heldEpoch(): number {
+    return this.#log.heldEpoch
+  }
+
+  get hasArchive(): boolean {
+    return this.#host.hasArchive()
+  }
+
+  lineage(): readonly EpochStart[] {
+    return this.#log.state.lineage.entries()
+  }
+
+  /**
+   * Finds the batch that contains the local start, which `baseline` needs. DeleteRecords can cut
+   * into a batch, and a new replica must copy all of it. Returns null if there is nothing to find.
+   */
+  locateFirstBatch(reader: PartitionReader): Promise<void> | null {
+    const { localStart, nextOffset: end, segments } = this.#log
+    if (this.#firstBatch?.contains === localStart) return null
+    if (localStart === end || localStart === segments[0]?.base) return null
+    const reading = reader.read(localStart, { end, maxBytes: 1, atLeastOne: true })
+    return Promise.resolve(reading).then((read) => {
+      const base = read.bytes === 0 ? end : header.uncheckedBaseOffset(concatBytes(read.parts), 0)
+      read.release()
+      this.#firstBatch = { contains: localStart, base: Math.min(base, localStart) }
+    })
+  }
+
+  baseline(skipsArchived: boolean): Baseline {
+    const log = this.#log
+    const { tier, offsets } = this.#view
+    const archivedEnd = skipsArchived ? Math.min(tier?.archivedEnd ?? 0, offsets.highWatermark) : 0
+    const base = offset(archivedEnd > log.localStart ? archivedEnd : this.localStart)
+    const lineage = this.lineage().filter(({ start }) => start < base)
+    return {
+      logStart: Math.min(log.logStart, base),
+      base,
+      lineage,
+      producers: log.producersBelow(base),
+    }
+  }
+
+  startEpoch(epoch: number): void {
+    this.#log.startEpoch(leaderEpoch(epoch))
+  }
+
+  append(message: Append): void {
+    const log = this.#log
+    const nowMs = this.#host.store.clock.wallMs()
+    if (message.segmentBase >= log.nextOffset && message.segmentBase <= message.to) {
+      this.#fillTo(message.segmentBase, nowMs)
+      log.roll()
+    }
+    for (const part of message.parts) {
+      for (let at = 0; at < part.length;) at += this.#appendBatch(part, at, nowMs)
+    }
+    this.#fillTo(message.to, nowMs)
+    this.#wantedLogStart = Math.min(message.logStart, message.to)
+    this.#wantedLocalStart = Math.min(message.localStart, message.to)
+    this.trim()
+  }
+
+  /** Appends the batch at `at` and returns its length. Throws FormatError if it is damaged. */
+  #appendBatch(bytes: Uint8Array, at: number, nowMs: number): number {
+    const log = this.#log
+    const { crypto } = this.#host.store
+    const length = checkBatch(crypto, bytes, at, bytes.length, ANY_POSITION, BATCH_BYTES_MAX)
+    if (length < 0)
+      throw new FormatError(`A replicated batch is damaged: ${batchFaultName(length)}`)
+    const base = header.uncheckedBaseOffset(bytes, at)
+    // The sender's filler may begin inside this log. The rest of it counts as a hole.
+    if (base < log.nextOffset && header.recordCount(bytes, at) === 0) return length
+    if (base < log.nextOffset || header.leaderEpoch(bytes, at) !== log.epoch) {
+      throw new FormatError(`A replicated batch at offset ${base} does not continue the log`)
+    }
+    this.#fillTo(base, nowMs)
+    log.appendReplicated(bytes.subarray(at, at + length), nowMs)
+    return length
+  }
+
+  #fillTo(end: number, nowMs: number): void {
+    const log = this.#log
+    while (log.nextOffset < end) {
+      const lastOffsetDelta = Math.min(end - log.nextOffset, FILLER_OFFSETS_MAX) - 1
+      const fields = { baseOffset: log.nextOffset, leaderEpoch: log.epoch, lastOffsetDelta }
+      log.appendReplicated(buildBatch([], fields, this.#host.tools), nowMs)
+    }
+  }
+
+  appendGap(): void {
+    const log = this.#log
+    const { store, telemetry, metrics } = this.#host
+    const { base, end } = new OffsetGap(log.nextOffset)
+    const { topicId, index: partition } = log.identity
+    // Fetches skip a segment without records, so the gap gets its own. Sealing also syncs it.
+    log.roll()
+    this.#fillTo(end, store.clock.wallMs())
+    log.roll()
+    metrics.losses.value++
+    telemetry.log('error', 'acknowledged records may be lost', {
+      topicId,
+      partition,
+      keptBelow: base,
+      continuesAt: end,
+    })
+  }
+
+  markWhole(): void {
+    this.isIncomplete = false
+    this.#host.incomplete.delete(this.#log.identity)
+  }
+
+  truncate({ end, lastEpoch }: Position): void {
+    this.#host.metrics.truncations.value++
+    this.#rewrite(async () => {
+      // A trim in flight may have passed the target. That needs an accepted loss.
+      if (end < this.#log.localStart)
+        await this.#reset({ logStart: 0, base: 0, lineage: [], producers: null })
+      else await this.#log.truncate(offset(end), leaderEpoch(lastEpoch))
+    })
+  }
+
+  reset(to: Baseline): void {
+    // The message's bytes are borrowed from its frame.
+    const owned = { ...to, producers: Uint8Array.from(to.producers) }
+    this.#rewrite(async () => {
+      if (to.logStart < to.base && !this.hasArchive) {
+        throw new OperatingError(
+          'retry',
+          'Older records are only in a bucket that this broker cannot read; give all brokers the same --store',
+        )
+      }
+      await this.#reset(owned)
+    })
+  }
+
+  prepare(logStart: number, isLossy: boolean): void {
+    this.#rewrite(async () => {
+      await this.#log.advanceLogStart(offset(logStart))
+      if (!isLossy) return
+      await this.#view.tierOpening
+      const archived = (await this.#view.tier?.loadEnd()) ?? null
+      if (archived === null || archived.end <= this.end) return
+      await this.#reset({ ...archived, base: archived.end })
+    })
+  }
+
+  #rewrite(change: () => Promise<void>): void {
+    this.#firstBatch = null
+    this.#wantedLogStart = 0
+    this.#wantedLocalStart = 0
+    this.#owner.supervise((this.#trimming ?? Promise.resolve()).then(change, change))
+  }
+
+  async #reset(
+    to: Omit<Baseline, 'producers'> & { readonly producers: Uint8Array | null },
+  ): Promise<void> {
+    const log = this.#log
+    this.isIncomplete = true
+    await this.#host.incomplete.add(log.identity)
+    if (to.base === 0 && this.end === 0 && this.lastEpoch < 0) return
+    await log.reset({
+      logStart: offset(to.logStart),
+      base: offset(to.base),
+      lineage: to.lineage.map(({ epoch, start }) => ({
+        epoch: leaderEpoch(epoch),
+        start: offset(start),
+      })),
+      producers: to.producers,
+    })
+  }
+
+  /** Deletes what the leader has deleted. Does nothing if there is no such data. */
+  trim(): void {
+    if (this.#trimming !== null) return
+    const work = this.#nextTrim()
+    if (work === null) return
+    this.#trimming = work.finally(() => (this.#trimming = null))
+    const reported = this.#trimming.then(
+      () => this.#owner.trimmed(),
+      (error: unknown) => {
+        if (!this.#log.closed) throw error
+      },
+    )
+    this.#host.store.background('follow the log start', reported)
+  }
+
+  #nextTrim(): Promise<void> | null {
+    const log = this.#log
+    if (this.#wantedLogStart > log.logStart)
+      return log.advanceLogStart(offset(this.#wantedLogStart))
+    const firstEnd = log.segments[1]?.base ?? Infinity
+    if (firstEnd <= this.#wantedLogStart) return log.dropSegmentsBelow(log.logStart)
+    if (firstEnd > this.#wantedLocalStart || !this.hasArchive) return null
+    // Crash recovery reads producers and epochs from the newest sealed segment.
+    const limit = Math.min(this.#wantedLocalStart, log.segments.at(-2)?.base ?? 0)
+    return firstEnd <= limit ? log.dropArchivedBelow(offset(limit)) : null
+  }
+}

@@ -1,0 +1,297 @@
+// One partition on this broker. The replica passes events to the replication core and acts on the
+// core's new state: it creates or deposes the Leader, wakes the feeds and wakes readers.
+//
+//   following ◀──▶ leading (one Leader for consecutive epochs)        either ──▶ closed
+import { ErrorCode } from '../base/error-codes.ts'
+import { asError, isClosed } from '../base/errors.ts'
+import { leaderEpoch } from '../base/units.ts'
+import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
+import { PartitionReader } from '../log/partition/partition-reader.ts'
+import type { PartitionIdentity } from '../log/store/log-host.ts'
+import type { Cancel } from '../ports/clock.ts'
+import * as events from './core/events.ts'
+import type { Begin, Message } from './core/messages.ts'
+import type { Core } from './core/state.ts'
+import { hasStarted, initialState, streamTo } from './core/state.ts'
+import { EpochMonitor } from './epoch-monitor.ts'
+import { Feed } from './feed.ts'
+import type { Placement, ReplicaHost } from './host.ts'
+import { Leader, type TopicRules } from './leader.ts'
+import { PartitionView } from './partition-view.ts'
+import { ReplicaLog } from './replica-log.ts'
+import type { LinkedEndpoint } from './transport/links.ts'
+
+/** Delay after a failed truncation or reset. */
+const RETRY_MS = 1000
+const ARCHIVE_WAIT_MS = 100
+const ARCHIVE_WAITS_MAX = 20
+
+/** The partition that a replica holds. */
+export interface ReplicaOptions {
+  readonly topicName: string
+  readonly log: PartitionLog
+  readonly rules: TopicRules
+  readonly placement: Placement
+  /** Called when this broker starts or stops leading. */
+  onLeader(leader: Leader | undefined): void
+}
+
+/** A local replica that leads or follows. */
+export class Replica implements LinkedEndpoint, LogListener {
+  readonly host: ReplicaHost
+  readonly identity: PartitionIdentity
+  readonly slot: number
+  readonly log: PartitionLog
+  readonly reader: PartitionReader
+  readonly view: PartitionView
+  readonly core: Core
+  placement: Placement
+  leader: Leader | undefined
+  monitor: EpochMonitor | null = null
+  isClosed = false
+  readonly #options: ReplicaOptions
+  readonly #replicaLog: ReplicaLog
+  #rules: TopicRules
+  #feeds: Feed[] = []
+  /** Whether the next append is sampled for the lag metric. */
+  #isSampling = false
+  #isFailing = false
+  #archiveWaits = 0
+  #cancelRetry: Cancel | null = null
+
+  constructor(host: ReplicaHost, options: ReplicaOptions) {
+    const { log } = options
+    const state = initialState(host.selfId, log.logStart)
+    this.host = host
+    this.#options = options
+    this.#rules = options.rules
+    this.placement = options.placement
+    this.log = log
+    this.identity = log.identity
+    this.reader = new PartitionReader(log, host.store.diskReader, host.store.cursor)
+    this.view = new PartitionView(host, log, this.reader, state)
+    this.#replicaLog = new ReplicaLog(host, this.view, this)
+    const send = (to: number, message: Message): void => host.links.to(to)?.send(this, message)
+    this.core = { state, log: this.#replicaLog, send }
+    this.slot = host.links.add(this)
+    log.listener = this
+    this.assign(options.placement)
+  }
+
+  /** Whether the partition is open and has no other replica. It then has no timed duties. */
+  get #isAlone(): boolean {
+    const { copyset, learners } = this.placement
+    return copyset.length === 1 && learners.length === 0 && this.view.isOpen
+  }
+
+  /** Why this leader's writes do not commit and what to do, or null. */
+  get blockage(): string | null {
+    return this.#isAlone ? null : (this.monitor?.blockage ?? null)
+  }
+
+  /** Whether followers may serve consumers. They cannot provide what `read.quorum` asks for. */
+  get allowsFollowerReads(): boolean {
+    return this.#rules.readQuorum <= 1
+  }
+
+  /** Applies the partition's current metadata. */
+  assign(placement: Placement): void {
+    this.placement = placement
+    events.assign(this.core, placement)
+    this.#update()
+    this.monitor?.plan(this.host.store.clock.monotonicMs())
+  }
+
+  /** Applies changed topic settings. The log must already have its own. */
+  configure(rules: TopicRules): void {
+    this.#rules = rules
+    this.leader?.configure(rules)
+    if (this.leader !== undefined && this.view.tier === null) this.#openTier()
+  }
+
+  receive(from: number, message: Message): void {
+    if (message.kind === 'behind' && this.#defer(from, message)) return
+    if (message.kind === 'begin' && this.#awaitsArchive(from, message)) return
+    events.receive(this.core, from, message)
+    this.#update()
+  }
+
+  /**
+   * Postpones a copy from scratch until this broker has found the bucket, which takes a moment after
+   * a start. The copy can then skip the archived records.
+   */
+  #awaitsArchive(from: number, { end, localStart }: Begin): boolean {
+    const { log, host } = this
+    const isFromScratch = end > 0 && log.nextOffset < Math.max(localStart, 1)
+    if (!isFromScratch || log.settings.archive === null || host.hasArchive()) return false
+    if (from !== this.placement.leader || this.#archiveWaits++ >= ARCHIVE_WAITS_MAX) return false
+    host.store.clock.after(ARCHIVE_WAIT_MS, () => {
+      if (!this.isClosed && this.core.state.inbound === null) this.connect(from)
+    })
+    return true
+  }
+
+  /** Delays a request for a baseline until the first batch is located. Returns false if it is. */
+  #defer(from: number, message: Message): boolean {
+    const { store } = this.host
+    const stream = streamTo(this.core.state, from)
+    const locating = stream === undefined ? null : this.#replicaLog.locateFirstBatch(this.reader)
+    const retry = (): void => {
+      if (streamTo(this.core.state, from) === stream) this.receive(from, message)
+    }
+    locating?.then(retry, (error: unknown) => {
+      if (this.isClosed) return
+      store.reportReadError(error, this.identity, this.log.localStart)
+      store.clock.after(RETRY_MS, retry)
+    })
+    return locating !== null
+  }
+
+  connect(peer: number): void {
+    events.connect(this.core, peer)
+    this.monitor?.checkReach()
+  }
+
+  disconnect(peer: number): void {
+    events.disconnect(this.core, peer)
+    this.monitor?.checkReach()
+    this.#update()
+  }
+
+  held(): void {
+    events.progress(this.core)
+    this.#update()
+  }
+
+  written(end: number): void {
+    this.leader?.written(end)
+  }
+
+  delayed(): void {
+    this.leader?.delayed()
+  }
+
+  trimmed(): void {
+    if (this.isClosed) return
+    this.view.wake()
+    this.held()
+    this.#replicaLog.trim()
+  }
+
+  /** The leader has appended a batch. */
+  appended(): void {
+    for (const feed of this.#feeds) {
+      if (this.#isSampling) feed.sample(this.host.store.clock.monotonicMs())
+      feed.wakeNow()
+    }
+    this.#isSampling = false
+  }
+
+  /** Enforces deadlines. The broker calls it periodically. */
+  tick(nowMs: number): void {
+    if (this.monitor === null && this.#feeds.length === 0) return
+    this.leader?.expire(nowMs)
+    if (this.#isAlone) return
+    this.#isSampling = true
+    this.monitor?.tick(nowMs)
+    this.#update()
+  }
+
+  supervise(work: Promise<void>): void {
+    work.then(
+      () => this.#resume(true),
+      (error: unknown) => {
+        if (this.isClosed) return
+        const { topicId, index: partition } = this.identity
+        const fields = { topicId, partition, reason: asError(error).message }
+        if (!this.#isFailing && !isClosed(error))
+          this.host.telemetry.log('warn', 'cannot update a replica', fields)
+        // The log may still be the old one, whose committed prefix is unknown.
+        this.core.state.highWatermark = 0
+        this.#cancelRetry = this.host.store.clock.after(RETRY_MS, () => this.#resume(false))
+      },
+    )
+  }
+
+  #resume(hasSucceeded: boolean): void {
+    if (this.isClosed) return
+    this.#isFailing = !hasSucceeded
+    events.resume(this.core, hasSucceeded)
+    this.#update()
+  }
+
+  /** Stops replicating and fails the waiting requests with `code`. The log stays open. */
+  close(code: number): void {
+    const { state } = this.core
+    this.isClosed = true
+    this.#cancelRetry?.()
+    this.log.listener = null
+    this.host.links.remove(this)
+    state.lead = null
+    state.inbound = null
+    state.streams = []
+    this.#feeds = []
+    this.#endEpoch()
+    this.#depose(code)
+    this.view.wake()
+  }
+
+  #update(): void {
+    if (this.core.state.lead !== (this.monitor?.lead ?? null)) this.#changeRole()
+    this.#updateFeeds()
+    this.monitor?.update()
+    this.leader?.update()
+    this.view.update()
+  }
+
+  #changeRole(): void {
+    const { state } = this.core
+    this.#endEpoch()
+    // A leader that has to seal may truncate what its requests wait for.
+    const continues = hasStarted(state) && this.leader?.leaderEpoch === state.assignment.epoch - 1
+    if (!continues) this.#depose(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    if (state.lead === null) return
+    this.leader ??= new Leader(this, this.#options.topicName, this.#rules)
+    this.leader.leaderEpoch = leaderEpoch(state.assignment.epoch)
+    this.monitor = new EpochMonitor(this, this.leader, state.lead)
+    this.#openTier()
+    this.#options.onLeader(this.leader)
+  }
+
+  #endEpoch(): void {
+    this.monitor = null
+    this.view.attach(null)
+  }
+
+  #depose(code: number): void {
+    const { leader } = this
+    if (leader === undefined) return
+    this.leader = undefined
+    this.#options.onLeader(undefined)
+    leader.resign(code)
+  }
+
+  #openTier(): void {
+    this.view.attach(this.host.openTier(this.log, leaderEpoch(this.placement.epoch)))
+  }
+
+  /** Gives each flowing stream a feed and wakes it. */
+  #updateFeeds(): void {
+    if (!this.#feeds.every(isCurrent)) this.#feeds = this.#feeds.filter(isCurrent)
+    const { streams } = this.core.state
+    if (this.#feeds.length < streams.length) {
+      for (const stream of streams) {
+        const link = this.host.links.to(stream.to)
+        if (stream.stage !== 'flowing' || link === undefined) continue
+        if (!this.#feeds.some((feed) => feed.stream === stream))
+          this.#feeds.push(new Feed(this, stream, link))
+      }
+    }
+    for (const feed of this.#feeds) {
+      feed.acknowledged()
+      feed.wake()
+    }
+  }
+}
+
+const isCurrent = (feed: Feed): boolean => feed.isCurrent

@@ -1,0 +1,163 @@
+// Tests how replicas are added, moved and brought up to date.
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../src/base/error-codes.ts'
+import { offset } from '../../src/base/units.ts'
+import { scenario, type Scenario } from './scenario.ts'
+
+/** A segment holds three of the records that `fill` writes by default. */
+const SMALL_SEGMENTS = { 'log.segment.bytes': '1048576' }
+
+async function fill(it: Scenario, count: number, bytes = 270_000): Promise<string[]> {
+  const values = Array.from({ length: count }, (_, i) => String(i).padEnd(bytes, '.'))
+  for (const value of values) await it.produce(value)
+  return values
+}
+
+/** Produces to broker 1 without retries until `work` ends or a request fails. */
+async function produceDuring(
+  it: Scenario,
+  work: Promise<void>,
+): Promise<{ acked: number; code: number }> {
+  const progress = { isDone: false, acked: 0, code: 0 }
+  const done = work.then(() => (progress.isDone = true))
+  while (!progress.isDone && progress.code === 0) {
+    progress.code = await it.codeOfProduce(1, ['v'])
+    if (progress.code === 0) progress.acked++
+  }
+  await done
+  return progress
+}
+
+test(
+  'Growing from one replica to three fails no request',
+  scenario({ replicas: [1] }, async (it, cluster) => {
+    const { acked, code } = await produceDuring(it, it.moveTo([1, 2, 3]))
+    expect(code).toBe(0)
+    expect(acked).toBeGreaterThan(0)
+    await cluster.sleep(100)
+    cluster.machine(1).wipe()
+    expect(await it.values()).toHaveLength(acked)
+  }),
+)
+
+test(
+  'A handover rejects only requests that it has not appended',
+  scenario({}, async (it, cluster) => {
+    await it.produce('v')
+    const { acked, code } = await produceDuring(
+      it,
+      cluster.sleep(50).then(() => cluster.machine(1).stop()),
+    )
+    expect(code).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(await it.values()).toHaveLength(acked + 1)
+  }),
+)
+
+test(
+  'A partition that moves away is deleted, and can move back',
+  scenario({ replicas: [1], settings: SMALL_SEGMENTS }, async (it, cluster) => {
+    const values = await fill(it, 10)
+    const files = (): string[] =>
+      cluster
+        .machine(1)
+        .disk.paths()
+        .filter((path) => path.includes(`${it.topic.topicId}/0/`))
+    expect(files()).not.toEqual([])
+    await it.moveTo([2, 3])
+    await cluster.until(() => files().length === 0)
+    await it.moveTo([1])
+    cluster.machine(1).powerCut()
+    await cluster.machine(1).start()
+    expect(await it.values()).toEqual(values)
+  }),
+)
+
+test(
+  'Followers roll and trim their logs like the leader',
+  scenario({ settings: SMALL_SEGMENTS }, async (it, cluster) => {
+    await fill(it, 10)
+    it.replica(1)?.log.roll()
+    await fill(it, 4)
+    await it.replica(1)?.leader?.deleteRecords(offset(7))
+    await cluster.sleep(500)
+    for (const id of [1, 2, 3])
+      expect(it.replica(id)?.log.segments.map(({ base }) => base)).toEqual([6, 9, 10, 13])
+  }),
+)
+
+test(
+  'A replica that retention has overtaken starts again, also inside a batch',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    await cluster.machine(3).stop()
+    await it.produce('b', 'c', 'd')
+    await it.replica(1)?.leader?.deleteRecords(offset(3))
+    await cluster.machine(3).start()
+    await it.caughtUp(3)
+    await it.moveTo([3])
+    expect(await it.values()).toEqual(['d'])
+  }),
+)
+
+test(
+  'A new replica copies a compacted log',
+  scenario(
+    {
+      replicas: [1],
+      configs: { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0.01' },
+      settings: { ...SMALL_SEGMENTS, 'log.cleaner.backoff.ms': '100' },
+    },
+    async (it, cluster) => {
+      for (const count of [9, 5, 4, 2]) await fill(it, count)
+      await cluster.sleep(5000)
+      const records = await cluster.client.readAll(it.topic)
+      expect(records.length).toBeLessThan(15)
+      await it.moveTo([2])
+      await it.moveTo([3])
+      expect(await cluster.client.readAll(it.topic)).toEqual(records)
+    },
+  ),
+)
+
+test(
+  'A new replica copies only what the bucket lacks',
+  scenario(
+    { replicas: [1], configs: { 'remote.storage.enable': 'true' }, settings: SMALL_SEGMENTS },
+    async (it, cluster) => {
+      const values = await fill(it, 20)
+      await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 18)
+      await it.moveTo([2, 3])
+      expect(it.replica(2)?.log).toMatchObject({ logStart: 0, localStart: 18, nextOffset: 20 })
+      expect(await it.values()).toEqual(values)
+    },
+  ),
+)
+
+test(
+  'Backfill follows leader.replication.throttled.rate',
+  scenario(
+    { replicas: [1], settings: { 'leader.replication.throttled.rate': '500000' } },
+    async (it, cluster) => {
+      await fill(it, 30, 100_000)
+      const startedMs = cluster.nowMs
+      await it.moveTo([1, 2])
+      expect(cluster.nowMs - startedMs).toBeGreaterThan(4500)
+      expect(cluster.nowMs - startedMs).toBeLessThan(7000)
+    },
+  ),
+)
+
+test(
+  'A paused follower is sent one window and catches up from disk',
+  scenario({ configs: { 'ack.after': 'write' } }, async (it, cluster) => {
+    await it.produce('a')
+    cluster.machine(3).pause()
+    await fill(it, 24, 1_000_000)
+    expect(
+      cluster.machine(1).telemetry.metric('stratalog_replication_sent_bytes_total'),
+    ).toBeLessThan(34_000_000)
+    cluster.machine(3).resume()
+    await it.caughtUp(3)
+    expect(it.replica(3)?.log.sizeBytes).toBe(it.replica(1)?.log.sizeBytes)
+  }),
+)

@@ -1,0 +1,236 @@
+// Tests what clients see when replicas of a partition die, hang or lose data.
+import { expect, test } from 'vitest'
+import { ErrorCode } from '../../src/base/error-codes.ts'
+import { offset } from '../../src/base/units.ts'
+import { encodeBatch } from '../simulator/records.ts'
+import { scenario } from './scenario.ts'
+
+const GAP_END = 2_000_000_000
+const LOSS = 'acknowledged records may be lost'
+
+const idempotent = (value: string, baseSequence: number): Uint8Array =>
+  encodeBatch([{ key: value, value }], 1000, { producerId: 9, producerEpoch: 0, baseSequence })
+
+test(
+  'A killed leader is replaced within 250 ms, and a retry gets its first offset',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    expect(await cluster.client.produce(it.topic, idempotent('b', 0))).toBe(1)
+    const killedMs = cluster.nowMs
+    cluster.machine(1).kill()
+    expect(await cluster.client.produce(it.topic, idempotent('b', 0))).toBe(1)
+    expect(cluster.nowMs - killedMs).toBeLessThan(250)
+    expect(await it.values()).toEqual(['a', 'b'])
+  }),
+)
+
+test(
+  'A follower redirects a producer to the leader',
+  scenario({}, async (it, cluster) => {
+    expect(await cluster.client.produceTo(2, it.topic, ['a'])).toMatchObject({
+      errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      currentLeader: { leaderId: 1, leaderEpoch: 0 },
+    })
+  }),
+)
+
+test.each([2, 3])('The next leader has the records that broker %i missed', (missing) =>
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    cluster.machine(missing).kill()
+    await it.produce('b')
+    cluster.machine(1).kill()
+    await cluster.machine(missing).start()
+    expect(await it.values()).toEqual(['a', 'b'])
+  })(),
+)
+
+test(
+  'An isolated leader acknowledges nothing and later drops its tail with its producers',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    cluster.isolate([1])
+    const isolatedMs = cluster.nowMs
+    expect(await it.codeOfProduce(1, idempotent('x', 0))).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect(await it.produce('b')).toBe(1)
+    expect(cluster.nowMs - isolatedMs).toBeLessThan(3000)
+    cluster.heal()
+    await it.caughtUp(1)
+    await it.moveTo([1])
+    expect(await cluster.client.produce(it.topic, idempotent('x', 0))).toBe(2)
+    expect(await it.values()).toEqual(['a', 'b', 'x'])
+  }),
+)
+
+test(
+  'With two of three gone, reads continue and writes fail with a remedy',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    cluster.machine(2).kill()
+    cluster.machine(3).kill()
+    await cluster.sleep(10_000)
+    expect(await it.codeOfProduce(1, ['b'])).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+    expect((await cluster.client.fetchFrom(1, it.topic, 0)).records).toHaveLength(1)
+    expect(cluster.logged('check broker 2 and 3')).toHaveLength(1)
+    await cluster.machine(2).start()
+    expect(await it.produce('b')).toBe(1)
+  }),
+)
+
+test(
+  "A producer's second batch does not overtake its rejected first",
+  scenario({}, async (it, cluster) => {
+    expect(await it.codeOfProduce(2, idempotent('a', 0))).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    await it.moveTo([2])
+    expect(await it.codeOfProduce(2, idempotent('b', 1))).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+    expect(await it.codeOfProduce(2, idempotent('a', 0))).toBe(0)
+    expect(await it.codeOfProduce(2, idempotent('b', 1))).toBe(0)
+  }),
+)
+
+test.each(['empty', 'older'])('A replica with an %s disk does not count in a seal', (disk) =>
+  scenario({ brokers: 6, replicas: [4, 5, 6] }, async (it, cluster) => {
+    const damaged = cluster.machine(5)
+    await it.produce('a')
+    await damaged.stop()
+    const backup = damaged.disk.copy()
+    await damaged.start()
+    cluster.machine(6).kill()
+    await it.produce('b')
+    cluster.machine(4).kill()
+    damaged.wipe()
+    if (disk === 'older') damaged.disk = backup
+    await Promise.all([damaged.start(), cluster.machine(6).start()])
+    await cluster.sleep(10_000)
+    const { leader } = it.metadata
+    expect(await it.codeOfProduce(leader, ['x'])).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+    // The consumer has seen more than this leader has. It must not be told to reset.
+    expect(await cluster.client.fetchFrom(leader, it.topic, 2)).toMatchObject({
+      errorCode: 0,
+      highWatermark: -1,
+    })
+    await expect(cluster.client.offsetFrom(leader, it.topic, 'latest')).rejects.toThrow(
+      'OFFSET_NOT_AVAILABLE',
+    )
+    expect(cluster.logged('start broker 4')).not.toEqual([])
+    await cluster.machine(4).start()
+    expect(await it.values()).toEqual(['a', 'b'])
+    await it.caughtUp(5)
+    expect(cluster.logged(LOSS)).toEqual([])
+  })(),
+)
+
+test.each([
+  ['fsync', 1, 0],
+  ['write', GAP_END, 1],
+] as const)(
+  'After a power cut of all brokers, ack.after=%s continues at offset %i',
+  (level, next, losses) =>
+    scenario({ configs: { 'ack.after': level } }, async (it, cluster) => {
+      await it.produce('a')
+      await it.replica(2)?.log.persist()
+      for (const machine of cluster.machines) machine.powerCut()
+      await cluster.startAll()
+      expect(await it.produce('b')).toBe(next)
+      expect(await it.values()).toEqual(['a', 'b'])
+      expect(cluster.logged(LOSS)).toHaveLength(losses)
+    })(),
+)
+
+test(
+  'Killing all processes loses nothing with ack.after=write',
+  scenario({ configs: { 'ack.after': 'write' } }, async (it, cluster) => {
+    await it.produce('a')
+    for (const machine of cluster.machines) machine.kill()
+    await cluster.startAll()
+    expect(await it.produce('b')).toBe(1)
+  }),
+)
+
+test(
+  'A sole replica on a lost disk waits until an operator accepts the loss',
+  scenario({ replicas: [3] }, async (it, cluster) => {
+    await it.produce('a')
+    cluster.machine(3).wipe()
+    await cluster.machine(3).start()
+    await cluster.sleep(10_000)
+    expect(await it.codeOfProduce(3, ['b'])).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
+    expect(cluster.logged('--accept-loss')).not.toEqual([])
+    const stuck = { topic: 'orders', index: 0, epoch: it.metadata.leaderEpoch }
+    await cluster.machine(1).broker.member.controller.acceptLoss([stuck])
+    expect(await it.produce('b')).toBe(GAP_END / 2)
+    expect(cluster.logged(LOSS)).toHaveLength(1)
+  }),
+)
+
+test(
+  'A strong topic drops a dead member and takes it back',
+  scenario({ configs: { 'replication.mode': 'strong' } }, async (it, cluster) => {
+    await it.produce('a')
+    cluster.machine(3).kill()
+    expect(await it.codeOfProduce(1, ['b'])).toBe(0)
+    expect(it.metadata).toMatchObject({ copyset: [1, 2], quorum: { write: 2 } })
+    await cluster.machine(3).start()
+    await cluster.until(() => it.metadata.quorum.write === 3)
+    expect(it.replica(3)?.log.nextOffset).toBe(2)
+  }),
+)
+
+test.each([
+  ['majority', 1],
+  ['majority', 3],
+  ['strong', 3],
+] as const)('A %s topic continues when the disk of broker %i is full', (mode, full) =>
+  scenario({ configs: { 'replication.mode': mode } }, async (it, cluster) => {
+    await it.produce('a')
+    const makeRoom = cluster.machine(full).disk.faults.fill('journal/')
+    await cluster.client.produce(it.topic, idempotent('b', 0))
+    await cluster.client.produce(it.topic, idempotent('c', 1))
+    makeRoom()
+    await it.caughtUp(full)
+    expect(await it.values()).toEqual(['a', 'b', 'c'])
+  })(),
+)
+
+test(
+  'Deleted records stay deleted after a failover',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a', 'b', 'c')
+    cluster.machine(2).kill()
+    expect(await it.replica(1)?.leader?.deleteRecords(offset(2))).toEqual({ code: 0, logStart: 2 })
+    cluster.machine(1).kill()
+    await cluster.machine(2).start()
+    expect(await it.values()).toEqual(['c'])
+  }),
+)
+
+test.each([
+  ['1', 0],
+  ['2', ErrorCode.NOT_LEADER_OR_FOLLOWER],
+] as const)(
+  'With read.quorum=%s, an isolated leader responds to a fetch with code %i',
+  (quorum, code) =>
+    scenario({ configs: { 'read.quorum': quorum } }, async (it, cluster) => {
+      await it.produce('a')
+      expect(await it.values()).toEqual(['a'])
+      cluster.isolate([1])
+      expect((await cluster.client.fetchFrom(1, it.topic, 0)).errorCode).toBe(code)
+    })(),
+)
+
+test(
+  'A consumer reads from the follower in its rack',
+  scenario({ settings: (id) => ({ 'broker.rack': `r${id}` }) }, async (it, cluster) => {
+    const fetch = (broker: number, from: number, rackId: string) =>
+      cluster.client.fetchFrom(broker, it.topic, from, { rackId, maxWaitMs: 5000 })
+    await it.produce('a')
+    await it.caughtUp(3)
+    expect(await fetch(1, 0, 'r3')).toMatchObject({ preferredReadReplica: 3, records: [] })
+    expect(await fetch(1, 0, 'other')).toMatchObject({ preferredReadReplica: -1, next: 1 })
+    const tailing = fetch(3, 1, 'r3')
+    await it.codeOfProduce(1, ['b'])
+    expect((await tailing).records).toMatchObject([{ value: 'b' }])
+    expect((await fetch(3, 7, 'r3')).errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE)
+    expect((await fetch(3, 0, '')).errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }),
+)
