@@ -51,6 +51,7 @@ import { describeTransactionsApi } from './handlers/65-describe-transactions.ts'
 import { listTransactionsApi } from './handlers/66-list-transactions.ts'
 import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
+import { describeReplicasApi } from './handlers/1000-describe-replicas.ts'
 import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { produceApi } from './kafka/produce-path.ts'
 import { fetchApi } from './kafka/fetch/fetch-path.ts'
@@ -110,7 +111,7 @@ const APIS: readonly (Api | ApiRange)[] = [
 ]
 
 /** Stratalog's own APIs. They are served but not advertised. */
-const OWN_APIS: readonly Api[] = [alterClusterApi]
+const OWN_APIS: readonly Api[] = [describeReplicasApi, alterClusterApi]
 
 /** Binds the APIs to a broker. Omits Produce and Fetch, which connections call directly. */
 export const servedApis = (deps: ApiDeps): readonly ServedApi[] =>

@@ -17,6 +17,9 @@ export interface Io {
   readonly stopped: AbortSignal
 }
 
+/** A command has printed its result, and the result is negative. The CLI exits with 3. */
+export class CheckFailedError extends Error {}
+
 /** The part of a Node stream that a sink needs. */
 interface Writable {
   write(data: string | Uint8Array, done: (error?: Error | null) => void): unknown

@@ -1,12 +1,13 @@
 // Registers the commands, runs one, and maps its outcome to an exit code. All errors of the CLI are
 // caught here and printed as one line on stderr. Usage errors exit with 2, interrupted commands
-// with 130, and other failures with 1.
+// with 130, failed checks with 3, and other failures with 1.
 import { Command, CommanderError } from 'commander'
 import { FormatError, KafkaError, OperatingError, UsageError } from '../base/errors.ts'
 import { errorName } from '../base/error-codes.ts'
 import { isRetriable } from './client/retry.ts'
 import { VERSION } from '../base/version.ts'
 import type { Io } from './io.ts'
+import { CheckFailedError } from './io.ts'
 import type { Services } from './services.ts'
 
 /** Runs one command line and returns the exit code. `argv` excludes the program name. */
@@ -38,6 +39,7 @@ const loaders: Readonly<Record<string, Loader>> = {
     return (await import('./commands/gateway.ts')).gatewayCommand(io, gateway)
   },
   topic: async (io) => (await import('./commands/topic.ts')).topicCommand(io),
+  cluster: async (io) => (await import('./commands/cluster/cluster.ts')).clusterCommand(io),
   group: async (io) => (await import('./commands/group.ts')).groupCommand(io),
   produce: async (io, { recordTools }) => {
     if (recordTools === undefined) return null
@@ -111,7 +113,7 @@ async function reportError(error: unknown, io: Io, command: string): Promise<num
   // After an interrupt, aborts and connection errors are expected and not reported.
   if (io.stopped.aborted && (isAbort(error) || isRetriable(error))) return 130
   await io.err.write(`stratalog: ${formatError(error)}\n`)
-  return 1
+  return error instanceof CheckFailedError ? 3 : 1
 }
 
 function isAbort(error: unknown): boolean {

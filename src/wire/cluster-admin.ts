@@ -3,8 +3,10 @@
 // because some clients fail on unknown keys. Add new fields as tagged fields.
 import type { Field, Schema } from './schema.ts'
 
-/** The lowest key of Stratalog's own APIs. */
-export const OWN_API_KEY_MIN = 1000
+/** A broker serves these APIs if ApiVersions lists this among its supported features. */
+export const STRATALOG_FEATURE = 'stratalog.version'
+
+const OWN_API_KEY_MIN = 1000
 
 /** Asks one broker for the state of its replicas. */
 export interface DescribeReplicasRequest {
@@ -16,12 +18,14 @@ export interface ReplicaReport {
   readonly topicId: string
   readonly index: number
   readonly epoch: number
-  /** A leader is `sealing`, `starting` or `open`. Any other value means a follower. */
+  /** `following`, or the stage of a leader's epoch, which ends with `starting` and `open`. */
   readonly stage: string
   readonly end: number
   readonly highWatermark: number
   /** False if the replica may lack records that it has acknowledged. */
-  readonly whole: boolean
+  readonly isWhole: boolean
+  /** The reason why a leader cannot commit writes, or null. */
+  readonly blockage: string | null
   readonly unarchivedBytes: number
   /** The end that each follower has acknowledged to this leader. */
   readonly followers: readonly { readonly id: number; readonly end: number }[]
@@ -96,7 +100,8 @@ const replicaFields: readonly Field[] = [
   ['stage', 'string'],
   ['end', 'int64'],
   ['highWatermark', 'int64'],
-  ['whole', 'bool'],
+  ['isWhole', 'bool'],
+  ['blockage', 'string', { nullFrom: 0 }],
   ['unarchivedBytes', 'int64'],
   ['followers', '[]struct', { fields: followerFields }],
 ]

@@ -15,7 +15,10 @@ describe('a usage error', () => {
     [['topic', 'create'], "missing required argument 'name'; see 'stratalog topic create --help'"],
     [['topic', 'create', 'x', '--partitions', 'many'], '--partitions takes a whole number from 1'],
     [['topic', 'create', 'x', '--config', 'oops'], '--config takes key=value'],
-    [['topic', 'alter', 'x'], 'changes nothing; give --config, --unset or --partitions'],
+    [
+      ['topic', 'alter', 'x'],
+      'changes nothing; give --config, --unset, --partitions or --replicas',
+    ],
     [['produce', 'x', '--acks', 'most'], "--acks takes all, 1, 0; not 'most'"],
     [['produce', 'x', '--compression', 'rar'], '--compression takes none, gzip'],
     [['produce', 'x', '--key', 'a', '--key-separator', ':'], 'cannot be used together'],

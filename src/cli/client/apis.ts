@@ -1,6 +1,12 @@
 // The Kafka APIs that the CLI uses, each with its schemas and maximum version. Produce, Fetch and
 // the offset APIs stop before the versions that use topic ids, so one code path fits all brokers.
 import { must } from '../../base/assert.ts'
+import {
+  alterClusterRequest,
+  alterClusterResponse,
+  describeReplicasRequest,
+  describeReplicasResponse,
+} from '../../wire/cluster-admin.ts'
 import { produceRequest, produceResponse } from '../../wire/messages/00-produce.ts'
 import { fetchRequest, fetchResponse } from '../../wire/messages/01-fetch.ts'
 import { listOffsetsRequest, listOffsetsResponse } from '../../wire/messages/02-list-offsets.ts'
@@ -36,6 +42,15 @@ import {
   incrementalAlterConfigsRequest,
   incrementalAlterConfigsResponse,
 } from '../../wire/messages/44-incremental-alter-configs.ts'
+import { electLeadersRequest, electLeadersResponse } from '../../wire/messages/43-elect-leaders.ts'
+import {
+  describeQuorumRequest,
+  describeQuorumResponse,
+} from '../../wire/messages/55-describe-quorum.ts'
+import {
+  unregisterBrokerRequest,
+  unregisterBrokerResponse,
+} from '../../wire/messages/64-unregister-broker.ts'
 import { apiOf } from '../../wire/registry.ts'
 import type { Api } from '../../wire/registry.ts'
 import type { Schema } from '../../wire/schema.ts'
@@ -132,3 +147,24 @@ export const incrementalAlterConfigs: OperationOf<
   typeof incrementalAlterConfigsRequest,
   typeof incrementalAlterConfigsResponse
 > = operation(incrementalAlterConfigsRequest, incrementalAlterConfigsResponse)
+/** ElectLeaders. */
+export const electLeaders: OperationOf<typeof electLeadersRequest, typeof electLeadersResponse> =
+  operation(electLeadersRequest, electLeadersResponse)
+/** DescribeQuorum. */
+export const describeQuorum: OperationOf<
+  typeof describeQuorumRequest,
+  typeof describeQuorumResponse
+> = operation(describeQuorumRequest, describeQuorumResponse)
+/** UnregisterBroker. */
+export const unregisterBroker: OperationOf<
+  typeof unregisterBrokerRequest,
+  typeof unregisterBrokerResponse
+> = operation(unregisterBrokerRequest, unregisterBrokerResponse)
+/** DescribeReplicas, which only Stratalog serves. */
+export const describeReplicas: OperationOf<
+  typeof describeReplicasRequest,
+  typeof describeReplicasResponse
+> = operation(describeReplicasRequest, describeReplicasResponse)
+/** AlterCluster, which only Stratalog serves. */
+export const alterCluster: OperationOf<typeof alterClusterRequest, typeof alterClusterResponse> =
+  operation(alterClusterRequest, alterClusterResponse)

@@ -44,6 +44,8 @@ export class Client {
   #brokers = new Map<number, Broker>()
   #brokersMax = 0
   #controllerId = -1
+  /** Cancels the connections that are still opening. A hung broker would delay the exit. */
+  readonly #opening = new Set<AbortController>()
   #watchdog: NodeJS.Timeout | undefined
 
   private constructor(bootstrap: HostPort, stopped: AbortSignal) {
@@ -61,6 +63,7 @@ export class Client {
 
   /** Closes every connection; idempotent. */
   close(): void {
+    for (const attempt of this.#opening) attempt.abort()
     clearInterval(this.#watchdog)
     for (const opening of this.#connections.values()) {
       void opening.then(
@@ -221,7 +224,9 @@ export class Client {
       if (this.#connections.get(key) === cached) this.#connections.delete(key)
       return this.#connection(address)
     }
-    const opening = BrokerConnection.open(address)
+    const attempt = new AbortController()
+    this.#opening.add(attempt)
+    const opening = BrokerConnection.open(address, attempt.signal)
     this.#connections.set(key, opening)
     try {
       const connection = await opening
@@ -230,6 +235,8 @@ export class Client {
     } catch (error) {
       if (this.#connections.get(key) === opening) this.#connections.delete(key)
       throw error
+    } finally {
+      this.#opening.delete(attempt)
     }
   }
 }

@@ -5,6 +5,7 @@ import { FormatError, OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { VERSION } from '../../base/version.ts'
 import { Writer } from '../../base/writer.ts'
+import { ownMessages, STRATALOG_FEATURE } from '../../wire/cluster-admin.ts'
 import { decode } from '../../wire/codec.ts'
 import { FrameAssembler, writeRequestFrame } from '../../wire/frame.ts'
 import { readResponseHeader } from '../../wire/headers.ts'
@@ -47,9 +48,10 @@ export class BrokerConnection {
 
   /**
    * Connects and negotiates versions. Throws OperatingError `retry` if the broker is unreachable.
+   * `closed` destroys the socket, even while it is still connecting.
    */
-  static async open(address: HostPort): Promise<BrokerConnection> {
-    const socket = await connect(address)
+  static async open(address: HostPort, closed?: AbortSignal): Promise<BrokerConnection> {
+    const socket = await connect(address, closed)
     const connection = new BrokerConnection(address, socket)
     const response = await connection.#send(apiVersions, apiVersions.versionMax, {
       clientSoftwareName: 'stratalog',
@@ -57,6 +59,10 @@ export class BrokerConnection {
     })
     for (const { apiKey, minVersion, maxVersion } of response.apiKeys) {
       connection.#versions.set(apiKey, { min: minVersion, max: maxVersion })
+    }
+    if (response.supportedFeatures.some(({ name }) => name === STRATALOG_FEATURE)) {
+      for (const [, { key, min, max }] of ownMessages)
+        connection.#versions.set(key ?? -1, { min, max })
     }
     return connection
   }
@@ -200,7 +206,7 @@ export class BrokerConnection {
   }
 }
 
-function connect(address: HostPort): Promise<Socket> {
+function connect(address: HostPort, closed?: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = new Socket()
     const fail = (cause: Error): void => {
@@ -211,6 +217,9 @@ function connect(address: HostPort): Promise<Socket> {
       reject(new OperatingError('retry', text, cause))
     }
     const timer = setTimeout(() => fail(new Error('no answer')), CONNECT_MS)
+    const abort = (): void => void socket.destroy(new Error('the client is closed'))
+    closed?.addEventListener('abort', abort)
+    socket.once('close', () => closed?.removeEventListener('abort', abort))
     socket.once('error', fail)
     socket.setNoDelay(true)
     socket.connect({ host: address.host, port: address.port }, () => {

@@ -1,7 +1,9 @@
 // `topic create | list | describe | alter | delete` manage topics. They use only the Kafka
-// protocol, so they work with any Kafka broker.
+// protocol, so they work with any Kafka broker. The exception is `alter --replicas`.
 import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
+import { ClusterAction } from '../../wire/cluster-admin.ts'
+import { requestAction } from '../client/cluster.ts'
 import { resolvePosition } from '../client/offsets.ts'
 import {
   addPartitions,
@@ -17,6 +19,8 @@ import type { Io } from '../io.ts'
 import { printRows, printStatus } from '../output.ts'
 import type { Row } from '../output.ts'
 import { keyValue, wholeNumber } from '../values.ts'
+import type { WaitFlags } from './cluster/shared.ts'
+import { awaitMoves, withWait } from './cluster/shared.ts'
 import { collect, withBootstrap, withClient, withListing } from './common.ts'
 import type { ClientFlags, ListingFlags } from './common.ts'
 
@@ -24,6 +28,11 @@ const PARTITIONS_MAX = 1_000_000
 /** The pseudo-setting in which DescribeConfigs reports why archiving fails. */
 const ARCHIVING_ERROR = 'tier.error'
 const REPLICAS_MAX = 0x7fff
+/** The settings that can lose acknowledged records, and when they do. */
+const LOSSY_SETTINGS: ReadonlyMap<string, string> = new Map([
+  ['replication.mode=available', 'a leader fails'],
+  ['unclean.leader.election.enable=true', 'most replicas are down'],
+])
 
 /** The `topic` command with its subcommands. */
 export function topicCommand(io: Io): Command {
@@ -55,11 +64,10 @@ function createCommand(io: Io): Command {
         name,
         settings: flags.config.map((text) => keyValue(text, '--config')),
         ...(partitions === undefined ? {} : { partitions: partitionCount(partitions) }),
-        ...(replicas === undefined
-          ? {}
-          : { replicas: wholeNumber(replicas, '--replicas', { min: 1, max: REPLICAS_MAX }) }),
+        ...(replicas === undefined ? {} : { replicas: replicaCount(replicas) }),
       }
       await withClient(flags, io, (client) => createTopic(client, topic))
+      await warnOfLoss(io, topic.settings)
       await printStatus(io, false, `created topic ${name}`)
     })
 }
@@ -130,29 +138,56 @@ async function partitionRows(client: Client, name: string): Promise<Row[]> {
   )
 }
 
-interface AlterFlags extends ClientFlags {
+interface AlterFlags extends ClientFlags, WaitFlags {
+  readonly replicas?: string
   readonly partitions?: string
   readonly config: readonly string[]
   readonly unset: readonly string[]
 }
 
 function alterCommand(io: Io): Command {
-  return withBootstrap(new Command('alter'))
-    .description('change the settings of a topic or add partitions')
+  return withWait(withBootstrap(new Command('alter')))
+    .description('change the settings or replication factor of a topic, or add partitions')
     .argument('<name>')
     .option('--partitions <n>', 'increase the partition count to n')
+    .option('--replicas <n>', 'change the replication factor while the topic is in use')
     .option('--config <key=value>', 'override a setting; repeatable', collect, [])
     .option('--unset <key>', 'reset a setting to its default; repeatable', collect, [])
     .action(async (name: string, flags: AlterFlags) => {
       const set = flags.config.map((text) => keyValue(text, '--config'))
       const count = flags.partitions === undefined ? null : partitionCount(flags.partitions)
       const settings = set.length + flags.unset.length
-      if (settings === 0 && count === null) {
-        throw new UsageError('topic alter changes nothing; give --config, --unset or --partitions')
+      const factor = flags.replicas === undefined ? null : replicaCount(flags.replicas)
+      if (settings === 0 && count === null && factor === null) {
+        throw new UsageError(
+          'topic alter changes nothing; give --config, --unset, --partitions or --replicas',
+        )
       }
       await withClient(flags, io, async (client) => {
+        const resize = async (replicationFactor: number): Promise<void> => {
+          await requestAction(client, {
+            action: ClusterAction.SET_REPLICATION_FACTOR,
+            topic: name,
+            replicationFactor,
+          })
+        }
+        // Quorum settings must fit the replicas at every step, so grow first and shrink last.
+        const grows =
+          factor !== null &&
+          (await describeTopic(client, name)).partitions.every(
+            ({ replicaNodes }) => replicaNodes.length < factor,
+          )
+        if (grows) await resize(factor)
         if (settings > 0) await alterTopicSettings(client, name, { set, unset: flags.unset })
+        await warnOfLoss(io, set)
+        if (factor !== null && !grows) await resize(factor)
         if (count !== null) await addPartitions(client, name, count)
+        await awaitMoves(
+          client,
+          io,
+          flags,
+          ({ previousReplicas }, topic) => topic.name === name && previousReplicas !== null,
+        )
       })
       await printStatus(io, false, `altered topic ${name}`)
     })
@@ -174,4 +209,17 @@ function deleteCommand(io: Io): Command {
 
 function partitionCount(text: string): number {
   return wholeNumber(text, '--partitions', { min: 1, max: PARTITIONS_MAX })
+}
+
+function replicaCount(text: string): number {
+  return wholeNumber(text, '--replicas', { min: 1, max: REPLICAS_MAX })
+}
+
+async function warnOfLoss(io: Io, settings: readonly (readonly [string, string])[]): Promise<void> {
+  for (const [name, value] of settings) {
+    const setting = `${name}=${value.trim().toLowerCase()}`
+    const when = LOSSY_SETTINGS.get(setting)
+    if (when === undefined) continue
+    await io.err.write(`warning: ${setting} can lose acknowledged records when ${when}\n`)
+  }
 }

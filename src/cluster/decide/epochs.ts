@@ -59,7 +59,10 @@ export const hasLiveLeader = (image: ClusterImage, partition: PartitionImage): b
 }
 
 /** The size below which a copyset never shrinks: min.insync.replicas, by default a majority. */
-export const copysetSizeMin = (rules: ReplicationRules, replicas: number): number =>
+export const copysetSizeMin = (
+  rules: Pick<ReplicationRules, 'minInsyncReplicas'>,
+  replicas: number,
+): number =>
   rules.minInsyncReplicas > 1
     ? Math.min(replicas, rules.minInsyncReplicas)
     : Math.floor(replicas / 2) + 1

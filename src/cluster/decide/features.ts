@@ -3,6 +3,7 @@
 // format only from then on. A finalized level never decreases, because its formats may be on disk.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { STRATALOG_FEATURE } from '../../wire/cluster-admin.ts'
 import type { Decision } from '../decision.ts'
 import { chunked } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
@@ -10,7 +11,7 @@ import type { FeatureRange, MetadataRecord } from '../records.ts'
 
 /** The features of this build. Level 1 of `stratalog.version` is replication by epochs. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
-  { name: 'stratalog.version', min: 1, max: 1 },
+  { name: STRATALOG_FEATURE, min: 1, max: 1 },
 ]
 
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>

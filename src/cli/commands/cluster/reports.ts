@@ -1,0 +1,233 @@
+// `cluster status | durability | maintenance-check` report on a survey and change nothing. Tables of
+// partitions are truncated for reading, and `--json` prints all rows.
+import { Command } from 'commander'
+import { UsageError } from '../../../base/errors.ts'
+import type { BrokerImage } from '../../../cluster/image.ts'
+import { holdersOf } from '../../../cluster/image.ts'
+import type { Survey } from '../../client/cluster.ts'
+import { surveyCluster } from '../../client/cluster.ts'
+import type { Io } from '../../io.ts'
+import { CheckFailedError } from '../../io.ts'
+import type { Row } from '../../output.ts'
+import { printFields } from '../../output.ts'
+import { hostPortText } from '../../values.ts'
+import type { ListingFlags } from '../common.ts'
+import { withClient, withListing } from '../common.ts'
+import type { PartitionHealth } from './health.ts'
+import { lossProbability, partitionHealth, partitionRisk, quorumRisk, STATES } from './health.ts'
+import { brokerId, printJson, printTable } from './shared.ts'
+
+/** The largest number of simultaneous failures for which the loss probability is shown. */
+const FAILURES_MAX = 5
+
+const partitionRow = ({
+  topic,
+  partition,
+  state,
+  inSync,
+  down,
+  lagging,
+  notWhole,
+}: PartitionHealth): Row => ({
+  topic: topic.name,
+  partition: partition.index,
+  state,
+  leader: partition.leader,
+  epoch: partition.leaderEpoch,
+  replicas: partition.replicas,
+  inSync,
+  down,
+  lagging,
+  notWhole,
+})
+
+function brokerRows({ image, quorum, reports }: Survey): Row[] {
+  const held = new Map<number, number>()
+  const led = new Map<number, number>()
+  image.forEachPartition((partition) => {
+    for (const id of holdersOf(partition)) held.set(id, (held.get(id) ?? 0) + 1)
+    led.set(partition.leader, (led.get(partition.leader) ?? 0) + 1)
+  })
+  const stateOf = ({ id, fenced }: BrokerImage): string =>
+    fenced ? 'fenced' : reports.has(id) ? 'live' : 'unreachable'
+  const roleOf = (id: number): string | null => {
+    if (quorum === null) return null
+    return quorum.leader === id ? 'controller' : quorum.voters.includes(id) ? 'voter' : 'observer'
+  }
+  return image.brokers().map((broker) => {
+    const {
+      id,
+      endpoints: [endpoint],
+      rack,
+      host,
+      draining,
+    } = broker
+    return {
+      id,
+      address: endpoint === undefined ? null : hostPortText(endpoint),
+      rack,
+      host,
+      state: stateOf(broker),
+      draining,
+      role: roleOf(id),
+      replicas: held.get(id) ?? 0,
+      leaders: led.get(id) ?? 0,
+    }
+  })
+}
+
+/** The `cluster status` command. */
+export function statusCommand(io: Io): Command {
+  return withListing(new Command('status'))
+    .description('print the brokers and the partitions that need attention; exit 3 if degraded')
+    .option('--all', 'include healthy partitions')
+    .action(async (flags: ListingFlags & { readonly all?: true }) => {
+      const survey = await withClient(flags, io, surveyCluster)
+      const { image, quorum, reports } = survey
+      const health = partitionHealth(survey)
+      const counts = STATES.map(
+        (state) => [state, health.filter((one) => one.state === state).length] as const,
+      )
+      const present = counts.filter(([, count]) => count > 0)
+      const problems = [
+        quorumRisk(survey, []) ?? [],
+        image.brokers().flatMap(({ id }) => (reports.has(id) ? [] : `broker ${id} is down`)),
+        present
+          .filter(([state]) => state !== 'healthy' && state !== 'moving')
+          .map(([state, count]) => `${count} partition(s) are ${state}`),
+      ].flat()
+      const brokers = brokerRows(survey)
+      const partitions = health
+        .filter(({ state }) => flags.all === true || state !== 'healthy')
+        .sort((a, b) => STATES.indexOf(b.state) - STATES.indexOf(a.state))
+        .map((one) => ({ ...partitionRow(one), note: one.report?.blockage ?? null }))
+      const levels = image.state.features
+      const features = [...levels.keys()].map((name) => [name, levels.get(name) ?? 0] as const)
+      const summary = {
+        cluster: image.clusterId,
+        healthy: problems.length === 0,
+        controller: quorum?.leader ?? null,
+      }
+      if (flags.json === true) {
+        await printJson(io, {
+          ...summary,
+          problems,
+          features: Object.fromEntries(features),
+          brokers,
+          counts: Object.fromEntries(counts),
+          partitions,
+        })
+      } else {
+        const fields = {
+          ...summary,
+          features: features.map((pair) => pair.join('=')),
+          partitions: present.map(([state, count]) => `${count} ${state}`).join(', '),
+        }
+        await printFields(io, fields, false)
+        await printTable(io, brokers, Infinity)
+        await printTable(io, partitions, flags.all === true ? Infinity : undefined)
+      }
+      if (problems.length > 0)
+        throw new CheckFailedError(`The cluster is degraded: ${problems.join('; ')}`)
+    })
+}
+
+const unarchivedBytes = (health: readonly PartitionHealth[]): number =>
+  health.reduce((sum, { report }) => sum + (report?.unarchivedBytes ?? 0), 0)
+
+/** Describes each topic by its weakest partition. */
+function durabilityRows({ image, topics }: Survey, health: readonly PartitionHealth[]): Row[] {
+  return [...Map.groupBy(health, ({ topic }) => topic)].map(([topic, partitions]) => {
+    const least = (value: (one: PartitionHealth) => number): number =>
+      partitions.reduce((min, one) => Math.min(min, value(one)), Infinity)
+    const domains = (label: 'host' | 'rack'): number =>
+      least(
+        ({ partition }) => new Set(partition.copyset.map((id) => image.broker(id)?.[label])).size,
+      )
+    const rules = topics.get(topic.id)
+    // The newest acknowledged records are only on a write quorum.
+    const copies = least(({ partition, inSync }) => Math.min(partition.quorum.write, inSync.length))
+    return {
+      topic: topic.name,
+      mode: rules?.replicationMode ?? null,
+      ack: rules?.ackAfter ?? null,
+      replicas: least(({ partition }) => partition.copyset.length),
+      writeQuorum: least(({ partition }) => partition.quorum.write),
+      inSync: least(({ inSync }) => inSync.length),
+      hosts: domains('host'),
+      racks: domains('rack'),
+      survivesDisks: rules?.replicationMode === 'available' ? 0 : Math.max(0, copies - 1),
+      unarchivedBytes: unarchivedBytes(partitions),
+    }
+  })
+}
+
+/** The `cluster durability` command. */
+export function durabilityCommand(io: Io): Command {
+  return withListing(new Command('durability'))
+    .description('print how many lost disks each topic survives, and the bytes not yet archived')
+    .action(async (flags: ListingFlags) => {
+      const survey = await withClient(flags, io, surveyCluster)
+      const health = partitionHealth(survey)
+      const sizes = new Map(
+        health.map(({ partition: { copyset } }) => [
+          copyset.toSorted((a, b) => a - b).join(),
+          copyset.length,
+        ]),
+      )
+      const brokers = survey.image.state.brokers.size
+      // More failures never lower the probability, although the estimate alone could.
+      let probability = 0
+      const loss = Array.from({ length: Math.min(brokers, FAILURES_MAX) }, (_, at) => {
+        const failures = at + 1
+        probability = Math.max(
+          probability,
+          lossProbability([...sizes.values()], { brokers, failures }),
+        )
+        return { failures, probability: Number(probability.toPrecision(3)) }
+      })
+      const offlinePartitions = health.filter(({ state }) => state === 'offline').length
+      const summary = {
+        brokers,
+        copysets: sizes.size,
+        unarchivedBytes: unarchivedBytes(health),
+        offlinePartitions,
+      }
+      const topics = durabilityRows(survey, health)
+      if (flags.json === true) return printJson(io, { ...summary, topics, loss })
+      await printFields(io, summary, false)
+      await printTable(io, topics, Infinity)
+      await io.out.write(
+        '\nChance that simultaneous broker failures include all replicas of a partition:',
+      )
+      await printTable(io, loss)
+    })
+}
+
+/** The `cluster maintenance-check` command. */
+export function maintenanceCheckCommand(io: Io): Command {
+  return withListing(new Command('maintenance-check'))
+    .description('check whether these brokers can stop together now; exit 3 if not')
+    .argument('<broker...>', 'node ids')
+    .action(async (words: readonly string[], flags: ListingFlags) => {
+      const brokers = words.map(brokerId)
+      const survey = await withClient(flags, io, surveyCluster)
+      const unknown = brokers.find((id) => survey.image.broker(id) === undefined)
+      if (unknown !== undefined)
+        throw new UsageError(`Broker ${unknown} is not registered; see 'stratalog cluster status'`)
+      const quorum = quorumRisk(survey, brokers)
+      const partitions = partitionHealth(survey).flatMap((health) => {
+        const risk = partitionRisk(health, brokers)
+        return risk === null ? [] : { ...partitionRow(health), risk }
+      })
+      const reasons = quorum === null ? [] : [quorum]
+      if (partitions.length > 0)
+        reasons.push(`${partitions.length} partition(s) need more replicas in sync first`)
+      const safe = reasons.length === 0
+      const names = `broker ${brokers.join(', ')}`
+      if (flags.json === true) await printJson(io, { brokers, safe, quorum, partitions })
+      else if (safe) await io.out.write(`safe to stop ${names}\n`)
+      else await printTable(io, partitions)
+      if (!safe) throw new CheckFailedError(`Do not stop ${names}: ${reasons.join('; ')}`)
+    })
+}
