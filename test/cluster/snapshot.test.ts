@@ -1,4 +1,5 @@
 // Tests metadata snapshots with round trips, golden bytes and malformed input.
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
@@ -6,6 +7,7 @@ import * as brokers from '../../src/cluster/decide/brokers.ts'
 import { alterConfigs } from '../../src/cluster/decide/configs.ts'
 import { createPartitions, createTopics, deleteTopics } from '../../src/cluster/decide/topics.ts'
 import { applyEntry } from '../../src/cluster/image-apply.ts'
+import { imageDelta } from '../../src/cluster/image-delta.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
 import { decodeEntry, encodeEntry } from '../../src/cluster/records.ts'
@@ -20,6 +22,7 @@ const NAMES = ['a', 'b', 'a.b', 'a_b', 'c']
 const history = fc
   .array(fc.record({ act: fc.nat(8), topic: fc.constantFrom(...NAMES), n: fc.nat(5) }), {
     maxLength: 40,
+    size: 'max',
   })
   .map((acts): readonly Entry[] => {
     const policy = testPolicy()
@@ -110,6 +113,41 @@ describe('metadata snapshots', () => {
     const image = fold(ClusterImage.empty(), [[{ kind: 'cluster', clusterId: 'c', format: 1 }]])
     expect(Buffer.from(encodeSnapshot(image)).toString('hex')).toBe(
       '53544d44' + '01' + '0000000000000001' + '0000000000000001' + '00000001' + '050100016301',
+    )
+  })
+})
+
+describe('imageDelta()', () => {
+  it('lists exactly the changes, whether they came from entries or from a snapshot', () => {
+    fc.assert(
+      fc.property(history, fc.nat(), (log, where) => {
+        const cut = where % (log.length + 1)
+        const before = replay(ClusterImage.empty(), log.slice(0, cut))
+        const after = replay(before, log.slice(cut))
+        const partitions = new Set<unknown>()
+        after.forEachPartition((partition, { id: topicId }) => {
+          const { index } = partition
+          if (!isDeepStrictEqual(partition, before.partition(topicId, index)))
+            partitions.add({ topicId, index })
+        })
+        const removed = [...before.allTopics()].filter(
+          ({ id }) => after.topicById(id) === undefined,
+        )
+        const configured = [...after.allTopics()].filter(
+          ({ id, configs }) =>
+            !isDeepStrictEqual(configs, before.topicById(id)?.configs ?? new Map()),
+        )
+        const changed = [1, 2, 3].filter(
+          (id) => !isDeepStrictEqual(before.broker(id), after.broker(id)),
+        )
+        for (const image of [after, decodeSnapshot(encodeSnapshot(after))]) {
+          const delta = imageDelta(before, image)
+          expect(new Set(delta.partitions)).toEqual(partitions)
+          expect(new Set(delta.removedTopics)).toEqual(new Set(removed))
+          expect(new Set(delta.topicConfigs)).toEqual(new Set(configured.map(({ id }) => id)))
+          expect(delta.brokers.toSorted()).toEqual(changed)
+        }
+      }),
     )
   })
 })

@@ -139,7 +139,8 @@ export const reassign = (
           : `The replication factor is changed from ${partition.replicas.length} to ${replicas.length}`
       if (conflict !== null) return errorOutcome(ErrorCode.INVALID_REPLICATION_FACTOR, conflict)
     }
-    const plan = { topic, partition, replicas }
+    // A handover that the previous assignment asked for no longer applies.
+    const plan = { topic, partition: { ...partition, wantedLeader: -1 }, replicas }
     return assignRecord(plan, successorOf(image, plan))
   })
 

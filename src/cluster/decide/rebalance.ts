@@ -32,6 +32,30 @@ const moveLeader: Step = (placer, replicas) => {
   return placer.leadersOn(replicas[0] ?? -1) - placer.leadersOn(next[0] ?? -1) >= 2 ? next : null
 }
 
+/** Applies `step` to the plans until it finds no more moves. */
+const improve = (placer: Placer, plans: readonly Planned[], step: Step): void => {
+  // Many partitions have equal replicas. They get the same answer until a move changes the load.
+  const unmovable = new Set<string>()
+  const keys = plans.map(({ replicas }) => replicas.join())
+  for (let pass = 0, hasMoved = true; hasMoved && pass < PASSES_MAX; pass++) {
+    hasMoved = false
+    for (const [at, plan] of plans.entries()) {
+      const key = keys[at] ?? ''
+      if (unmovable.has(key)) continue
+      const next = step(placer, plan.replicas)
+      if (next === null) {
+        unmovable.add(key)
+        continue
+      }
+      placer.move(plan.replicas, next)
+      plan.replicas = next
+      keys[at] = next.join()
+      unmovable.clear()
+      hasMoved = true
+    }
+  }
+}
+
 /** Plans the moves that balance the cluster, and starts them unless `validateOnly`. */
 export const rebalance = (
   image: ClusterImage,
@@ -50,18 +74,8 @@ export const rebalance = (
   const position = ({ topic, partition }: Planned): number =>
     partition.index / topic.partitions.size
   plans.sort((a, b) => position(a) - position(b))
-  for (const step of [moveReplica, moveLeader]) {
-    for (let pass = 0, hasMoved = true; hasMoved && pass < PASSES_MAX; pass++) {
-      hasMoved = false
-      for (const plan of plans) {
-        const next = step(placer, plan.replicas)
-        if (next === null) continue
-        placer.move(plan.replicas, next)
-        plan.replicas = next
-        hasMoved = true
-      }
-    }
-  }
+  improve(placer, plans, moveReplica)
+  improve(placer, plans, moveLeader)
   const { entries, result } = decideMoves(plans, ({ replicas }) => replicas[0] ?? -1)
   return { entries: validateOnly ? [] : entries, result }
 }

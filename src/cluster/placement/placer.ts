@@ -121,7 +121,10 @@ export class Placer {
     const weight = (set: Copyset): number => set.reduce((sum, { replicas }) => sum + replicas, 0)
     const sets = this.#copysetsOf(size).get(leader) ?? []
     const intact = sets.filter((set) => set.every(isEligible))
-    const set = leastBy(intact.length > 0 ? intact : sets, weight) ?? []
+    const usable = intact.length > 0 ? intact : sets
+    // Ties rotate. Otherwise an even load would only ever use the first permutation.
+    const first = this.leadersOn(leader) % usable.length
+    const set = leastBy([...usable.slice(first), ...usable.slice(0, first)], weight) ?? []
     const followers = set.filter(({ id }) => id !== leader)
     const replicas = [leader, ...followers.filter(isEligible).map(({ id }) => id)]
     for (const broker of followers) {

@@ -1,10 +1,10 @@
 // Tests copyset construction and balanced replica placement.
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { Candidate } from '../../src/cluster/placement/copysets.ts'
-import { copysets as brokerSets } from '../../src/cluster/placement/copysets.ts'
-import { Placer } from '../../src/cluster/placement/placer.ts'
-import { cluster, imbalance } from './support.ts'
+import type { Candidate } from '../../../src/cluster/placement/copysets.ts'
+import { copysets as brokerSets } from '../../../src/cluster/placement/copysets.ts'
+import { Placer } from '../../../src/cluster/placement/placer.ts'
+import { cluster, imbalance } from '../support.ts'
 
 const SCATTER_WIDTH = 4
 
