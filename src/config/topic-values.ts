@@ -125,7 +125,10 @@ export const quorumOf = (
 export const quorumFault = (settings: TopicSettings, replicas: number): string | null => {
   const { writeQuorum, readQuorum, replicationMode } = settings
   if (writeQuorum === 0 || writeQuorum > replicas) {
-    return `write.quorum=${writeQuorum} does not fit ${replicas} replica(s): use 1 to ${replicas}, or -1`
+    return (
+      `write.quorum=${writeQuorum} does not fit ${replicas} replica(s): ` +
+      `use 1 to ${replicas}, or -1`
+    )
   }
   if (writeQuorum > 0 && writeQuorum < replicas && replicationMode === 'strong') {
     return `write.quorum=${writeQuorum} contradicts replication.mode=strong: set one of them`

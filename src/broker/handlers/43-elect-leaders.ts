@@ -1,6 +1,6 @@
-// ElectLeaders returns leadership to preferred replicas, or continues partitions that lack a quorum.
-// A leader hands over only after its successor has caught up. The response waits for that until the
-// request's timeout, and the handover continues after a timeout.
+// ElectLeaders returns leadership to preferred replicas, or continues partitions that lack a
+// quorum. A leader hands over only after its successor has caught up. The response waits for that
+// until the request's timeout, and the handover continues after a timeout.
 // v1 unclean elections (KIP-460) · v2 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
@@ -33,11 +33,11 @@ const ABANDONED = errorOutcome(
   'The preferred replica became unavailable during the handover.',
 )
 
-type Deps = Pick<ApiDeps, 'image' | 'controller' | 'clock'>
+type Deps = Pick<ApiDeps, 'image' | 'controller' | 'clock' | 'selfId'>
 
 /** Replaces the outcome of each accepted election with that of its handover. */
 const awaitHandovers = async (
-  { image, clock }: Deps,
+  { image, clock, selfId }: Deps,
   items: readonly PartitionName[],
   accepted: readonly Outcome[],
   deadlineMs: number,
@@ -51,7 +51,8 @@ const awaitHandovers = async (
       if (partition.leader === partition.replicas[0]) return OK
       return partition.wantedLeader === -1 ? ABANDONED : TIMED_OUT
     })
-    if (!outcomes.includes(TIMED_OUT)) return outcomes
+    // A broker that shuts down is fenced first and then sees no more changes.
+    if (!outcomes.includes(TIMED_OUT) || !current.isLive(selfId)) return outcomes
     while (image() === current) {
       if (clock.monotonicMs() >= deadlineMs) return outcomes
       await sleep(clock, POLL_MS)

@@ -1,5 +1,5 @@
-// UnregisterBroker removes a broker from the cluster (KIP-631). Unlike Kafka, the controller refuses
-// while the broker runs or holds replicas, so the request cannot strand a partition.
+// UnregisterBroker removes a broker from the cluster (KIP-631). Unlike Kafka, the controller
+// refuses while the broker runs or holds replicas, so the request cannot strand a partition.
 import { KafkaError } from '../../base/errors.ts'
 import {
   unregisterBrokerRequest,

@@ -1,5 +1,5 @@
-// Admin requests for the cluster. A survey asks every broker directly for the state of its replicas,
-// so it also works while the metadata quorum is down and the fencing flags are stale.
+// Admin requests for the cluster. A survey asks every broker directly for the state of its
+// replicas, so it also works while the metadata quorum is down and the fencing flags are stale.
 import { OperatingError } from '../../base/errors.ts'
 import { imageOf } from '../../cluster/image-apply.ts'
 import type { ClusterImage } from '../../cluster/image.ts'

@@ -1,6 +1,6 @@
-// Controller decisions that change the replicas of partitions (KIP-455). They only record the wanted
-// replicas. The partition's leader copies its log to the new ones and then asks for an epoch with
-// the new copyset. The old replicas keep their data until that epoch is settled.
+// Controller decisions that change the replicas of partitions (KIP-455). They only record the
+// wanted replicas. The partition's leader copies its log to the new ones and then asks for an epoch
+// with the new copyset. The old replicas keep their data until that epoch is settled.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ControllerPolicy, Decision, Outcome } from '../decision.ts'
@@ -136,7 +136,7 @@ export const reassign = (
       const conflict =
         allowsFactorChange || item.replicas === null
           ? policy.validateTopicConfig(topic.configs, replicas.length, topic.configs)
-          : `The replication factor is changed from ${partition.replicas.length} to ${replicas.length}`
+          : `The replication factor changes from ${partition.replicas.length} to ${replicas.length}`
       if (conflict !== null) return errorOutcome(ErrorCode.INVALID_REPLICATION_FACTOR, conflict)
     }
     // A handover that the previous assignment asked for no longer applies.

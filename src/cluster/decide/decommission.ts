@@ -1,5 +1,5 @@
-// Controller decisions that take a broker out of service: drain, replace and remove. Draining sets a
-// flag, and the reconciler then moves leaderships and replicas away. A broker can be removed only
+// Controller decisions that take a broker out of service: drain, replace and remove. Draining sets
+// a flag, and the reconciler then moves leaderships and replicas away. A broker can be removed only
 // after it has stopped and no partition depends on it.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'

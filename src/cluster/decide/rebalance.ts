@@ -1,7 +1,7 @@
-// Evens out replicas and preferred leaders, typically after brokers were added. A replica moves only
-// if that separates failure domains or narrows a load difference of two or more. Load is the number
-// of replicas, not their size. A partition that is moving, or has a replica on a fenced or draining
-// broker, stays as it is.
+// Evens out replicas and preferred leaders, typically after brokers were added. A replica moves
+// only if that separates failure domains or narrows a load difference of two or more. Load is the
+// number of replicas, not their size. A partition that is moving, or has a replica on a fenced or
+// draining broker, stays as it is.
 import type { ControllerPolicy, Decision } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
 import { isEligible, Placer } from '../placement/placer.ts'

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { electLeaders } from '../../../src/broker/handlers/43-elect-leaders.ts'
-import { alterPartitionReassignments } from '../../../src/broker/handlers/45-alter-partition-reassignments.ts'
-import { listPartitionReassignments } from '../../../src/broker/handlers/46-list-partition-reassignments.ts'
+import * as alter from '../../../src/broker/handlers/45-alter-partition-reassignments.ts'
+import * as listing from '../../../src/broker/handlers/46-list-partition-reassignments.ts'
 import { updateFeatures } from '../../../src/broker/handlers/57-update-features.ts'
 import { ListenerView } from '../../../src/broker/metadata/topic-view.ts'
 import { createClock } from '../../../src/platform/clock.ts'
@@ -18,13 +18,19 @@ const setUp = async () => {
     r,
     view: () => new ListenerView(r.image(), 1, ADVERTISED).partition(r.partition()),
     move: async (replicas: number[] | null, allowReplicationFactorChange = true) => {
-      const api = { ...Api.alterPartitionReassignments, handler: alterPartitionReassignments(r) }
+      const api = {
+        ...Api.alterPartitionReassignments,
+        handler: alter.alterPartitionReassignments(r),
+      }
       const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas }] }]
       return (await ask(api, 1, { topics, allowReplicationFactorChange })).responses[0]
         ?.partitions[0]?.errorCode
     },
     list: async () => {
-      const api = { ...Api.listPartitionReassignments, handler: listPartitionReassignments(r) }
+      const api = {
+        ...Api.listPartitionReassignments,
+        handler: listing.listPartitionReassignments(r),
+      }
       return (await ask(api, 0, { topics: null })).topics[0]?.partitions[0]
     },
     elect: async (electionType: number, timeoutMs = 0) => {

@@ -1,5 +1,6 @@
-// The `cluster` command, and its subcommands that move replicas: drain, undrain, replace, remove and
-// rebalance. The cluster carries out a move by itself, so interrupting a command does not stop it.
+// The `cluster` command, and its subcommands that move replicas: drain, undrain, replace, remove
+// and rebalance. The cluster carries out a move by itself, so interrupting a command does not stop
+// it.
 import { Command, Option } from 'commander'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { holdersOf } from '../../../cluster/image.ts'
@@ -98,7 +99,7 @@ function undrainCommand(io: Io): Command {
     .action((broker: number, flags: ListingFlags) =>
       withClient(flags, io, async (client) => {
         await requestAction(client, { action: ClusterAction.UNDRAIN, brokerId: broker })
-        const text = `broker ${broker} is in service; move replicas to it with: stratalog cluster rebalance`
+        const text = `broker ${broker} is in service; fill it with: stratalog cluster rebalance`
         await printResult(io, flags, { broker, draining: false }, text)
       }),
     )

@@ -1,6 +1,6 @@
-// `cluster elect` returns leadership to preferred leaders. With `--accept-loss` it instead continues
-// the partitions that wait for lost replicas. It observes them twice, so that an ordinary failover
-// is not mistaken for a stuck one.
+// `cluster elect` returns leadership to preferred leaders. With `--accept-loss` it instead
+// continues the partitions that wait for lost replicas. It observes them twice, so that an ordinary
+// failover is not mistaken for a stuck one.
 import { Command, Option } from 'commander'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { UsageError } from '../../../base/errors.ts'

@@ -125,7 +125,8 @@ export function quorumRisk(
   const needed = Math.floor(quorum.voters.length / 2) + 1
   const left = quorum.caughtUp.filter((id) => reports.has(id) && !stopping.includes(id)).length
   if (left >= needed) return null
-  return `the metadata quorum needs ${needed} of the voters ${quorum.voters.join(', ')}; ${left} would remain`
+  const voters = quorum.voters.join(', ')
+  return `the metadata quorum needs ${needed} of the voters ${voters}; ${left} would remain`
 }
 
 /**

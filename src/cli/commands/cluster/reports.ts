@@ -1,5 +1,5 @@
-// `cluster status | durability | maintenance-check` report on a survey and change nothing. Tables of
-// partitions are truncated for reading, and `--json` prints all rows.
+// `cluster status | durability | maintenance-check` report on a survey and change nothing. Tables
+// of partitions are truncated for reading, and `--json` prints all rows.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { BrokerImage } from '../../../cluster/image.ts'
