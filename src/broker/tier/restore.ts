@@ -1,6 +1,6 @@
 // Rebuilds a data directory from a bucket as a new incarnation of the cluster. It first fences the
 // old incarnation. It then restores topics, settings and group offsets. Archived records stay in
-// the bucket.
+// the bucket. The result is a single broker, however many the cluster had.
 //
 // Records that were acknowledged but not archived are lost, and their offsets are never reused.
 // Each partition resumes after an offset gap. Groups that had caught up move past the gap.
@@ -8,6 +8,7 @@
 //   read snapshot ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
+import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
@@ -69,8 +70,18 @@ const RESTORE_CONCURRENCY = 8
 const PRODUCER_IDS_SKIPPED = 1_000_000
 const RECORDS_PER_PROPOSAL = 500
 const BATCH_BYTES = MiB
+/** A single broker cannot meet a value above 1 for these settings. */
+const REPLICA_COUNTS: ReadonlySet<string> = new Set([
+  'min.insync.replicas',
+  'write.quorum',
+  'read.quorum',
+  'default.replication.factor',
+])
 
-/** Restores into `ports.disk`, which must be empty. Calls `warn` for each damaged snapshot. */
+/**
+ * Restores into `ports.disk`, which must be empty. Calls `warn` for each damaged snapshot and each
+ * setting that it removes.
+ */
 export async function restoreCluster(
   ports: RestorePorts,
   settings: Settings,
@@ -104,7 +115,7 @@ export async function restoreCluster(
       onFailure: () => undefined,
     })
     try {
-      const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto })
+      const emptyTopics = await writeMetadata(node, image, found, { nodeId, crypto, warn })
       const groups = snapshot.groups.map((entry) => movedOffset(entry, node.image(), found))
       const groupRecords = await writeGroups(ports, settings, node.image(), groups)
       isComplete = true
@@ -196,7 +207,11 @@ async function writeMetadata(
   node: MetadataNode,
   image: ClusterImage,
   found: ReadonlyMap<string, RestoredPartition>,
-  { nodeId, crypto }: { readonly nodeId: number; readonly crypto: Crypto },
+  {
+    nodeId,
+    crypto,
+    warn,
+  }: { readonly nodeId: number; readonly crypto: Crypto; readonly warn: (message: string) => void },
 ): Promise<string[]> {
   // Empty topics get new ids. Under the old id, reused offsets would refer to different records.
   const ids = new Map<string, string>()
@@ -210,7 +225,16 @@ async function writeMetadata(
     if (topic.name !== OFFSETS_TOPIC) empty.push(topic.name)
   }
   const records: MetadataRecord[] = []
+  const wasCluster = image.brokers().length > 1
   for (const record of imageRecords(image)) {
+    if (record.kind === 'config' && wasCluster && needsReplicas(record)) {
+      const owner = image.topicById(record.ownerId)?.name ?? 'the brokers'
+      warn(
+        `Removed ${record.name}=${String(record.value)} from ${owner}: one broker cannot meet it; ` +
+          'set it again after adding replicas',
+      )
+      continue
+    }
     const next = restoredRecord(record, ids, found, nodeId)
     if (next !== null) records.push(next)
   }
@@ -220,6 +244,9 @@ async function writeMetadata(
   }
   return empty.sort()
 }
+
+const needsReplicas = ({ name, value }: MetadataRecord & { readonly kind: 'config' }): boolean =>
+  REPLICA_COUNTS.has(name) && Number(value) > 1
 
 /** Adapts a metadata record to the new incarnation. Returns null to drop it. */
 function restoredRecord(
@@ -233,6 +260,7 @@ function restoredRecord(
     case 'broker':
     case 'brokerDetails':
     case 'drain':
+    case 'feature':
     case 'fence':
       return null
     case 'producerIds':
@@ -240,6 +268,8 @@ function restoredRecord(
     case 'topic':
       return { ...record, topicId: idOf(record.topicId) }
     case 'config':
+      // Properties, such as the bucket's incarnation, belong to the old cluster.
+      if (record.ownerId === PROPERTY_OWNER) return null
       return record.owner === 'topic' ? { ...record, ownerId: idOf(record.ownerId) } : record
     case 'partition':
       return {
