@@ -20,7 +20,9 @@ export const hasPeers = (values: BrokerSettings): boolean =>
 function listenerOf(options: BrokerOptions, stored: MemberState | null): MemberOptions['listener'] {
   const { hostName, clusterKey = null, settings } = options
   const { internal, internalTls } = settings.broker
-  if (stored === null || internal.isChosen) return { ...internal, hostName }
+  const { listen, isChosen } = internal
+  if (stored === null || isChosen)
+    return { listen, advertised: internal.advertised, isChosen, hostName }
   if (internal.fault !== null) throw new OperatingError('refused', internal.fault)
   if (!isLoopback(stored.listen.host) && clusterKey === null && internalTls.ca === null) {
     throw new OperatingError(

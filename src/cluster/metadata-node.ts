@@ -1,6 +1,6 @@
-// This broker's replica of the cluster metadata. It runs the Raft driver on local storage, and turns
-// committed entries and snapshots into images. It knows no addresses and no connections. The files
-// in member/ connect it to other brokers.
+// This broker's replica of the cluster metadata. It runs the Raft driver on local storage, and
+// turns committed entries and snapshots into images. It knows no addresses and no connections. The
+// files in member/ connect it to other brokers.
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -39,9 +39,17 @@ export interface MetadataNodeDeps {
 }
 
 /** Connects a node to its quorum. */
-export type QuorumHooks = Pick<RaftDriverOptions, 'tickMs' | 'snapshotAfterBytes' | 'send' | 'onLeadership' | 'onTick'>
+export type QuorumHooks = Pick<
+  RaftDriverOptions,
+  'tickMs' | 'snapshotAfterBytes' | 'send' | 'onLeadership' | 'onTick'
+>
 
-const OFFLINE: QuorumHooks = { tickMs: 1000, snapshotAfterBytes: 8 * 1024 * 1024, send: () => undefined, onLeadership: () => undefined }
+const OFFLINE: QuorumHooks = {
+  tickMs: 1000,
+  snapshotAfterBytes: 8 * 1024 * 1024,
+  send: () => undefined,
+  onLeadership: () => undefined,
+}
 
 /** The local replica of the cluster metadata. */
 export class MetadataNode implements ControllerLog {
@@ -61,7 +69,7 @@ export class MetadataNode implements ControllerLog {
         jitterTicks: 2,
         retryTicks: HEARTBEAT_TICKS,
         heartbeatTicks: HEARTBEAT_TICKS,
-        snapshotTicks: 20 * SESSION_TICKS,
+        snapshotTicks: 8 * SESSION_TICKS,
         appendBytesMax: 1024 * 1024,
         inflightMax: 8,
         uncommittedBytesMax: 64 * 1024 * 1024,
@@ -69,7 +77,8 @@ export class MetadataNode implements ControllerLog {
       },
       clock: deps.clock,
       keepEntries: Math.floor(hooks.snapshotAfterBytes * KEEP_ENTRIES_PER_BYTE),
-      apply: ({ index, term, data }) => this.#publish(applyEntry(this.#image, decodeEntry(data), { index, term })),
+      apply: ({ index, term, data }) =>
+        this.#publish(applyEntry(this.#image, decodeEntry(data), { index, term })),
       restore: (snapshot) => this.#publish(decodeSnapshot(snapshot.data)),
       takeSnapshot: () => encodeSnapshot(this.#image),
       onFailure: (error) => {

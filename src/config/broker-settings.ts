@@ -193,7 +193,7 @@ const network: readonly Setting[] = [
   int(
     'broker.session.timeout.ms',
     1500,
-    'Silence after which a broker is fenced or a controller replaced. Use one value on all brokers.',
+    'Silence after which a broker is fenced or a controller replaced. Set it on all brokers.',
     { floor: 1200 },
   ),
   long(

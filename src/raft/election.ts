@@ -54,7 +54,9 @@ function requestVote(s: State, to: NodeId, kind: 'pre' | 'real' | 'transfer'): v
 function outranks(s: State, rival: VoteRequest): boolean {
   if (!rival.pre || s.role !== 'pre-candidate' || rival.term !== s.term + 1) return false
   const lead =
-    s.log.lastTerm - rival.lastTerm || s.log.lastIndex - rival.lastIndex || rival.from - s.options.id
+    s.log.lastTerm - rival.lastTerm ||
+    s.log.lastIndex - rival.lastIndex ||
+    rival.from - s.options.id
   if (lead < 0 || s.rivals.has(rival.from)) return false
   s.rivals.add(rival.from)
   requestVote(s, rival.from, 'pre')

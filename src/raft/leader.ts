@@ -181,6 +181,9 @@ export function onAppendReply(s: State, message: AppendReply): void {
   if (progress.state === 'snapshot' && s.log.termAt(progress.match) !== null) {
     progress.becomeReplicate()
   }
+  // The log was compacted again while the snapshot was in flight, so the next one is due.
+  if (progress.state === 'snapshot' && progress.match >= progress.snapshotIndex)
+    progress.becomeProbe()
   if (advanced) advanceCommit(s)
   // The leader has stepped down if it just committed its own removal.
   if (s.role !== 'leader') return

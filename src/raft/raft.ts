@@ -8,7 +8,14 @@ import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
 import type { Term } from '../base/units.ts'
 import { term as asTerm } from '../base/units.ts'
-import { abandonLeader, campaign, onVote, onVoteReply, ownVoteDurable, tickElection } from './election.ts'
+import {
+  abandonLeader,
+  campaign,
+  onVote,
+  onVoteReply,
+  ownVoteDurable,
+  tickElection,
+} from './election.ts'
 import { onAppend, onHeartbeat, onSnapshot } from './follower.ts'
 import {
   advanceCommit,

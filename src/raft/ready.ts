@@ -4,6 +4,8 @@
 // 2. Send `messages`. Votes and acknowledgements must survive a crash, so this follows step 1.
 // 3. Restore `snapshot` and apply `committed`.
 // 4. Call `advance`.
+//
+// The driver may take the other messages at any time with `immediate` and send them at once.
 import { assert } from '../base/assert.ts'
 import type { Entry, HardState, Message, Snapshot } from './messages.ts'
 import type { ReadState, State } from './state.ts'

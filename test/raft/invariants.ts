@@ -105,6 +105,8 @@ export class InvariantChecker {
   sent(disk: DiskModel, message: Message): void {
     if (message.type === 'vote' && message.pre) return
     if (message.type === 'vote-reply' && message.pre) return
+    // These only report that the sender knows no newer term. They promise nothing.
+    if (message.type === 'heartbeat-reply' || message.type === 'read') return
     check(disk.term >= message.term, 'INV-06 a term was sent before it was durable')
     if (message.type === 'vote-reply' && message.granted) {
       const kept = disk.term > message.term || disk.vote === message.to

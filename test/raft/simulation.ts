@@ -239,6 +239,7 @@ export class Simulation {
   #work(node: Node): boolean {
     const { raft } = node
     if (raft === null) return false
+    if (this.#flip(0.5)) this.#send(node, { messages: raft.immediate() })
     if (node.ready === null) {
       node.ready = raft.ready()
       if (node.ready === null) return false
@@ -306,7 +307,7 @@ export class Simulation {
     this.checker.persisted(disk.id, entries, 0)
   }
 
-  #send(node: Node, ready: Ready): void {
+  #send(node: Node, ready: Pick<Ready, 'messages'>): void {
     for (const message of ready.messages) {
       this.checker.sent(node.disk, message)
       this.#network.push(message)
@@ -368,9 +369,21 @@ export class Simulation {
     const { raft } = node
     if (raft === null) return
     const dice = this.#nextRandom()
-    if (dice < 0.2) raft.campaign()
+    if (dice < 0.1) raft.campaign()
+    else if (dice < 0.15) raft.suspect(raft.leader)
+    else if (dice < 0.2) this.#presumeDead(node)
     else if (dice < 0.4) raft.transferLeadership(1 + this.#below(this.#nodes.length))
     else this.#change(raft)
+  }
+
+  /** Cuts a node off, and lets the others conclude wrongly that its process has died. */
+  #presumeDead({ id, raft }: Node): void {
+    if (raft?.role !== 'leader') return
+    for (const other of this.#nodes) {
+      if (other.id === id) continue
+      this.#cut.add(`${id}>${other.id}`).add(`${other.id}>${id}`)
+      other.raft?.suspect(id)
+    }
   }
 
   #change(raft: Raft): void {

@@ -27,7 +27,7 @@ export class AddressBook {
   constructor(context: MemberContext) {
     const { store, listener } = context.options
     const { listen, advertised } = listener
-    const { peers = [], run = 0, ...stored } = store.member ?? {}
+    const { peers = [], run = -1, ...stored } = store.member ?? {}
     const defaults = { founders: [], hasRegistered: false, discardsLog: false }
     this.#context = context
     this.#peers = new Map(peers.map((peer) => [peer.id, peer]))

@@ -1,6 +1,6 @@
-// Responds to brokers that introduce themselves. A new process is accepted if its advertised address
-// leads back to it and no other process responds under its id. Until then it changes nothing here,
-// so a duplicate cannot divert the traffic of the running broker.
+// Responds to brokers that introduce themselves. A new process is accepted if its advertised
+// address leads back to it and no other process responds under its id. Until then it changes
+// nothing here, so a duplicate cannot divert the traffic of the running broker.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { Address } from '../../ports/network.ts'
@@ -23,7 +23,9 @@ export interface Admitter {
 
 /** Whether `process` runs on a copy of its disk from before the process `known`. */
 const isOlder = (process: BrokerProcess, known: BrokerProcess | undefined): boolean =>
-  known?.disk === process.disk && known.incarnation !== process.incarnation && known.run >= process.run
+  known?.disk === process.disk &&
+  known.incarnation !== process.incarnation &&
+  known.run >= Math.max(1, process.run)
 
 /** The ids of the founders that this broker was given, itself included, ascending. */
 export const listedIds = ({ options }: MemberContext): number[] =>
@@ -94,7 +96,10 @@ export class Admission {
     const known = this.#book.peer(sender.id)
     const reaching = this.#identify(sender)
     const hasMoved = known !== undefined && addressText(known) !== addressText(sender)
-    const [reached, previous] = await Promise.all([reaching, hasMoved ? this.#identify(known) : reaching])
+    const [reached, previous] = await Promise.all([
+      reaching,
+      hasMoved ? this.#identify(known) : reaching,
+    ])
     for (const other of [previous, reached]) {
       if (other instanceof Error || other.id !== sender.id) continue
       if (other.incarnation === sender.incarnation) continue
@@ -108,8 +113,8 @@ export class Admission {
       const cause = reached instanceof Error ? reached.message : `broker ${reached.id} responds`
       throw new OperatingError(
         'retry',
-        `Broker ${this.#book.self.id} cannot reach broker ${sender.id} at ${addressText(sender)}: ` +
-          `check --internal and internal.advertised (${cause})`,
+        `Broker ${this.#book.self.id} cannot reach broker ${sender.id} at ` +
+          `${addressText(sender)}: check --internal and internal.advertised (${cause})`,
       )
     }
     const current = this.#book.peer(sender.id)?.incarnation ?? ''

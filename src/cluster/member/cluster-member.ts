@@ -1,5 +1,5 @@
-// A broker's membership in its cluster, which may be a cluster of one. It provides the metadata, the
-// controller's methods and the connections to the other brokers. This file orders its parts:
+// A broker's membership in its cluster, which may be a cluster of one. It provides the metadata,
+// the controller's methods and the connections to the other brokers. This file orders its parts:
 //
 //   open:      internal listener ▶ introduction ▶ Raft ▶ catch up with the committed log
 //   register:  register ▶ unfence
@@ -177,7 +177,7 @@ export class ClusterMember {
       }
     }
     this.#isCaughtUp = true
-    this.#running.registration.refuseIfRemoved()
+    this.#running.registration.retirePrevious()
     for (const { id, internal } of this.image().liveBrokers()) {
       // The image is older than the introduction of a peer that has restarted as well.
       if (internal !== null) this.#book.putUnlessMet({ id, ...internal })
@@ -280,7 +280,6 @@ export class ClusterMember {
       if ((await this.#discovery.enter(state, needsPeers)) === 'accepted')
         return this.#withFounders(log)
       telemetry.log('warn', 'the data directory is an older copy')
-      await book.enter(book.clusterId, book.state.founders)
       await book.update({ discardsLog: true })
       await log.storage.close()
       log = await this.#openLog()

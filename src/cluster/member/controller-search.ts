@@ -1,6 +1,6 @@
-// Looks for the controller while a running broker hears none or has not caught up. The controller may
-// not know this broker or its address yet, so the broker keeps introducing itself. If that takes
-// long, the log tells the operator what to do.
+// Looks for the controller while a running broker hears none or has not caught up. The controller
+// may not know this broker or its address yet, so the broker keeps introducing itself. If that
+// takes long, the log tells the operator what to do.
 import { OperatingError, asError } from '../../base/errors.ts'
 import { HEARTBEAT_TICKS, SESSION_TICKS } from '../metadata-node.ts'
 import type { AddressBook } from './address-book.ts'
@@ -40,17 +40,29 @@ export class ControllerSearch {
       return
     }
     const { lastIndex } = driver.position
-    const log = { voters: voterIds(driver.members), term: driver.leadership.term, lastIndex, isRunning: true }
+    const log = {
+      voters: voterIds(driver.members),
+      term: driver.leadership.term,
+      lastIndex,
+      isRunning: true,
+    }
     const isOverdue = this.#ticks >= PATIENCE_TICKS
     const isDue = this.#ticks % (isOverdue ? SESSION_TICKS : HEARTBEAT_TICKS) === 0
     this.#ticks += 1
-    if (isDue && !this.#isGreeting && (isOverdue || !isCaughtUp)) this.#context.background(this.#greet(log))
+    if (isDue && !this.#isGreeting && (isOverdue || !isCaughtUp))
+      this.#context.background(this.#greet(log))
     if (!isOverdue || clock.monotonicMs() < this.#remindMs) return
     this.#remindMs = clock.monotonicMs() + REMIND_MS
     if (driver.isStalled) {
-      telemetry.log('error', 'cannot write the metadata log', { advice: 'check the disk: it is full or hangs' })
+      telemetry.log('error', 'cannot write the metadata log', {
+        advice: 'check the disk: it is full or hangs',
+      })
     } else if (leaderId === -1) {
-      telemetry.log('warn', 'no controller', { reasons: this.#reasons, lastIndex, advice: quorumAdvice(log) })
+      telemetry.log('warn', 'no controller', {
+        reasons: this.#reasons,
+        lastIndex,
+        advice: quorumAdvice(log),
+      })
     } else telemetry.log('info', 'catching up with the metadata log', { lastIndex })
   }
 
@@ -61,7 +73,8 @@ export class ControllerSearch {
       this.#reasons = errors.map(({ message }) => message)
       if (!welcomes.some(({ isDiskStale }) => isDiskStale)) return
       await this.#book.update({ discardsLog: true })
-      const text = 'The data directory is an older copy: restart this broker to rebuild its metadata'
+      const text =
+        'The data directory is an older copy: restart this broker to rebuild its metadata'
       this.#context.fail(new OperatingError('fenced', text))
     } catch (error) {
       this.#context.fail(asError(error))

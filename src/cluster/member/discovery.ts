@@ -13,7 +13,7 @@ import type { Address } from '../../ports/network.ts'
 import type { AddressBook } from './address-book.ts'
 import { listedIds } from './admission.ts'
 import type { MemberContext } from './context.ts'
-import { addressText } from './member-state.ts'
+import { addressText, outdatedDirectory } from './member-state.ts'
 import type { Hello, Welcome } from './methods.ts'
 import { HELLO } from './methods.ts'
 import { VOTERS } from './voter-plan.ts'
@@ -53,7 +53,8 @@ export function newClusterId(crypto: Crypto): string {
   return id
 }
 
-const isRefusal = (error: Error): boolean => error instanceof OperatingError && error.kind === 'refused'
+const isRefusal = (error: Error): boolean =>
+  error instanceof OperatingError && error.kind === 'refused'
 
 const isDuplicate = (error: Error): boolean =>
   error instanceof KafkaError && error.code === ErrorCode.DUPLICATE_BROKER_REGISTRATION
@@ -71,8 +72,8 @@ export class Discovery {
   }
 
   /**
-   * Resolves once this broker has a cluster and may run Raft, or knows that its disk is out of date.
-   * Throws `refused` if it is a duplicate or if all its peers reject it.
+   * Resolves once this broker has a cluster and may run Raft, or knows that its disk is out of
+   * date. Throws `refused` if it is a duplicate or if all its peers reject it.
    */
   async enter(log: LogState, needsPeers: boolean): Promise<'accepted' | 'stale'> {
     const { clock, signal, options } = this.#context
@@ -80,18 +81,27 @@ export class Discovery {
     for (let waitMs = RETRY_FIRST_MS; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
       const round = await this.greet(log)
       const { welcomes, errors } = round
+      const member = welcomes.find(({ isMember }) => isMember)
+      // Another broker can have this cluster's id only after this one has stored a member state.
+      if (member !== undefined && !needsPeers && !this.#book.isClustered)
+        throw outdatedDirectory(member.sender.id)
+      if (member !== undefined && !this.#book.isMember)
+        await this.#book.enter(member.clusterId, member.founders)
       if (welcomes.some(({ isDiskStale }) => isDiskStale)) return 'stale'
       // A misconfigured observer must not keep the sole voter from starting.
       if (!needsPeers && this.#book.isClustered) return 'accepted'
-      if (errors[0] !== undefined && welcomes.length === 0 && errors.every(isRefusal)) throw errors[0]
+      if (errors[0] !== undefined && welcomes.length === 0 && errors.every(isRefusal))
+        throw errors[0]
       if (!needsPeers) {
-        if (errors.length > 0) this.#context.telemetry.log('warn', 'starting without the configured peers', {
-          reasons: errors.map(({ message }) => message),
-          advice: 'this directory holds a cluster of its own; only an empty one can join another',
-        })
+        if (errors.length > 0)
+          this.#context.telemetry.log('warn', 'starting without the configured peers', {
+            reasons: errors.map(({ message }) => message),
+            advice: 'this directory holds a cluster of its own; only an empty one can join another',
+          })
         return 'accepted'
       }
-      if (await this.#tryEntering(round)) return 'accepted'
+      if (this.#book.isMember ? welcomes.length > 0 : await this.#tryFounding(round))
+        return 'accepted'
       if (clock.monotonicMs() >= remindMs) {
         remindMs = clock.monotonicMs() + REMIND_MS
         this.#logWait(log, round)
@@ -122,7 +132,10 @@ export class Discovery {
     const isComplete = (): boolean =>
       welcomes.length + errors.length === targets.length ||
       welcomes.some(({ sender, controllerId }) => sender.id === controllerId)
-    await conditions.wait(() => isComplete() || welcomes.some(({ isMember }) => isMember), 2 * timeoutMs)
+    await conditions.wait(
+      () => isComplete() || welcomes.some(({ isMember }) => isMember),
+      2 * timeoutMs,
+    )
     await conditions.wait(isComplete, options.sessionMs / 3)
     signal.throwIfAborted()
     const duplicate = errors.find(isDuplicate)
@@ -154,18 +167,13 @@ export class Discovery {
     this.#book.put(isFirstMeeting ? sender : { id, host, port })
     for (const peer of peers) this.#book.suggest(peer)
     if (controllerId === this.#context.options.nodeId) return
-    this.#controller = [sender, ...peers].find((peer) => peer.id === controllerId) ?? this.#controller
+    this.#controller =
+      [sender, ...peers].find((peer) => peer.id === controllerId) ?? this.#controller
   }
 
-  async #tryEntering({ welcomes, errors }: Round): Promise<boolean> {
+  async #tryFounding({ welcomes, errors }: Round): Promise<boolean> {
     const { options, crypto, telemetry } = this.#context
     const book = this.#book
-    if (book.isMember) return welcomes.length > 0
-    const member = welcomes.find(({ isMember }) => isMember)
-    if (member !== undefined) {
-      await book.enter(member.clusterId, member.founders)
-      return true
-    }
     const ids = listedIds(this.#context)
     const agreeing = welcomes.filter(({ listed }) => listed.join() === ids.join())
     const all = [book.self, ...agreeing.map(({ sender }) => sender)].sort((a, b) => a.id - b.id)
@@ -174,7 +182,10 @@ export class Discovery {
     const given = [book, ...agreeing].find(({ clusterId }) => clusterId !== '')
     const voters = all.slice(0, all.length < VOTERS ? 1 : VOTERS)
     for (const { id, host, port } of all) book.put({ id, host, port })
-    await book.enter(given?.clusterId ?? newClusterId(crypto), voters.map(({ id, disk }) => ({ id, disk })))
+    await book.enter(
+      given?.clusterId ?? newClusterId(crypto),
+      voters.map(({ id, disk }) => ({ id, disk })),
+    )
     telemetry.log('info', 'founded a cluster', { clusterId: book.clusterId, brokers: ids })
     return true
   }
@@ -183,13 +194,19 @@ export class Discovery {
     const { options, telemetry } = this.#context
     const reasons = [
       ...errors.map(({ message }) => message),
-      ...welcomes.map(({ sender, listed }) => `Broker ${sender.id} waits for brokers ${listed.join(', ')}`),
+      ...welcomes.map(
+        ({ sender, listed }) => `Broker ${sender.id} waits for brokers ${listed.join(', ')}`,
+      ),
     ]
     const toEnter =
       options.listed.length > 0
         ? 'start every listed broker with the same --peer list; a new cluster needs all of them'
         : 'give --join the internal address of a running broker'
     const advice = log.voters.length > 0 ? quorumAdvice(log) : toEnter
-    telemetry.log('warn', 'waiting for other brokers', { reasons, lastIndex: log.lastIndex, advice })
+    telemetry.log('warn', 'waiting for other brokers', {
+      reasons,
+      lastIndex: log.lastIndex,
+      advice,
+    })
   }
 }

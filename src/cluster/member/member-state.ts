@@ -15,7 +15,7 @@ export interface BrokerProcess extends PeerAddress {
   readonly incarnation: string
   /** The id of its metadata log. */
   readonly disk: number
-  /** The number of processes that have used its data directory. */
+  /** The number of its restarts since it stored a member state. */
   readonly run: number
 }
 
@@ -62,7 +62,8 @@ const SAMPLE: MemberState = {
 }
 
 function hasShape(value: unknown, sample: unknown): boolean {
-  if (Array.isArray(sample)) return Array.isArray(value) && value.every((item) => hasShape(item, sample[0]))
+  if (Array.isArray(sample))
+    return Array.isArray(value) && value.every((item) => hasShape(item, sample[0]))
   if (typeof value !== typeof sample || value === null) return false
   if (typeof sample !== 'object' || sample === null) return true
   const fields = value as Record<string, unknown>
@@ -78,3 +79,11 @@ export function parseMemberState(value: unknown, file: string): MemberState {
 /** Formats an address as HOST:PORT. */
 export const addressText = ({ host, port }: Address): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+
+/** The error of a broker whose metadata has another history than that of its cluster. */
+export const outdatedDirectory = (peerId: number): OperatingError =>
+  new OperatingError(
+    'refused',
+    `The metadata in this data directory conflicts with that of broker ${peerId}, as ` +
+      'after a restore or a forced quorum: start this broker with an empty directory and --join',
+  )

@@ -1,10 +1,15 @@
-// The calls between the members of a cluster, as schema tables. All are flexible, so a later version
-// can add tagged fields that this one skips.
+// The calls between the members of a cluster, as schema tables. All are flexible, so a later
+// version can add tagged fields that this one skips.
 import type { PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { BrokerProcess, Founder, PeerAddress } from './member-state.ts'
 
-function method<Q, R>(key: number, name: string, request: readonly Field[], response: readonly Field[]): PeerMethod<Q, R> {
+function method<Q, R>(
+  key: number,
+  name: string,
+  request: readonly Field[],
+  response: readonly Field[],
+): PeerMethod<Q, R> {
   const versions = { key, min: 0, max: 0, flexibleFrom: 0 }
   return {
     key,
@@ -13,11 +18,28 @@ function method<Q, R>(key: number, name: string, request: readonly Field[], resp
   }
 }
 
-const PEER: readonly Field[] = [['id', 'int32'], ['host', 'string'], ['port', 'uint16']]
-const PROCESS: readonly Field[] = [...PEER, ['incarnation', 'string'], ['disk', 'uint32'], ['run', 'int64']]
-const FOUNDER: readonly Field[] = [['id', 'int32'], ['disk', 'uint32']]
+const PEER: readonly Field[] = [
+  ['id', 'int32'],
+  ['host', 'string'],
+  ['port', 'uint16'],
+]
+const PROCESS: readonly Field[] = [
+  ...PEER,
+  ['incarnation', 'string'],
+  ['disk', 'uint32'],
+  ['run', 'int64'],
+]
+const FOUNDER: readonly Field[] = [
+  ['id', 'int32'],
+  ['disk', 'uint32'],
+]
 const REPLICA: readonly Field[] = [
-  ['id', 'int32'], ['disk', 'uint32'], ['isVoter', 'bool'], ['lastIndex', 'int64'], ['heardAgoMs', 'int64'], ['caughtUpAgoMs', 'int64'],
+  ['id', 'int32'],
+  ['disk', 'uint32'],
+  ['isVoter', 'bool'],
+  ['lastIndex', 'int64'],
+  ['heardAgoMs', 'int64'],
+  ['caughtUpAgoMs', 'int64'],
 ]
 
 /** A broker's introduction. */
@@ -48,11 +70,24 @@ export interface Welcome {
 }
 
 /** Introduces a broker. Throws DUPLICATE_BROKER_REGISTRATION if another process has its id. */
-export const HELLO: PeerMethod<Hello, Welcome> = method(1, 'Hello',
-  [['sender', 'struct', { fields: PROCESS }], ['clusterId', 'string'], ['lastIndex', 'int64'], ['isRunning', 'bool']],
+export const HELLO: PeerMethod<Hello, Welcome> = method(
+  1,
+  'Hello',
   [
-    ['sender', 'struct', { fields: PROCESS }], ['clusterId', 'string'], ['isMember', 'bool'], ['listed', '[]int32'],
-    ['founders', '[]struct', { fields: FOUNDER }], ['peers', '[]struct', { fields: PEER }], ['controllerId', 'int32'], ['isDiskStale', 'bool'],
+    ['sender', 'struct', { fields: PROCESS }],
+    ['clusterId', 'string'],
+    ['lastIndex', 'int64'],
+    ['isRunning', 'bool'],
+  ],
+  [
+    ['sender', 'struct', { fields: PROCESS }],
+    ['clusterId', 'string'],
+    ['isMember', 'bool'],
+    ['listed', '[]int32'],
+    ['founders', '[]struct', { fields: FOUNDER }],
+    ['peers', '[]struct', { fields: PEER }],
+    ['controllerId', 'int32'],
+    ['isDiskStale', 'bool'],
   ],
 )
 
@@ -74,13 +109,27 @@ export interface ForwardResponse {
 }
 
 /** Calls the controller. Other brokers throw NOT_CONTROLLER. */
-export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = method(3, 'Forward',
-  [['id', 'string'], ['method', 'string'], ['body', 'bytes']],
-  [['version', 'int64'], ['body', 'bytes']],
+export const FORWARD: PeerMethod<ForwardRequest, ForwardResponse> = method(
+  3,
+  'Forward',
+  [
+    ['id', 'string'],
+    ['method', 'string'],
+    ['body', 'bytes'],
+  ],
+  [
+    ['version', 'int64'],
+    ['body', 'bytes'],
+  ],
 )
 
 /** Responds once the broker's image has reached a version. */
-export const AWAIT_IMAGE: PeerMethod<{ readonly version: number }, object> = method(4, 'AwaitImage', [['version', 'int64']], [])
+export const AWAIT_IMAGE: PeerMethod<{ readonly version: number }, object> = method(
+  4,
+  'AwaitImage',
+  [['version', 'int64']],
+  [],
+)
 
 /** The controller's view of one replica of the metadata log. Unknown times are -1. */
 export interface QuorumReplica {
@@ -101,6 +150,14 @@ export interface QuorumStatus {
 }
 
 /** Asks the controller for its view. Other brokers throw NOT_CONTROLLER. */
-export const QUORUM_STATUS: PeerMethod<object, QuorumStatus> = method(5, 'QuorumStatus', [],
-  [['leaderId', 'int32'], ['term', 'int64'], ['committed', 'int64'], ['replicas', '[]struct', { fields: REPLICA }]],
+export const QUORUM_STATUS: PeerMethod<object, QuorumStatus> = method(
+  5,
+  'QuorumStatus',
+  [],
+  [
+    ['leaderId', 'int32'],
+    ['term', 'int64'],
+    ['committed', 'int64'],
+    ['replicas', '[]struct', { fields: REPLICA }],
+  ],
 )

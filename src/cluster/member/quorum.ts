@@ -1,9 +1,10 @@
-// Connects the metadata node to the other brokers. It passes Raft messages in both directions, renews
-// sessions from them, and starts an election as soon as the leader's process is known to be dead.
-import { OperatingError } from '../../base/errors.ts'
+// Connects the metadata node to the other brokers. It passes Raft messages in both directions,
+// renews sessions from them, and starts an election as soon as the leader's process is known to be
+// dead.
 import { isVoter } from '../../raft/membership.ts'
 import type { Membership } from '../../raft/membership.ts'
 import type { Message } from '../../raft/messages.ts'
+import { NO_NODE } from '../../raft/messages.ts'
 import type { ClusterImage } from '../image.ts'
 import { MetadataNode, SESSION_TICKS } from '../metadata-node.ts'
 import type { Leadership, RaftDriver } from '../raft/raft-driver.ts'
@@ -12,6 +13,7 @@ import type { StoredLog } from '../raft/stored-log.ts'
 import { brokerIdOf, raftIdOf } from '../raft/stored-log.ts'
 import type { AddressBook } from './address-book.ts'
 import type { MemberContext } from './context.ts'
+import { outdatedDirectory } from './member-state.ts'
 import { Sessions } from './sessions.ts'
 
 /** Receives the events of a quorum. */
@@ -84,7 +86,7 @@ export class Quorum {
     })
     this.#connect()
     // A pre-vote cannot disturb a working leader, and without one it saves an election timeout.
-    this.driver.suspect(raftIdOf(-1))
+    this.driver.suspect(NO_NODE)
   }
 
   /** The broker that leads, or -1 if none has been heard within a session. */
@@ -184,10 +186,3 @@ export class Quorum {
     this.#listener.onChange()
   }
 }
-
-const outdatedDirectory = (controllerId: number): OperatingError =>
-  new OperatingError(
-    'refused',
-    `The metadata in this data directory conflicts with that of controller ${controllerId}, as ` +
-      'after a restore or a forced quorum: start this broker with an empty directory and --join',
-  )

@@ -51,10 +51,17 @@ export class Registration {
     return { internal: this.#book.state.advertised, http: this.#http, features: SUPPORTED_FEATURES }
   }
 
-  /** Throws `refused` if the broker was removed. The image must have caught up. */
-  refuseIfRemoved(): void {
+  /**
+   * Fences this broker's previous process, whose session the new one keeps alive. Its partitions
+   * then need not wait for log recovery. Throws `refused` if the broker was removed. The image must
+   * have caught up.
+   */
+  retirePrevious(): void {
     const { id } = this.identity
-    if (this.#book.state.hasRegistered && this.#quorum.node.image().broker(id) === undefined) throw removedError(id)
+    const previous = this.#quorum.node.image().broker(id)
+    if (previous === undefined && this.#book.state.hasRegistered) throw removedError(id)
+    if (previous?.fenced !== false || !this.#book.isClustered) return
+    this.#context.background(this.#forwarder.api.setFenced({ id, epoch: previous.epoch }, true))
   }
 
   /** Registers this process and unfences it. Waits for a quorum if there is none. */
@@ -65,7 +72,8 @@ export class Registration {
     this.#http = http
     const details = book.isClustered ? { details: this.#details } : {}
     const registration = { ...profile, ...details, id: this.identity.id, clusterId, incarnation }
-    if (this.#quorum.node.image().clusterId !== clusterId) await this.#insist(() => api.formatCluster(clusterId))
+    if (this.#quorum.node.image().clusterId !== clusterId)
+      await this.#insist(() => api.formatCluster(clusterId))
     this.identity.epoch = (await this.#insist(() => api.registerBroker(registration))).epoch
     if (!book.state.hasRegistered) await book.update({ hasRegistered: true })
     await this.#insist(() => api.setFenced(this.identity, false))
@@ -89,7 +97,9 @@ export class Registration {
       else this.#context.telemetry.log('info', 'this broker is no longer fenced')
     }
     if (this.#repair !== null || (!broker.fenced && broker.internal !== null)) return
-    const repair = broker.fenced ? this.#unfence() : this.#forwarder.api.updateBroker(this.identity, this.#details)
+    const repair = broker.fenced
+      ? this.#unfence()
+      : this.#forwarder.api.updateBroker(this.identity, this.#details)
     this.#repair = repair.finally(() => (this.#repair = null))
     this.#context.background(this.#repair)
   }
@@ -125,7 +135,14 @@ export class Registration {
 }
 
 const removedError = (id: number): OperatingError =>
-  new OperatingError('refused', `Broker ${id} was removed from the cluster: to add it again, start it with an empty data ` + 'directory and --join')
+  new OperatingError(
+    'refused',
+    `Broker ${id} was removed from the cluster: to add it again, start it with an empty data ` +
+      'directory and --join',
+  )
 
 const replacedError = (id: number): OperatingError =>
-  new OperatingError('fenced', `Another process has registered as broker ${id}: give each broker its own --node-id`)
+  new OperatingError(
+    'fenced',
+    `Another process has registered as broker ${id}: give each broker its own --node-id`,
+  )

@@ -1,6 +1,7 @@
-// The duties of the broker that leads the metadata log. It fences brokers whose session has expired,
-// adds and removes observers, moves votes, and lets the controller repair the partitions. Each duty
-// compares the current state with the wanted one, so a successor continues without a hand-over.
+// The duties of the broker that leads the metadata log. It fences brokers whose session has
+// expired, adds and removes observers, moves votes, and lets the controller repair the partitions.
+// Each duty compares the current state with the wanted one, so a successor continues without a
+// hand-over.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
@@ -48,12 +49,20 @@ export class Steward {
     this.#quorum = quorum
     this.#controller = controller
     const fencings = (cause: string): Counter =>
-      context.telemetry.counter('stratalog_broker_fencings_total', 'Failed brokers that this controller has fenced.', { cause })
+      context.telemetry.counter(
+        'stratalog_broker_fencings_total',
+        'Failed brokers that this controller has fenced.',
+        { cause },
+      )
     this.#fencings = { down: fencings('down'), silent: fencings('silent') }
   }
 
   get #isActive(): boolean {
-    return this.#book.isClustered && this.#quorum.driver.leadership.leading && !this.#context.signal.aborted
+    return (
+      this.#book.isClustered &&
+      this.#quorum.driver.leadership.leading &&
+      !this.#context.signal.aborted
+    )
   }
 
   get #tickMs(): number {
@@ -72,7 +81,9 @@ export class Steward {
     if (sessions.now % REVIEW_TICKS !== 0) return
     this.#reviewMembers()
     const absent = [...this.#fencedSince.keys()].filter((id) => this.#isAbsent(id))
-    this.#run('reconcile', () => this.#controller.reconcile(new Set(absent), this.#context.clock.monotonicMs()))
+    this.#run('reconcile', () =>
+      this.#controller.reconcile(new Set(absent), this.#context.clock.monotonicMs()),
+    )
   }
 
   /** Acts on a change without waiting for the next tick. */
@@ -115,7 +126,8 @@ export class Steward {
     const { driver, sessions } = this.#quorum
     const { nodeId } = this.#context.options
     const { leading, term } = driver.leadership
-    if (!leading) throw new KafkaError(ErrorCode.NOT_CONTROLLER, `Broker ${nodeId} is not the controller`)
+    if (!leading)
+      throw new KafkaError(ErrorCode.NOT_CONTROLLER, `Broker ${nodeId} is not the controller`)
     const { committed, lastIndex } = driver.position
     this.#noteCaughtUp()
     const others = driver.progress().map(({ id: raftId, disk, match }) => {
@@ -128,18 +140,32 @@ export class Steward {
         isVoter: voter !== null,
         lastIndex: disk === null ? -1 : match,
         heardAgoMs: disk === null ? -1 : Math.round(sessions.silentTicks(id) * this.#tickMs),
-        caughtUpAgoMs: caughtUpAt === undefined ? -1 : Math.round((sessions.now - caughtUpAt) * this.#tickMs),
+        caughtUpAgoMs:
+          caughtUpAt === undefined ? -1 : Math.round((sessions.now - caughtUpAt) * this.#tickMs),
       }
     })
-    const self = { id: nodeId, disk: this.#book.disk, isVoter: true, lastIndex, heardAgoMs: 0, caughtUpAgoMs: 0 }
-    return { leaderId: nodeId, term, committed, replicas: [self, ...others].sort((a, b) => a.id - b.id) }
+    const self = {
+      id: nodeId,
+      disk: this.#book.disk,
+      isVoter: true,
+      lastIndex,
+      heardAgoMs: 0,
+      caughtUpAgoMs: 0,
+    }
+    return {
+      leaderId: nodeId,
+      term,
+      committed,
+      replicas: [self, ...others].sort((a, b) => a.id - b.id),
+    }
   }
 
   #noteCaughtUp(): void {
     const { driver, sessions } = this.#quorum
     for (const { id: raftId, match } of driver.progress()) {
       const id = brokerIdOf(raftId)
-      if (match >= driver.position.committed) this.#caughtUpAt.set(id, sessions.now - sessions.silentTicks(id))
+      if (match >= driver.position.committed)
+        this.#caughtUpAt.set(id, sessions.now - sessions.silentTicks(id))
     }
   }
 
@@ -150,7 +176,8 @@ export class Steward {
       if (fenced || id === options.nodeId || !sessions.hasExpired(id)) continue
       const cause = sessions.isDown(id) ? 'down' : 'silent'
       // A leader that hears no majority is probably the one that is cut off.
-      if (!this.#quorum.isMajority((voter) => sessions.isResponsive(voter))) return
+      const isCutOff = !this.#quorum.isMajority((voter) => sessions.isResponsive(voter))
+      if (cause === 'silent' && isCutOff) continue
       this.#run(`fence ${id}`, async () => {
         await this.#controller.setFenced({ id, epoch }, true)
         this.#fencings[cause].value += 1
@@ -167,7 +194,9 @@ export class Steward {
   #isAbandoned(id: number): boolean {
     const { sessions, node } = this.#quorum
     if (node.image().broker(id) !== undefined || id === this.#context.options.nodeId) return false
-    return this.#removed.has(id) ? sessions.hasExpired(id) : sessions.silentTicks(id) >= UNREGISTERED_TICKS
+    return this.#removed.has(id)
+      ? sessions.hasExpired(id)
+      : sessions.silentTicks(id) >= UNREGISTERED_TICKS
   }
 
   #reviewMembers(): void {
@@ -210,21 +239,37 @@ export class Steward {
       driver.transferLeadership(id)
       return null
     }
-    if (step.action === 'demote') return membership(voters.filter((voter) => voter.id !== id), [...learners, id])
-    const disk = must(replicas.find((replica) => replica.id === id)?.disk, 'A ready member has a disk')
-    return membership([...voters, { id, disk }], learners.filter((other) => other !== id))
+    if (step.action === 'demote')
+      return membership(
+        voters.filter((voter) => voter.id !== id),
+        [...learners, id],
+      )
+    const disk = must(
+      replicas.find((replica) => replica.id === id)?.disk,
+      'A ready member has a disk',
+    )
+    return membership(
+      [...voters, { id, disk }],
+      learners.filter((other) => other !== id),
+    )
   }
 
-  #seatOf(replica: { readonly id: number; readonly disk: number | null; readonly match: number }): Seat {
+  #seatOf(replica: {
+    readonly id: number
+    readonly disk: number | null
+    readonly match: number
+  }): Seat {
     const { driver, sessions, node } = this.#quorum
     const id = brokerIdOf(replica.id)
     const broker = node.image().broker(id)
     const voter = voterOf(driver.members, replica.id)
     const isLeader = id === this.#context.options.nodeId
-    const isCaughtUp = replica.match > 0 && replica.match >= driver.position.committed - LAG_ENTRIES_MAX
+    const isCaughtUp =
+      replica.match > 0 && replica.match >= driver.position.committed - LAG_ENTRIES_MAX
     const hasLostDisk = voter !== null && replica.disk !== null && replica.disk !== voter.disk
     const isEligible = (voter !== null && !hasLostDisk) || broker?.fenced === false
-    const isLeaving = broker === undefined ? this.#isAbandoned(id) : broker.draining || this.#isAbsent(id)
+    const isLeaving =
+      broker === undefined ? this.#isAbandoned(id) : broker.draining || this.#isAbsent(id)
     return {
       id,
       isVoter: voter !== null,

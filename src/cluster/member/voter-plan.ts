@@ -1,6 +1,6 @@
-// Chooses the voters of the metadata quorum. The goal is three voters on distinct hosts and racks. A
-// smaller cluster has one, because two voters tolerate no more failures than one and fail twice as
-// often. The function is pure and returns one step, since Raft changes one voter at a time.
+// Chooses the voters of the metadata quorum. The goal is three voters on distinct hosts and racks.
+// A smaller cluster has one, because two voters tolerate no more failures than one and fail twice
+// as often. The function is pure and returns one step, since Raft changes one voter at a time.
 
 /** The number of voters in a cluster of at least that many brokers. */
 export const VOTERS = 3
@@ -58,14 +58,17 @@ function wantedVoters(seats: readonly Seat[]): readonly Seat[] {
 
 const canVote = (seat: Seat): boolean => seat.isReady && !seat.hasLostDisk
 
-const hasMajority = (voters: readonly Seat[]): boolean => 2 * voters.filter(canVote).length > voters.length
+const hasMajority = (voters: readonly Seat[]): boolean =>
+  2 * voters.filter(canVote).length > voters.length
 
 /** Returns the next step towards the wanted voters, or null. A step keeps a working majority. */
 export function nextVoterStep(seats: readonly Seat[]): VoterStep | null {
   const voters = seats.filter((seat) => seat.isVoter)
   const wanted = wantedVoters(seats)
   if (wanted.length === 0 || !hasMajority(voters)) return null
-  const surplus = voters.filter((seat) => !wanted.includes(seat) || (seat.hasLostDisk && seat.isReady))
+  const surplus = voters.filter(
+    (seat) => !wanted.includes(seat) || (seat.hasLostDisk && seat.isReady),
+  )
   // A dead voter leaves before its replacement joins. A working voter leaves afterwards.
   const dead = surplus.find((seat) => !canVote(seat))
   if (dead !== undefined) return { action: 'demote', id: dead.id }

@@ -21,7 +21,7 @@ const MORE = Uint8Array.of(1)
 /** Receives the events of a transport. */
 export interface TransportListener {
   onMessage(message: Message): void
-  /** Called when a link that this broker dialled has opened. */
+  /** Called when a link has opened. Earlier messages in either direction may be lost. */
   onConnected(brokerId: number): void
 }
 
@@ -68,11 +68,7 @@ export class RaftTransport {
   }
 
   #dial(id: number): void {
-    const cancel = this.#peers.dial('raft', id, (link) => {
-      const handler = this.#attach(link, this.#outbound)
-      this.#listener.onConnected(id)
-      return handler
-    })
+    const cancel = this.#peers.dial('raft', id, (link) => this.#attach(link, this.#outbound))
     this.#dials.set(id, cancel)
   }
 
@@ -86,6 +82,7 @@ export class RaftTransport {
     const route = { from: raftIdOf(link.peerId), to: raftIdOf(this.#peers.selfId) }
     const pieces: Uint8Array[] = []
     links.set(link.peerId, link)
+    this.#listener.onConnected(link.peerId)
     return {
       onFrame: (frame) => {
         const pieceView = frame.subarray(1)
@@ -96,7 +93,8 @@ export class RaftTransport {
           pieces.push(new Uint8Array(pieceView))
           return
         }
-        const bytes = pieces.length === 0 ? pieceView : concatBytes([...pieces.splice(0), pieceView])
+        const bytes =
+          pieces.length === 0 ? pieceView : concatBytes([...pieces.splice(0), pieceView])
         // A newer link of the same peer may have opened and closed since.
         if (links === this.#inbound) links.set(link.peerId, link)
         this.#listener.onMessage(decodeMessage(bytes, route))

@@ -7,7 +7,13 @@ import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import type { NodeId } from '../../raft/membership.ts'
 import { decodeMembership, encodeMembership } from '../../raft/membership.ts'
-import type { AppendRequest, Entry, Message, Snapshot, SnapshotRequest } from '../../raft/messages.ts'
+import type {
+  AppendRequest,
+  Entry,
+  Message,
+  Snapshot,
+  SnapshotRequest,
+} from '../../raft/messages.ts'
 import { decode, encode } from '../../wire/codec.ts'
 import type { Field, Schema } from '../../wire/schema.ts'
 
@@ -18,13 +24,20 @@ const int64s = (...names: string[]): Field[] => names.map((name) => [name, 'int6
 const bools = (...names: string[]): Field[] => names.map((name) => [name, 'bool'])
 
 const ENTRY: readonly Field[] = [...int64s('index', 'term'), ['kind', 'string'], ['data', 'bytes']]
-const SNAPSHOT: readonly Field[] = [...int64s('index', 'term'), ['membership', 'bytes'], ['data', 'bytes']]
+const SNAPSHOT: readonly Field[] = [
+  ...int64s('index', 'term'),
+  ['membership', 'bytes'],
+  ['data', 'bytes'],
+]
 
 /** The position in this table is the type byte. Add new types at the end. */
 const FIELDS: Readonly<Record<Message['type'], readonly Field[]>> = {
   vote: [...bools('pre', 'transfer'), ...int64s('lastIndex', 'lastTerm')],
   'vote-reply': bools('pre', 'granted'),
-  append: [...int64s('prevIndex', 'prevTerm', 'commit'), ['entries', '[]struct', { fields: ENTRY }]],
+  append: [
+    ...int64s('prevIndex', 'prevTerm', 'commit'),
+    ['entries', '[]struct', { fields: ENTRY }],
+  ],
   'append-reply': [...bools('rejected'), ...int64s('index', 'hintIndex', 'hintTerm')],
   heartbeat: int64s('commit', 'commitTerm', 'round'),
   'heartbeat-reply': int64s('round'),
@@ -35,16 +48,14 @@ const FIELDS: Readonly<Record<Message['type'], readonly Field[]>> = {
 }
 
 const TYPES = Object.keys(FIELDS)
-const SCHEMAS = Object.entries(FIELDS).map(
-  ([name, fields], key): Schema<object> => ({
-    name,
-    key,
-    min: VERSION,
-    max: VERSION,
-    flexibleFrom: 0,
-    fields: [['disk', 'uint32'], ['term', 'int64'], ...fields],
-  }),
-)
+const SCHEMAS = Object.entries(FIELDS).map(([name, fields], key): Schema<object> => ({
+  name,
+  key,
+  min: VERSION,
+  max: VERSION,
+  flexibleFrom: 0,
+  fields: [['disk', 'uint32'], ['term', 'int64'], ...fields],
+}))
 
 type WireSnapshot = Omit<SnapshotRequest, 'snapshot'> & {
   readonly snapshot: Omit<Snapshot, 'membership'> & { readonly membership: Uint8Array }
@@ -67,7 +78,10 @@ export function encodeMessage(message: Message): Uint8Array {
 }
 
 /** Decodes a message. Throws FormatError if it is malformed. */
-export function decodeMessage(bytes: Uint8Array, route: { readonly from: NodeId; readonly to: NodeId }): Message {
+export function decodeMessage(
+  bytes: Uint8Array,
+  route: { readonly from: NodeId; readonly to: NodeId },
+): Message {
   const reader = new Reader(bytes)
   const schema = SCHEMAS[reader.uint8()]
   if (schema === undefined) throw new FormatError('A Raft message has an unknown type')
@@ -85,7 +99,8 @@ export function decodeMessage(bytes: Uint8Array, route: { readonly from: NodeId;
 
 function checkedEntries({ entries, prevIndex, prevTerm, term }: AppendRequest): Entry[] {
   return entries.map((entry, at) => {
-    const follows = entry.index === prevIndex + 1 + at && entry.term >= (entries[at - 1]?.term ?? prevTerm)
+    const follows =
+      entry.index === prevIndex + 1 + at && entry.term >= (entries[at - 1]?.term ?? prevTerm)
     if (!follows || entry.term > term || !ENTRY_KINDS.includes(entry.kind)) {
       throw new FormatError('A Raft append has an invalid entry')
     }

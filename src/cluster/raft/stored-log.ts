@@ -1,12 +1,17 @@
 // Prepares the metadata log in a data directory before Raft runs on it. A new log either forms a
-// quorum of one or has no members yet. Each new log gets a new disk id, so the quorum does not count
-// its votes for those of a lost one.
+// quorum of one or has no members yet. Each new log gets a new disk id, so the quorum does not
+// count its votes for those of a lost one.
 import { must } from '../../base/assert.ts'
 import { term } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Membership, NodeId } from '../../raft/membership.ts'
-import { NO_MEMBERS, decodeMembership, encodeMembership, membership } from '../../raft/membership.ts'
+import {
+  NO_MEMBERS,
+  decodeMembership,
+  encodeMembership,
+  membership,
+} from '../../raft/membership.ts'
 import type { Entry } from '../../raft/messages.ts'
 import { NO_NODE } from '../../raft/messages.ts'
 import type { RaftStorageOptions, Recovered } from './raft-storage.ts'

@@ -1,6 +1,7 @@
-// Runs controller calls on the broker that leads the metadata log. It remembers recent results, so a
-// call that is repeated after a lost response gets its first result. An administrator's change
-// responds only after the live brokers have applied it, because the client may ask any of them next.
+// Runs controller calls on the broker that leads the metadata log. It remembers recent results, so
+// a call that is repeated after a lost response gets its first result. An administrator's change
+// responds only after the live brokers have applied it, because the client may ask any of them
+// next.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { MiB } from '../../../base/units.ts'
@@ -24,7 +25,13 @@ export type MethodName = keyof ControllerApi
 
 /** The methods that brokers call for themselves. They do not wait for other brokers. */
 const INTERNAL: ReadonlySet<MethodName> = new Set([
-  'formatCluster', 'registerBroker', 'updateBroker', 'allocateProducerIds', 'settleEpochs', 'changeEpochs', 'setProperty',
+  'formatCluster',
+  'registerBroker',
+  'updateBroker',
+  'allocateProducerIds',
+  'settleEpochs',
+  'changeEpochs',
+  'setProperty',
 ])
 
 /** Serves Forward and AwaitImage. */
@@ -56,7 +63,8 @@ export class ControllerService {
     const { node, driver } = this.#quorum
     const { conditions, options } = this.#context
     // A new leader is known to its followers one commit before it can decide.
-    const isDecided = (): boolean => driver.leadership.leading || this.#quorum.leaderId !== options.nodeId
+    const isDecided = (): boolean =>
+      driver.leadership.leading || this.#quorum.leaderId !== options.nodeId
     if (!isDecided()) await conditions.wait(isDecided, options.sessionMs)
     const before = node.image()
     const result: unknown = await Reflect.apply(this.#controller[method], this.#controller, args)
@@ -97,6 +105,8 @@ export class ControllerService {
     const { version } = image
     const deadlineMs = clock.monotonicMs() + SPREAD_WAIT_MS
     const others = image.liveBrokers().filter(({ id }) => id !== peers.selfId)
-    await Promise.allSettled(others.map(({ id }) => peers.call(AWAIT_IMAGE, id, { version }, { deadlineMs })))
+    await Promise.allSettled(
+      others.map(({ id }) => peers.call(AWAIT_IMAGE, id, { version }, { deadlineMs })),
+    )
   }
 }

@@ -1,6 +1,6 @@
 // Offers the controller's methods on every broker. A call goes to the current controller, and is
-// repeated when that one fails or changes, until one deadline. It resolves once the local image shows
-// its result. Without a quorum it fails with REQUEST_TIMED_OUT.
+// repeated when that one fails or changes, until one deadline. It resolves once the local image
+// shows its result. Without a quorum it fails with REQUEST_TIMED_OUT.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../../base/errors.ts'
 import type { CallOptions } from '../../../peer/peers.ts'
@@ -16,7 +16,9 @@ import { correctRetried } from './retried-results.ts'
 
 const RETRY_FIRST_MS = 5
 const RETRY_MS_MAX = 250
-/** A call fails after this many sessions without a controller, so clients get the reason in time. */
+/**
+ * A call fails after this many sessions without a controller, so clients get the reason in time.
+ */
 const LEADERLESS_SESSIONS = 4
 /** Maximum calls in progress. Further calls get NOT_CONTROLLER, which clients retry. */
 const CALLS_MAX = 10_000
@@ -41,7 +43,10 @@ export class Forwarder {
     this.#context = context
     this.#quorum = quorum
     this.#service = service
-    const methods = CONTROLLER_METHODS.map((name) => [name, (...args: unknown[]) => this.#call(name, args)])
+    const methods = CONTROLLER_METHODS.map((name) => [
+      name,
+      (...args: unknown[]) => this.#call(name, args),
+    ])
     this.api = Object.fromEntries(methods) as ControllerApi
   }
 
@@ -58,10 +63,13 @@ export class Forwarder {
       const request = { id, method, body: encodeValues(args) }
       const { version, body } = await peers.call(FORWARD, controllerId, request, limits)
       const leftMs = limits.deadlineMs - clock.monotonicMs()
-      if (await conditions.wait(() => node.image().version >= version, leftMs)) return decodeValues(body)[0]
+      if (await conditions.wait(() => node.image().version >= version, leftMs))
+        return decodeValues(body)[0]
       throw timedOut('The change is committed, but this broker has not received it')
     })
-    return attempts === 1 ? result : correctRetried(method, args, result, { before, after: node.image() })
+    return attempts === 1
+      ? result
+      : correctRetried(method, args, result, { before, after: node.image() })
   }
 
   /** Repeats `attempt` until it succeeds. Its signal aborts when the controller changes. */
@@ -94,7 +102,10 @@ export class Forwarder {
 
   async #findController(deadlineMs: number): Promise<number> {
     const { clock, conditions, options, signal } = this.#context
-    const untilMs = Math.min(deadlineMs, clock.monotonicMs() + LEADERLESS_SESSIONS * options.sessionMs)
+    const untilMs = Math.min(
+      deadlineMs,
+      clock.monotonicMs() + LEADERLESS_SESSIONS * options.sessionMs,
+    )
     const isKnown = (): boolean => this.#quorum.leaderId !== -1
     while (!isKnown() && (await conditions.wait(isKnown, untilMs - clock.monotonicMs()))) continue
     if (signal.aborted) throw new KafkaError(ErrorCode.NOT_CONTROLLER, 'This broker is stopping')
@@ -103,7 +114,11 @@ export class Forwarder {
     throw timedOut(`The cluster has no controller: start a majority of brokers ${voters}`)
   }
 
-  async #attempt<T>(attempt: (controllerId: number, limits: CallOptions) => Promise<T>, controllerId: number, deadlineMs: number): Promise<T> {
+  async #attempt<T>(
+    attempt: (controllerId: number, limits: CallOptions) => Promise<T>,
+    controllerId: number,
+    deadlineMs: number,
+  ): Promise<T> {
     const { clock, conditions } = this.#context
     const abort = new AbortController()
     const work = attempt(controllerId, { deadlineMs, signal: abort.signal })

@@ -1,5 +1,6 @@
 // Encodes the arguments and results of controller methods as JSON, so that a new method needs no
-// schema. ControllerApi promises that they survive JSON. An older broker ignores unknown properties.
+// schema. ControllerApi promises that they survive JSON. An older broker ignores unknown
+// properties.
 import { FormatError } from '../../../base/errors.ts'
 
 /** Encodes a list of values. */

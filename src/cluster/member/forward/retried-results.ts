@@ -1,7 +1,7 @@
 // Corrects the result of a call that was repeated after a controller failover. The new controller
-// does not know that the first attempt committed, so it reports, for example, that the topic already
-// exists. If the requested change happened during the call, the caller gets a success instead. Two
-// clients that race for the same change during a failover may then both succeed.
+// does not know that the first attempt committed, so it reports, for example, that the topic
+// already exists. If the requested change happened during the call, the caller gets a success
+// instead. Two clients that race for the same change during a failover may then both succeed.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import type { ControllerApi } from '../../controller-api.ts'
 import { OK } from '../../decision.ts'
