@@ -1,0 +1,112 @@
+// The released broker fills a tiered topic and is upgraded. Under load, two brokers then join and the
+// topics get three replicas. No client may see an error, and the new brokers must copy only what the
+// bucket lacks. Finally the first broker is killed, and the others must serve every record.
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { crc32 } from 'node:zlib'
+import { Brokers, internalOf, until } from '../cluster/brokers.ts'
+import { Load, now } from '../cluster/load.ts'
+
+const { values } = parseArgs({ options: { mebibytes: { type: 'string', default: '256' } } })
+const MiB = 2 ** 20
+const RECORD_BYTES = 64 * 1024
+const SEGMENT_BYTES = 24 * MiB
+const PARTITIONS = 2
+const totalBytes = Number(values.mebibytes) * MiB
+const brokers = new Brokers(3)
+const bucket = join(brokers.directory, 'bucket')
+
+/** Unpacks the release and returns its launcher. */
+function unpackRelease(): string {
+  const root = join(brokers.directory, 'release')
+  mkdirSync(root)
+  execFileSync('sh', ['-c', 'git archive "$LANE_RELEASE" | tar -x -C "$0"', root])
+  symlinkSync(resolve('node_modules'), join(root, 'node_modules'))
+  return join(root, 'bin/stratalog')
+}
+
+function segmentBytesIn(directory: string): number {
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.seg'))
+    .reduce(
+      (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
+      0,
+    )
+}
+
+/** Writes the bulk records and returns their checksum. */
+async function fill(release: string): Promise<number> {
+  const file = join(brokers.directory, 'bulk')
+  let checksum = 0
+  for (let partition = 0; partition < PARTITIONS; partition++) {
+    for (let bytes = 0; bytes < totalBytes / PARTITIONS; bytes += RECORD_BYTES) {
+      const value = randomBytes(RECORD_BYTES)
+      checksum += crc32(value)
+      appendFileSync(file, value)
+    }
+    const source = ['--file', file, '--record-bytes', `${RECORD_BYTES}`]
+    await brokers.cli(
+      ['produce', 'tiered', '--key', 'bulk', '--partition', `${partition}`, ...source],
+      release,
+    )
+    rmSync(file)
+  }
+  await until('the uploads', () => {
+    const missing = totalBytes - segmentBytesIn(bucket)
+    return missing > PARTITIONS * SEGMENT_BYTES ? [`${missing} bytes`] : []
+  })
+  return checksum
+}
+
+await brokers.run(async () => {
+  const release = unpackRelease()
+  brokers.launch(1, release, [])
+  await brokers.ready([1])
+  const tiering = ['remote.storage.enable=true', `segment.bytes=${SEGMENT_BYTES}`]
+  const partitions = [
+    ...(await brokers.createTopic('tiered', { partitions: PARTITIONS, replicas: 1 }, tiering)),
+    ...(await brokers.createTopic('local', { partitions: 1, replicas: 1 })),
+  ]
+  const checksum = await fill(release)
+  await brokers.stop([1], 'SIGTERM')
+  brokers.start([1], [])
+  await brokers.ready([1])
+  const load = new Load(brokers, { partitions, rate: 200, settings: {} })
+  await load.start()
+
+  const startMs = now()
+  const archivedBytes = segmentBytesIn(bucket)
+  brokers.start([2, 3], ['--join', internalOf(1)])
+  await brokers.ready()
+  for (const topic of ['tiered', 'local'])
+    await brokers.cli(['topic', 'alter', topic, '--replicas', '3'])
+  await until('three replicas of every partition', async () => {
+    const small: string[] = []
+    const { image } = await brokers.healthy()
+    image.forEachPartition(({ copyset }, { name }) => copyset.length < 3 && small.push(name))
+    return small
+  })
+  const growthMs = Math.round(now() - startMs)
+  await load.progress()
+  const failed = load.operations.find(({ outcome }) => outcome !== 'ok')
+  if (failed !== undefined) throw new Error(`A client saw an error: ${JSON.stringify(failed)}`)
+
+  await brokers.stop([1], 'SIGKILL')
+  await load.progress()
+  const operations = await load.finish()
+  if (load.bulkChecksum !== checksum) throw new Error('The records of the release have changed')
+  // A clean stop moves all records from the journal to the segments.
+  await brokers.stop([2, 3], 'SIGTERM')
+  const copiedBytes = [2, 3].map((id) => segmentBytesIn(brokers.diskOf(id)))
+  // A record of the load takes less than 300 bytes on average.
+  const unarchivedBytes = totalBytes - archivedBytes + load.operations.length * 300
+  if (copiedBytes.some((bytes) => bytes === 0 || bytes > unarchivedBytes + MiB)) {
+    throw new Error(
+      `The bucket lacks ${unarchivedBytes} bytes, but the disks hold ${copiedBytes.join()}`,
+    )
+  }
+  return { lane: 'cluster-growth', totalBytes, archivedBytes, copiedBytes, growthMs, operations }
+})

@@ -1,0 +1,192 @@
+// Broker processes on the private network, and the frame of a cluster lane. A lane fails if a broker
+// exits by itself or if a wait times out. It then keeps its directory, which has every broker's log.
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { appendFileSync, closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { Client } from '../../../src/cli/client/client.ts'
+import { type Survey, surveyCluster } from '../../../src/cli/client/cluster.ts'
+import { partitionHealth } from '../../../src/cli/commands/cluster/health.ts'
+import { addressOf, createNetwork, onHost } from './network.ts'
+
+const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
+const WAIT_MS_MAX = 90_000
+const KAFKA_PORT = 9092
+
+/** A broker's address for clients. */
+export const kafkaOf = (id: number): string => `${addressOf(id)}:${KAFKA_PORT}`
+/** A broker's address for other brokers. */
+export const internalOf = (id: number): string => `${addressOf(id)}:9192`
+
+interface Running {
+  readonly child: ChildProcess
+  isReady: boolean
+  mayExit: boolean
+}
+
+/** The brokers of one lane. Their ids start at 1. */
+export class Brokers {
+  readonly ids: readonly number[]
+  readonly directory: string = mkdtempSync(join(tmpdir(), 'stratalog-cluster-'))
+  /** Settings for every later start, as `key=value`. */
+  readonly settings: string[] = ['network.unauthenticated.allow=true']
+  readonly #running = new Map<number, Running>()
+
+  constructor(count: number) {
+    this.ids = Array.from({ length: count }, (_, index) => index + 1)
+  }
+
+  /** Runs a lane, prints its result as one line of JSON, and exits. */
+  async run(lane: () => Promise<object>): Promise<never> {
+    process.on('uncaughtException', (error) => this.#fail(error))
+    // The first process of a namespace ignores signals that it does not handle.
+    for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => this.#fail(signal))
+    createNetwork(this.ids)
+    writeFileSync(join(this.directory, 'key'), randomUUID(), { mode: 0o600 })
+    console.log(JSON.stringify(await lane()))
+    await this.stop(this.ids, 'SIGKILL')
+    rmSync(this.directory, { recursive: true })
+    process.exit(0)
+  }
+
+  /** Adds a line to the lane's own log. */
+  note(text: string): void {
+    appendFileSync(join(this.directory, 'lane.log'), `${new Date().toISOString()} ${text}\n`)
+  }
+
+  /** The directory that stands for a broker's disk. */
+  diskOf(id: number): string {
+    return join(this.directory, `disk${id}`)
+  }
+
+  /** Starts members of a cluster. By default all brokers found it together. Does not wait. */
+  start(ids: readonly number[], discovery?: readonly string[]): void {
+    const peers = discovery ?? this.ids.flatMap((id) => ['--peer', `${id}@${internalOf(id)}`])
+    const key = ['--cluster-key-file', join(this.directory, 'key')]
+    for (const id of ids) {
+      this.launch(id, LAUNCHER, [
+        '--internal',
+        internalOf(id),
+        '--set',
+        `host.label=host${id}`,
+        ...key,
+        ...peers,
+      ])
+    }
+  }
+
+  /** Starts a broker of any version. Does not wait. */
+  launch(id: number, launcher: string, flags: readonly string[]): void {
+    const [command = '', ...args] = [
+      ...[...onHost(id), launcher, 'start', '--node-id', `${id}`, '--kafka', kafkaOf(id)],
+      ...['--data-dir', join(this.diskOf(id), 'data'), '--http', `${addressOf(id)}:8080`],
+      ...['--store', `file://${this.directory}/bucket`, ...flags],
+      ...this.settings.flatMap((setting) => ['--set', setting]),
+    ]
+    const log = openSync(join(this.directory, `broker${id}.log`), 'a')
+    const child = spawn(command, args, { stdio: ['ignore', 'pipe', log] })
+    closeSync(log)
+    const running = { child, isReady: false, mayExit: false }
+    this.#running.set(id, running)
+    this.note(`broker ${id} starts`)
+    child.stdout?.on('data', (data) => (running.isReady ||= String(data).includes('ready ')))
+    child.on('exit', (code, signal) => {
+      this.#running.delete(id)
+      this.note(`broker ${id} exits with ${code ?? signal}`)
+      const isClean = child.killed && (code === 0 || signal === 'SIGTERM' || signal === 'SIGKILL')
+      if (!isClean && !running.mayExit) this.#fail(`Broker ${id} exited with ${code ?? signal}`)
+    })
+  }
+
+  /** Allows the running brokers to exit with an error, because their disks are about to fail. */
+  expectExits(): void {
+    for (const running of this.#running.values()) running.mayExit = true
+  }
+
+  signal(ids: readonly number[], signal: NodeJS.Signals): void {
+    for (const id of ids) this.#running.get(id)?.child.kill(signal)
+  }
+
+  async stop(ids: readonly number[], signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    this.signal(ids, signal)
+    await until(`an exit after ${signal}`, () => ids.filter((id) => this.#running.has(id)))
+  }
+
+  async ready(ids: readonly number[] = this.ids): Promise<void> {
+    await until('the ready line', () => ids.filter((id) => this.#running.get(id)?.isReady !== true))
+  }
+
+  /** Waits until all brokers are up and all replicas are whole and caught up. */
+  async healthy(): Promise<Survey> {
+    await this.ready()
+    let survey = await this.survey()
+    await until('a healthy cluster', async () => {
+      const problems = this.#problemsOf(survey)
+      if (problems.length > 0) survey = await this.survey()
+      return problems
+    })
+    return survey
+  }
+
+  /** The state of the cluster, as `cluster status` sees it. */
+  async survey(): Promise<Survey> {
+    const address = { host: addressOf(1), port: KAFKA_PORT }
+    const client = await Client.connect(address, new AbortController().signal)
+    return surveyCluster(client).finally(() => client.close())
+  }
+
+  /** Runs a command against broker 1 and returns its output. */
+  async cli(args: readonly string[], launcher: string = LAUNCHER): Promise<string> {
+    return (await promisify(execFile)(launcher, [...args, '--bootstrap', kafkaOf(1)])).stdout
+  }
+
+  /** Creates a topic and returns the names of its partitions, such as `orders-0`. */
+  async createTopic(
+    name: string,
+    size: { partitions: number; replicas: number },
+    settings: readonly string[] = [],
+  ): Promise<string[]> {
+    const counts = ['--partitions', `${size.partitions}`, '--replicas', `${size.replicas}`]
+    await this.cli([
+      'topic',
+      'create',
+      name,
+      ...counts,
+      ...settings.flatMap((one) => ['--config', one]),
+    ])
+    return Array.from({ length: size.partitions }, (_, index) => `${name}-${index}`)
+  }
+
+  #problemsOf(survey: Survey): string[] {
+    const unhealthy = partitionHealth(survey).filter(({ state }) => state !== 'healthy')
+    return [
+      ...this.ids.filter((id) => !survey.reports.has(id)).map((id) => `broker ${id} is down`),
+      ...((survey.quorum?.caughtUp.length ?? 0) < 3
+        ? ['fewer than three voters have caught up']
+        : []),
+      ...unhealthy.map(({ topic, ...health }) => `${topic.name} ${JSON.stringify(health)}`),
+    ]
+  }
+
+  #fail(error: unknown): never {
+    console.error('FAIL ', error, `\nThe logs and data are kept in ${this.directory}`)
+    process.exit(1)
+  }
+}
+
+/** Polls until `pending` returns an empty list. A timeout names the first items of the list. */
+export async function until(
+  what: string,
+  pending: () => unknown[] | Promise<unknown[]>,
+): Promise<void> {
+  const deadlineMs = performance.now() + WAIT_MS_MAX
+  for (let items = await pending(); items.length > 0; items = await pending()) {
+    if (performance.now() > deadlineMs) {
+      throw new Error(`Timed out waiting for ${what}: ${items.slice(0, 6).join(', ')}`)
+    }
+    await pause(20)
+  }
+}

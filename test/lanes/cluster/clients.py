@@ -1,0 +1,163 @@
+# librdkafka clients for the cluster lanes. They run until standard input closes and then read every
+# partition once more. Each output line is an operation of test/history/history.ts, an error that the
+# application saw, or the checksum of the bulk records. The argument is `LoadOptions` of load.ts.
+import itertools
+import json
+import os
+import sys
+import threading
+import time
+import traceback
+import zlib
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+
+options = json.loads(sys.argv[1])
+settings = {'bootstrap.servers': options['bootstrap'], **options['settings']}
+stopping = threading.Event()
+output = threading.Lock()
+PADDING = ' ' * 3000
+
+
+def now():
+    return time.monotonic() * 1000
+
+
+def emit(**fields):
+    with output:
+        sys.stdout.write(json.dumps(fields) + '\n')
+        sys.stdout.flush()
+
+
+def record(kind, partition, invoked, outcome='ok', **fields):
+    emit(kind=kind, client='librdkafka', partition=partition, invokedAt=invoked, completedAt=now(),
+         outcome=outcome, **fields)
+
+
+def place(name, offset=0):
+    topic, index = name.rsplit('-', 1)
+    return TopicPartition(topic, int(index), offset)
+
+
+def name_of(message):
+    return f'{message.topic()}-{message.partition()}'
+
+
+def seen(message):
+    return {'offset': message.offset(), 'value': message.value().decode().rstrip()}
+
+
+def consumer(group, **more):
+    return Consumer({**settings, 'group.id': group, 'enable.auto.commit': False,
+                     'auto.offset.reset': 'error', 'fetch.wait.max.ms': 100,
+                     'fetch.error.backoff.ms': 50, 'fetch.queue.backoff.ms': 10, **more})
+
+
+def produce():
+    producer = Producer({**settings, 'enable.idempotence': True, 'acks': 'all', 'linger.ms': 0})
+
+    def send(name, value, padding):
+        invoked = now()
+
+        def done(error, message):
+            if error:
+                emit(kind='error', text=f'send to {name}: {error}')
+            # The response to a duplicate need not have an offset.
+            known = {} if error or message.offset() is None else {'offset': message.offset()}
+            record('send', name, invoked, 'unknown' if error else 'ok', value=value, **known)
+
+        to = place(name)
+        producer.produce(to.topic, value + padding, partition=to.partition, on_delivery=done)
+
+    start = now()
+    for n in itertools.count():
+        if stopping.is_set():
+            break
+        for name in options['partitions']:
+            send(name, f'r{n}', PADDING if n % 16 == 0 else '')
+        producer.poll(0)
+        while (left := start + n * 1000 / options['rate'] - now()) > 0:
+            producer.poll(max(left, 1) / 1000)
+    producer.flush()
+
+
+def follow():
+    reader = consumer('follow')
+    reader.assign([place(name) for name in options['partitions']])
+    while not stopping.is_set():
+        invoked = now()
+        polled = {}
+        for message in reader.consume(1000, 0.1):
+            if message.error():
+                emit(kind='error', text=f'poll of {name_of(message)}: {message.error()}')
+            elif message.key() is None:
+                polled.setdefault(name_of(message), []).append(seen(message))
+        for name, records in polled.items():
+            record('poll', name, invoked, records=records)
+    reader.close()
+
+
+def read_commit(member, **fields):
+    name, invoked = options['partitions'][0], now()
+    [result] = member.committed([place(name)], 30)
+    if result.error:
+        raise KafkaException(result.error)
+    record('committed', name, invoked, group='commits', offset=max(result.offset, -1), **fields)
+
+
+def commit():
+    member = consumer('commits')
+    name = options['partitions'][0]
+    for offset in itertools.count(1):
+        if stopping.wait(0.1):
+            break
+        invoked, outcome = now(), 'ok'
+        try:
+            read_commit(member, mayBeStale=options.get('hasStaleLeaders', False))
+            [result] = member.commit(offsets=[place(name, offset)], asynchronous=False)
+            if result.error:
+                raise KafkaException(result.error)
+        except KafkaException:
+            outcome = 'unknown'
+        record('commit', name, invoked, outcome, group='commits', offset=offset)
+    read_commit(member)
+    member.close()
+
+
+def read_all():
+    invoked, checksum = now(), 0
+    unread = {name: [] for name in options['partitions'] + options.get('lossy', [])}
+    reader = consumer('final', **{'enable.partition.eof': True})
+    reader.assign([place(name) for name in unread])
+    while unread:
+        for message in reader.consume(1000, 0.1):
+            name = name_of(message)
+            if message.error() and message.error().code() != KafkaError._PARTITION_EOF:
+                raise KafkaException(message.error())
+            if name not in unread:
+                continue
+            if message.error():
+                record('final-read', name, invoked, records=unread.pop(name))
+            elif message.key() is None:
+                unread[name].append(seen(message))
+            else:
+                checksum += zlib.crc32(message.value())
+    emit(kind='bulk', checksum=checksum)
+    reader.close()
+
+
+def crash(failure):
+    traceback.print_exception(failure.exc_value)
+    os._exit(1)
+
+
+threading.excepthook = crash
+jobs = [produce] if options.get('onlyProduces') else [produce, follow, commit]
+threads = [threading.Thread(target=job) for job in jobs]
+for thread in threads:
+    thread.start()
+sys.stdin.read()
+stopping.set()
+for thread in threads:
+    thread.join()
+read_all()

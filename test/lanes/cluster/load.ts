@@ -1,0 +1,172 @@
+// Load from real Kafka clients, and the verdict on their history. librdkafka produces, consumes and
+// commits offsets in a Python process. kafkajs produces in this one. Both use the monotonic clock.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { openSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as pause } from 'node:timers/promises'
+import { Kafka, logLevel, type Producer } from 'kafkajs'
+import { must } from '../../../src/base/assert.ts'
+import { checkHistory, describeAnomaly } from '../../history/check.ts'
+import type { Operation } from '../../history/history.ts'
+import { type Brokers, kafkaOf, until } from './brokers.ts'
+
+/** librdkafka settings. */
+export type Settings = Readonly<Record<string, number | string>>
+
+/** Short backoffs. They suffice when a dead broker's connections are reset. */
+export const QUICK_RETRIES: Settings = {
+  'reconnect.backoff.ms': 20,
+  'reconnect.backoff.max.ms': 100,
+  'retry.backoff.ms': 20,
+  'retry.backoff.max.ms': 100,
+  'topic.metadata.refresh.fast.interval.ms': 20,
+}
+
+/** Short timeouts as well. By default librdkafka waits a minute for a silent broker. */
+export const QUICK_TIMEOUTS: Settings = {
+  ...QUICK_RETRIES,
+  'socket.timeout.ms': 1100,
+  'socket.connection.setup.timeout.ms': 1000,
+  'topic.metadata.refresh.interval.ms': 250,
+  'metadata.max.age.ms': 900_000,
+}
+
+/** What the clients do. */
+export interface LoadOptions {
+  /** Names such as `orders-0`. Records with a key are bulk data and only enter a checksum. */
+  readonly partitions: readonly string[]
+  /** Partitions that may lose records. Only kafkajs writes to them, without retries. */
+  readonly lossy?: readonly string[]
+  /** Records a second that librdkafka sends to each partition. */
+  readonly rate: number
+  readonly settings: Settings
+  /** Whether librdkafka's producer is the only client. */
+  readonly onlyProduces?: boolean
+  /** Whether clients can reach a deposed leader, which may serve an old group offset. */
+  readonly hasStaleLeaders?: boolean
+}
+
+type Line = Operation | { kind: 'error'; text: string } | { kind: 'bulk'; checksum: number }
+
+/** Milliseconds on the clock of the history. */
+export const now = (): number => Number(process.hrtime.bigint()) / 1e6
+
+/** The clients of one lane. */
+export class Load {
+  readonly operations: Operation[] = []
+  /** The sum of the CRC-32 of the bulk records in the final read. */
+  bulkChecksum = 0
+  readonly #brokers: Brokers
+  readonly #options: LoadOptions
+  /** For each partition, when the latest acknowledged record was sent. */
+  readonly #sentAt = new Map<string, number>()
+  readonly #errors: string[] = []
+  readonly #active = new Set<string>()
+  #python: ChildProcess | null = null
+  #isStopping = false
+
+  constructor(brokers: Brokers, options: LoadOptions) {
+    this.#brokers = brokers
+    this.#options = options
+  }
+
+  async start(): Promise<void> {
+    const { ids, directory } = this.#brokers
+    const { partitions, lossy = [], onlyProduces = false } = this.#options
+    const options = JSON.stringify({ ...this.#options, bootstrap: ids.map(kafkaOf).join() })
+    const command = must(process.env['LANE_PYTHON'], 'isolate.sh names the interpreter')
+    const python = spawn(command, [join(import.meta.dirname, 'clients.py'), options], {
+      stdio: ['pipe', 'pipe', openSync(join(directory, 'librdkafka.log'), 'a')],
+    })
+    this.#python = python
+    python.on('close', (code) => {
+      if (code !== 0) throw new Error('The Python clients failed. See librdkafka.log.')
+      this.#python = null
+    })
+    const lines = createInterface({ input: must(python.stdout, 'The output is a pipe') })
+    lines.on('line', (line) => this.#take(JSON.parse(line) as Line))
+    const shared = onlyProduces ? [] : partitions.filter((name) => name.endsWith('-0'))
+    for (const name of [...shared, ...lossy]) void this.#produce(name, !lossy.includes(name))
+    await this.progress()
+  }
+
+  /** Waits until every partition has acknowledged a record that was sent after this call. */
+  async progress(): Promise<void> {
+    const { partitions, lossy = [] } = this.#options
+    const sinceMs = now()
+    const isStuck = (name: string): boolean => (this.#sentAt.get(name) ?? 0) < sinceMs
+    await until('an acknowledgement', () => [...partitions, ...lossy].filter(isStuck))
+  }
+
+  /** Excuses the loss of the records that were sent to lossy partitions so far. */
+  declareLoss(): void {
+    const times = { invokedAt: now(), completedAt: now() }
+    for (const partition of this.#options.lossy ?? []) {
+      this.#take({ kind: 'declared-loss', client: 'lane', partition, outcome: 'ok', ...times })
+    }
+  }
+
+  /** Stops the clients and counts their operations. Throws on anomalies and client errors. */
+  async finish(): Promise<Record<string, number>> {
+    this.#isStopping = true
+    await until('the last kafkajs send', () => [...this.#active])
+    this.#python?.stdin?.end()
+    await until('the final read', () => (this.#python === null ? [] : ['librdkafka']))
+    const problems = [...checkHistory(this.operations).map(describeAnomaly), ...this.#errors]
+    if (problems.length > 0) {
+      const lines = this.operations.map((operation) => JSON.stringify(operation))
+      writeFileSync(join(this.#brokers.directory, 'history.jsonl'), lines.join('\n'))
+      throw new Error(`${problems.length} problems:\n${problems.slice(0, 20).join('\n')}`)
+    }
+    const counts: Record<string, number> = {}
+    for (const { client, kind, outcome } of this.operations) {
+      const key = `${client} ${kind} ${outcome}`
+      counts[key] = (counts[key] ?? 0) + 1
+    }
+    return counts
+  }
+
+  #take(line: Line): void {
+    if (line.kind === 'bulk') {
+      this.bulkChecksum = line.checksum
+    } else if (line.kind === 'error') {
+      this.#errors.push(line.text)
+      this.#brokers.note(line.text)
+    } else {
+      this.operations.push(line)
+      if (line.kind === 'send' && line.outcome === 'ok')
+        this.#sentAt.set(line.partition, line.invokedAt)
+    }
+  }
+
+  async #produce(partition: string, idempotent: boolean): Promise<void> {
+    const [topic = '', index] = partition.split('-')
+    const retry = { retries: idempotent ? 1_000_000 : 0, initialRetryTime: 50, maxRetryTime: 200 }
+    const brokers = this.#brokers.ids.map(kafkaOf)
+    const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, requestTimeout: 2000, retry })
+    let producer: Producer | null = null
+    this.#active.add(partition)
+    for (let n = 0; !this.#isStopping; n++) {
+      const value = `k${n}`
+      const send = { kind: 'send', client: 'kafkajs', partition, value, invokedAt: now() } as const
+      try {
+        if (producer === null) await (producer = kafka.producer({ idempotent, retry })).connect()
+        const [ack] = await producer.send({
+          topic,
+          messages: [{ value, partition: Number(index) }],
+        })
+        this.#take({ ...send, offset: Number(ack?.baseOffset), outcome: 'ok', completedAt: now() })
+      } catch (error) {
+        this.#take({ ...send, outcome: 'unknown', completedAt: now() })
+        if (idempotent) this.#brokers.note(`kafkajs send to ${partition}: ${String(error)}`)
+        // kafkajs would give the next record the same sequence number.
+        await producer?.disconnect()
+        producer = null
+      }
+      await pause(50)
+    }
+    await producer?.disconnect()
+    this.#active.delete(partition)
+  }
+}
