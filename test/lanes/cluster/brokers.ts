@@ -1,5 +1,6 @@
 // Broker processes on the private network, and the frame of a cluster lane. A lane fails if a broker
 // exits by itself or if a wait times out. It then keeps its directory, which has every broker's log.
+// With LANE_KEEP set, a lane that passes keeps it too.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { appendFileSync, closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
@@ -48,7 +49,7 @@ export class Brokers {
     writeFileSync(join(this.directory, 'key'), randomUUID(), { mode: 0o600 })
     console.log(JSON.stringify(await lane()))
     await this.stop(this.ids, 'SIGKILL')
-    rmSync(this.directory, { recursive: true })
+    if (process.env['LANE_KEEP'] === undefined) rmSync(this.directory, { recursive: true })
     process.exit(0)
   }
 

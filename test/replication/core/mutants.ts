@@ -169,7 +169,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'start-by-offset': unsafe(
     scripted(
       `${DIVERGE} 2, then wait 0 without 0 1, then wait 0 without 0 2, then elect 0 without 1 2, ` +
-        'then wait 0 without 1, elect 1 without 0',
+        'then wait 0 without 1, restart 2 without 0 1, then restart 0 without 0, ' +
+        'then elect 1 without 0',
     ),
     core('sender', ' || message.lastEpoch !== state.assignment.epoch', ''),
     core('quorum', 'log.heldEpoch === epoch || isSole', 'true'),
