@@ -519,8 +519,9 @@ export class PartitionTier {
     const { log } = this
     const { manifest } = this
     if (manifest === null || !log.settings.deletes) return log.logStart
-    // A copy from an earlier period of leadership omits segments, whose age is then unknown.
-    if (!this.#isLoaded && this.#isStale(manifest)) return log.logStart
+    // An old local copy, or the manifest of another bucket, omits segments of unknown age.
+    const isTrusted = this.#isLoaded && this.#primary.tierStore.hold === null
+    if (!isTrusted && this.#isStale(manifest)) return log.logStart
     const { loadPage } = this.#reader
     try {
       return await expiredTo(manifest, log.segments, log.settings, nowMs, log.logStart, loadPage)

@@ -11,7 +11,7 @@ test('read() waits until it is settled whether the last append is part of the lo
   const { store } = harness
   const log = harness.at(0)
   const leader = soleLeader(store, log, { ...RULES, compression: 'producer' })
-  const found = { byName: () => ({}), lead: () => Promise.resolve(leader) }
+  const found = { byName: () => ({ leaders: [leader] }), lead: () => Promise.resolve(leader) }
   const offsets = offsetsLog(found as unknown as Partitions, harness.clock, {
     timeoutMs: () => 5000,
     batchBytesMax: () => 1_048_588,

@@ -1,5 +1,8 @@
 // Implements the group coordinator's log on the partitions of `__consumer_offsets`. Appends resolve
 // once acknowledged. Reads run to the high watermark. Trimming deletes records that were rewritten.
+//
+// As in Kafka, lost leadership (`fenced`) reaches clients as NOT_COORDINATOR. Too few replicas and
+// timeouts (`retry`) reach them as COORDINATOR_NOT_AVAILABLE.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, offset } from '../../base/units.ts'
@@ -26,7 +29,7 @@ export const offsetsLog = (
 ): OffsetsLog => ({
   batchBytesMax,
   append: async (index, batch) => {
-    const leader = await leaderOf(partitions, index)
+    const leader = await currentLeader(partitions, index)
     const { code, baseOffset, endOffset } = leader.appendOwn(batch)
     if (code !== 0) throw toError(code)
     await new Promise<void>((resolve, reject) => {
@@ -39,17 +42,31 @@ export const offsetsLog = (
   },
   read: (index, from) => readAll(partitions, index, from),
   trim: async (index, before) => {
-    const leader = await leaderOf(partitions, index)
+    const leader = await currentLeader(partitions, index)
     await leader.deleteRecords(offset(before))
   },
 })
 
-async function leaderOf(partitions: Partitions, index: number): Promise<Leader> {
-  const topic = partitions.byName(OFFSETS_TOPIC)
-  const leader = topic === null ? undefined : await partitions.lead(topic, index)
-  if (leader !== undefined) return leader
-  throw new OperatingError('fenced', `Partition ${index} of ${OFFSETS_TOPIC} is not led here`)
+/** Picks the leader before waiting. A later one may have records that the caller has not loaded. */
+async function currentLeader(partitions: Partitions, index: number): Promise<Leader> {
+  const leader = partitions.byName(OFFSETS_TOPIC)?.leaders[index]
+  if (leader === undefined) throw notLeading(index)
+  await leader.pending
+  return leader
 }
+
+/** Waits briefly for the epoch to open. Until then the log may lack committed records. */
+async function openLeader(partitions: Partitions, index: number): Promise<Leader> {
+  const topic = partitions.byName(OFFSETS_TOPIC)
+  if (topic === null) throw notLeading(index)
+  const leader = await partitions.lead(topic, index)
+  if (leader?.isOpen === true) return leader
+  if (!partitions.isBroken(topic.id, index)) throw notLeading(index)
+  throw new OperatingError('corrupt', `Cannot open the log of ${OFFSETS_TOPIC}-${index}`)
+}
+
+const notLeading = (index: number): OperatingError =>
+  new OperatingError('fenced', `Partition ${index} of ${OFFSETS_TOPIC} is not led here`)
 
 const toError = (code: number): OperatingError =>
   new OperatingError(
@@ -62,7 +79,7 @@ async function* readAll(
   index: number,
   from: number,
 ): AsyncGenerator<Uint8Array> {
-  const leader = await leaderOf(partitions, index)
+  const leader = await openLeader(partitions, index)
   const { highWatermark: end, logEnd } = leader.offsets
   if (end < logEnd) {
     // A timed-out append may still commit. Loading now would miss a record that a later restart
@@ -73,6 +90,7 @@ async function* readAll(
   while (at < end) {
     const read = await leader.read(at, { maxBytes: MiB, atLeastOne: true, isolation: 0 })
     try {
+      if (!leader.isOpen) throw notLeading(index)
       if (read.code !== 0) throw toError(read.code)
       if (read.bytes === 0) return
       yield concatBytes(read.parts)

@@ -1,6 +1,5 @@
 // Connects a broker to its object stores. It runs the tier, cluster snapshots, the scrubber, intake
 // drains and the cleanup of deleted topics.
-import { offset } from '../../base/units.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -263,16 +262,12 @@ async function openCache(ports: TieringPorts, settings: Settings): Promise<Block
   return new LayeredCache(memory, diskCache)
 }
 
-/** Yields the open partitions that have archiving enabled. */
+/** Yields the partitions that have archiving enabled and an open epoch on this broker. */
 function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
   for (const leader of partitions.open()) {
     const { tier, log } = leader
-    if (tier === null || log.closed || log.settings.archive === null) continue
-    const limit = (): ReturnType<TieredPartition['limit']> => {
-      const { highWatermark, lastStable } = leader.offsets
-      return offset(Math.min(highWatermark, lastStable))
-    }
-    yield { tier, limit }
+    if (tier === null || tier.isGone || !leader.isOpen || log.settings.archive === null) continue
+    yield { tier, limit: () => leader.archiveLimit }
   }
 }
 
