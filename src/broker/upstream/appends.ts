@@ -47,7 +47,8 @@ const MESSAGES: Readonly<Record<number, string>> = {
     'The sequence number is out of order for this producer: send the missing records first',
   [ErrorCode.INVALID_PRODUCER_EPOCH]:
     'A producer with the same id and a newer epoch has taken over: stop this one',
-  [ErrorCode.NOT_ENOUGH_REPLICAS]: 'Too few replicas of the partition are running: start the missing brokers, then retry',
+  [ErrorCode.NOT_ENOUGH_REPLICAS]:
+    'Too few replicas of the partition are running: start the missing brokers, then retry',
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'This broker no longer leads the partition: retry',
 }
 
@@ -77,6 +78,7 @@ export class Appends {
     const leader = found instanceof Promise ? await found : found
     // Check again after each wait. Other waiters may have refilled the write cache.
     while (partitions.store.pressed) await this.#awaitCapacity(deadlineMs, signal)
+    if (leader.pending !== null) await leader.pending
     waits.check(signal)
     if (!isFromIntake && continuesNamedProducer(batch)) this.#checkIntakeOrder(leader, batch)
     metrics.requests.value++

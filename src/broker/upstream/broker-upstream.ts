@@ -26,7 +26,7 @@ import { Appends } from './appends.ts'
 import type { AppendOptions, AppendsDeps } from './appends.ts'
 import { Groups } from './groups.ts'
 import type { GroupsDeps } from './groups.ts'
-import { leaderOf, topicNamed, unknownTopic } from './partition-lookup.ts'
+import { checkCurrent, leaderOf, topicNamed, unknownTopic } from './partition-lookup.ts'
 import { Reads, boundsOf, withArchiveDeadline } from './reads.ts'
 import type { ReadsDeps } from './reads.ts'
 import { isAlone } from './router.ts'
@@ -148,6 +148,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
     const { partitions } = this.#deps
     const leader = await leaderOf(partitions, topicNamed(partitions, of.topic), of.partition)
     await leader.readable()
+    await checkCurrent(leader)
     const { logStart, localStart } = leader.log
     return { ...boundsOf(leader), ...(localStart > logStart && { localStart }) }
   }
@@ -157,6 +158,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
     const { partitions, clock } = this.#deps
     const leader = await leaderOf(partitions, topicNamed(partitions, of.topic), of.partition)
     await leader.readable()
+    await checkCurrent(leader)
     try {
       const found = await withArchiveDeadline(clock, leader, call, () =>
         leader.findTimestamp(timestampMs, 0),

@@ -40,7 +40,22 @@ export function leaderOf(
   index: number,
 ): Leader | Promise<Leader> {
   if (topic.dead) throw unknownTopic()
-  return topic.leaders[index] ?? openLeader(partitions, topic, index)
+  const leader = topic.leaders[index]
+  return leader?.isOpen === true ? leader : openLeader(partitions, topic, index)
+}
+
+/**
+ * Checks that the leader's offsets include all that clients have seen: its epoch is open, and its
+ * `read.quorum` agrees. Returns null if no wait is needed. Throws LEADER_NOT_AVAILABLE.
+ */
+export function checkCurrent(leader: Leader): Promise<void> | null {
+  const check = (isCurrent: boolean): void => {
+    if (isCurrent) return
+    const text = 'The leader is waiting for other replicas: retry, and start any that are down'
+    throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, text)
+  }
+  check(leader.isOpen)
+  return leader.confirm()?.then(check) ?? null
 }
 
 async function openLeader(

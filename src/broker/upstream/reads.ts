@@ -19,7 +19,7 @@ import type { FetchLimits, ReadOutcome } from '../../replication/partition.ts'
 import { attemptWithin } from '../../tier/store/attempt.ts'
 import type { ResponseMemory } from '../kafka/response-memory.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
-import { leaderOf } from './partition-lookup.ts'
+import { checkCurrent, leaderOf } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 import { wholeBatches } from '../../record/whole-batches.ts'
 
@@ -68,6 +68,8 @@ export class Reads {
       waits.check(signal)
       const found = leaderOf(partitions, topic, index)
       const leader = found instanceof Promise ? await found : found
+      const checking = checkCurrent(leader)
+      if (checking !== null) await checking
       const { logStart, highWatermark, logEnd } = leader.offsets
       if (from < logStart || from > logEnd) throw outOfRange(leader)
       if (from < highWatermark) {

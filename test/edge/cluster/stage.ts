@@ -1,0 +1,147 @@
+// Puts the HTTP ports of a simulated cluster behind a `fetch`. A request to a stopped broker is
+// refused, one to a paused broker hangs, and one whose broker dies meanwhile is reset.
+import type { Hono } from 'hono'
+import { expect } from 'vitest'
+import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
+import { standaloneDeps, type StandaloneOptions } from '../../../edge/standalone-gateway.ts'
+import type { Fetch } from '../../../edge/upstream/discovery.ts'
+import type { Broker } from '../../../src/broker/broker.ts'
+import { createHttpApp, type HttpApp } from '../../../src/broker/http/app.ts'
+import { createCompression } from '../../../src/platform/compression.ts'
+import { createCrypto } from '../../../src/platform/crypto.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
+import type { Machine } from '../../simulator/machine.ts'
+
+/** Sends a request to one gateway. */
+export type Http = (path: string, init?: RequestInit) => Promise<Response>
+
+/** The routes of the topic `orders`, whose partition N is led by broker N + 1 at first. */
+export const ORDERS = '/v1/topics/orders'
+
+/** Produces one value, with the value as its idempotency key if `isKeyed`. */
+export const post = (
+  http: Http,
+  partition: number,
+  value: string,
+  isKeyed = false,
+): Promise<Response> =>
+  http(`${ORDERS}/records?partition=${partition}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', ...(isKeyed && { 'idempotency-key': value }) },
+    body: JSON.stringify({ value }),
+  })
+
+/** Extracts the record values from the text of a response. */
+export const valuesOf = (text: string): string[] =>
+  [...text.matchAll(/"value":"([^"]*)"/g)].map(([, value = '']) => value)
+
+/** Collects the text of a streaming response as it arrives. */
+export function collect({ body }: Response): { text: string } {
+  const seen = { text: '' }
+  const write = (chunk: Uint8Array): void => void (seen.text += new TextDecoder().decode(chunk))
+  body?.pipeTo(new WritableStream({ write })).catch(() => (seen.text += 'event: problem'))
+  return seen
+}
+
+/** Three brokers with gateways. */
+export class Stage {
+  readonly cluster: SimCluster
+  /** The URLs of all requests to brokers. */
+  readonly requests: string[] = []
+  readonly #failures: unknown[] = []
+  readonly #apps = new Map<Broker, HttpApp>()
+  readonly #ports = {
+    crypto: createCrypto(),
+    compression: createCompression(),
+    limits: GATEWAY_LIMITS,
+    failed: (error: unknown): void => void this.#failures.push(error),
+  }
+
+  private constructor(cluster: SimCluster) {
+    this.cluster = cluster
+  }
+
+  /** Runs a scenario in virtual time. */
+  static run(scenario: (stage: Stage, cluster: SimCluster) => Promise<void>): Promise<void> {
+    const seed = Number(process.env['SEED'] ?? 1)
+    return SimCluster.run({ start: false, seed }, async (cluster) => {
+      for (const machine of cluster.machines) {
+        machine.brokerOptions = { http: { host: machine.host, port: 8080 } }
+      }
+      await cluster.startAll()
+      const replicas = [0, 1, 2].map((first) => [0, 1, 2].map((at) => ((first + at) % 3) + 1))
+      await cluster.client.createTopic('orders', { replicas })
+      const stage = new Stage(cluster)
+      await scenario(stage, cluster)
+      expect(stage.#failures).toEqual([])
+    })
+  }
+
+  /** The gateway inside a broker. */
+  builtIn(id: number): Http {
+    return (path, init = {}) => this.fetch(`http://b${id}:8080${path}`, init)
+  }
+
+  /** A standalone gateway that is given only broker 1. */
+  standalone(options: Partial<StandaloneOptions> = {}): Http {
+    const discovery = { probesMax: 4, background: (work: Promise<void>) => void work }
+    const deps = standaloneDeps({
+      ...{
+        ...this.#ports,
+        clock: this.cluster.clock,
+        store: null,
+        auth: null,
+        cacheBytes: 1 << 20,
+      },
+      ...{ brokers: ['http://b1:8080'], fetch: this.fetch, discovery, ...options },
+    })
+    if (options.isolated !== true) deps.topology?.watch()
+    const app = createGateway(deps)
+    return async (path, init) => app.request(path, init)
+  }
+
+  /** The number of calls that all running brokers have forwarded. */
+  get forwarded(): number {
+    const counts = this.cluster.running.map(({ telemetry }) =>
+      telemetry.metric('stratalog_gateway_forwarded_total'),
+    )
+    return counts.reduce((sum, count) => sum + count, 0)
+  }
+
+  readonly fetch: Fetch = async (url, init) => {
+    const { cluster } = this
+    this.requests.push(url)
+    await cluster.sleep(0.2)
+    const machine = cluster.machines.find(({ host }) => host === new URL(url).hostname)
+    if (machine === undefined || ['down', 'starting'].includes(machine.state)) {
+      throw new Error('ECONNREFUSED')
+    }
+    const { promise, resolve, reject } = Promise.withResolvers<Response>()
+    let cancel = (): void => undefined
+    const watch = (): void => {
+      if (machine.state === 'down' || init.signal?.aborted === true) reject(new Error('ECONNRESET'))
+      else cancel = cluster.clock.after(10, watch)
+    }
+    watch()
+    if (machine.state !== 'paused') {
+      Promise.resolve(this.#appOf(machine).request(url, init)).then(resolve, reject)
+    }
+    return promise.finally(() => cancel())
+  }
+
+  #appOf({ broker, clock, id }: Machine): HttpApp {
+    const known = this.#apps.get(broker)
+    if (known !== undefined) return known
+    const gateway: Hono = createGateway({ ...this.#ports, clock, upstream: broker.upstream })
+    const app = createHttpApp({
+      about: () => ({ version: '1', nodeId: id, clusterId: broker.clusterId }),
+      cluster: broker.member,
+      health: () => broker.health,
+      metrics: () => '',
+      failed: this.#ports.failed,
+    })
+    app.notFound((context) => gateway.fetch(context.req.raw))
+    this.#apps.set(broker, app)
+    return app
+  }
+}
