@@ -52,18 +52,6 @@ describe('AbortedList', () => {
     )
   })
 
-  it('truncateFromEnd() drops markers at or after the new end', () => {
-    const span = (first: number, last: number): AbortedSpan => ({
-      producerId: 1,
-      firstOffset: offset(first),
-      lastOffset: offset(last),
-      lastStableOffset: offset(last + 1),
-    })
-    const list = listOf([span(0, 4), span(5, 9), span(10, 12)])
-    list.truncateFromEnd(offset(9))
-    expect(list.spans.map((s) => s.lastOffset)).toEqual([4])
-  })
-
   it('decode() reverses encode(), also in chunks, and rejects unordered entries', () => {
     fc.assert(
       fc.property(anySpans, fc.nat(30), (spans, split) => {

@@ -158,11 +158,10 @@ describe('SegmentTail.load()', () => {
 })
 
 describe('SegmentTail', () => {
-  it('truncate() goes back to a checkpoint from which a scan rebuilds the trailer', async () => {
+  it('load() goes back to a checkpoint from which a scan rebuilds the trailer', async () => {
     const { file, data, parts } = written([5, 5, 5], false)
-    const { tail } = await SegmentTail.load(file, data.length, OPTIONS)
     const cut = data.length - 10
-    await tail.truncate(file, cut)
+    const { tail } = await SegmentTail.load(file, cut, OPTIONS)
     expect(tail.dataLength).toBeLessThan(cut)
     const { checkpoint } = await SegmentTail.load(file, cut, OPTIONS)
     if (checkpoint === null) throw new Error('no checkpoint')

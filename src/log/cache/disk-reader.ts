@@ -30,6 +30,8 @@ interface Window {
   readonly memory: Uint8Array
   /** Position in the file of the first byte. */
   readonly from: number
+  /** The readable length of the file when the read started. */
+  readonly limit: number
   filled: number
   ready: Promise<void>
   pins: number
@@ -198,8 +200,8 @@ export class DiskReader {
     const from = alignDown(position, DIRECT_ALIGNMENT)
     const window = this.#windows.get(`${segment.readKey}:${from}`)
     if (window === undefined || window.memory.length < size) return null
-    // The window is stale because the file has grown since it was read.
-    if (window.filled > 0 && window.filled < window.memory.length && from + window.filled < limit) {
+    // The window is stale because the file has grown since its read started.
+    if (window.limit < Math.min(limit, from + window.memory.length)) {
       this.#drop(window)
       return null
     }
@@ -223,6 +225,7 @@ export class DiskReader {
       key,
       memory,
       from,
+      limit,
       filled: 0,
       ready: Promise.resolve(),
       pins: 0,

@@ -66,6 +66,7 @@ function getInt64(view: DataView, at: number): number {
 }
 
 let lastUuid = { text: '', bytes: new Uint8Array(0) }
+let lastText = lastUuid
 
 /**
  * Returns the 16 bytes of a UUID. Consecutive calls for the same UUID return the same array, so
@@ -82,7 +83,17 @@ function parseUuid(text: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from({ length: 16 }, (_, i) => Number.parseInt(hex.slice(i * 2, i * 2 + 2), 16))
 }
 
-function uuidText(bytes: Uint8Array, at: number): string {
+/** Returns the text of the UUID at `bytes[at]`. Consecutive calls for one UUID share the string. */
+export function uuidText(bytes: Uint8Array, at: number): string {
+  let same = 0
+  while (same < 16 && bytes[at + same] === lastText.bytes[same]) same++
+  if (same < 16) {
+    lastText = { text: formatUuid(bytes, at), bytes: Uint8Array.from(bytes.subarray(at, at + 16)) }
+  }
+  return lastText.text
+}
+
+function formatUuid(bytes: Uint8Array, at: number): string {
   let hex = ''
   for (let i = at; i < at + 16; i++) hex += (bytes[i] as number).toString(16).padStart(2, '0')
   const dashes = [8, 12, 16, 20]

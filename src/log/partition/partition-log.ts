@@ -254,8 +254,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.state.lineage.append(epoch, this.#nextOffset)
     this.host.ledger.update(this.identity, { lineage: this.state.lineage })
     this.stage(this.host.journal)
-    this.stagedEpoch = epoch
-    this.#epoch = epoch
+    this.stagedEpoch = this.#epoch = epoch
     this.host.journal.stage(
       {
         kind: FrameKind.epochStart,
@@ -327,6 +326,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.stagedEnd = this.#nextOffset
     if (from === to) return
     this.#stagedTo = to
+    this.stagedEpoch = this.#epoch
     if (this.#settings.ackAfter === 'memory') {
       bytes.allow(Infinity)
       return

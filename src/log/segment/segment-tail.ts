@@ -164,18 +164,6 @@ export class SegmentTail {
   append(file: DiskFile, parts: TailState, close: 'closed' | 'open'): void {
     this.write(file, this.prepare(parts, close))
   }
-
-  /**
-   * Drops the checkpoints beyond `dataLength` after the segment was truncated. The caller must then
-   * reload the sidecar and scan from its last checkpoint.
-   */
-  async truncate(file: DiskFile, dataLength: number): Promise<void> {
-    let keep = this.#marks.length
-    while (keep > 0 && (this.#marks[keep - 1] as BlockMark).dataLength > dataLength) keep--
-    if (keep === this.#marks.length) return
-    this.#marks.length = keep
-    await file.truncate(this.#marks.at(-1)?.fileEnd ?? 0)
-  }
 }
 
 const markOf = (builder: SegmentBuilder, aborted: AbortedList, fileEnd: number): BlockMark => ({

@@ -44,11 +44,6 @@ export class AbortedList {
     this.#spans.push(span)
   }
 
-  /** Removes the transactions whose marker is at or after `end`. */
-  truncateFromEnd(end: Offset): void {
-    this.#spans.length = this.#firstMarkerAt(end)
-  }
-
   /**
    * Adds the aborted transactions that overlap `[from, to)` to `into`. Returns true if the search
    * is complete, or false if the caller must continue with the next segment.

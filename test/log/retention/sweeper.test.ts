@@ -42,6 +42,7 @@ class Bed {
     write: (line) => this.lines.push(line),
   })
   readonly moved: number[] = []
+  isFollower = false
   store: LogStore | null = null
   limits = new Map<PartitionLog, number>()
   /** The archives of tiered partitions. */
@@ -84,6 +85,7 @@ class Bed {
     return () =>
       Array.from(logs(), (log) => ({
         log,
+        isFollower: this.isFollower,
         limit: () => offset(this.limits.get(log) ?? log.nextOffset),
         archive: this.archives.get(log) ?? null,
         advance: async (to) => {
@@ -349,6 +351,19 @@ describe('RetentionSweeper', () => {
     await at.scheduler.advance(3 * CHECK_MS)
     expect(log.state.producers.size).toBe(0)
     expect(at.metric('stratalog_producers_expired_total')).toBe(1)
+    await sweeper.close()
+  })
+
+  test('only expires the producers of a follower', async () => {
+    const at = bed()
+    const log = await at.log(0)
+    at.segment(log, 9 * DAY_MS)
+    log.append(makeBatch({ base: 0, producerId: 5, producerEpoch: 0, sequence: 0 }), 0)
+    at.isFollower = true
+    const sweeper = at.sweeper()
+    sweeper.start()
+    await at.scheduler.advance(2 * DAY_MS)
+    expect([log.state.producers.size, log.logStart]).toEqual([0, 0])
     await sweeper.close()
   })
 

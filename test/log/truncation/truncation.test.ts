@@ -1,0 +1,253 @@
+// Tests the cases of truncation, reset and epoch starts that the random scenarios do not reach or
+// cannot judge: costs, limits, damage, transactions and compaction.
+import { describe, expect, it, vi } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
+import { KiB, MiB, offset } from '../../../src/base/units.ts'
+import { LEDGER_PATH } from '../../../src/log/ledger/ledger.ts'
+import { EPOCHS_PER_OFFSET_MAX } from '../../../src/log/state/lineage.ts'
+import { partitionDirectory } from '../../../src/log/store/log-host.ts'
+import { SimFile } from '../../sim/disk-file.ts'
+import type { SimDisk } from '../../sim/disk.ts'
+import { makeBatch, makeMarker } from '../batches.ts'
+import { CompactedBed, recordsOf, split } from '../compaction/bed.ts'
+import { Harness, MODES, TINY, partition } from '../store-harness.ts'
+
+/** Cuts the power, after a shutdown if `clean` is set. Partitions in `left` stay closed. */
+async function restart(h: Harness, clean = false, left: number[] = []): Promise<Harness> {
+  if (clean) await h.close()
+  const disk = h.disk as SimDisk
+  h.clock.kill()
+  disk.crash()
+  return Harness.open(h, h.models, TINY, clean, left)
+}
+
+async function recycleJournal(h: Harness, index: number): Promise<void> {
+  for (let i = 0; i < 40; i++) {
+    h.append(index, { size: 20_000 })
+    await h.settle()
+  }
+}
+
+async function syncsDuring(work: () => Promise<unknown>): Promise<string[]> {
+  const sync = vi.spyOn(SimFile.prototype, 'sync')
+  await work()
+  const paths = sync.mock.contexts.map((file) => (file as SimFile).path)
+  sync.mockRestore()
+  return paths
+}
+
+const manyLogs = (): Promise<Harness> =>
+  Harness.fresh({
+    settings: Array.from({ length: 200 }, () => ({})),
+    options: { cacheBytes: 8 * MiB },
+  })
+
+const sequences = (h: Harness): number[][] =>
+  h
+    .at(0)
+    .state.producers.describe()
+    .map((one) => [one.producerId, one.lastSequence])
+
+describe('PartitionLog.startEpoch()', () => {
+  it.each(MODES)('outlives its journal file without a batch (%s)', async (ackAfter) => {
+    const h = await Harness.fresh({ settings: [{ ackAfter }, {}] })
+    h.append(0)
+    await h.run(h.at(0).persist())
+    h.startEpoch(0)
+    expect(h.at(0).heldEpoch).toBe(0)
+    await recycleJournal(h, 1)
+    expect(h.at(0).heldEpoch).toBe(1)
+    expect((await restart(h)).at(0).heldEpoch).toBe(1)
+  })
+
+  it('costs no sync per idle partition', async () => {
+    const h = await manyLogs()
+    for (const { index } of h.models) h.startEpoch(index)
+    const paths = await syncsDuring(() => recycleJournal(h, 0))
+    expect(paths.filter((path) => !/\.wal$|\/0\//.test(path)).length).toBeLessThan(3)
+  })
+
+  it('keeps the lineage and the ledger of an idle partition bounded', async () => {
+    const h = await Harness.fresh()
+    for (let i = 0; i < 500; i++) {
+      h.startEpoch(0)
+      await h.run(h.store.ledger.save())
+    }
+    expect(h.disk.peek(LEDGER_PATH).length).toBeLessThan(32 * KiB)
+    const epochs = (await restart(h))
+      .at(0)
+      .state.lineage.entries()
+      .map(({ epoch }) => epoch)
+    expect(epochs).toHaveLength(EPOCHS_PER_OFFSET_MAX)
+    expect([epochs[0], epochs[1], epochs.at(-1)]).toEqual([1, 470, 500])
+  })
+})
+
+describe('PartitionLog.truncate()', () => {
+  it('shares its syncs with other partitions', async () => {
+    const h = await manyLogs()
+    for (const { index } of [...h.models, ...h.models]) h.append(index)
+    await h.settle()
+    const paths = await syncsDuring(() =>
+      h.run(Promise.all(h.models.map(({ index }) => h.at(index).truncate(offset(1), 0)))),
+    )
+    expect(paths.length).toBeLessThan(4)
+    expect((await restart(h)).at(199).nextOffset).toBe(1)
+  })
+
+  it('drops the sidecar checkpoints of removed batches', async () => {
+    let h: Harness = await Harness.fresh()
+    for (const producerId of [1, 2]) {
+      h.append(0, { producerId })
+      h = await restart(h, true)
+    }
+    await h.run(h.at(0).truncate(offset(1), 0))
+    h.models[0]?.cutTo(1)
+    h.append(0, { producerId: 3 })
+    await h.run(h.at(0).persist())
+    expect(sequences(await restart(h))).toEqual([
+      [1, 0],
+      [3, 0],
+    ])
+  })
+
+  it('reopens a transaction whose marker it removes', async () => {
+    const h = await Harness.fresh()
+    const log = h.at(0)
+    const producer = { base: 0, producerId: 7, producerEpoch: 0 }
+    for (const sequence of [0, 1]) {
+      log.append(makeBatch({ ...producer, sequence, attributes: 0x10 }), 0)
+      log.append(makeMarker({ ...producer, commit: false, coordinatorEpoch: 0 }), 0)
+    }
+    await h.run(log.truncate(offset(3), 0))
+    expect([log.state.lastStable(offset(3)), log.active.aborted.length]).toEqual([2, 1])
+  })
+
+  it('keeps producers whose batches are only in the archive', async () => {
+    const h = await Harness.fresh()
+    h.append(0, { producerId: 1 })
+    h.at(0).roll()
+    h.append(0, { producerId: 1 })
+    await h.run(h.at(0).persist())
+    await h.run(h.at(0).dropArchivedBelow(offset(1)))
+    await h.run(h.at(0).truncate(offset(1), 0))
+    expect(sequences(h)).toEqual([[1, 0]])
+  })
+
+  it('waits for disk space and logs the delay', async () => {
+    const h = await Harness.fresh()
+    h.append(0)
+    await h.settle()
+    const makeRoom = h.disk.faults.fill('journal/')
+    const truncating = h.at(0).truncate(offset(0), 0)
+    await h.scheduler.advance(3_000)
+    expect(h.at(0).nextOffset).toBe(1)
+    expect(h.telemetry.events).toContain('warn truncation delayed')
+    makeRoom()
+    await h.run(truncating)
+    expect((await restart(h)).at(0).nextOffset).toBe(0)
+  })
+
+  it('releases everything if the partition is removed at any step', async () => {
+    for (let delayMs = 0; delayMs < 40; delayMs += 0.5) {
+      const h = await Harness.fresh()
+      for (let i = 0; i < 3; i++) h.append(0, { size: 1_000 })
+      if (delayMs % 1 === 0) h.at(0).roll()
+      const truncating = h
+        .at(0)
+        .truncate(offset(1), 0)
+        .catch((error: unknown) => {
+          expect(error).toMatchObject({ kind: 'closed' })
+        })
+      await h.scheduler.advance(delayMs)
+      await h.run(Promise.all([h.store.remove(partition(0)), truncating]))
+      expect([h.store.arena.usedBytes, h.store.openFiles.count, h.failures]).toEqual([0, 0, []])
+      expect((await restart(h)).at(0).nextOffset).toBe(0)
+    }
+  })
+})
+
+it('PartitionLog.reset() restores the producers that producersBelow() encodes', async () => {
+  const h = await Harness.fresh({ settings: [{}, {}] })
+  for (const producerId of [1, 1, 1, 2]) h.append(1, { producerId })
+  const producers = h.at(1).producersBelow(offset(2))
+  await h.run(h.at(0).reset({ logStart: offset(0), base: offset(2), lineage: [], producers }))
+  expect(sequences(await restart(h))).toEqual([[1, 1]])
+})
+
+describe('a partition whose directory was deleted', () => {
+  const directory = partitionDirectory(partition(0))
+
+  it.each([true, false])('reports the loss until it is removed (clean: %s)', async (clean) => {
+    let h: Harness = await Harness.fresh()
+    const model = must(h.models[0], 'A model')
+    h.append(0)
+    h = await restart(h, true)
+    h.append(0)
+    await (clean ? h.close() : h.settle())
+    await h.run(h.disk.remove(directory))
+    await h.run(h.disk.syncDirectory(`topics/${partition(0).topicId}`))
+    h = await restart(h, clean, [0])
+    if (clean) expect((await h.log(model)).hasLostFiles).toBe(true)
+    else await expect(h.log(model)).rejects.toMatchObject({ kind: 'corrupt' })
+    await h.run(h.store.remove(partition(0)))
+    const log = (await restart(h)).at(0)
+    expect([log.nextOffset, log.heldEpoch, log.hasLostFiles]).toEqual([0, -1, false])
+  })
+})
+
+describe('a damaged ledger', () => {
+  it.each([
+    [20, 'is damaged at byte 0'],
+    [-1, 'lacks its last truncation'],
+  ])('is reported (byte %i)', async (at, message) => {
+    const h = await Harness.fresh()
+    for (let i = 0; i < 2; i++) {
+      h.at(0).append(makeBatch({ base: 0 }), 0)
+      await h.run(h.at(0).truncate(offset(0), 0))
+    }
+    h.append(0)
+    await h.settle()
+    h.disk.rot(LEDGER_PATH, at < 0 ? h.disk.peek(LEDGER_PATH).length + at : at)
+    await expect(restart(h)).rejects.toThrow(message)
+  })
+})
+
+describe('a follower of a compacted log', () => {
+  it('recovers filler batches and drops them when it compacts', async () => {
+    let bed = await CompactedBed.fresh()
+    for (const key of ['a', 'b', 'c', 'a']) {
+      const shape = { base: bed.log.nextOffset, count: 0, delta: 1e9, size: 0, time: -1 }
+      bed.log.appendReplicated(makeBatch(shape), 0)
+      bed.append([[key, 'value']])
+    }
+    await bed.harness.settle()
+    bed.harness.clock.kill()
+    bed.disk.crash()
+    const at = { scheduler: bed.harness.scheduler, disk: bed.disk }
+    bed = await CompactedBed.on(at, bed.log.settings, bed.all)
+    await bed.roll()
+    await bed.compact()
+    const bytes = await (await restart(bed.harness)).readAll(0, 0)
+    expect(recordsOf(bytes)).toEqual(bed.all.slice(1))
+    expect(split(bytes)).toHaveLength(3)
+  })
+
+  it('truncates at any step of a compaction, to the base of a compacted segment', async () => {
+    const ends = new Set<number>()
+    for (let steps = 0; steps < 8; steps++) {
+      const bed = await CompactedBed.fresh()
+      for (const key of ['a', 'a', 'b']) bed.append([[key, 'value']])
+      await bed.roll()
+      const job = bed.job()
+      for (let i = 0; i < steps; i++) await bed.harness.run(job.step())
+      await bed.harness.run(Promise.all([job.step(), bed.log.truncate(offset(2), 0)]))
+      ends.add(bed.log.nextOffset)
+      bed.all.length = bed.log.nextOffset
+      bed.append([['c', 'value']])
+      await bed.harness.settle()
+      expect(recordsOf(await (await restart(bed.harness)).readAll(0, 0))).toEqual(bed.all)
+    }
+    expect([...ends]).toEqual([2, 0])
+  })
+})
