@@ -60,6 +60,18 @@ describe('PartitionLog.startEpoch()', () => {
     expect((await restart(h)).at(0).heldEpoch).toBe(1)
   })
 
+  it('stays lost if the batches before it were lost', async () => {
+    let h: Harness = await Harness.fresh({ settings: [{ ackAfter: 'memory' }] })
+    h.append(0)
+    h.startEpoch(0)
+    await h.run(h.store.ledger.save())
+    h = await restart(h)
+    expect([h.at(0).nextOffset, h.at(0).heldEpoch]).toEqual([0, 0])
+    h.at(0).append(makeBatch({ base: 0, count: 2 }), 0)
+    await h.run(h.at(0).persist())
+    expect((await restart(h)).at(0).heldEpoch).toBe(0)
+  })
+
   it('costs no sync per idle partition', async () => {
     const h = await manyLogs()
     for (const { index } of h.models) h.startEpoch(index)
@@ -109,6 +121,27 @@ describe('PartitionLog.truncate()', () => {
       [1, 0],
       [3, 0],
     ])
+  })
+
+  it('removes an epoch that a sidecar still lists', async () => {
+    let h: Harness = await Harness.fresh()
+    h.append(0)
+    h.startEpoch(0)
+    h = await restart(h, true)
+    await h.run(h.at(0).truncate(offset(1), 0))
+    expect((await restart(h)).at(0).heldEpoch).toBe(0)
+  })
+
+  it('removes batches that are in both the stop file and the segment file', async () => {
+    const old = await Harness.fresh({ options: { stopFileThreshold: 0 } })
+    for (let i = 0; i < 2; i++) old.append(0)
+    await old.run(old.at(0).flush())
+    await old.close()
+    const h = await Harness.open(old, old.models, TINY, true)
+    await h.run(h.at(0).truncate(offset(1), 0))
+    h.clock.kill()
+    old.disk.kill()
+    expect((await Harness.open(h, h.models)).at(0).nextOffset).toBe(1)
   })
 
   it('reopens a transaction whose marker it removes', async () => {
