@@ -40,7 +40,7 @@ async function populatedStore(): Promise<SimHarness> {
   return harness
 }
 
-/** Cuts the power. The sidecar is lost, so recovery scans the whole segment and finds any damage. */
+/** Cuts the power. The sidecar is lost, so recovery scans the segment and finds any damage. */
 async function crash({ scheduler, clock, disk }: SimHarness): Promise<void> {
   clock.kill()
   disk.crash()

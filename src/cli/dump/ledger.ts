@@ -1,5 +1,5 @@
-// Decodes the ledger, which holds the epoch starts and truncations of a broker's partitions. Entries
-// are listed in write order, so the last one of a partition is current.
+// Decodes the ledger, which holds the epoch starts and truncations of a broker's partitions.
+// Entries are listed in write order, so the last one of a partition is current.
 import { LEDGER_MAGIC, decodeLedger } from '../../log/ledger/ledger-format.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { int32At } from '../../record/header.ts'

@@ -86,7 +86,7 @@ export interface DirtyLog {
   readonly stagedEpoch: number
   /** Stages the appends since the previous call. */
   stage(journal: Journal): void
-  /** Reports that offsets below `end` and the start of `epoch` have reached the `ackAfter` level. */
+  /** Reports that offsets below `end` and the start of `epoch` have reached `ackAfter`. */
   held(end: Offset, epoch: number): void
   /**
    * Reports that offsets below `end` are journaled, but maybe not synced. This satisfies acks=1.

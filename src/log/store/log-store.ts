@@ -402,7 +402,8 @@ export class LogStore implements LogHost {
   async retry(write: () => Promise<void>, owner?: { readonly closed: boolean }): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       try {
-        return await write()
+        await write()
+        return
       } catch (error) {
         this.#onWriteError(error)
         ignoreTransient(error)
