@@ -5,7 +5,6 @@
 //   close: leave the cluster ▶ clients ▶ groups ▶ background work ▶ log ▶ metadata ▶ lock
 import { must } from '../base/assert.ts'
 import { KafkaError, OperatingError, asError } from '../base/errors.ts'
-import { MiB } from '../base/units.ts'
 import type { ImageDelta } from '../cluster/image-delta.ts'
 import { imageDelta } from '../cluster/image-delta.ts'
 import type { ClusterImage } from '../cluster/image.ts'
@@ -17,35 +16,26 @@ import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { servedApis } from './apis.ts'
 import { warnInvalidSettings } from './metadata/config-view.ts'
+import { kafkaListener, logStoreOptions } from './components.ts'
 import { DataDirectory } from './data-directory.ts'
 import { hasPeers, memberOptions } from './member-options.ts'
 import type { BrokerOptions, BrokerPorts } from './options.ts'
 import { Dispatch } from './kafka/dispatch.ts'
-import { FetchPath } from './kafka/fetch/fetch-path.ts'
-import { FetchSessions } from './kafka/fetch/fetch-session.ts'
-import { FrameMemory } from './kafka/frame-memory.ts'
 import { Coordinators, isDeletedTopic } from './groups/coordinators.ts'
 import { groupLimits } from './groups/group-limits.ts'
-import { KafkaListener } from './kafka/listener.ts'
+import type { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
-import type { Reach } from './kafka/leader-endpoints.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
-import { ProducePath } from './kafka/produce-path.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { Maintenance } from './partitions/maintenance.ts'
-import { ListenerView } from './metadata/topic-view.ts'
 import { ClusterUpstream } from './upstream/cluster-upstream.ts'
-
-const READ_CACHE_BYTES = 32 * MiB
-const INDEX_CACHE_BYTES = 16 * MiB
-const JOURNAL_FILES_TARGET = 4
 
 export type { BrokerOptions, BrokerPorts }
 
@@ -155,22 +145,9 @@ export class Broker {
     const image = member.image()
     this.#applyBrokerSettings(image)
     const tools = { crypto, compression }
-    const values = settings.broker
     const store = await LogStore.open(
       { disk, clock, crypto, telemetry },
-      {
-        cacheBytes: values.cacheBytes,
-        readCacheBytes: READ_CACHE_BYTES,
-        indexCacheBytes: INDEX_CACHE_BYTES,
-        diskReserveBytes: values.diskReserveBytes,
-        openFilesMax: this.#options.descriptors?.segments ?? Infinity,
-        journal: {
-          fileBytes: values.journalFileBytes,
-          filesTarget: Math.min(JOURNAL_FILES_TARGET, values.journalFilesMax),
-          filesMax: values.journalFilesMax,
-          reserveBytes: values.diskReserveBytes,
-        },
-      },
+      logStoreOptions(this.#options),
       {
         clean: directory.wasClean,
         settingsOf: ({ topicId, index }) =>
@@ -264,7 +241,8 @@ export class Broker {
       settings: () => settings.broker,
       inherited: () => settings.inheritedByTopics(),
     })
-    const listener = this.#makeListener(partitions, {
+    const listener = kafkaListener(this.#ports, this.#options, {
+      partitions,
       dispatch: new Dispatch(
         servedApis({
           clock,
@@ -310,46 +288,6 @@ export class Broker {
     this.#upstream.start()
     listener.serve()
     this.#ready = true
-  }
-
-  #makeListener(partitions: Partitions, paths: { readonly dispatch: Dispatch }): KafkaListener {
-    const { clock, crypto, telemetry } = this.#ports
-    const values = this.#options.settings.broker
-    const responseMemory = new ResponseMemory(values.queuedResponseBytesMax)
-    const reach: Reach = (id, advertised) =>
-      new ListenerView(partitions.image(), values.nodeId, advertised).reach(id)
-    return new KafkaListener(
-      {
-        produce: new ProducePath({ partitions, clock, reach, metrics: produceMetrics(telemetry) }),
-        fetch: new FetchPath({
-          partitions,
-          sessions: new FetchSessions(crypto, values.fetchSessionsMax),
-          clock,
-          memory: responseMemory,
-          bytesMax: values.fetchBytesMax,
-          archivedWaitMs: () => this.#options.settings.broker.archivedFetchMaxWaitMs,
-          metrics: pathMetrics(telemetry, 'fetch'),
-          reach,
-        }),
-        dispatch: paths.dispatch,
-        log: partitions.store,
-        frames: new FrameMemory(values.queuedRequestBytesMax),
-        responseMemory,
-        limits: {
-          requestBytesMax: values.requestBytesMax,
-          requestsInFlightMax: values.connectionRequestsMax,
-          queuedBytesMax: values.connectionResponseBytesMax,
-        },
-      },
-      clock,
-      telemetry,
-      {
-        connectionsMax: values.connectionsMax,
-        connectionsPerIpMax: values.connectionsPerIpMax,
-        descriptorsMax: this.#options.descriptors?.connections ?? Infinity,
-        idleMaxMs: values.connectionIdleMaxMs,
-      },
-    )
   }
 
   /** Forwards committed metadata changes to the other components. */

@@ -2,7 +2,7 @@
 // turns committed entries and snapshots into images. It knows no addresses and no connections. The
 // files in member/ connect it to other brokers.
 import { ErrorCode } from '../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../base/errors.ts'
+import { FormatError, KafkaError, OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -82,7 +82,11 @@ export class MetadataNode implements ControllerLog {
       restore: (snapshot) => this.#publish(decodeSnapshot(snapshot.data)),
       takeSnapshot: () => encodeSnapshot(this.#image),
       onFailure: (error) => {
-        const text = `The metadata log has failed: ${String(error)}`
+        const advice =
+          error instanceof FormatError
+            ? '; if the cluster runs a newer version, upgrade this broker'
+            : ''
+        const text = `The metadata log has failed: ${String(error)}${advice}`
         deps.onFailure(new OperatingError('broken', text, error))
       },
     })

@@ -118,11 +118,13 @@ export class Quorum {
 
   /** Starts a transfer to the responsive voter with the longest log. False if there is none. */
   handOver(): boolean {
+    // A fenced voter may be stopping as well.
+    const liveness = (id: number): number => Number(this.node.image().isLive(brokerIdOf(id)))
     const [successor] = this.driver
       .progress()
       .filter(({ id, disk }) => isVoter(this.driver.members, id, disk ?? -1))
       .filter(({ id }) => this.sessions.isResponsive(brokerIdOf(id)))
-      .sort((a, b) => b.match - a.match)
+      .sort((a, b) => liveness(b.id) - liveness(a.id) || b.match - a.match)
     return successor !== undefined && this.driver.transferLeadership(successor.id)
   }
 
