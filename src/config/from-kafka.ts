@@ -44,6 +44,12 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
   const controllers = listItems(valueOf('controller.listener.names') ?? '').map((name) =>
     name.toUpperCase(),
   )
+  const clients = listItems(valueOf('listeners') ?? '').filter(
+    (item) => !controllers.includes(listenerOf(item)),
+  )
+  const protocols = valueOf('listener.security.protocol.map')
+  // Earlier versions served only the first listener. An upgrade must not open others as plain text.
+  const unserved = secureListeners(clients.slice(1), protocols)
   const rename = (entry: Entry, name: string, value: string): void => {
     if (valueOf(name) === undefined) settings.push({ ...entry, name, value })
     else notes.push({ ...entry, note: `Setting ${entry.name} is ignored: ${name} is set too` })
@@ -67,13 +73,14 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
       notes.push({ ...entry, note: `Only one data.dir is used, ${first}: ignoring ${unused}` })
     } else if (name === 'listeners' || name === 'advertised.listeners') {
       const items = listItems(value)
-      const kept = items.filter((item) => !controllers.includes(listenerOf(item)))
+      const kept = items.filter((item) => ![...controllers, ...unserved].includes(listenerOf(item)))
       if (kept.length === items.length) settings.push(entry)
       else if (kept.length > 0) settings.push({ ...entry, value: kept.join(',') })
       if (name === 'advertised.listeners') continue
-      for (const listener of secureListeners(kept, valueOf('listener.security.protocol.map'))) {
+      for (const listener of secureListeners(clients, protocols)) {
         const why = 'TLS and SASL are not supported'
-        notes.push({ ...entry, note: `Listener ${listener} is plain text here: ${why}` })
+        const outcome = unserved.includes(listener) ? 'not served' : 'plain text'
+        notes.push({ ...entry, note: `Listener ${listener} is ${outcome} here: ${why}` })
       }
     } else settings.push(entry)
   }

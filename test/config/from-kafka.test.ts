@@ -57,6 +57,7 @@ describe("Kafka's server.properties", () => {
     ['log.dirs=a,b,c', { 'data.dir': 'a' }, 1],
     ['zookeeper.connect=zk:2181/kafka', {}, 1],
     ['listeners=SSL://127.0.0.1:9093', { listeners: 'SSL://127.0.0.1:9093' }, 1],
+    ['listeners=A://[::1]:1,SASL_SSL://[::1]:2', { listeners: 'A://[::1]:1' }, 1],
     ['listeners=A://[::1]:1,B://[::1]:2', { listeners: 'A://[::1]:1,B://[::1]:2' }, 0],
     ['listener.name.internal.ssl.keystore.location=k', {}, 1],
   ])('%s', (text, values, warnings) => {

@@ -40,6 +40,7 @@ function findReadFields(): Set<string> {
 
 const SAMPLE_VALUES: Partial<Record<Setting['type'], readonly string[]>> = {
   boolean: ['true', 'false'],
+  string: ['127.0.0.1:1', '127.0.0.1:2'],
   list: ['A://host:1', 'B://host:2'],
 }
 
