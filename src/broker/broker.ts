@@ -170,6 +170,7 @@ export class Broker {
     await removeOrphans(startup)
     const incomplete = await markIncomplete(startup, {
       bootId: this.#options.bootId ?? null,
+      diskId: member.diskId,
       wasClean: directory.wasClean,
       incarnation: member.incarnation,
     })

@@ -17,6 +17,7 @@ const INCARNATIONS_MAX = 16
 interface Content {
   readonly format: number
   readonly bootId: string | null
+  readonly diskId: number
   readonly incarnations: readonly string[]
   readonly incomplete: readonly string[]
 }
@@ -25,6 +26,8 @@ interface Content {
 export interface Restart {
   /** Changes when the machine restarts. Null if the platform has none. */
   readonly bootId: string | null
+  /** The id of the metadata log. It changes when the quorum finds that log out of date. */
+  readonly diskId: number
   readonly wasClean: boolean
   /** The last incarnation of this broker that the controller knows, if any. */
   readonly registered: string | null
@@ -46,6 +49,7 @@ const keyOf = ({ topicId, index }: PartitionIdentity): string => `${topicId}/${i
 export class IncompleteReplicas {
   readonly #disk: Disk
   #bootId: string | null = null
+  #diskId = 0
   #incarnations: readonly string[] = []
   #keys = new Set<string>()
   #writing: Promise<unknown> = Promise.resolve()
@@ -58,14 +62,16 @@ export class IncompleteReplicas {
   }
 
   /** Reads the file and assesses the restart. A missing or damaged file counts as a lost disk. */
-  async load({ bootId, wasClean, registered, incarnation }: Restart): Promise<Damage> {
+  async load({ bootId, diskId, wasClean, registered, incarnation }: Restart): Promise<Damage> {
     const found = await readContent(this.#disk)
     const known = found?.incarnations ?? []
     const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
     this.#keys = new Set(found?.incomplete)
     this.#bootId = bootId
     this.#incarnations = [...new Set(recent)]
-    if (registered !== null && !known.includes(registered)) return 'disk'
+    this.#diskId = diskId
+    if (registered !== null && (!known.includes(registered) || found?.diskId !== diskId))
+      return 'disk'
     if (wasClean) return 'none'
     return bootId !== null && bootId === found?.bootId ? 'memory' : 'page cache'
   }
@@ -113,6 +119,7 @@ export class IncompleteReplicas {
       const content: Content = {
         format: FORMAT,
         bootId: this.#bootId,
+        diskId: this.#diskId,
         incarnations: this.#incarnations,
         incomplete: [...this.#keys],
       }

@@ -234,3 +234,21 @@ test(
     expect((await fetch(3, 0, '')).errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }),
 )
+
+test(
+  'A copy of a running disk is incomplete once the quorum finds its metadata outdated',
+  scenario({}, async (it, cluster) => {
+    const machine = cluster.machine(3)
+    await it.produce('a')
+    const backup = machine.disk.copy()
+    await cluster.client.createTopic('later')
+    await cluster.sleep(500)
+    machine.kill()
+    machine.disk = backup
+    await machine.start()
+    expect(cluster.logged('replicas may be incomplete')).toMatchObject([
+      { fields: { lost: 'disk' } },
+    ])
+    await it.caughtUp(3)
+  }),
+)

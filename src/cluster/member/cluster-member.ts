@@ -115,6 +115,11 @@ export class ClusterMember {
     return this.#book.incarnation
   }
 
+  /** The id of the metadata log. A new or rebuilt log has a new one. */
+  get diskId(): number {
+    return this.#book.disk
+  }
+
   /** The advertised address of the internal listener. */
   get address(): Address {
     return this.#book.state.advertised
