@@ -84,6 +84,12 @@ export class SimNetwork implements Link {
     for (const resend of this.#waiting.splice(0)) resend()
   }
 
+  /** Unblocks one direction and delivers its blocked traffic. */
+  mend(from: string, to: string): void {
+    this.#cuts.delete(`${from}>${to}`)
+    for (const resend of this.#waiting.splice(0)) resend()
+  }
+
   /** Suspends the process on `host`. It receives nothing until `wake`. */
   stall(host: string): void {
     if (!this.#stalled.has(host)) this.#stalled.set(host, [])

@@ -44,13 +44,20 @@ export const RETRIABLE: ReadonlySet<number> = new Set([
 export const isRetriable = (error: unknown): boolean =>
   error instanceof KafkaError ? RETRIABLE.has(error.code) : error instanceof OperatingError
 
+interface Result {
+  readonly errorCode: number
+  readonly errorMessage?: string | null
+}
+
+/** Converts the error code of a response. */
+export const errorOf = ({ errorCode, errorMessage }: Result): KafkaError =>
+  new KafkaError(errorCode, `${errorName(errorCode)} ${errorMessage ?? ''}`.trim())
+
 /** Returns `result`, or throws its error code as a KafkaError. */
-export function succeeded<T extends { errorCode: number; errorMessage?: string | null }>(
-  result: T | undefined,
-): T {
-  const { errorCode, errorMessage } = must(result, 'A response covers its request')
-  if (errorCode === ErrorCode.NONE) return result as T
-  throw new KafkaError(errorCode, `${errorName(errorCode)} ${errorMessage ?? ''}`.trim())
+export function succeeded<T extends Result>(result: T | undefined): T {
+  const present = must(result, 'A response covers its request')
+  if (present.errorCode !== ErrorCode.NONE) throw errorOf(present)
+  return present
 }
 
 /** Options of a new topic. */

@@ -3,6 +3,7 @@
 // same run. SIM_LOG=1 prints the brokers' logs. cluster.test.ts has examples.
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
+import { brokerSetting } from '../../src/config/broker-settings.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 import type { SimDiskOptions } from '../sim/disk.ts'
 import { SimNetwork } from '../sim/network.ts'
@@ -21,7 +22,7 @@ export interface SimClusterOptions {
   readonly seed?: number
   /** The number of founding brokers, with ids from 1. Defaults to 3. */
   readonly brokers?: number
-  /** Broker settings. Ranges are not checked, so `log.segment.bytes` can be tiny. */
+  /** Broker settings. The sizes in UNBOUNDED_SIZES may be below their usual minimum. */
   readonly settings?: SettingValues | ((id: number) => SettingValues)
   /** If false, the scenario starts the brokers. */
   readonly start?: boolean
@@ -30,6 +31,7 @@ export interface SimClusterOptions {
   readonly disk?: SimDiskOptions
   readonly network?: SimNetworkOptions
   readonly bucket?: SimBucketOptions
+  readonly onStarted?: (machine: Machine) => void
   readonly onLog?: (line: LogLine) => void
 }
 
@@ -43,6 +45,16 @@ const SMALL_BROKER: SettingValues = {
   'offsets.topic.num.partitions': '2',
   'group.initial.rebalance.delay.ms': '0',
 }
+
+/** Tiny sizes make rolls, checkpoints and evictions frequent with little data. */
+const UNBOUNDED_SIZES = [
+  'log.segment.bytes',
+  'journal.file.bytes',
+  'cache.bytes',
+  'log.cleaner.dedupe.buffer.size',
+]
+for (const name of UNBOUNDED_SIZES)
+  Object.assign(must(brokerSetting(name), 'The setting exists'), { min: 1, floor: 1 })
 
 const PRINTS_LOG = process.env['SIM_LOG'] !== undefined
 

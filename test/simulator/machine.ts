@@ -34,7 +34,10 @@ export interface World {
   readonly prng: Prng
   readonly network: SimNetwork
   readonly bucket: SimBucket
-  readonly options: { readonly disk?: SimDiskOptions }
+  readonly options: {
+    readonly disk?: SimDiskOptions
+    readonly onStarted?: (machine: Machine) => void
+  }
   log(line: LogLine): void
 }
 
@@ -131,6 +134,7 @@ export class Machine {
     try {
       const opened = Broker.open(this.#ports(process), options)
       process.broker = (await Promise.race([opened, exited])) ?? null
+      if (this.#process === process) this.#world.options.onStarted?.(this)
       if (process.abort.signal.aborted) await this.#close(process)
     } catch (error) {
       if (!process.abort.signal.aborted) this.#fail(process, asError(error))

@@ -1,0 +1,13 @@
+// Starts a machine during a run, as a process supervisor would.
+import type { Machine } from '../machine.ts'
+import type { Run } from '../run.ts'
+
+const DRIFT_PPM_MAX = 2000
+
+/** Starts the machine if it is down. checks/monitor.ts judges a start that fails. */
+export function boot(run: Run, machine: Machine): void {
+  if (machine.state !== 'down') return
+  run.note('start', { id: machine.id })
+  machine.clockOptions = { driftPpm: run.prng.between(-DRIFT_PPM_MAX, DRIFT_PPM_MAX) }
+  machine.start().catch(() => undefined)
+}

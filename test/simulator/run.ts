@@ -1,0 +1,149 @@
+// The state that the clients, faults and checks of one simulated run share.
+//
+// Clients are slow most of the time and send a burst around each fault. Requests are then in flight
+// when it strikes, and a run stays cheap.
+import { asError } from '../../src/base/errors.ts'
+import type { Prng } from '../../src/base/prng.ts'
+import type { ClusterImage } from '../../src/cluster/image.ts'
+import type { AckAfter } from '../../src/log/store/log-host.ts'
+import type { TopicRef } from '../broker/requests.ts'
+import { History } from '../history/history.ts'
+import type { SimCluster } from './cluster.ts'
+import type { Plan, TopicPlan } from './plan.ts'
+
+/** A broken invariant. The message starts with its id. */
+export class Violation extends Error {
+  override name = 'Violation'
+}
+
+/** A topic with what the run has done to it. */
+export interface Topic extends TopicRef {
+  readonly plan: TopicPlan
+  /** The weakest `ack.after` that it has had. */
+  ackAfter: AckAfter
+  isDeleted: boolean
+  /** Whether a replica may ever have lost an acknowledged record. */
+  wasDamaged: boolean
+  /** Whether all copies of an acknowledged record may have been destroyed. */
+  isBeyondAtlas: boolean
+}
+
+/** A partition that clients use. */
+export interface Partition {
+  readonly topic: Topic
+  readonly index: number
+  /** Its name in the history. */
+  readonly name: string
+  /** The highest offsets that DeleteRecords was asked for and has confirmed. */
+  readonly trim: { requested: number; confirmed: number }
+  /** The offset after the last acknowledged record. */
+  acknowledgedEnd: number
+}
+
+/** Whether acknowledged records of a topic may disappear. */
+export const mayLose = (topic: Topic): boolean =>
+  topic.isBeyondAtlas || topic.plan.mode === 'available'
+
+/** One run of the simulation. */
+export class Run {
+  readonly cluster: SimCluster
+  readonly plan: Plan
+  readonly prng: Prng
+  readonly history = new History()
+  readonly topics: Topic[] = []
+  /** The partitions of the topics that exist. */
+  partitions: Partition[] = []
+  /** How often each fault, task and notable event has happened. */
+  readonly counts: Record<string, number> = {}
+  readonly producerIds = new Set<number>()
+  /** The names of the tasks that are running. */
+  readonly tasks = new Set<string>()
+  /** The newest metadata that any broker has applied. */
+  image: ClusterImage
+  /** Clients do their last operation in `ending`. */
+  phase: 'warm-up' | 'safety' | 'liveness' | 'ending' = 'warm-up'
+  #burstUntilMs = 0
+  readonly #waiting = { burst: new Set<() => void>(), metadata: new Set<() => void>() }
+
+  constructor(cluster: SimCluster, plan: Plan) {
+    this.cluster = cluster
+    this.plan = plan
+    this.prng = cluster.prng.fork()
+    this.image = cluster.machine(1).broker.member.image()
+  }
+
+  count(name: string): void {
+    this.counts[name] = (this.counts[name] ?? 0) + 1
+  }
+
+  /** Counts an event and writes it to the log. */
+  note(event: string, fields: Record<string, unknown> = {}): void {
+    this.count(event)
+    this.cluster.log({ atMs: this.cluster.nowMs, host: 'sim', level: 'info', event, fields })
+  }
+
+  /** Ends the run with `error`. No broker can catch it. */
+  fail(error: unknown): void {
+    this.cluster.scheduler.schedule(0, () => {
+      throw asError(error)
+    })
+  }
+
+  /** Tracks a task under a unique name. Its failure ends the run. */
+  spawn(name: string, task: Promise<unknown>): void {
+    this.tasks.add(name)
+    task.then(
+      () => this.tasks.delete(name),
+      (error: unknown) => this.fail(error),
+    )
+  }
+
+  /** Makes the clients busy for a few disk syncs, and resolves in the middle of that. */
+  burst(): Promise<void> {
+    const durationMs = 3 + this.plan.syncMs * 2
+    this.#burstUntilMs = this.cluster.nowMs + durationMs
+    this.notify('burst')
+    return this.cluster.sleep(this.prng.float() * durationMs)
+  }
+
+  /** Waits between two operations of a client. */
+  think(): Promise<void> {
+    const isBusy = this.cluster.nowMs < this.#burstUntilMs || this.phase === 'ending'
+    const limitMs = isBusy ? this.plan.syncMs : 3 * this.plan.sessionMs
+    return this.next('burst', this.prng.float() * limitMs)
+  }
+
+  /** Waits before a retry. A metadata change ends the wait, so that retries meet new leaders. */
+  backOff(failures: number): Promise<void> {
+    const limitMs = Math.min(2 * this.plan.sessionMs, 10 << (3 * Math.min(failures, 4)))
+    return this.next('metadata', this.prng.float() * limitMs)
+  }
+
+  /** Waits for an event, at most for `limitMs`. */
+  next(event: 'burst' | 'metadata', limitMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancel()
+        this.#waiting[event].delete(wake)
+        this.cluster.scheduler.schedule(this.prng.float(), resolve)
+      }
+      const cancel = this.cluster.scheduler.schedule(limitMs, wake)
+      this.#waiting[event].add(wake)
+    })
+  }
+
+  notify(event: 'burst' | 'metadata'): void {
+    for (const wake of this.#waiting[event]) wake()
+  }
+
+  /**
+   * Call this before a request. The result tells whether the broker has known the partition's newest
+   * epoch ever since. Only then must its response be up to date.
+   */
+  watchEpoch(broker: number, topicId: string, index: number): () => boolean {
+    const machine = this.cluster.machine(broker)
+    if (machine.state !== 'running') return () => false
+    const known = machine.broker.member.image().partition(topicId, index)?.leaderEpoch ?? -1
+    return () => known === this.image.partition(topicId, index)?.leaderEpoch
+  }
+}

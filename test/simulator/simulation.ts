@@ -1,0 +1,159 @@
+// Simulates a whole cluster with clients and faults on one seed.
+//
+//   warm-up    Every partition must acknowledge records before the first fault.
+//   safety     Faults and admin work overlap with the clients.
+//   liveness   All faults are undone. The cluster must converge.
+//   ending     Every client must complete one more operation. The final checks follow.
+import { createHash } from 'node:crypto'
+import { must } from '../../src/base/assert.ts'
+import { asError } from '../../src/base/errors.ts'
+import { Prng } from '../../src/base/prng.ts'
+import { OFFSETS_TOPIC } from '../../src/broker/metadata/topic-creator.ts'
+import { checkFinalState } from './checks/final.ts'
+import { converge, eventually } from './checks/liveness.ts'
+import { Monitor } from './checks/monitor.ts'
+import { SimCluster } from './cluster.ts'
+import type { SimClusterOptions } from './cluster.ts'
+import { Atlas } from './faults/atlas.ts'
+import { Faults } from './faults/faults.ts'
+import type { LogLine } from './machine.ts'
+import { drawPlan, pick, profileOf } from './plan.ts'
+import type { Plan, Profile } from './plan.ts'
+import { Run, Violation } from './run.ts'
+import { addBroker, administer } from './workload/admin.ts'
+import { GroupMember } from './workload/group-member.ts'
+import { HttpClient } from './workload/http-client.ts'
+import { addTopic, trackTopic } from './workload/topics.ts'
+
+/** The result of one seed. */
+export interface Report {
+  /** What went wrong, followed by the command that replays it. Null if all checks passed. */
+  readonly violation: string | null
+  /** A hash of the history, the times of all log lines and the number of events. */
+  readonly trace: string
+  readonly simulatedMs: number
+  readonly logs: readonly LogLine[]
+  readonly counts: Readonly<Record<string, number>>
+}
+
+/** Runs one seed. Only one simulation may run in a process at a time. */
+export async function simulate(seed: number, profile: Profile = profileOf(seed)): Promise<Report> {
+  const prng = new Prng(seed)
+  const plan = drawPlan(prng, profile)
+  let run: Run | undefined
+  let monitor: Monitor | undefined
+  const onRejection = (error: unknown): void =>
+    run?.fail(new Violation(`INV-83: unhandled ${String(asError(error).stack)}`))
+  const options: SimClusterOptions = {
+    ...clusterOptions(prng, plan),
+    onLog: (line) => monitor?.onLog(line),
+    onStarted: (machine) => monitor?.onStarted(machine),
+  }
+  let violation: string | null = null
+  process.on('unhandledRejection', onRejection)
+  try {
+    await SimCluster.run(options, (cluster) => {
+      run = new Run(cluster, plan)
+      const atlas = new Atlas(run)
+      monitor = new Monitor(run, atlas)
+      for (const machine of cluster.machines) monitor.onStarted(machine)
+      return runPhases(run, new Faults(run, atlas), monitor)
+    })
+  } catch (error) {
+    const cause = error instanceof Violation ? error.message : String(asError(error).stack)
+    violation = `${cause}\nReplay: SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
+  }
+  // The runtime reports rejections between turns of its event loop.
+  await new Promise((resolve) => setImmediate(resolve))
+  process.off('unhandledRejection', onRejection)
+  if (run === undefined) return { violation, trace: '', simulatedMs: 0, logs: [], counts: {} }
+  const counts = { ...run.counts, events: run.cluster.scheduler.scheduled }
+  return {
+    violation,
+    trace: traceOf(run),
+    simulatedMs: run.cluster.nowMs,
+    logs: run.cluster.logs,
+    counts,
+  }
+}
+
+function clusterOptions(prng: Prng, plan: Plan): SimClusterOptions {
+  const { brokers, racks, syncMs } = plan
+  return {
+    seed: prng.uint32(),
+    brokers,
+    settings: (id) => ({
+      ...plan.settings,
+      ...(racks > 0 && { 'broker.rack': `rack-${id % racks}` }),
+    }),
+    disk: {
+      latencies: { transferMs: [0.01, 0.2], syncMs: [0.1, syncMs], entriesMs: [0.05, 0.5] },
+      direct: prng.chance(0.5),
+      garbage: prng.chance(0.3),
+    },
+    network: {
+      latencyMs: [0.02, pick(prng, [0.2, 0.5, 3])],
+      chunking: pick(prng, [0, 0, 0.1]),
+      windowBytes: pick(prng, [4096, 262_144]),
+    },
+    bucket: { listLagMs: pick(prng, [0, 2000]), hangMs: 10_000 },
+  }
+}
+
+async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<void> {
+  await warmUp(run)
+  run.phase = 'safety'
+  while (run.cluster.machines.length < 3) addBroker(run)
+  run.spawn('admin', administer(run))
+  await faults.inject()
+
+  run.phase = 'liveness'
+  run.note('liveness')
+  await converge(run, monitor)
+  await eventually(run, () => (run.tasks.has('admin') ? ['an admin request hangs'] : []))
+  await converge(run, monitor)
+  for (const { topic, name } of run.partitions) {
+    if (topic.plan.mode === 'available')
+      run.history.invoke('checker', name, { kind: 'declared-loss', reusesOffsets: true })
+  }
+
+  run.phase = 'ending'
+  await run.burst()
+  await eventually(run, () => [...run.tasks].map((name) => `${name} does not finish`))
+  await converge(run, monitor)
+  await checkFinalState(run)
+}
+
+async function warmUp(run: Run): Promise<void> {
+  const { plan, cluster } = run
+  run.note('plan', { ...plan })
+  await eventually(run, () =>
+    cluster.machines
+      .filter(({ id }) => !run.image.isLive(id))
+      .map(({ id }) => `broker ${id} is fenced`),
+  )
+  for (const [i, topic] of plan.topics.entries()) await addTopic(run, `t${i}`, topic)
+  const first = must(run.partitions[0], 'A plan has a topic')
+  if (plan.hasGateway) new HttpClient(run, first).start()
+  if (plan.hasGroup) {
+    await cluster.client.retry(() => cluster.client.coordinatorOf('any'))
+    const { id } = must(run.image.topicByName(OFFSETS_TOPIC), 'A coordinator has its topic')
+    trackTopic(
+      run,
+      { name: OFFSETS_TOPIC, topicId: id },
+      { ...first.topic.plan, mode: 'majority', ackAfter: 'fsync' },
+    )
+    new GroupMember(run, first).start()
+  }
+  await eventually(run, () =>
+    run.partitions
+      .filter((one) => one.acknowledgedEnd === 0)
+      .map(({ name }) => `${name} is not writable`),
+  )
+}
+
+function traceOf({ cluster, history }: Run): string {
+  const lines = cluster.logs.map(({ atMs, host, event }) => [atMs, host, event])
+  const trace = JSON.stringify([history.operations, lines, cluster.scheduler.scheduled])
+  return createHash('sha256').update(trace).digest('hex').slice(0, 16)
+}

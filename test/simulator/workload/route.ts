@@ -1,0 +1,69 @@
+// The retry logic that the simulated Kafka clients share. Like real clients, they know nothing about
+// faults. They cache the leader, ignore metadata with an older epoch, and refresh after an error.
+import { OperatingError, asError } from '../../../src/base/errors.ts'
+import { SimClient, isRetriable } from '../client.ts'
+import { pick } from '../plan.ts'
+import { Violation } from '../run.ts'
+import type { Partition, Run } from '../run.ts'
+
+/** Returns a client that bootstraps from any broker, dead or alive. */
+export function blindClient({ cluster, prng, plan }: Run): SimClient {
+  const client = new SimClient(cluster.network.host('apps'), cluster.clock, () => [
+    pick(prng, cluster.machines).id,
+  ])
+  client.requestTimeoutMs = pick(prng, [1, 2, 4]) * plan.sessionMs
+  return client
+}
+
+/** A client's way to the leader of one partition. */
+export class Route {
+  readonly client: SimClient
+  epoch = -1
+  readonly #run: Run
+  readonly #partition: Partition
+  #leader = -1
+
+  constructor(run: Run, partition: Partition) {
+    this.client = blindClient(run)
+    this.#run = run
+    this.#partition = partition
+  }
+
+  async leader(): Promise<number> {
+    if (this.#leader >= 0) return this.#leader
+    const { topic, index } = this.#partition
+    const { leaderId, leaderEpoch } = await this.client.describe(topic, index)
+    if (leaderEpoch < this.epoch) throw new OperatingError('retry', 'The metadata is stale')
+    this.epoch = leaderEpoch
+    this.#leader = leaderId
+    return leaderId
+  }
+
+  /** Repeats `step` until it succeeds in the last phase, or the topic is deleted. */
+  async repeat(name: string, step: () => Promise<void>): Promise<void> {
+    const run = this.#run
+    for (let failures = 0; !this.#isDeleted();) {
+      const isLast = run.phase === 'ending'
+      try {
+        await step()
+        if (isLast) break
+        failures = 0
+        await run.think()
+      } catch (error) {
+        if (this.#isDeleted()) break
+        if (error instanceof Violation) throw error
+        const { message } = asError(error)
+        if (!isRetriable(error))
+          throw new Violation(`INV-80: ${name} got ${message}`, { cause: error })
+        if (isLast) run.note('late retry', { name, message })
+        this.#leader = -1
+        await run.backOff(failures++)
+      }
+    }
+    this.client.disconnect()
+  }
+
+  #isDeleted(): boolean {
+    return this.#partition.topic.isDeleted
+  }
+}

@@ -1,0 +1,42 @@
+// Creates the topics of a run and starts clients on their partitions.
+import { configsOf } from '../plan.ts'
+import type { TopicPlan } from '../plan.ts'
+import type { TopicRef } from '../../broker/requests.ts'
+import type { Run, Topic } from '../run.ts'
+import { Consumer } from './consumer.ts'
+import { Producer } from './producer.ts'
+
+/** Adds an existing topic to the run. */
+export function trackTopic(run: Run, ref: TopicRef, plan: TopicPlan): Topic {
+  const topic = {
+    ...ref,
+    plan,
+    ackAfter: plan.ackAfter,
+    isDeleted: false,
+    wasDamaged: false,
+    isBeyondAtlas: false,
+  }
+  run.topics.push(topic)
+  return topic
+}
+
+/** Creates a topic with one partition. Throws if the outcome is unknown. */
+export async function addTopic(run: Run, name: string, plan: TopicPlan): Promise<void> {
+  const ref = await run.cluster.client.createTopic(name, {
+    replicas: plan.replicas,
+    configs: configsOf(plan),
+  })
+  run.note('topic', { ...ref, ...plan })
+  usePartition(run, trackTopic(run, ref, plan), 0)
+}
+
+/** Starts producers and a consumer. */
+export function usePartition(run: Run, topic: Topic, index: number): void {
+  const name = `${topic.name}-${index}`
+  const partition = { topic, index, name, trim: { requested: 0, confirmed: 0 }, acknowledgedEnd: 0 }
+  // A second producer finds the new leader while the first still writes to the old one.
+  const producers = run.partitions.push(partition) === 1 ? 2 : 1
+  for (let i = 1; i <= producers; i++)
+    new Producer(run, partition, `producer ${i} of ${name}`).start()
+  new Consumer(run, partition, `consumer of ${name}`).start()
+}
