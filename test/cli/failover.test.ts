@@ -6,7 +6,7 @@ import type { FakeCluster, FakePartition } from './fake-cluster.ts'
 import { startCluster } from './fake-handlers.ts'
 import { runCli } from './harness.ts'
 
-const [PRODUCE, FETCH, METADATA, LIST_GROUPS] = [0, 1, 3, 16]
+const [PRODUCE, FETCH, METADATA, OFFSET_COMMIT, LIST_GROUPS] = [0, 1, 3, 8, 16]
 
 let cluster: FakeCluster
 let second: FakePartition
@@ -56,4 +56,17 @@ test('group list retries after losing a broker', async () => {
   let requests = 0
   cluster.intercept = (key) => key !== LIST_GROUPS || requests++ > 0
   expect(JSON.parse((await cli('group list --json')).out)).toHaveLength(1)
+})
+
+test('consume commits its progress when it is interrupted during a failover', async () => {
+  await cli('produce orders --partition 0', 'a\n')
+  const stop = new AbortController()
+  let commits = 0
+  cluster.intercept = (key) => {
+    if (key === FETCH) second.leader = -1
+    return key !== OFFSET_COMMIT || commits++ > 0
+  }
+  const argv = ['consume', 'orders', '--group', 'g', '--bootstrap', cluster.bootstrap]
+  const done = await runCli(argv, { stopped: stop.signal, onOut: () => stop.abort() })
+  expect([done.code, cluster.groups.get('g')?.offsets.get('orders/0')]).toEqual([0, 1])
 })

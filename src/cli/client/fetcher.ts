@@ -85,7 +85,8 @@ export async function* fetchRecords(
       failingSince ??= now
       if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
       client.invalidate(options.topic)
-      await pause(BACKOFF_MS, client.stopped)
+      // An interrupt ends the loop normally, so that the caller can commit its progress.
+      await pause(BACKOFF_MS, client.stopped).catch(() => undefined)
     }
   }
 }

@@ -1,16 +1,18 @@
 // Resolves partition offsets, and reads and commits group offsets. Requests go to the partition
 // leader or the group coordinator and are retried when it moves.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError } from '../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { Position } from '../values.ts'
 import { offsetCommit, offsetFetch } from './apis.ts'
 import type { Client } from './client.ts'
 import { queryOffset } from './offset-batcher.ts'
-import { check, leaderCode, retrying } from './retry.ts'
+import { check, isRetriable, leaderCode, retrying } from './retry.ts'
 
 const LATEST = -1
 const EARLIEST = -2
 const EARLIEST_LOCAL = -4
+/** How long a commit is retried after an interrupt. It covers the failover of a coordinator. */
+const EXIT_COMMIT_MS = 5_000
 
 /** One partition. */
 export interface TopicPartition {
@@ -109,10 +111,11 @@ export async function commitOffsets(
   client: Client,
   group: string,
   offsets: readonly PartitionOffset[],
+  stopped: AbortSignal = client.stopped,
 ): Promise<void> {
   if (offsets.length === 0) return
   const topics = Map.groupBy(offsets, ({ topic }) => topic)
-  await retrying(client.stopped, async () => {
+  await retrying(stopped, async () => {
     const coordinator = await client.coordinatorOf(group)
     const response = await coordinator.call(offsetCommit, {
       groupId: group,
@@ -132,6 +135,22 @@ export async function commitOffsets(
       for (const { errorCode } of partitions) checkCommit(errorCode, group)
     }
   })
+}
+
+/** Commits a consumer's progress. It retries after an interrupt too, and reports a failure. */
+export async function commitOnExit(
+  client: Client,
+  group: string,
+  offsets: readonly PartitionOffset[],
+): Promise<void> {
+  if (!client.stopped.aborted) return commitOffsets(client, group, offsets)
+  try {
+    await commitOffsets(client, group, offsets, AbortSignal.timeout(EXIT_COMMIT_MS))
+  } catch (cause) {
+    if (cause instanceof KafkaError && !isRetriable(cause)) throw cause
+    const text = `Cannot reach the coordinator of group ${group}: the next run repeats these records`
+    throw new OperatingError('refused', text, cause)
+  }
 }
 
 function checkCommit(code: number, group: string): void {

@@ -5,7 +5,7 @@ import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Client } from '../client/client.ts'
 import { fetchRecords, type Fetched } from '../client/fetcher.ts'
-import { committedOffsets, commitOffsets, resolvePosition } from '../client/offsets.ts'
+import { committedOffsets, commitOnExit, resolvePosition } from '../client/offsets.ts'
 import type { IsolationName } from '../client/offsets.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
@@ -98,7 +98,7 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
               partition,
               offset,
             }))
-            await commitOffsets(client, plan.group, offsets)
+            await commitOnExit(client, plan.group, offsets)
           }
         },
         { handlesStop: true },
