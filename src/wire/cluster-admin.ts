@@ -11,6 +11,8 @@ const OWN_API_KEY_MIN = 1000
 /** Asks one broker for the state of its replicas. */
 export interface DescribeReplicasRequest {
   readonly includeMetadata: boolean
+  /** Opens the partitions that have not been used since startup, so that they are reported too. */
+  readonly includeUnused: boolean
 }
 
 /** The state of one replica, as its broker reports it. */
@@ -18,7 +20,7 @@ export interface ReplicaReport {
   readonly topicId: string
   readonly index: number
   readonly epoch: number
-  /** `following`, or the stage of a leader's epoch, which ends with `starting` and `open`. */
+  /** `broken`, `following`, or a stage of the leader. The last two are `starting` and `open`. */
   readonly stage: string
   readonly end: number
   readonly highWatermark: number
@@ -124,7 +126,10 @@ const outcomeFields: readonly Field[] = [
 export const describeReplicasRequest: Schema<DescribeReplicasRequest> = {
   name: 'DescribeReplicasRequest',
   ...DESCRIBE_REPLICAS,
-  fields: [['includeMetadata', 'bool']],
+  fields: [
+    ['includeMetadata', 'bool'],
+    ['includeUnused', 'bool'],
+  ],
 }
 
 /** DescribeReplicasResponse, version 0. */

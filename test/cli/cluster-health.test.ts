@@ -72,6 +72,8 @@ describe('a partition', () => {
     [{ up: [1, 2] }, 'under-replicated', [3]],
     [{ up: [1] }, 'read-only', []],
     [{ up: [1], stage: 'sealing' }, 'sealing', []],
+    [{ up: [1], stage: 'broken' }, 'offline', []],
+    [{ up: [1, 2], configs: { 'replication.mode': 'strong' } }, 'read-only', [3]],
     [{ up: [2, 3] }, 'offline', []],
     [{ configs: { 'replication.mode': 'strong' } }, 'healthy', IDS],
     [{ configs: { 'min.insync.replicas': '3' } }, 'healthy', []],

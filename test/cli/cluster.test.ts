@@ -81,6 +81,14 @@ describe('an operator', { timeout: 60_000 }, () => {
     expect(await exits(3, 'cluster maintenance-check 1')).toContain('no complete copy remains')
   })
 
+  it('sees the bytes of partitions that are unused since a restart', async () => {
+    const before = await exits(0, 'cluster durability')
+    expect(before).toMatch(/unarchivedBytes: +[1-9]/)
+    await stop(1)
+    await start(1)
+    expect(await exits(0, 'cluster durability')).toBe(before)
+  })
+
   it.each([
     ['cluster drain one', 2, 'takes a whole number'],
     ['cluster drain 9', 1, 'the brokers are 1'],

@@ -7,6 +7,8 @@ import { describeReplicasRequest, describeReplicasResponse } from '../../wire/cl
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
+const BROKEN = { stage: 'broken', blockage: "the log cannot be opened; read the leader's warnings" }
+
 /** The DescribeReplicas API. */
 export const describeReplicasApi: Api = defineApi({
   key: 1000,
@@ -15,9 +17,19 @@ export const describeReplicasApi: Api = defineApi({
   request: describeReplicasRequest,
   response: describeReplicasResponse,
   handler:
-    ({ image, partitions, settings }) =>
-    ({ includeMetadata }) => {
-      const replicas = partitions.status()
+    ({ image, partitions, settings, selfId }) =>
+    async ({ includeMetadata, includeUnused }) => {
+      const broken = []
+      for (const { id: topicId, partitions: all } of image().allTopics()) {
+        for (const { index, leader } of all.values()) {
+          if (leader !== selfId) continue
+          const topic = includeUnused ? partitions.byId(topicId) : null
+          if (topic !== null && partitions.isClosed(topic, index))
+            await partitions.lead(topic, index)
+          if (partitions.isBroken(topicId, index)) broken.push({ topicId, index, ...BROKEN })
+        }
+      }
+      const replicas = [...partitions.status(), ...broken]
       if (!includeMetadata) return { replicas }
       const records = [...imageRecords(image())].filter(({ kind }) => kind !== 'config')
       const topics = [...image().allTopics()].map(({ id, configs }) => {

@@ -109,13 +109,22 @@ async function quorumState(client: Client, committed?: number): Promise<QuorumSt
   return quorumState(client, log.highWatermark)
 }
 
-/** Observes the metadata, all replicas and the metadata quorum. */
-export async function surveyCluster(client: Client): Promise<Survey> {
+/**
+ * Observes the metadata, the replicas and the metadata quorum. With `includeUnused`, brokers first
+ * open their unused partitions, which can take a while.
+ */
+export async function surveyCluster(
+  client: Client,
+  { includeUnused = false }: { readonly includeUnused?: boolean } = {},
+): Promise<Survey> {
   const metadata = await clusterMetadata(client)
   const earlier = await reportsOf(
     client,
     metadata.image.liveBrokers().map(({ id }) => id),
   )
+  for (const id of includeUnused ? earlier.keys() : []) {
+    await (await client.node(id)).call(describeReplicas, { includeUnused })
+  }
   if (earlier.size > 1) await pause(LAG_MS_MAX, client.stopped)
   const reports = await reportsOf(client, [...earlier.keys()])
   const quorum = await quorumState(client)

@@ -5,6 +5,7 @@ import { UsageError } from '../../base/errors.ts'
 import { ClusterAction } from '../../wire/cluster-admin.ts'
 import { requestAction } from '../client/cluster.ts'
 import { resolvePosition } from '../client/offsets.ts'
+import { isRetriable } from '../client/retry.ts'
 import {
   addPartitions,
   alterTopicSettings,
@@ -125,14 +126,24 @@ async function partitionRows(client: Client, name: string): Promise<Row[]> {
     topic.partitions.map(async ({ partitionIndex: partition, ...rest }) => {
       const hasLeader = rest.leaderId >= 0
       const place = { topic: name, partition }
+      // One unavailable partition must not hide the others.
+      const offset = async (kind: 'start' | 'end'): Promise<number | null> => {
+        try {
+          return hasLeader ? await resolvePosition(client, place, { kind }) : null
+        } catch (error) {
+          if (isRetriable(error) && !client.stopped.aborted) return null
+          throw error
+        }
+      }
+      const [start, end] = await Promise.all([offset('start'), offset('end')])
       return {
         partition,
         leader: rest.leaderId,
         epoch: rest.leaderEpoch,
         replicas: rest.replicaNodes,
         isr: rest.isrNodes,
-        start: hasLeader ? await resolvePosition(client, place, { kind: 'start' }) : null,
-        end: hasLeader ? await resolvePosition(client, place, { kind: 'end' }) : null,
+        start,
+        end,
       }
     }),
   )

@@ -50,12 +50,13 @@ function writersMinOf(survey: Survey, topic: TopicImage, partition: PartitionIma
 function stateOf(health: Omit<PartitionHealth, 'state'>): PartitionHealth['state'] {
   const { partition, down, inSync, report } = health
   const { leader, copyset, replicas, previousReplicas } = partition
-  if (leader === -1 || down.includes(leader)) return 'offline'
+  if (leader === -1 || down.includes(leader) || report?.stage === 'broken') return 'offline'
   // A partition with one replica is opened on first use.
   const stage = report?.stage ?? (holdersOf(partition).length === 1 ? 'open' : 'sealing')
   if (stage !== 'open' && stage !== 'starting') return 'sealing'
   const writers = copyset.filter((id) => !down.includes(id)).length
-  if (stage === 'starting' || writers < health.writersMin) return 'read-only'
+  if (stage === 'starting' || writers < Math.max(health.writersMin, partition.quorum.write))
+    return 'read-only'
   if (inSync.length < Math.min(replicas.length, (previousReplicas ?? replicas).length))
     return 'under-replicated'
   return previousReplicas === null ? 'healthy' : 'moving'
@@ -71,16 +72,18 @@ function healthOf(survey: Survey, topic: TopicImage, partition: PartitionImage):
   const endOf = (id: number): number => report?.followers.find((one) => one.id === id)?.end ?? -1
   const up = holders.filter((id) => survey.reports.has(id))
   const notWhole = holders.length === 1 ? [] : up.filter((id) => reportOf(id)?.isWhole !== true)
-  const lagging = up.filter((id) => id !== leader && endOf(id) < committed)
+  // Only a leader that streams to its followers knows their lag.
+  const isStreaming = report?.stage === 'open' || report?.stage === 'starting'
+  const behind = up.filter((id) => id !== leader && endOf(id) < committed)
   const health = {
     topic,
     partition,
     inSync: up.filter(
-      (id) => copyset.includes(id) && !notWhole.includes(id) && !lagging.includes(id),
+      (id) => copyset.includes(id) && !notWhole.includes(id) && !behind.includes(id),
     ),
     down: holders.filter((id) => !up.includes(id)),
     notWhole,
-    lagging,
+    lagging: isStreaming ? behind : [],
     writersMin: writersMinOf(survey, topic, partition),
     report,
   }

@@ -167,7 +167,9 @@ export function durabilityCommand(io: Io): Command {
   return withListing(new Command('durability'))
     .description('print how many lost disks each topic survives, and the bytes not yet archived')
     .action(async (flags: ListingFlags) => {
-      const survey = await withClient(flags, io, surveyCluster)
+      const survey = await withClient(flags, io, (client) =>
+        surveyCluster(client, { includeUnused: true }),
+      )
       const health = partitionHealth(survey)
       const sizes = new Map(
         health.map(({ partition: { copyset } }) => [
