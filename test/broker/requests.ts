@@ -45,6 +45,7 @@ import * as m55 from '../../src/wire/messages/55-describe-quorum.ts'
 import * as m57 from '../../src/wire/messages/57-update-features.ts'
 import * as m60 from '../../src/wire/messages/60-describe-cluster.ts'
 import * as m61 from '../../src/wire/messages/61-describe-producers.ts'
+import * as m64 from '../../src/wire/messages/64-unregister-broker.ts'
 import * as m65 from '../../src/wire/messages/65-describe-transactions.ts'
 import * as m66 from '../../src/wire/messages/66-list-transactions.ts'
 import * as m74 from '../../src/wire/messages/74-list-config-resources.ts'
@@ -117,6 +118,7 @@ export const Api = {
   updateFeatures: pair(m57.updateFeaturesRequest, m57.updateFeaturesResponse),
   describeCluster: pair(m60.describeClusterRequest, m60.describeClusterResponse),
   describeProducers: pair(m61.describeProducersRequest, m61.describeProducersResponse),
+  unregisterBroker: pair(m64.unregisterBrokerRequest, m64.unregisterBrokerResponse),
   describeTransactions: pair(m65.describeTransactionsRequest, m65.describeTransactionsResponse),
   listTransactions: pair(m66.listTransactionsRequest, m66.listTransactionsResponse),
   listConfigResources: pair(m74.listConfigResourcesRequest, m74.listConfigResourcesResponse),

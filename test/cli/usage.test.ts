@@ -82,7 +82,18 @@ describe('help', () => {
     const all = await runCli(['--help'], { services })
     const listed = [...all.out.matchAll(/^ {2}([a-z]+) /gm)].map(([, name]) => name)
     expect(listed).toEqual([
-      ...['start', 'topic', 'group', 'produce', 'consume', 'bench', 'dump', 'config', 'help'],
+      ...[
+        'start',
+        'topic',
+        'cluster',
+        'group',
+        'produce',
+        'consume',
+        'bench',
+        'dump',
+        'config',
+        'help',
+      ],
     ])
   })
 
