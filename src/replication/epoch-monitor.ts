@@ -1,6 +1,6 @@
-// The timed duties of a leader during one epoch. The monitor asks the controller to settle or change
-// the copyset, hands leadership over, and decides whether produce requests are held or rejected.
-// Safety does not depend on any of these timers.
+// The timed duties of a leader during one epoch. The monitor asks the controller to settle or
+// change the copyset, hands leadership over, and decides whether produce requests are held or
+// rejected. Safety does not depend on any of these timers.
 //
 // A handover holds new requests until the successor has the whole log. No request then fails after
 // its records were appended.
@@ -88,7 +88,7 @@ export class EpochMonitor {
         (id) => !lead.votes.some(({ from }) => from === id),
       )
       const remedy = silent.length > 0 ? `start broker ${silent.join(' or ')}` : 'restore a disk'
-      return `too few whole replicas have responded; ${remedy}, or run "cluster elect --accept-loss"`
+      return `too few whole replicas respond; ${remedy}, or run "cluster elect --accept-loss"`
     }
     if (lead.stage === 'copying')
       return `the log is being copied from broker ${String(lead.chosen?.from)}`

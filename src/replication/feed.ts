@@ -1,5 +1,5 @@
-// Reads the local log for one stream and passes the batches to its link. A replica that has caught up
-// is served from the write cache in the turn of the append. One that lags is served from segment
+// Reads the local log for one stream and passes the batches to its link. A replica that has caught
+// up is served from the write cache in the turn of the append. One that lags is served from segment
 // files, one read at a time.
 import { OperatingError } from '../base/errors.ts'
 import { KiB, offset } from '../base/units.ts'

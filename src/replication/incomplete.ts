@@ -1,6 +1,6 @@
-// Records which local replicas may have lost something that they acknowledged. Such a replica does not
-// count in a seal until it has caught up. The same file identifies the machine's boot and the recent
-// processes of this broker, from which the next start concludes what may have been lost.
+// Records which local replicas may have lost something that they acknowledged. Such a replica does
+// not count in a seal until it has caught up. The same file identifies the machine's boot and the
+// recent processes of this broker, from which the next start concludes what may have been lost.
 //
 // Marking a replica must be durable before its log changes. Clearing a mark may be late, because a
 // stale mark only delays a failover.

@@ -1,6 +1,6 @@
-// The readable part of a replica: the records below its high watermark, and the readers that wait for
-// more. On a leader, reads and timestamp searches span the archive and the local disk. Both return
-// the same outcomes, so clients cannot tell where a record is stored.
+// The readable part of a replica: the records below its high watermark, and the readers that wait
+// for more. On a leader, reads and timestamp searches span the archive and the local disk. Both
+// return the same outcomes, so clients cannot tell where a record is stored.
 import { ErrorCode } from '../base/error-codes.ts'
 import { asError, isClosed } from '../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../base/units.ts'

@@ -1,5 +1,5 @@
-// Implements the replication core's log on a PartitionLog. It verifies received batches and fills the
-// holes that compaction left on the sender with empty batches, so that the local log stays
+// Implements the replication core's log on a PartitionLog. It verifies received batches and fills
+// the holes that compaction left on the sender with empty batches, so that the local log stays
 // contiguous. It also follows the leader's segment boundaries and start offsets.
 import { concatBytes } from '../base/bytes.ts'
 import { FormatError, OperatingError } from '../base/errors.ts'
@@ -206,7 +206,8 @@ export class ReplicaLog implements CoreLog {
       if (to.logStart < to.base && !this.hasArchive) {
         throw new OperatingError(
           'retry',
-          'Older records are only in a bucket that this broker cannot read; give all brokers the same --store',
+          'Older records are only in a bucket that this broker cannot read; ' +
+            'give all brokers the same --store',
         )
       }
       await this.#reset(owned)

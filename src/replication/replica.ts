@@ -117,8 +117,8 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   /**
-   * Postpones a copy from scratch until this broker has found the bucket, which takes a moment after
-   * a start. The copy can then skip the archived records.
+   * Postpones a copy from scratch until this broker has found the bucket, which takes a moment
+   * after a start. The copy can then skip the archived records.
    */
   #awaitsArchive(from: number, { end, localStart }: Begin): boolean {
     const { log, host } = this

@@ -1,6 +1,7 @@
 // Keeps a new idempotent producer in order while a partition becomes available. A partition accepts
-// any sequence from a producer that it does not know. If it rejected the first batch and accepted the
-// pipelined second, the retry of the first would be out of order, which is fatal for most clients.
+// any sequence from a producer that it does not know. If it rejected the first batch and accepted
+// the pipelined second, the retry of the first would be out of order, which is fatal for most
+// clients.
 import type { Clock } from '../../ports/clock.ts'
 import * as header from '../../record/header.ts'
 import type { Leader } from '../../replication/leader.ts'

@@ -1,6 +1,7 @@
-// Batches the requests of this broker's leaders to the controller. One call of each kind is in flight,
-// and the next carries everything that was requested meanwhile, at most one item per partition.
-// Failures are only traced: leaders repeat their requests and report when they make no progress.
+// Batches the requests of this broker's leaders to the controller. One call of each kind is in
+// flight, and the next carries everything that was requested meanwhile, at most one item per
+// partition. Failures are only traced: leaders repeat their requests and report when they make no
+// progress.
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { EpochChange, EpochReference } from '../../cluster/decide/epochs.ts'
 import type { BrokerIdentity } from '../../cluster/decision.ts'

@@ -1,6 +1,6 @@
 // The registry of this broker's partitions. Topics can be looked up by name, by id, or by the raw
-// request bytes of either. The registry follows the metadata: it opens, updates and removes replicas.
-// A partition with a single replica opens on first use, so idle ones do not slow startup.
+// request bytes of either. The registry follows the metadata: it opens, updates and removes
+// replicas. A partition with a single replica opens on first use, so idle ones do not slow startup.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { Reader } from '../../base/reader.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'

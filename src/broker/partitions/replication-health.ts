@@ -1,5 +1,5 @@
-// Reports the state of this broker's replicas as gauges, and logs partitions whose writes are blocked.
-// One log line covers all blocked partitions, because they usually share a cause.
+// Reports the state of this broker's replicas as gauges, and logs partitions whose writes are
+// blocked. One log line covers all blocked partitions, because they usually share a cause.
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Replica } from '../../replication/replica.ts'
 

@@ -1,9 +1,10 @@
-// The encoding of replication frames. A frame is a sequence of entries for any number of partitions:
+// The encoding of replication frames. A frame is a sequence of entries for any number of
+// partitions:
 //
 //   key u8 · slot uvarint · fields of the key's schema · batches, for an append
 //
-// A slot is the sender's short name for a partition, which a `bind` entry introduces. Batches follow
-// their fields unencoded, so the sender passes them to the socket without a copy.
+// A slot is the sender's short name for a partition, which a `bind` entry introduces. Batches
+// follow their fields unencoded, so the sender passes them to the socket without a copy.
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
 import type { Writer } from '../../base/writer.ts'

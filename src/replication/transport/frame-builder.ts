@@ -1,5 +1,5 @@
-// Collects the entries of one outgoing frame. Large batches stay in the write cache and are passed to
-// the socket by reference. Small ones are copied, which is cheaper than one more part to write.
+// Collects the entries of one outgoing frame. Large batches stay in the write cache and are passed
+// to the socket by reference. Small ones are copied, which is cheaper than one more part to write.
 import { KiB } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
 import type { PeerLink } from '../../peer/peers.ts'

@@ -1,5 +1,6 @@
-// Chooses the replica that serves a consumer with a `client.rack` (KIP-392). The leader redirects the
-// consumer to a follower in its rack, which serves the records below the high watermark that it knows.
+// Chooses the replica that serves a consumer with a `client.rack` (KIP-392). The leader redirects
+// the consumer to a follower in its rack, which serves the records below the high watermark that it
+// knows.
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { heldBy } from '../../../replication/core/quorum.ts'
 import type { Replica } from '../../../replication/replica.ts'
