@@ -49,7 +49,7 @@ export function probe(
     const decoder = new TextDecoder()
     let text = ''
     for await (const chunk of body ?? []) {
-      text += decoder.decode(chunk as Uint8Array, { stream: true })
+      text += decoder.decode(chunk, { stream: true })
       if (text.length > LIST_BYTES_MAX) return null
     }
     return parseList(JSON.parse(text))

@@ -96,7 +96,8 @@ export class Router {
       } catch (error) {
         const isUnknown = error instanceof OperatingError && error.kind === 'fenced'
         if (isUnknown) unknownOutcome ??= error
-        const isDown = leader !== selfId && error instanceof OperatingError && error.kind === 'retry'
+        const isDown =
+          leader !== selfId && error instanceof OperatingError && error.kind === 'retry'
         const mayRepeat = isUnknown ? kind !== 'write' : isDown || hasCode(error, ...MOVING)
         const nowMs = clock.monotonicMs()
         // A long poll can outlast several failovers, and each gets the full time.
@@ -118,7 +119,7 @@ export class Router {
     let cancelGrace: Cancel = () => undefined
     const unwatch = this.#onReplaced(target, leader, () => {
       const isLast = kind === 'write' || (kind !== 'query' && waits.isClosed)
- if (isLast) cancelGrace = clock.after(REPLACED_GRACE_MS, abort)
+      if (isLast) cancelGrace = clock.after(REPLACED_GRACE_MS, abort)
       else abort()
     })
     signal?.addEventListener('abort', abort)
@@ -157,7 +158,7 @@ export class Router {
     if (topic === undefined) return unknownTopic()
     const copyset = topic.partitions.get(partition)?.copyset
     if (copyset === undefined) return unknownPartition()
-    const text = `The partition has no leader: start the brokers that hold it (${copyset.join(', ')})`
+    const text = `The partition has no leader: start its brokers (${copyset.join(', ')})`
     return new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, text)
   }
 }

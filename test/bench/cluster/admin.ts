@@ -38,7 +38,7 @@ async function until(what: string, attempt: () => Promise<boolean>): Promise<voi
 export const awaitBrokers = (port: number, count: number): Promise<void> =>
   until(`${count} brokers`, () => withClient(port, async ({ brokers }) => brokers.length === count))
 
-/** Creates a topic and writes to all partitions. `layout` lists each one's brokers, leader first. */
+/** Creates a topic and writes to each partition. `layout` lists their brokers, leader first. */
 export async function createAssigned(
   client: Client,
   name: string,

@@ -71,7 +71,7 @@ function rateOfTwo(bench: Bench, { port, pid }: Target, round: number): Promise<
     const rate = runs.reduce((sum, { figures }) => sum + figures.perSecond, 0)
     const cpu = runs.reduce((sum, { result }) => sum + (result.client_cpu ?? 0), 0)
     bench.say(
-      `  --cores ${client.brokers.length}: ${rate.toFixed(0)}/s, generators use ${cpu.toFixed(2)} cores`,
+      `  --cores ${client.brokers.length}: ${rate.toFixed(0)}/s, client CPU ${cpu.toFixed(2)}`,
     )
     return rate
   })

@@ -1,6 +1,7 @@
 // Tests how a standalone gateway finds brokers, and which advertised addresses it refuses.
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { advertisedUrl, type Fetch } from '../../../edge/upstream/discovery.ts'
+import { startBroker } from '../../../src/main.ts'
 import { ORDERS, Stage, post, type Http } from './stage.ts'
 
 async function writeAll(http: Http): Promise<void> {
@@ -95,3 +96,18 @@ test('a discovered address that passes to another cluster appends nothing', () =
     expect(statuses).toEqual([421])
     expect(await (await http(`${ORDERS}/partitions/1`)).json()).toMatchObject({ end: 3 })
   }))
+
+test('brokers publish http.advertised, or else the address that they bound', async () => {
+  const start = (settings: Record<string, string>) =>
+    startBroker({ memory: true, logLevel: 'silent', settings })
+  await expect(start({ 'http.advertised': '0.0.0.0:80' })).rejects.toThrow('must name one host')
+  const first = await start({ 'internal.listen': '127.0.0.1:0' })
+  onTestFinished(first.close)
+  const join = `127.0.0.1:${first.internal.port}`
+  const second = await start({ 'node.id': '2', 'cluster.join': join, 'http.advertised': 'b2:443' })
+  onTestFinished(second.close)
+  const list = async () => (await fetch(`http://127.0.0.1:${second.http.port}/brokers`)).json()
+  await expect
+    .poll(list, { timeout: 10_000 })
+    .toMatchObject({ brokers: [{ http: `127.0.0.1:${first.http.port}` }, { http: 'b2:443' }] })
+})

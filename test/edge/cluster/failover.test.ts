@@ -167,7 +167,7 @@ test('a gateway with a store uses the intake for a partition without a leader', 
     await cluster.sleep(3_000)
     expect(await (await produce(stage.builtIn(1))).json()).toMatchObject({
       status: 503,
-      detail: 'The partition has no leader: start the brokers that hold it (2)',
+      detail: 'The partition has no leader: start its brokers (2)',
     })
     expect((await produce(stage.standalone({ store: openMemoryStore() }))).status).toBe(202)
   }))
