@@ -122,7 +122,9 @@ export class PartitionOpening {
     }
     const { seed } = this.#entry
     if (seed !== null) {
-      this.#state.producers = seededProducers(this.#state, seed, bases[0] ?? this.#starts.local)
+      // The first segment may exist only in the journal, even if later ones have files.
+      const first = offset(Math.min(bases[0] ?? Infinity, this.#starts.local))
+      this.#state.producers = seededProducers(this.#state, seed, first)
     }
     this.#pending = bases
     await this.#openPending()

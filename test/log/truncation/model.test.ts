@@ -12,6 +12,10 @@ const EVENTS = [
   'interrupted',
 ]
 
+it('a reset keeps its producers if a later segment gets its file first', async () => {
+  await runScenario(541, () => undefined)
+})
+
 it('a disk read ignores a window that started before the file grew', async () => {
   await runScenario(454, () => undefined)
 })
