@@ -42,7 +42,7 @@ export interface ReplicaHost {
   readonly metrics: ReplicationMetrics
   readonly links: Links
   readonly pacing: Pacing
-  readonly incomplete: Pick<IncompleteReplicas, 'has' | 'add' | 'delete'>
+  readonly incomplete: Pick<IncompleteReplicas, 'has' | 'add' | 'delete' | 'lowerLevel'>
   readonly requests: EpochRequests
   /** Whether the controller has responded within the session timeout. */
   hasLease(): boolean

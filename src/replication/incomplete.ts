@@ -20,6 +20,8 @@ interface Content {
   readonly diskId: number
   readonly incarnations: readonly string[]
   readonly incomplete: readonly string[]
+  /** The replicated topics that were acknowledged without a sync, by id. */
+  readonly levels: Readonly<Record<string, AckAfter>>
 }
 
 /** The circumstances of a start. */
@@ -52,6 +54,7 @@ export class IncompleteReplicas {
   #diskId = 0
   #incarnations: readonly string[] = []
   #keys = new Set<string>()
+  #levels = new Map<string, AckAfter>()
   #writing: Promise<unknown> = Promise.resolve()
   /** The write that has not started yet. All changes until then share it. */
   #nextWrite: Promise<void> | null = null
@@ -67,6 +70,7 @@ export class IncompleteReplicas {
     const known = found?.incarnations ?? []
     const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
     this.#keys = new Set(found?.incomplete)
+    this.#levels = new Map(Object.entries(found?.levels ?? {}))
     this.#bootId = bootId
     this.#incarnations = [...new Set(recent)]
     this.#diskId = diskId
@@ -84,9 +88,28 @@ export class IncompleteReplicas {
     return this.#keys.size > 0 && this.#keys.has(keyOf(partition))
   }
 
+  /** The weakest level of a topic's unsynced records. `ack.after` may have changed since. */
+  levelOf(topicId: string): AckAfter {
+    return this.#levels.get(topicId) ?? 'fsync'
+  }
+
+  /** Records in the background that a topic is acknowledged at `level`, if that is weaker. */
+  lowerLevel(topicId: string, level: AckAfter): void {
+    if (level === 'memory' || this.levelOf(topicId) === 'fsync') this.setLevel(topicId, level)
+  }
+
+  /** Replaces a topic's level. Its records at a weaker level must have been synced. */
+  setLevel(topicId: string, level: AckAfter): void {
+    if (level === this.levelOf(topicId)) return
+    if (level === 'fsync') this.#levels.delete(topicId)
+    else this.#levels.set(topicId, level)
+    void this.#save()
+  }
+
   /** Replaces the set, and durably records it together with this start. */
   replace(partitions: readonly PartitionIdentity[]): Promise<void> {
     this.#keys = new Set(partitions.map(keyOf))
+    this.#levels.clear()
     return this.#save()
   }
 
@@ -122,6 +145,7 @@ export class IncompleteReplicas {
         diskId: this.#diskId,
         incarnations: this.#incarnations,
         incomplete: [...this.#keys],
+        levels: Object.fromEntries(this.#levels),
       }
       const bytes = new TextEncoder().encode(`${JSON.stringify(content, null, 2)}\n`)
       return replaceFile(this.#disk, NAME, bytes, { durable: true })

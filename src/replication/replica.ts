@@ -97,6 +97,9 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Applies the partition's current metadata. */
   assign(placement: Placement): void {
     this.placement = placement
+    if (placement.copyset.length + placement.learners.length > 1) {
+      this.host.incomplete.lowerLevel(this.identity.topicId, this.log.settings.ackAfter)
+    }
     events.assign(this.core, placement)
     this.#update()
     this.monitor?.plan(this.host.store.clock.monotonicMs())

@@ -79,7 +79,7 @@ test(
 
 test(
   "A producer's second batch does not overtake its rejected first",
-  scenario({}, async (it, cluster) => {
+  scenario({}, async (it) => {
     expect(await it.codeOfProduce(2, idempotent('a', 0))).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     await it.moveTo([2])
     expect(await it.codeOfProduce(2, idempotent('b', 1))).toBe(ErrorCode.NOT_ENOUGH_REPLICAS)
@@ -251,4 +251,21 @@ test(
     ])
     await it.caughtUp(3)
   }),
+)
+
+test.each([
+  ['before', 0],
+  ['after', 1],
+])('A switch to fsync %s a power cut leaves %i replicas incomplete', (when, count) =>
+  scenario({ configs: { 'ack.after': 'write' } }, async (it, cluster) => {
+    const change = { resourceType: 2, resourceName: 'orders', replace: [] }
+    await it.produce('a')
+    await cluster.sleep(500)
+    if (when === 'after') cluster.machine(3).powerCut()
+    await cluster.machine(1).broker.member.controller.alterConfigs([change], false)
+    await cluster.sleep(500)
+    cluster.machine(3).powerCut()
+    await cluster.machine(3).start()
+    expect(cluster.logged('replicas may be incomplete')).toHaveLength(count)
+  })(),
 )

@@ -9,6 +9,7 @@ import { holdersOf } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
+import { sleep } from '../../flow/backoff.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { uuidBytes } from '../../log/journal/journal-format.ts'
 import type { LogSettings, PartitionIdentity } from '../../log/store/log-host.ts'
@@ -390,6 +391,7 @@ export class Partitions {
     for (const identity of identities)
       this.#closeReplica(identity, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     this.#topics.delete(topicId)
+    this.#deps.incomplete.setLevel(topicId, 'fsync')
     // Limit concurrency so that mass deletion does not starve producers of disk I/O.
     await this.#removals.with(1, () => store.removeTopic(topicId))
   }
@@ -404,6 +406,28 @@ export class Partitions {
       replica.configure(topicRules(values))
       this.#refresh(replica.identity)
     }
+    const level = this.#deps.incomplete.levelOf(topicId)
+    if (level === 'fsync' || level === values.ackAfter) return
+    this.store.background('raise ack.after', this.#raiseLevel(topicId, values))
+  }
+
+  /** Syncs what a topic acknowledged at a weaker level, so that a crash can no longer lose it. */
+  async #raiseLevel(topicId: string, { ackAfter }: TopicSettings): Promise<void> {
+    const isWanted = (): boolean =>
+      this.#isRunning && this.#topicSettings(topicId)?.ackAfter === ackAfter
+    for (const replica of this.#topics.get(topicId)?.replicas ?? []) {
+      if (replica === undefined) continue
+      const { log } = replica
+      // A log leaves `memory` mode after a sync of its own.
+      while (isWanted() && !log.closed && log.settings.ackAfter !== ackAfter) {
+        await sleep(this.store.clock, TICK_MS)
+      }
+      if (!isWanted()) return
+      await log.persist().catch((error: unknown) => {
+        if (!log.closed) throw error
+      })
+    }
+    if (isWanted()) this.#deps.incomplete.setLevel(topicId, ackAfter)
   }
 
   #background(name: string, work: Promise<void>): void {

@@ -51,7 +51,8 @@ export async function markIncomplete(
   const damage = await incomplete.load({ ...restart, registered })
   const marked: PartitionIdentity[] = []
   for (const topic of isAlone(deps) && incomplete.size === 0 ? [] : image.allTopics()) {
-    const isAffected = canLose(damage, settings.topic(topic.configs).ackAfter)
+    const levels = [settings.topic(topic.configs).ackAfter, incomplete.levelOf(topic.id)]
+    const isAffected = levels.some((level) => canLose(damage, level))
     for (const partition of topic.partitions.values()) {
       const holders = holdersOf(partition)
       if (!holders.includes(nodeId)) continue
