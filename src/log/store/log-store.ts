@@ -346,7 +346,7 @@ export class LogStore implements LogHost {
 
   /**
    * Durably removes a partition's log, which may be open, closed or damaged. Opening the partition
-   * again yields an empty log.
+   * again yields an empty log. On a full disk this waits until the ledger can be saved.
    */
   remove(identity: PartitionIdentity): Promise<void> {
     return this.#closeAndRemove(identity, async () => {
@@ -355,8 +355,7 @@ export class LogStore implements LogHost {
       const change = { kind: 'reset', logStart: offset(0), base: offset(0) } as const
       ledger.update(identity, { ...emptyEntry(identity), generation: last + 1, change })
       stopFile.markOpened(identity)
-      // On a full disk the files go first, because that may be the only way to gain space.
-      await this.retry(() => ledger.save().catch(ignoreTransient))
+      await this.retry(() => ledger.save())
       await this.retry(() => finishFileChange(this, identity))
     })
   }

@@ -12,6 +12,10 @@ const EVENTS = [
   'interrupted',
 ]
 
+it('a removal on a full disk deletes no files before it is durable', async () => {
+  await runScenario(1180, () => undefined)
+})
+
 it('a reset keeps its producers if a later segment gets its file first', async () => {
   await runScenario(541, () => undefined)
 })
