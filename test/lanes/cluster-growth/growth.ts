@@ -38,7 +38,7 @@ function segmentBytesIn(directory: string): number {
 }
 
 /** Writes the bulk records and returns their checksum. */
-async function fill(release: string): Promise<number> {
+async function fill(): Promise<number> {
   const file = join(brokers.directory, 'bulk')
   let checksum = 0
   for (let partition = 0; partition < PARTITIONS; partition++) {
@@ -48,10 +48,15 @@ async function fill(release: string): Promise<number> {
       appendFileSync(file, value)
     }
     const source = ['--file', file, '--record-bytes', `${RECORD_BYTES}`]
-    await brokers.cli(
-      ['produce', 'tiered', '--key', 'bulk', '--partition', `${partition}`, ...source],
-      release,
-    )
+    await brokers.cli([
+      'produce',
+      'tiered',
+      '--key',
+      'bulk',
+      '--partition',
+      `${partition}`,
+      ...source,
+    ])
     rmSync(file)
   }
   await until('the uploads', () => {
@@ -62,15 +67,14 @@ async function fill(release: string): Promise<number> {
 }
 
 await brokers.run(async () => {
-  const release = unpackRelease()
-  brokers.launch(1, release, [])
+  brokers.launch(1, unpackRelease(), [])
   await brokers.ready([1])
   const tiering = ['remote.storage.enable=true', `segment.bytes=${SEGMENT_BYTES}`]
   const partitions = [
     ...(await brokers.createTopic('tiered', { partitions: PARTITIONS, replicas: 1 }, tiering)),
     ...(await brokers.createTopic('local', { partitions: 1, replicas: 1 })),
   ]
-  const checksum = await fill(release)
+  const checksum = await fill()
   await brokers.stop([1], 'SIGTERM')
   brokers.start([1], [])
   await brokers.ready([1])

@@ -140,8 +140,8 @@ export class Brokers {
   }
 
   /** Runs a command against broker 1 and returns its output. */
-  async cli(args: readonly string[], launcher: string = LAUNCHER): Promise<string> {
-    return (await promisify(execFile)(launcher, [...args, '--bootstrap', kafkaOf(1)])).stdout
+  async cli(args: readonly string[]): Promise<string> {
+    return (await promisify(execFile)(LAUNCHER, [...args, '--bootstrap', kafkaOf(1)])).stdout
   }
 
   /** Creates a topic and returns the names of its partitions, such as `orders-0`. */
