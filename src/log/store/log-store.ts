@@ -9,7 +9,7 @@
 //
 //   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
-import { OperatingError, asError } from '../../base/errors.ts'
+import { OperatingError, asError, isClosed } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -438,6 +438,8 @@ export class LogStore implements LogHost {
 
   background(name: string, work: Promise<void>): void {
     const supervised = work.catch((error: unknown) => {
+      // The log was removed or reset while the work was pending.
+      if (isClosed(error)) return
       this.#onWriteError(error)
       this.#telemetry.log('error', 'background work failed', { name, error: String(error) })
     })
@@ -558,7 +560,7 @@ export class LogStore implements LogHost {
       this.#pressure.update()
       return
     }
-    if (error instanceof OperatingError && error.kind === 'closed') return
+    if (isClosed(error)) return
     this.#fail('Cannot write log data', error)
   }
 
