@@ -81,7 +81,8 @@ export async function* auditPartition(
     }
     end = entry.end
     yield* segments.orphansBelow(entry.objectBase)
-    const listed = await segments.take(entry.objectBase, key)
+    // A listing may lag behind a recent upload.
+    const listed = (await segments.take(entry.objectBase, key)) ?? (await store.head(key))
     if (listed === null) yield { fault: 'missing', key, text: 'the manifest names it' }
     else if (listed.size !== entry.objectBytes) {
       const text = `it has ${listed.size} bytes, the manifest says ${entry.objectBytes}`
