@@ -91,22 +91,33 @@ export interface Completion<A extends Action> {
   fail(): void
 }
 
-/** Records operations of one process. Time is the order of its calls. */
+/** Records operations of one process. Their times keep the order of the calls. */
 export class History {
   readonly operations: Operation[] = []
+  readonly #nowMs: () => number
   #time = 0
+
+  /** `nowMs` is a monotonic clock that starts near 0. It only helps to read the history. */
+  constructor(nowMs: () => number = () => 0) {
+    this.#nowMs = nowMs
+  }
+
+  #tick(): number {
+    this.#time = Math.max(this.#time + 1e-6, this.#nowMs())
+    return this.#time
+  }
 
   invoke<Kind extends Action['kind']>(
     client: string,
     partition: string,
     action: Action & { readonly kind: Kind },
   ): Completion<Extract<Action, { kind: Kind }>> {
-    const invokedAt = this.#time++
+    const invokedAt = this.#tick()
     const outcome: Outcome = 'unknown'
     const operation = { client, partition, invokedAt, completedAt: -1, outcome, ...action }
     this.operations.push(operation)
     const complete = (outcome: Outcome, results?: object): void => {
-      Object.assign(operation, results, { outcome, completedAt: this.#time++ })
+      Object.assign(operation, results, { outcome, completedAt: this.#tick() })
     }
     return { ok: (results) => complete('ok', results), fail: () => complete('fail') }
   }

@@ -26,6 +26,21 @@ const RECEIVE_BYTES = 64 * 1024
 /** Deliveries never nest, so all connections share one receive buffer. */
 const RECEIVE_MEMORY = new Uint8Array(RECEIVE_BYTES)
 
+let slab = new ArrayBuffer(0)
+let slabUsed = 0
+
+/** Copies into a shared slab, because an ArrayBuffer for each chunk is slow. */
+function copyOf(bytes: Uint8Array, from: number, count: number): Uint8Array {
+  if (slabUsed + count > slab.byteLength) {
+    slab = new ArrayBuffer(Math.max(count, RECEIVE_BYTES))
+    slabUsed = 0
+  }
+  const copy = new Uint8Array(slab, slabUsed, count)
+  slabUsed += count
+  copy.set(count === bytes.length ? bytes : bytes.subarray(from, from + count))
+  return copy
+}
+
 /** One end of a connection. */
 export class SimConnection implements Connection {
   readonly host: string
@@ -147,7 +162,7 @@ export class SimConnection implements Connection {
         // Wait for a larger window to avoid silly window syndrome (RFC 1122).
         if (this.#windowLeft < Math.min(left, this.#link.options.windowBytes / 4)) return
         const count = this.#link.piece(Math.min(left, this.#windowLeft))
-        const chunk = new Uint8Array(head.bytes.subarray(this.#headDone, this.#headDone + count))
+        const chunk = copyOf(head.bytes, this.#headDone, count)
         this.#headDone += count
         this.#queuedBytes -= count
         this.#windowLeft -= count
@@ -189,7 +204,7 @@ export class SimConnection implements Connection {
     const wanted = this.#ended ? null : (this.#handler?.receiveInto?.() ?? null)
     const memory = wanted === null || wanted.length === 0 ? RECEIVE_MEMORY : wanted
     const count = Math.min(chunk.length, memory.length)
-    memory.set(chunk.subarray(0, count))
+    memory.set(count === chunk.length ? chunk : chunk.subarray(0, count))
     if (count < chunk.length) this.#arrived.unshift(chunk.subarray(count))
     // Reopen the sender's window. Window updates have no simulated latency.
     const other = this.other

@@ -67,8 +67,11 @@ export class FileNode {
       const index = Math.floor((at + done) / PAGE)
       const from = (at + done) % PAGE
       const count = Math.min(PAGE - from, bytes.length - done)
-      const page = new Uint8Array(this.#pages.get(index) ?? zeros)
-      page.set(bytes.subarray(done, done + count), from)
+      const piece = bytes.subarray(done, done + count)
+      // Preallocation writes many pages of zeros, which can share their memory.
+      const isZero = count === PAGE && Buffer.compare(piece, zeros) === 0
+      const page = isZero ? zeros : new Uint8Array(this.#pages.get(index) ?? zeros)
+      if (!isZero) page.set(piece, from)
       pages.set(index, page)
       this.#pages.set(index, page)
       done += count

@@ -49,7 +49,7 @@ export class Run {
   readonly cluster: SimCluster
   readonly plan: Plan
   readonly prng: Prng
-  readonly history = new History()
+  readonly history = new History(() => this.cluster.nowMs)
   readonly topics: Topic[] = []
   /** The partitions of the topics that exist. */
   partitions: Partition[] = []

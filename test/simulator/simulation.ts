@@ -9,6 +9,7 @@ import { must } from '../../src/base/assert.ts'
 import { asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { OFFSETS_TOPIC } from '../../src/broker/metadata/topic-creator.ts'
+import type { Operation } from '../history/history.ts'
 import { checkFinalState } from './checks/final.ts'
 import { converge, eventually } from './checks/liveness.ts'
 import { Monitor } from './checks/monitor.ts'
@@ -32,6 +33,7 @@ export interface Report {
   /** A hash of the history, the times of all log lines and the number of events. */
   readonly trace: string
   readonly simulatedMs: number
+  readonly operations: readonly Operation[]
   readonly logs: readonly LogLine[]
   readonly counts: Readonly<Record<string, number>>
 }
@@ -66,13 +68,15 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
   // The runtime reports rejections between turns of its event loop.
   await new Promise((resolve) => setImmediate(resolve))
   process.off('unhandledRejection', onRejection)
-  if (run === undefined) return { violation, trace: '', simulatedMs: 0, logs: [], counts: {} }
+  if (run === undefined)
+    return { violation, trace: '', simulatedMs: 0, logs: [], operations: [], counts: {} }
   const counts = { ...run.counts, events: run.cluster.scheduler.scheduled }
   return {
     violation,
     trace: traceOf(run),
     simulatedMs: run.cluster.nowMs,
     logs: run.cluster.logs,
+    operations: run.history.operations,
     counts,
   }
 }

@@ -73,7 +73,8 @@ export class Consumer {
     const { records, next, highWatermark, lastStableOffset } = succeeded(page)
     if (
       lastStableOffset > highWatermark ||
-      (records.at(-1)?.offset ?? -Infinity) >= highWatermark
+      // A leader reports -1 until its epoch is open.
+      (highWatermark >= 0 && (records.at(-1)?.offset ?? -1) >= highWatermark)
     ) {
       throw new Violation(`INV-31: ${this.#name} read beyond the high watermark ${highWatermark}`)
     }
