@@ -44,6 +44,8 @@ export class ReplicaLog implements CoreLog {
   /** The sender's start offsets, capped at what this log has received from it. */
   #wantedLogStart = 0
   #wantedLocalStart = 0
+  /** The log end at which a received batch began earlier, or -1. */
+  #splitAt = -1
   #trimming: Promise<void> | null = null
   #firstBatch: { readonly contains: number; readonly base: number } | null = null
 
@@ -79,6 +81,11 @@ export class ReplicaLog implements CoreLog {
 
   get heldEpoch(): number {
     return this.#log.heldEpoch
+  }
+
+  /** DeleteRecords can cut into a batch. If a crash takes that batch, the log ends at the cut. */
+  get endsInsideBatch(): boolean {
+    return this.#splitAt === this.end
   }
 
   get hasArchive(): boolean {
@@ -131,7 +138,10 @@ export class ReplicaLog implements CoreLog {
       log.roll()
     }
     for (const part of message.parts) {
-      for (let at = 0; at < part.length;) at += this.#appendBatch(part, at, nowMs)
+      for (let at = 0; at < part.length;) {
+        at += this.#appendBatch(part, at, nowMs)
+        if (this.endsInsideBatch) return
+      }
     }
     this.#fillTo(message.to, nowMs)
     this.#wantedLogStart = Math.min(message.logStart, message.to)
@@ -149,6 +159,10 @@ export class ReplicaLog implements CoreLog {
     const base = header.uncheckedBaseOffset(bytes, at)
     // The sender's filler may begin inside this log. The rest of it counts as a hole.
     if (base < log.nextOffset && header.recordCount(bytes, at) === 0) return length
+    if (base < log.nextOffset && log.nextOffset === log.localStart) {
+      this.#splitAt = log.nextOffset
+      return length
+    }
     if (base < log.nextOffset || header.leaderEpoch(bytes, at) !== log.epoch) {
       throw new FormatError(`A replicated batch at offset ${base} does not continue the log`)
     }

@@ -39,6 +39,7 @@ export function onBegin(core: Core, from: number, message: Begin): void {
 
 /** The position from which the sender can continue this log, or null. */
 function usablePrefix({ log }: Core, message: Begin): Position | null {
+  if (log.endsInsideBatch === true) return null
   const isNewPartition = message.end === 0 && message.lineage.length === 1
   if (isNewPartition && log.lastEpoch < 0 && log.end === 0) return { lastEpoch: -1, end: 0 }
   const common = commonPrefix({ lineage: log.lineage(), end: log.end }, message)
@@ -79,6 +80,7 @@ export function onEntry({ state, log }: Core, from: number, message: Start | App
     return true
   }
   log.append(message)
+  if (log.endsInsideBatch === true) return false
   state.highWatermark = Math.max(state.highWatermark, Math.min(message.highWatermark, log.end))
   return true
 }

@@ -93,6 +93,8 @@ export interface CoreLog extends Position {
   /** Whether the log may have lost something that this replica acknowledged. Durable. */
   readonly isIncomplete: boolean
   readonly hasArchive: boolean
+  /** Set if `append` has stopped at a batch that spans the log end. Only `reset` repairs that. */
+  readonly endsInsideBatch?: boolean
   lineage(): readonly EpochStart[]
   /** Where a replica without usable records begins. */
   baseline(skipsArchived: boolean): Baseline

@@ -1,0 +1,48 @@
+// Bugs that the seeded simulation has found. Any change of timing gives a seed another run, so each
+// bug is reduced to the steps that cause it.
+import { expect, test } from 'vitest'
+import { Api } from '../broker/requests.ts'
+import { scenario } from '../replication/scenario.ts'
+import type { Scenario } from '../replication/scenario.ts'
+import { succeeded } from './client.ts'
+
+const UNFLUSHED = { 'ack.after': 'memory', 'flush.ms': '600000' }
+const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+
+async function deleteRecords({ cluster, topic }: Scenario, offset: number): Promise<void> {
+  const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, offset }] }]
+  const response = await cluster.client.call(1, Api.deleteRecords, 2, { timeoutMs: 5000, topics })
+  succeeded(response.topics[0]?.partitions[0])
+}
+
+test(
+  'A replica catches up after a crash took the batch that contains its log start',
+  scenario({ configs: UNFLUSHED }, async (it, cluster) => {
+    await it.produce('a', 'b', 'c')
+    await deleteRecords(it, 1)
+    await cluster.sleep(500)
+    cluster.machine(2).kill()
+    await cluster.machine(2).start()
+    await it.caughtUp(2)
+    await it.moveTo([2])
+    expect(await it.values()).toEqual(['b', 'c'])
+    expect(cluster.logged('malformed')).toEqual([])
+  }),
+)
+
+test(
+  'The scrubber reports no damage while listings lag behind uploads',
+  scenario(
+    {
+      configs: TIERED,
+      bucket: { listLagMs: 20_000 },
+      settings: { 'tier.scrub.interval.ms': '1000' },
+    },
+    async (it, cluster) => {
+      await it.produce('a')
+      await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
+      await cluster.sleep(3000)
+      expect(cluster.logged('archive is damaged')).toEqual([])
+    },
+  ),
+)
