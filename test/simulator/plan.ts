@@ -92,6 +92,18 @@ const PROFILES = {
   },
   groups: { brokers: 3, faults: FAILOVER, tasks: ['elect'], hasGroup: true },
   topics: { brokers: 3, faults: [...FAILOVER, 'blackout'], tasks: TOPIC_WORK },
+  reads: {
+    brokers: 3,
+    faults: ['isolate', 'diverge', 'pause'],
+    tasks: ['elect'],
+    topic: { mode: 'majority', replicas: 3, hasQuorumReads: true },
+  },
+  weak: {
+    brokers: 3,
+    faults: ['kill', 'powerCut', 'blackout', 'lagAndCrash'],
+    exceedsAtlas: true,
+    topic: { mode: 'majority', ackAfter: 'memory' },
+  },
   disaster: { faults: [...FAILOVER, 'wipe', 'blackout'], exceedsAtlas: true },
 } satisfies Record<string, Partial<Choices & { topic: Partial<TopicPlan> }>>
 
@@ -154,7 +166,8 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     'broker.replacement.delay.ms': pick(prng, [4000, 300_000]),
     'metadata.log.max.record.bytes.between.snapshots': pick(prng, [1024, 4096, 1 << 20]),
     'log.segment.bytes': pick(prng, [2048, 8192, 32_768]),
-    'journal.file.bytes': pick(prng, [65_536, 131_072]),
+    'journal.file.bytes': pick(prng, [16_384, 65_536]),
+    'journal.files.max': pick(prng, [3, 4, 16]),
     'cache.bytes': 2 << 20,
     'log.retention.check.interval.ms': 3000,
     'log.cleaner.backoff.ms': 4000,

@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# Simulates whole clusters under faults in virtual time, on LANE_WORKERS cores (default: all).
+#   run.sh                                   1,000 seeds, then all mutants
+#   run.sh seeds [COUNT] [FIRST] [PROFILE]
+#   run.sh mutants [NAME...]
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+export PATH="$PWD/node_modules/.bin:$PATH"
+exec node test/lanes/simulator/run.ts "$@"

@@ -1,0 +1,77 @@
+// A worker process of the simulator lane. It performs each job that it receives and sends the result.
+import { must } from '../../../src/base/assert.ts'
+import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
+import { loadMutant } from '../../mutants/load.ts'
+import type { Mutant } from '../../mutants/load.ts'
+import { RAFT_MUTANTS } from '../../mutants/raft.ts'
+import type { Profile } from '../../simulator/plan.ts'
+import type { Report, simulate } from '../../simulator/simulation.ts'
+
+/** A mutant that passes this many seeds has survived. */
+const SEEDS_PER_MUTANT = Number(process.env['SEEDS_PER_MUTANT'] ?? 300)
+
+/** One seed to simulate, or one mutant to search for. */
+export type Job =
+  { readonly seed: number; readonly profile?: Profile } | { readonly mutant: string }
+
+/** The result of a seed. */
+export type SeedResult = Omit<Report, 'logs' | 'operations'>
+
+/** The first seed that exposes a mutant, or -1. */
+export interface MutantResult {
+  readonly seed: number
+  readonly violation: string
+}
+
+type Check = (seed: number) => Promise<string | null>
+
+const loadCluster = (edits: Mutant): Promise<{ simulate: typeof simulate }> =>
+  loadMutant('test/simulator/simulation.ts', edits)
+
+const original = loadCluster([])
+
+async function raftCheck(edits: Mutant): Promise<Check> {
+  const raft = await loadMutant<{ simulate: (seed: number) => unknown }>(
+    'test/raft/simulation.ts',
+    edits,
+  )
+  return (seed) =>
+    Promise.resolve(seed)
+      .then(raft.simulate)
+      .then(() => null, String)
+}
+
+/** Returns the checks with and without the mutant. */
+async function checksOf(name: string): Promise<readonly [Check, Check]> {
+  const raftEdits = RAFT_MUTANTS[name]
+  if (raftEdits !== undefined) return [await raftCheck(raftEdits), await raftCheck([])]
+  const { edits, profile } = must(CLUSTER_MUTANTS[name], 'The mutant exists')
+  const checkOf =
+    (module: Awaited<typeof original>): Check =>
+    async (seed) =>
+      (await module.simulate(seed, profile)).violation
+  return [checkOf(await loadCluster(edits)), checkOf(await original)]
+}
+
+async function search(name: string): Promise<MutantResult> {
+  const [mutated, control] = await checksOf(name)
+  for (let seed = 1; seed <= SEEDS_PER_MUTANT; seed++) {
+    const violation = await mutated(seed)
+    if (violation === null) continue
+    // An edit that uses an outdated name crashes, which proves nothing about the simulation.
+    if (/ReferenceError|TypeError/.test(violation)) return { seed: -1, violation }
+    if ((await control(seed)) === null) return { seed, violation }
+  }
+  return { seed: -1, violation: `it passed ${SEEDS_PER_MUTANT} seeds` }
+}
+
+async function perform(job: Job): Promise<SeedResult | MutantResult> {
+  if ('mutant' in job)
+    return search(job.mutant).catch((error: unknown) => ({ seed: -1, violation: String(error) }))
+  const { violation, trace, simulatedMs, counts } = await (
+    await original
+  ).simulate(job.seed, job.profile)
+  return { violation, trace, simulatedMs, counts }
+}
+
+process.on('message', (job: Job) => void perform(job).then((result) => process.send?.(result)))

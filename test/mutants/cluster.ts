@@ -1,0 +1,224 @@
+// Deliberate bugs in the code around the protocol cores. The simulation of the whole cluster must catch
+// them. Each names the profile whose faults expose it, and the simulator lane searches its seeds.
+import type { Profile } from '../simulator/plan.ts'
+import type { Mutant } from './load.ts'
+
+/** A bug and where to look for it. */
+export interface ClusterMutant {
+  readonly profile: Profile
+  readonly edits: Mutant
+}
+
+const bug = (profile: Profile, file: string, find: string, replace = ''): ClusterMutant => ({
+  profile,
+  edits: [{ file: `src/${file}.ts`, find, replace }],
+})
+
+const REPLICATION = {
+  'ack-before-commit': bug(
+    'failover',
+    'replication/leader',
+    'completeUpTo(this.#highWatermark)',
+    'completeUpTo(this.log.heldEnd)',
+  ),
+  'ack-when-deposed': bug(
+    'failover',
+    'replication/leader',
+    'this.#commitWaiters.fail(code)',
+    'this.#commitWaiters.fail(0)',
+  ),
+  'append-duplicates': bug(
+    'failover',
+    'replication/leader',
+    'if (!found.duplicate) return false',
+    'return false',
+  ),
+  'read-uncommitted': bug(
+    'failover',
+    'replication/partition-view',
+    'offset(this.#state.highWatermark)',
+    'this.log.nextOffset',
+  ),
+  'out-of-range-while-sealing': bug(
+    'amnesia',
+    'replication/partition-view',
+    'from > this.log.nextOffset && this.isOpen',
+    'from > this.log.nextOffset',
+  ),
+  'serve-before-open': bug(
+    'failover',
+    'replication/leader',
+    '!this.#resigned && this.view.isOpen',
+    '!this.#resigned',
+  ),
+  'skip-read-quorum': bug('reads', 'replication/leader', 'this.#rules.readQuorum <= 1', 'true'),
+  'whole-after-crash': bug(
+    'weak',
+    'broker/partitions/startup',
+    'isMarked || incomplete.has(identity)',
+    'incomplete.has(identity)',
+  ),
+  'loss-without-gap': bug(
+    'weak',
+    'replication/replica-log',
+    'this.#fillTo(end, store.clock.wallMs())',
+  ),
+  'silent-loss': bug(
+    'weak',
+    'replication/replica-log',
+    "'error', 'acknowledged records may be lost'",
+    "'debug', 'gap'",
+  ),
+  'follower-trims-too-far': bug(
+    'topics',
+    'replication/replica-log',
+    'Math.min(message.logStart, message.to)',
+    'Math.min(message.logStart * 2, message.to)',
+  ),
+  'no-stream-after-reconnect': bug(
+    'failover',
+    'replication/replica',
+    'events.connect(this.core, peer)',
+  ),
+  'keep-moved-partition': bug(
+    'moves',
+    'broker/partitions/partitions',
+    "this.#background('remove partition', this.store.remove(identity))",
+  ),
+}
+
+const CONTROLLER = {
+  'reuse-leader-epoch': bug(
+    'failover',
+    'cluster/decide/epochs',
+    'partition.leaderEpoch + 1',
+    'partition.leaderEpoch',
+  ),
+  'keep-dead-leader': bug(
+    'power',
+    'cluster/decide/epochs',
+    'broker?.fenced === false && broker.epoch === partition.leaderBrokerEpoch',
+    'broker !== undefined',
+  ),
+  'disjoint-quorums': bug(
+    'failover',
+    'config/topic-values',
+    'replicas - write + 1',
+    'replicas - write',
+  ),
+  'reuse-producer-ids': bug(
+    'failover',
+    'cluster/decide/brokers',
+    'first + PRODUCER_ID_BLOCK',
+    'first + 1',
+  ),
+  'unsynced-metadata-log': bug('power', 'cluster/raft/raft-storage', 'await this.#active.sync()'),
+  'never-promote-voters': bug(
+    'amnesia',
+    'cluster/member/voter-plan',
+    'if (missing !== undefined)',
+    'if (false)',
+  ),
+}
+
+const LOG = {
+  'ack-before-sync': bug('power', 'log/store/log-store', "mode === 'fsync'", 'false'),
+  'unsynced-journal': bug(
+    'power',
+    'log/journal/journal',
+    'await file.file.sync()',
+    'await file.file.size()',
+  ),
+  'unsynced-segment': bug('power', 'log/cache/segment-bytes', 'await this.#file.sync()'),
+  'unsynced-directory': bug(
+    'power',
+    'log/store/directories',
+    '.then(() => this.#disk.syncDirectory(parent))',
+  ),
+  'recycle-journal-early': bug(
+    'power',
+    'log/journal/checkpointer',
+    'await owner.persist()',
+    'return',
+  ),
+  'replay-truncated-frames': bug('power', 'log/recovery/history', 'age === 0', 'age >= 0'),
+  'truncation-keeps-producers': bug(
+    'failover',
+    'log/truncation/truncation',
+    'state.producers = producers',
+  ),
+  'compact-newest-record': bug(
+    'compaction',
+    'log/compaction/filter',
+    'offset < rules.newest.get(key)',
+    'offset <= rules.newest.get(key)',
+  ),
+}
+
+const TIER = {
+  'archive-uncommitted': bug('tier', 'tier/upload/plan', ' || segment.end > limit'),
+  'evict-before-upload': bug(
+    'tier',
+    'log/retention/sweeper',
+    'archivedEnd < newest.base ? archivedEnd : newest.base',
+    'newest.base',
+  ),
+  'follower-evicts-unarchived': bug(
+    'tier',
+    'replication/replica-log',
+    'Math.min(message.localStart, message.to)',
+    'message.to',
+  ),
+  'learner-skips-unarchived': bug(
+    'tier',
+    'replication/replica-log',
+    'Math.min(tier?.archivedEnd ?? 0, offsets.highWatermark)',
+    '(tier === null ? 0 : offsets.highWatermark)',
+  ),
+  'successor-cannot-archive': bug(
+    'tier',
+    'tier/upload/partition-archive',
+    'this.#fenced === null && writerEpoch > epoch',
+    'writerEpoch > 0 && writerEpoch !== epoch',
+  ),
+}
+
+const GROUPS = {
+  'commit-before-replication': bug(
+    'groups',
+    'broker/groups/offsets-log',
+    'leader.acknowledged(endOffset,',
+    'leader.acknowledged(0,',
+  ),
+  'load-without-last-segment': bug(
+    'groups',
+    'broker/groups/offsets-log',
+    'if (read.bytes === 0) return',
+    'if (read.nextOffset >= end) return',
+  ),
+  'keep-groups-when-deposed': bug(
+    'groups',
+    'broker/groups/coordinators',
+    'else groups.resign(index)',
+  ),
+  'forget-generation': bug(
+    'groups',
+    'group/classic/rebalance',
+    'this.#generation = stored.generation',
+  ),
+  'commit-of-old-generation': bug(
+    'groups',
+    'group/classic/group',
+    '      if (generation !== core.generation)',
+    'if (generation > core.generation)',
+  ),
+}
+
+/** The mutants by name. */
+export const CLUSTER_MUTANTS: Readonly<Record<string, ClusterMutant>> = {
+  ...REPLICATION,
+  ...CONTROLLER,
+  ...LOG,
+  ...TIER,
+  ...GROUPS,
+}
