@@ -246,6 +246,12 @@ export class Partitions {
     const before = this.#topicSettings(topic.id)
     if (before === null || this.#placement(identity) === null) return
     const log = await store.open(identity, logSettings(before, settings))
+    if (log.hasLostFiles && this.image().brokers().length > 1) {
+      // The journal's ledger still has the epochs of the deleted records.
+      await this.#deps.incomplete.add(identity)
+      await store.remove(identity)
+      return this.#openReplica(topic, identity)
+    }
     // The metadata may have changed meanwhile.
     if (!this.#isRunning || store.get(identity) !== log) return
     const values = this.#topicSettings(topic.id)
