@@ -127,12 +127,18 @@ export const TOPIC: Schema = object(
     placement: {
       type: 'array',
       description: "Each partition's brokers. Omitted by a single broker and in lists of topics.",
-      items: object({
-        partition: unsigned('Partition number.'),
-        leader: { type: ['integer', 'null'], description: 'Null while no broker leads.' },
-        replicas: { type: 'array', items: unsigned('An assigned broker.') },
-        isr: { type: 'array', items: unsigned('A running replica that counts towards the quorum.') },
-      }, ['partition', 'leader', 'replicas', 'isr']),
+      items: object(
+        {
+          partition: unsigned('Partition number.'),
+          leader: { type: ['integer', 'null'], description: 'Null while no broker leads.' },
+          replicas: { type: 'array', items: unsigned('An assigned broker.') },
+          isr: {
+            type: 'array',
+            items: unsigned('A running replica that counts towards the quorum.'),
+          },
+        },
+        ['partition', 'leader', 'replicas', 'isr'],
+      ),
     },
   },
   ['id', 'name', 'partitions', 'settings'],
@@ -142,7 +148,11 @@ export const TOPIC: Schema = object(
 export const NEW_TOPIC: Schema = {
   type: 'object',
   additionalProperties: false,
-  properties: { partitions: { type: 'integer', minimum: 1 }, replicas: { type: 'integer', minimum: 1 }, settings },
+  properties: {
+    partitions: { type: 'integer', minimum: 1 },
+    replicas: { type: 'integer', minimum: 1 },
+    settings,
+  },
 }
 
 const groupOffset = {

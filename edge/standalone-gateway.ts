@@ -69,9 +69,7 @@ export function standaloneDeps({ auth, ...options }: StandaloneOptions): Standal
   const brokers = client && new HttpUpstream(client)
   const { isolated = false } = deps
   const relayOver = (archived: Upstream | null): Pick<GatewayDeps, 'relay'> =>
-    isolated && client !== null
-      ? { relay: new Relay(client, archived) }
-      : {}
+    isolated && client !== null ? { relay: new Relay(client, archived) } : {}
   if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? throwNoUpstream() }
   const memory = blockMemory(deps.cacheBytes)
   const cache = sharedBlocks ? withSharedCache(memory, sharedBlocks, store.traits.url) : memory

@@ -20,7 +20,7 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
   const shared = openRedis ? openRedis(cache, { ...ports, log }) : null
   const realm = store?.traits.url ?? brokers.toSorted().join()
   const background = (work: Promise<void>): void =>
- void work.catch((error: unknown) => failed(error, 'GET', '/brokers'))
+    void work.catch((error: unknown) => failed(error, 'GET', '/brokers'))
   const deps = standaloneDeps({
     ...{ ...ports, store, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
     ...{ cacheBytes: 64 * MiB, isLocal: auth === null && open !== true },
@@ -31,7 +31,7 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
   const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax }
   const unwatch = deps.topology?.watch()
   const release = async (): Promise<void> => {
- unwatch?.()
+    unwatch?.()
     shared?.close()
     await store?.close()
   }

@@ -18,7 +18,11 @@ import { appendOnce, producerIdFrom, type Idempotency } from './exactly-once.ts'
 import type { Records } from './records.ts'
 
 /** Rejections by a cluster that has lost the brokers of a partition. Nothing was appended. */
-const NO_QUORUM: readonly number[] = [ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_ENOUGH_REPLICAS]
+const NO_QUORUM: readonly number[] = [
+  ErrorCode.LEADER_NOT_AVAILABLE,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+]
 
 /** The ports that the intake uses. */
 export interface IntakeDeps extends SectionSource {

@@ -128,7 +128,7 @@ async function ensureTopic(
 
 /** Returns `existing` if it matches every requested field. Otherwise throws a 409 problem. */
 function requireMatch(existing: TopicInfo, requested: NewTopicInfo): TopicInfo {
- const { partitions, replicas, settings } = requested
+  const { partitions, replicas, settings } = requested
   const differing = Object.keys(settings).filter(
     (name) => existing.settings[name] !== settings[name],
   )

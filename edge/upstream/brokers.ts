@@ -147,8 +147,8 @@ export class Brokers {
         signal: controller.signal,
         headers: {
           ...request.headers,
- [ROUTING.route]: routeOf(request),
- ...(clusterId !== null && { [ROUTING.cluster]: clusterId }),
+          [ROUTING.route]: routeOf(request),
+          ...(clusterId !== null && { [ROUTING.cluster]: clusterId }),
           ...(type !== undefined && { 'content-type': type }),
           ...(!isWrite && { [TIME_LEFT]: timeLeft(leftMs - waitMs) }),
         },
@@ -177,7 +177,7 @@ export class Brokers {
 }
 
 const routeOf = ({ place }: BrokerRequest): string =>
- place === undefined ? '-' : `${place.topic}/${place.partition}`
+  place === undefined ? '-' : `${place.topic}/${place.partition}`
 
 const UNRESPONSIVE = 'does not answer'
 

@@ -29,8 +29,8 @@ export class HttpUpstream implements Upstream {
   readonly #brokers: Brokers
 
   constructor(brokers: Brokers) {
- this.#brokers = brokers
- }
+    this.#brokers = brokers
+  }
 
   async topics(call: Call = {}): Promise<readonly TopicInfo[]> {
     const response = await this.#brokers.send({ method: 'GET', path: '/v1/topics', call })
@@ -46,7 +46,7 @@ export class HttpUpstream implements Upstream {
 
   async autoCreateTopic(name: string, call: Call = {}): Promise<TopicInfo | null> {
     const path = `${topicPath(name)}?auto=true`
- return this.#topic({ method: 'PUT', path, isIdempotent: true, call })
+    return this.#topic({ method: 'PUT', path, isIdempotent: true, call })
   }
 
   async #topic(request: BrokerRequest): Promise<TopicInfo | null> {
@@ -77,7 +77,14 @@ export class HttpUpstream implements Upstream {
 
   async append(to: Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {
     const path = `${topicPath(to.topic)}/records?partition=${to.partition}`
-    const request = { method: 'POST', path, type: BATCH_TYPE, body: batch, place: to, call } as const
+    const request = {
+      method: 'POST',
+      path,
+      type: BATCH_TYPE,
+      body: batch,
+      place: to,
+      call,
+    } as const
     const json = jsonOf(await this.#brokers.send({ ...request, isIdempotent: isIdempotent(batch) }))
     return {
       baseOffset: unsignedOf(json['baseOffset'], true),
@@ -116,7 +123,7 @@ export class HttpUpstream implements Upstream {
   async offsetAt(place: Place, timestampMs: number, call: Call = {}): Promise<number> {
     const path = `${partitionPath(place)}/offset?time=${Math.max(0, timestampMs)}`
     const response = await this.#brokers.send({ method: 'GET', path, place, call })
- return unsignedOf(jsonOf(response)['offset'])
+    return unsignedOf(jsonOf(response)['offset'])
   }
 
   async groupOffsets(
@@ -165,7 +172,9 @@ const isUnknownTopic = (error: unknown): boolean =>
 
 function topicOf(value: unknown, isWrite: boolean): TopicInfo {
   const json = typeof value === 'object' && value !== null ? value : {}
-  const { id, name, partitions, settings, replicas, placement } = json as Readonly<Record<string, unknown>>
+  const { id, name, partitions, settings, replicas, placement } = json as Readonly<
+    Record<string, unknown>
+  >
   const isTopic = typeof id === 'string' && typeof name === 'string'
   if (!isTopic || typeof settings !== 'object' || settings === null) throw invalidResponse(isWrite)
   const entries = Object.entries(settings).map(([key, text]) => [key, String(text)] as const)
@@ -174,9 +183,9 @@ function topicOf(value: unknown, isWrite: boolean): TopicInfo {
     name,
     partitions: unsignedOf(partitions, isWrite),
     settings: Object.fromEntries(entries),
- ...(replicas !== undefined && { replicas: unsignedOf(replicas, isWrite) }),
- // The gateway only passes the placement on to its client.
- ...(Array.isArray(placement) && { placement: placement as Placement[] }),
+    ...(replicas !== undefined && { replicas: unsignedOf(replicas, isWrite) }),
+    // The gateway only passes the placement on to its client.
+    ...(Array.isArray(placement) && { placement: placement as Placement[] }),
   }
 }
 

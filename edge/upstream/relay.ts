@@ -94,7 +94,9 @@ function copyRequest(
 }
 
 function toResponse({ status, headers, body, stream }: BrokerResponse): Response {
-  const kept = [...headers].filter(([name]) => !DROPPED_HEADERS.test(name) && !ROUTING_HEADERS.includes(name))
+  const kept = [...headers].filter(
+    ([name]) => !DROPPED_HEADERS.test(name) && !ROUTING_HEADERS.includes(name),
+  )
   const buffered = body as Uint8Array<ArrayBuffer>
   return new Response(stream === undefined ? buffered : stream, { status, headers: kept })
 }

@@ -26,7 +26,10 @@ function open(type = 'text/event-stream') {
   })
   const fetch = async (): Promise<Response> =>
     new Response(body, { headers: { 'content-type': type } })
-  const relay = new Relay(new Brokers({ urls: ['http://broker'], fetch, clock, hasFallback: true }), null)
+  const relay = new Relay(
+    new Brokers({ urls: ['http://broker'], fetch, clock, hasFallback: true }),
+    null,
+  )
   const app = new Hono()
   app.get('/', async (context) => (await relay.get(context, EVENTS)) ?? context.text('none', 503))
   return { clock, state, send, ask: async () => app.request('/') }

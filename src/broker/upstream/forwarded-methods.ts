@@ -25,15 +25,31 @@ interface Range {
   readonly end: number
 }
 
-const TARGET: readonly Field[] = [['topicId', 'uuid'], ['partition', 'int32']]
-const RANGE: readonly Field[] = [['start', 'int64'], ['end', 'int64']]
-const OFFSET: readonly Field[] = [['topic', 'string'], ['partition', 'int32'], ['offset', 'int64'], ['metadata', 'string']]
+const TARGET: readonly Field[] = [
+  ['topicId', 'uuid'],
+  ['partition', 'int32'],
+]
+const RANGE: readonly Field[] = [
+  ['start', 'int64'],
+  ['end', 'int64'],
+]
+const OFFSET: readonly Field[] = [
+  ['topic', 'string'],
+  ['partition', 'int32'],
+  ['offset', 'int64'],
+  ['metadata', 'string'],
+]
 
 /** Forwards `Upstream.append`. */
 export const APPEND: PeerMethod<Target & { readonly batch: Uint8Array }, Appended> = method(
-  60, 'ForwardAppend',
+  60,
+  'ForwardAppend',
   [...TARGET, ['batch', 'bytes']],
-  [['baseOffset', 'int64'], ['endOffset', 'int64'], ['isDuplicate', 'bool']],
+  [
+    ['baseOffset', 'int64'],
+    ['endOffset', 'int64'],
+    ['isDuplicate', 'bool'],
+  ],
 )
 
 /** Forwards `Upstream.read`. */
@@ -41,29 +57,48 @@ export const READ: PeerMethod<
   Target & ReadRequest & { readonly leftMs: number },
   Range & { readonly nextOffset: number; readonly batches: Uint8Array }
 > = method(
-  61, 'ForwardRead',
-  [...TARGET, ['from', 'int64'], ['bytesMax', 'int32'], ['waitMs', 'float64'], ['leftMs', 'float64']],
+  61,
+  'ForwardRead',
+  [
+    ...TARGET,
+    ['from', 'int64'],
+    ['bytesMax', 'int32'],
+    ['waitMs', 'float64'],
+    ['leftMs', 'float64'],
+  ],
   [...RANGE, ['nextOffset', 'int64'], ['batches', 'bytes']],
 )
 
 /** Forwards `Upstream.bounds`. `localStart` is 0 if all records are on the leader's disk. */
 export const BOUNDS: PeerMethod<Target, Range & { readonly localStart: number }> = method(
-  62, 'ForwardBounds', TARGET, [...RANGE, ['localStart', 'int64']],
+  62,
+  'ForwardBounds',
+  TARGET,
+  [...RANGE, ['localStart', 'int64']],
 )
 
 /** Forwards `Upstream.offsetAt`. */
 export const OFFSET_AT: PeerMethod<
   Target & { readonly timestampMs: number; readonly leftMs: number },
   { readonly offset: number }
-> = method(63, 'ForwardOffsetAt', [...TARGET, ['timestampMs', 'float64'], ['leftMs', 'float64']], [['offset', 'int64']])
+> = method(
+  63,
+  'ForwardOffsetAt',
+  [...TARGET, ['timestampMs', 'float64'], ['leftMs', 'float64']],
+  [['offset', 'int64']],
+)
 
 /** Reads a group's committed offsets. */
 export const GROUP_OFFSETS: PeerMethod<
   { readonly group: string; readonly topic: string | null },
   { readonly offsets: readonly GroupOffset[] }
 > = method(
-  64, 'ForwardGroupOffsets',
-  [['group', 'string'], ['topic', 'string', { nullFrom: 0 }]],
+  64,
+  'ForwardGroupOffsets',
+  [
+    ['group', 'string'],
+    ['topic', 'string', { nullFrom: 0 }],
+  ],
   [['offsets', '[]struct', { fields: OFFSET }]],
 )
 
@@ -71,4 +106,12 @@ export const GROUP_OFFSETS: PeerMethod<
 export const COMMIT_OFFSETS: PeerMethod<
   { readonly group: string; readonly offsets: readonly GroupOffset[] },
   object
-> = method(65, 'ForwardCommitOffsets', [['group', 'string'], ['offsets', '[]struct', { fields: OFFSET }]], [])
+> = method(
+  65,
+  'ForwardCommitOffsets',
+  [
+    ['group', 'string'],
+    ['offsets', '[]struct', { fields: OFFSET }],
+  ],
+  [],
+)

@@ -64,7 +64,7 @@ export class Groups {
     for (const { topic: name, partitions } of topics) {
       for (const { partition, offset, metadata } of partitions) {
         if (offset < 0 || INTERNAL_TOPICS.has(name)) continue
-positions.push({ topic: name, partition, offset, metadata })
+        positions.push({ topic: name, partition, offset, metadata })
       }
     }
     return positions.sort((a, b) =>

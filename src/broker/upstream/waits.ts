@@ -16,8 +16,8 @@ export class Waits {
 
   /** Whether the broker is stopping. */
   get isClosed(): boolean {
- return this.#closed
- }
+    return this.#closed
+  }
 
   /** Throws OperatingError `closed` if the call was aborted or the broker is stopping. */
   check(signal: AbortSignal | undefined): void {
