@@ -32,7 +32,7 @@ describe('README.md', () => {
 
   test('names only existing commands', async () => {
     const section = readme.slice(readme.indexOf('## Command line'), readme.indexOf('## Settings'))
-    const rows = [...section.matchAll(/^\| `([a-z]+)( [a-z]+)?[^`]*` \|/gm)]
+    const rows = [...section.matchAll(/^\| `([a-z]+)( [a-z-]+)?[^`]*` \|/gm)]
     expect(rows.length).toBeGreaterThan(10)
     for (const [, command = '', second = ''] of rows) {
       const words = [command, ...second.trim().split(' ').filter(Boolean), '--help']
