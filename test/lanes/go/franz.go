@@ -27,7 +27,7 @@ func newTopic(adm *kadm.Client, partitions int32) string {
 	ctx, cancel := limited()
 	defer cancel()
 	name := unique("t")
-	if _, err := adm.CreateTopic(ctx, partitions, 1, nil, name); err != nil {
+	if _, err := adm.CreateTopic(ctx, partitions, -1, nil, name); err != nil {
 		panic(err)
 	}
 	return name

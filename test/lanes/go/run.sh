@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Tests franz-go and sarama against a broker. Needs Go 1.26, and the module proxy on the first run.
+# Tests franz-go and sarama. Needs Go 1.26, and the module proxy on the first run.
 # Uses Go's default build cache.
 set -euo pipefail
+LANE_BROKERS=${LANE_BROKERS:-3}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 
 if ! command -v go >/dev/null; then

@@ -25,7 +25,7 @@ func saramaRoundTrip(config *sarama.Config) error {
 		return err
 	}
 	defer admin.Close()
-	detail := &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: 1}
+	detail := &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: -1}
 	if err := admin.CreateTopic(topic, detail, false); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func saramaGroup() error {
 		return err
 	}
 	defer admin.Close()
-	detail := &sarama.TopicDetail{NumPartitions: 4, ReplicationFactor: 1}
+	detail := &sarama.TopicDetail{NumPartitions: 4, ReplicationFactor: -1}
 	if err := admin.CreateTopic(topic, detail, false); err != nil {
 		return err
 	}

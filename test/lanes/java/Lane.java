@@ -28,6 +28,7 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 public final class Lane {
+  static final int BROKERS = Integer.parseInt(System.getenv("LANE_BROKERS"));
   interface Check {
     void run() throws Exception;
   }
@@ -82,7 +83,7 @@ public final class Lane {
     String name = "java-" + UUID.randomUUID().toString().substring(0, 8);
     Map<String, String> config = new HashMap<>();
     for (int i = 0; i < configs.length; i += 2) config.put(configs[i], configs[i + 1]);
-    NewTopic created = new NewTopic(name, partitions, (short) 1).configs(config);
+    NewTopic created = new NewTopic(name, partitions, (short) BROKERS).configs(config);
     admin.createTopics(List.of(created)).all().get();
     return name;
   }
@@ -362,7 +363,7 @@ public final class Lane {
             new NewTopic(topic + "-c", 1, (short) 1).configs(Map.of("retention.ms", "x")))).all());
     var defaults = admin.createTopics(
         List.of(new NewTopic(topic + "-d", Optional.empty(), Optional.empty())));
-    equal(defaults.replicationFactor(topic + "-d").get(), 1);
+    equal(defaults.replicationFactor(topic + "-d").get(), Math.min(BROKERS, 3));
     equal(defaults.config(topic + "-d").get().get("cleanup.policy").value(), "delete");
     equal(admin.listTopics().names().get().contains(topic), true);
     var described = admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic);
@@ -448,7 +449,7 @@ public final class Lane {
 
   static void cluster() throws Exception {
     var cluster = admin.describeCluster(new DescribeClusterOptions().includeAuthorizedOperations(true));
-    equal(cluster.nodes().get().size(), 1);
+    equal(cluster.nodes().get().size(), BROKERS);
     equal(cluster.clusterId().get().isEmpty(), false);
     String topic = topic(2);
     var dirs = admin.describeLogDirs(List.of(1)).allDescriptions().get().get(1);

@@ -2,6 +2,7 @@
 # Tests the Java clients and command-line tools of Apache Kafka 4.3.1. Needs JDK 17, mvn, and Maven
 # Central on the first run.
 set -euo pipefail
+LANE_BROKERS=${LANE_BROKERS:-3}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 
 for tool in java javac mvn; do
@@ -49,7 +50,7 @@ try() {
 b=(--bootstrap-server "$BOOTSTRAP")
 
 try 'kafka-topics --create' 'Created topic t' $tools.TopicCommand "${b[@]}" --create --topic t \
-  --partitions 3 --replication-factor 1 --config retention.ms=86400000
+  --partitions 3 --replication-factor "$LANE_BROKERS" --config retention.ms=86400000
 try 'kafka-topics --list' '^t$' $tools.TopicCommand "${b[@]}" --list
 try 'kafka-topics --describe' 'PartitionCount: 3.*retention.ms=86400000' \
   $tools.TopicCommand "${b[@]}" --describe --topic t
@@ -86,5 +87,14 @@ try 'kafka-broker-api-versions' 'Produce\(0\): 0 to 13 \[usable: 13\]' \
 try 'kafka-cluster cluster-id' 'Cluster ID: ' $tools.ClusterTool cluster-id "${b[@]}"
 try 'kafka-log-dirs' '"partition":"lines-0"' $tools.LogDirsCommand "${b[@]}" --describe
 try 'kafka-groups --list' '' $tools.GroupsCommand "${b[@]}" --list
+if [ "$LANE_BROKERS" -ge 3 ]; then
+  printf '{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[3,2]}]}' >"$WORK/move.json"
+  move=("$tools.reassign.ReassignPartitionsCommand" "${b[@]}" --reassignment-json-file "$WORK/move.json")
+  try 'kafka-reassign-partitions --execute' 'Successfully started' "${move[@]}" --execute --throttle 9000000
+  try 'kafka-metadata-quorum' 'Follower' $tools.MetadataQuorumCommand "${b[@]}" describe --replication
+  try 'kafka-reassign-partitions --verify' 'Clearing topic-level throttles' "${move[@]}" --verify
+  try 'kafka-leader-election' 'Successfully completed|already elected' $tools.LeaderElectionCommand \
+    "${b[@]}" --election-type preferred --topic t --partition 0
+fi
 try 'kafka-topics --delete' '' $tools.TopicCommand "${b[@]}" --delete --topic t
 lane_end

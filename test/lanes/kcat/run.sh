@@ -16,11 +16,11 @@ lane_start
 export BOOTSTRAP WORK
 CHECK_SECONDS=40
 
-# The commands are shell text for `bash -c`, which sees only BOOTSTRAP and WORK.
+# The commands are shell text for `bash -c`, which sees only exported variables.
 # shellcheck disable=SC2016
 {
   seq 1 5000 | sed 's/$/: some text that a codec makes smaller, again and again and again/' >"$WORK/lines"
-  check 'metadata' bash -euo pipefail -c 'kcat -b $BOOTSTRAP -L | grep -q "1 brokers"'
+  check 'metadata' bash -euo pipefail -c 'kcat -b $BOOTSTRAP -L | grep -q "$LANE_BROKERS brokers"'
   check 'metadata as JSON' bash -euo pipefail -c 'kcat -b $BOOTSTRAP -L -J | grep -q "\"controllerid\":1"'
   for codec in none gzip snappy lz4 zstd; do
     check "compression $codec round-trips" bash -euo pipefail -c '

@@ -5,7 +5,7 @@ import uuid
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 
-from checks import check, equal, run_all
+from checks import BROKERS, check, equal, run_all
 
 RECORDS = [
     (b"k", b"v", []),
@@ -20,7 +20,7 @@ async def topic(bootstrap, partitions=1):
     name = f"aio-{uuid.uuid4().hex[:10]}"
     admin = AIOKafkaAdminClient(bootstrap_servers=bootstrap)
     await admin.start()
-    await admin.create_topics([NewTopic(name, partitions, 1)])
+    await admin.create_topics([NewTopic(name, partitions, BROKERS)])
     await admin.close()
     return name
 

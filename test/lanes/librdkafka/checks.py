@@ -1,8 +1,10 @@
 """A check is a function of the bootstrap address that raises when it does not hold."""
+import os
 import sys
 import time
 import traceback
 
+BROKERS = int(os.environ["LANE_BROKERS"])
 CHECKS = []
 
 

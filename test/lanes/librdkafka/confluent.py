@@ -23,7 +23,7 @@ from confluent_kafka.admin import (
     ResourceType,
 )
 
-from checks import check, equal, run_all
+from checks import BROKERS, check, equal, run_all
 
 
 ADMINS = {}
@@ -38,7 +38,7 @@ def admin(bootstrap):
 
 def topic(bootstrap, partitions=1, **config):
     name = f"py-{uuid.uuid4().hex[:10]}"
-    admin(bootstrap).create_topics([NewTopic(name, partitions, 1, config=config)])[name].result(15)
+    admin(bootstrap).create_topics([NewTopic(name, partitions, BROKERS, config=config)])[name].result(15)
     return name
 
 
@@ -305,7 +305,7 @@ def topics(bootstrap):
     client.delete_topics([name])[name].result(15)
     equal(error_of(client.delete_topics([name])[name]), KafkaError.UNKNOWN_TOPIC_OR_PART)
     cluster = client.describe_cluster().result(10)
-    equal(len(cluster.nodes), 1)
+    equal(len(cluster.nodes), BROKERS)
 
 
 @check

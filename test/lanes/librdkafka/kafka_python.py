@@ -4,7 +4,7 @@ import uuid
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewTopic
 
-from checks import check, equal, run_all
+from checks import BROKERS, check, equal, run_all
 
 RECORDS = [
     (b"k", b"v", []),
@@ -18,7 +18,7 @@ RECORDS = [
 def topic(bootstrap, partitions=1):
     name = f"kp-{uuid.uuid4().hex[:10]}"
     admin = KafkaAdminClient(bootstrap_servers=bootstrap)
-    admin.create_topics([NewTopic(name, partitions, 1)])
+    admin.create_topics([NewTopic(name, partitions, BROKERS)])
     admin.close()
     return name
 

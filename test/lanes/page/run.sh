@@ -14,7 +14,7 @@ if ! command -v chromium >/dev/null; then
 fi
 chromium --version 2>/dev/null
 lane_start
-HTTP=$(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK/broker.out")
+HTTP=$(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK/broker1.out")
 CHROMIUM=$(command -v chromium)
 export HTTP WORK CHROMIUM
 PATH=$root/node_modules/.bin:$PATH check_program 'the page' node "$lane_dir/lane.ts"
