@@ -3,7 +3,7 @@
 // `noEffect`. The caller logs the warnings.
 import { brokerSetting } from './broker-settings.ts'
 import type { Setting } from './setting.ts'
-import { topicSetting } from './topic-settings.ts'
+import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 
 type Overrides = ReadonlyMap<string, string>
 
@@ -16,6 +16,20 @@ interface StoredSettings {
   /** The empty id selects the cluster-wide defaults. */
   brokerConfigs(brokerId: string): Overrides
 }
+
+/** Topic settings that have another name on a broker. Kafka stores and ignores them there. */
+const MISPLACED: ReadonlyMap<string, Setting> = new Map(
+  TOPIC_SETTINGS.flatMap((setting) => {
+    const synonym = setting.synonyms?.[0]
+    if (synonym === undefined) return []
+    const noEffect = `It is a topic setting. Brokers use ${synonym.name}.`
+    return [[setting.name, { ...setting, dynamic: true, noEffect }]]
+  }),
+)
+
+/** Looks up a name in a broker's dynamic settings. */
+export const storedBrokerSetting = (name: string): Setting | undefined =>
+  brokerSetting(name) ?? MISPLACED.get(name)
 
 /** Formats the warning for a `noEffect` setting. `place` says where it was set. */
 export const noEffectWarning = ({ name, noEffect = '' }: Setting, place: string): string =>
@@ -33,8 +47,8 @@ export function storedNoEffectWarnings(stored: StoredSettings, nodeId: number): 
       ownersBySetting.set(setting, owners)
     }
   }
-  collect('all brokers', stored.brokerConfigs(''), brokerSetting)
-  collect(`broker ${nodeId}`, stored.brokerConfigs(String(nodeId)), brokerSetting)
+  collect('all brokers', stored.brokerConfigs(''), storedBrokerSetting)
+  collect(`broker ${nodeId}`, stored.brokerConfigs(String(nodeId)), storedBrokerSetting)
   for (const { name, configs } of stored.allTopics()) {
     collect(`topic ${name}`, configs, topicSetting)
   }

@@ -9,6 +9,7 @@ import { MAIN_STORE, brokerValues } from './broker-values.ts'
 import type { Setting } from './setting.ts'
 import { canonical, effective, settingFault } from './setting.ts'
 import { nearest } from './nearest.ts'
+import { storedBrokerSetting } from './no-effect.ts'
 import { topicConflicts } from './topic-conflicts.ts'
 import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 import type { TopicSettings } from './topic-values.ts'
@@ -254,7 +255,7 @@ const unknownName = (scope: string, name: string, known: readonly Setting[]): st
 export const brokerConfigFault = (configs: ConfigMap, before: ConfigMap = NONE): string | null => {
   for (const [name, value] of configs) {
     if (before.get(name) === value) continue
-    const setting = brokerSetting(name)
+    const setting = storedBrokerSetting(name)
     if (setting === undefined) return unknownName('broker', name, BROKER_SETTINGS)
     if (setting.dynamic !== true) {
       return `Setting ${name} cannot be altered while the broker runs: restart with the new value`

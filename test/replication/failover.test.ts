@@ -25,7 +25,7 @@ test(
 )
 
 test(
-  'A follower redirects a producer to the leader',
+  'A follower redirects a producer to the leader [P15]',
   scenario({}, async (it, cluster) => {
     expect(await cluster.client.produceTo(2, it.topic, ['a'])).toMatchObject({
       errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -88,7 +88,7 @@ test(
   }),
 )
 
-test.each(['empty', 'older'])('A replica with an %s disk does not count in a seal', (disk) =>
+test.each(['empty', 'older'])('A replica with an %s disk does not count in a seal [L8]', (disk) =>
   scenario({ brokers: 6, replicas: [4, 5, 6] }, async (it, cluster) => {
     const damaged = cluster.machine(5)
     await it.produce('a')
@@ -219,7 +219,7 @@ test.each([
 )
 
 test(
-  'A consumer reads from the follower in its rack',
+  'A consumer reads from the follower in its rack [F15]',
   scenario({ settings: (id) => ({ 'broker.rack': `r${id}` }) }, async (it, cluster) => {
     const fetch = (broker: number, from: number, rackId: string) =>
       cluster.client.fetchFrom(broker, it.topic, from, { rackId, maxWaitMs: 5000 })
@@ -230,7 +230,7 @@ test(
     const tailing = fetch(3, 1, 'r3')
     await it.codeOfProduce(1, ['b'])
     expect((await tailing).records).toMatchObject([{ value: 'b' }])
-    expect((await fetch(3, 7, 'r3')).errorCode).toBe(ErrorCode.OFFSET_NOT_AVAILABLE)
+    expect((await fetch(3, 7, 'r3')).errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     expect((await fetch(3, 0, '')).errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }),
 )

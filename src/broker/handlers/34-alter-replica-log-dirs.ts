@@ -3,6 +3,7 @@
 // v2 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import { holdersOf } from '../../cluster/image.ts'
 import type {
   AlterReplicaLogDirsRequest,
   AlterReplicaLogDirsResponse,
@@ -19,6 +20,7 @@ import { defineApi } from './shared/api.ts'
 
 /** Dependencies of the AlterReplicaLogDirs handler. */
 export interface AlterReplicaLogDirsDeps {
+  readonly selfId: number
   readonly image: () => ClusterImage
   /** Absolute path of the data directory. */
   readonly directory: string
@@ -27,6 +29,7 @@ export interface AlterReplicaLogDirsDeps {
 /** Handles AlterReplicaLogDirs. */
 const alterReplicaLogDirs =
   ({
+    selfId,
     image,
     directory,
   }: AlterReplicaLogDirsDeps): Handler<
@@ -42,8 +45,11 @@ const alterReplicaLogDirs =
     )
     const codeOf = (name: string, index: number, path: string): number => {
       if (path !== directory) return ErrorCode.LOG_DIR_NOT_FOUND
-      const isKnown = image().topicByName(name)?.partitions.get(index) !== undefined
-      return isKnown ? ErrorCode.NONE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      const partition = image().topicByName(name)?.partitions.get(index)
+      if (partition === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      return holdersOf(partition).includes(selfId)
+        ? ErrorCode.NONE
+        : ErrorCode.REPLICA_NOT_AVAILABLE
     }
     return {
       results: distinctPartitions(moves, ({ index }) => index).map(({ name, partitions }) => ({

@@ -1,4 +1,4 @@
-// DescribeProducers returns the idempotent producer state of partitions (KIP-664).
+// DescribeProducers returns the idempotent producer state of any local replica (KIP-664).
 import { ErrorCode } from '../../base/error-codes.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
 import type {
@@ -12,15 +12,18 @@ import {
 } from '../../wire/messages/61-describe-producers.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import type { LeaderLookup } from '../partitions/leader-lookup.ts'
-import type { Api } from './shared/api.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 /** Handles DescribeProducers. */
 const describeProducers =
-  (deps: {
-    readonly leaders: LeaderLookup
-  }): Handler<DescribeProducersRequest, Input<DescribeProducersResponse>> =>
+  ({
+    leaders,
+    partitions,
+  }: Pick<ApiDeps, 'leaders' | 'partitions'>): Handler<
+    DescribeProducersRequest,
+    Input<DescribeProducersResponse>
+  > =>
   async ({ topics }) => {
     const describe = async (
       name: string,
@@ -30,9 +33,11 @@ const describeProducers =
       if (errorMessage !== null) {
         return { partitionIndex, errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage }
       }
-      const leader = await deps.leaders.byName(name, partitionIndex)
-      if (typeof leader === 'number') return { partitionIndex, errorCode: leader }
-      const activeProducers = leader.log.state.producers.describe().map((producer) => ({
+      const topic = partitions.byName(name)
+      const replica = topic === null ? undefined : await partitions.replica(topic, partitionIndex)
+      const found = replica ?? (await leaders.byName(name, partitionIndex))
+      if (typeof found === 'number') return { partitionIndex, errorCode: found }
+      const activeProducers = found.log.state.producers.describe().map((producer) => ({
         ...producer,
         currentTxnStartOffset: producer.transactionStart,
       }))

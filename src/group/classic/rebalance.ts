@@ -27,6 +27,9 @@ import type {
 } from './types.ts'
 import { CONSUMER_PROTOCOL_TYPE, unionOfTopics } from './subscription.ts'
 
+/** Members get this long to send SyncGroup, even if their rebalance timeout is zero. */
+const SYNC_MS_MIN = 500
+
 const VALID_PREVIOUS_STATES: Readonly<Record<GroupState, readonly GroupState[]>> = {
   Empty: ['PreparingRebalance'],
   PreparingRebalance: ['Empty', 'Stable', 'CompletingRebalance'],
@@ -345,7 +348,7 @@ export class Rebalance {
       member.needsSync = this.replyJoin(member, joinReplyOf(this, member), at)
       if (member.needsSync) this.#unsyncedCount++
     }
-    this.#syncDeadlineMs = at.monotonicMs + this.roster.rebalanceTimeoutMs()
+    this.#syncDeadlineMs = at.monotonicMs + Math.max(this.roster.rebalanceTimeoutMs(), SYNC_MS_MIN)
     this.#earliestMs = Math.min(this.#earliestMs, this.#syncDeadlineMs)
   }
 

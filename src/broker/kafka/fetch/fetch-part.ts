@@ -76,8 +76,9 @@ export function checkedPart(target: FetchTarget, view: PartitionView): Partition
   if (!view.isOpen) {
     // This log may still lack what the client has seen. OFFSET_OUT_OF_RANGE would make it reset.
     if (fetchOffset < logStart) return partOf(target, view, ErrorCode.OFFSET_OUT_OF_RANGE)
+    // Only the leader can judge such an offset. After OFFSET_NOT_AVAILABLE, librdkafka stays here.
     const isAhead = view.isFollowing && fetchOffset > logEnd
-    return partOf(target, view, isAhead ? ErrorCode.OFFSET_NOT_AVAILABLE : 0)
+    return partOf(target, view, isAhead ? ErrorCode.NOT_LEADER_OR_FOLLOWER : 0)
   }
   if (lastFetchedEpoch >= 0) {
     const known = view.endOfEpoch(leaderEpoch(lastFetchedEpoch))

@@ -114,6 +114,9 @@ export class FetchTask {
       const topic = this.#topic(target)
       const leader = topic?.leaders[target.partition]
       if (leader !== undefined) {
+        // A new partition opens within milliseconds. Until then it has no offsets to report.
+        const isNew = leader.leaderEpoch === 0 && !leader.isOpen
+        if (isNew && leader.pending !== null) (opening ??= []).push(leader.pending)
         const confirming = leader.confirm()
         if (confirming === null) continue
         opening ??= []
