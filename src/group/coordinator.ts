@@ -342,8 +342,8 @@ export class GroupCoordinator {
 
   /**
    * Opens the loaded partitions once all loads have finished and misplaced groups have moved. An
-   * unreadable partition delays the others for at most `LOAD_ATTEMPTS_MAX` attempts. If other brokers
-   * lead some partitions, none waits: each has its own replicas and fails independently.
+   * unreadable partition delays the others for at most `LOAD_ATTEMPTS_MAX` attempts. If other
+   * brokers lead some partitions, none waits, because each has its own replicas.
    */
   #openLoaded(): void {
     if (this.#isClosed || this.#isRelocating) return

@@ -82,7 +82,7 @@ export class ClaimedStore implements TierStore, Retryable {
     return this.#layers.storeOf(topicId)
   }
 
-  /** Starts a claim, unless the store is on hold or a claim has succeeded, is in flight or is backing off. */
+  /** Starts a claim, unless it is on hold, has succeeded, is in flight or is backing off. */
   claim(): void {
     const { backoff } = this.#deps
     if (this.hold !== null) return

@@ -26,7 +26,7 @@ export interface CoordinatorsDeps {
   image(): ClusterImage
 }
 
-/** The records of each `__consumer_offsets` partition, or null where its coordinator is unavailable. */
+/** The records of each offsets partition, or null where its coordinator is unavailable. */
 export type CollectedGroups = readonly (readonly KeyValue[] | null)[]
 
 /** Whether an offset's topic is gone from `image`, or was replaced by one of the same name. */

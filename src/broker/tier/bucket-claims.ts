@@ -47,14 +47,15 @@ export class BucketClaims {
   }
 
   /**
-   * Publishes the incarnation that this broker had while alone. It must precede the presence marker,
+   * Publishes the incarnation that this broker had alone. It must precede the presence marker,
    * which lets other brokers claim. Throws `refused` if the bucket belongs to another cluster.
    */
-  prepareSharing(store: ObjectStore): Promise<void> {
-    return this.#serially(async () => {
+  async prepareSharing(store: ObjectStore): Promise<void> {
+    await this.#serially(async () => {
       await this.#load()
       if (this.#incarnation !== null) await this.#agree(this.#incarnation)
-    }).then(async () => void (await this.#readOwner(store)))
+    })
+    await this.#readOwner(store)
   }
 
   /** Claims a bucket. Throws `refused` if it has another owner. */

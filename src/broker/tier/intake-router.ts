@@ -1,4 +1,4 @@
-// Sends each drained batch to its partition's leader, which may be another broker. It never retries.
+// Sends each drained batch to its partition's leader, on any broker. It never retries.
 // A failed batch stays in the intake, and the next round appends it in order.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
@@ -70,7 +70,7 @@ export class IntakeRouter {
   }
 
   /**
-   * Appends a batch. In a cluster it first waits for the producer's previous batch. A leader that is
+   * Appends a batch. In a cluster it waits for the producer's previous batch. A leader that is
    * taking over could reject that one, accept this one, and then find the first out of order.
    */
   async append(topicId: string, batch: IntakeBatch): Promise<Appended> {

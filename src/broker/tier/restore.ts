@@ -230,8 +230,8 @@ async function writeMetadata(
     if (record.kind === 'config' && wasCluster && needsReplicas(record)) {
       const owner = image.topicById(record.ownerId)?.name ?? 'the brokers'
       warn(
-        `Removed ${record.name}=${String(record.value)} from ${owner}: one broker cannot meet it; ` +
-          'set it again after adding replicas',
+        `Removed ${record.name}=${String(record.value)} from ${owner}: ` +
+          'one broker cannot meet it; set it again after adding replicas',
       )
       continue
     }

@@ -102,7 +102,8 @@ export class StoreSharing {
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
       if (bucket.hold === null) return
       bucket.hold = error.message
-      return this.#report(error)
+      this.#report(error)
+      return
     }
     if (this.#isClosed) return
     this.#judge()

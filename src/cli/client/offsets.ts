@@ -148,7 +148,7 @@ export async function commitOnExit(
     await commitOffsets(client, group, offsets, AbortSignal.timeout(EXIT_COMMIT_MS))
   } catch (cause) {
     if (cause instanceof KafkaError && !isRetriable(cause)) throw cause
-    const text = `Cannot reach the coordinator of group ${group}: the next run repeats these records`
+    const text = `Cannot reach the coordinator of group ${group}: the next run repeats records`
     throw new OperatingError('refused', text, cause)
   }
 }

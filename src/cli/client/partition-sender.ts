@@ -56,7 +56,7 @@ export class PartitionSender {
   readonly #events: SenderEvents
   readonly #queue: Queued[] = []
   /**
-   * The first batch is sent alone. A broker accepts any first sequence, so a leader that rejects one
+   * The first batch goes alone. A broker accepts any first sequence, so a leader that rejects one
    * batch while it takes over could accept the next one out of order.
    */
   #window = 1

@@ -6,7 +6,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 
-/** Guards the writes of one leader epoch of one partition. */
+/** Guards the writes of a partition in one leader epoch. */
 export class WritePermit {
   readonly #writes = new Set<AbortController>()
   #isRevoked = false
@@ -37,7 +37,9 @@ export class WritePermit {
         this.#write((signal) => store.put(key, body, { ...options, signal })),
       delete: (keys) => this.#write((signal) => store.delete(keys, { signal })),
       dropUploads: (prefix, beforeMs) =>
-        this.#write(async (signal) => (await store.dropUploads?.(prefix, beforeMs, { signal })) ?? 0),
+        this.#write(
+          async (signal) => (await store.dropUploads?.(prefix, beforeMs, { signal })) ?? 0,
+        ),
       close: () => store.close(),
     }
   }

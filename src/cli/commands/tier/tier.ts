@@ -235,7 +235,9 @@ function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Comman
         const summary = { ...rest, snapshot: timeText(snapshotMs) }
         await printFields(io, summary, flags.json === true)
         const { dataDir, store: url } = flags
-        const start = commandLine('stratalog', 'start', '--data-dir', dataDir, '--store', url)
+        const options = ['--data-dir', dataDir, '--store', url]
+        if (nodeId !== 1) options.push('--node-id', String(nodeId))
+        const start = commandLine('stratalog', 'start', ...options)
         await printStatus(io, flags.json === true, `start it with: ${start}`)
       })
     })
