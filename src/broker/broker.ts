@@ -30,6 +30,7 @@ import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
+import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { Tiering } from './tier/tiering.ts'
@@ -255,6 +256,7 @@ export class Broker {
           coordinators,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
+          failovers: watchFailovers(clock, member),
           leaders: leaderLookup(partitions),
           directory: dataDirectory,
           image: () => member.image(),

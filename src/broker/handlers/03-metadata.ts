@@ -16,6 +16,7 @@ import { metadataRequest, metadataResponse } from '../../wire/messages/03-metada
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import type { Failovers } from '../metadata/failovers.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import {
   CLUSTER_OPERATIONS,
@@ -33,6 +34,8 @@ export interface MetadataDeps {
   /** Current value of `auto.create.topics.enable`. */
   readonly autoCreates: () => boolean
   readonly creator: Pick<TopicCreator, 'create'>
+  /** Keeps fenced brokers in the list. By default only live ones are listed. */
+  readonly failovers?: Pick<Failovers, 'isListed'>
 }
 
 type Topic = Input<MetadataResponseTopic>
@@ -139,8 +142,9 @@ export const metadata =
       : distinct(request.topics ?? []).map(lookUp)
     if (toCreate.length > 0) deps.creator.create(toCreate)
     const asksCluster = request.includeClusterAuthorizedOperations
+    const listed = view.all().filter(({ id, fenced }) => !fenced || deps.failovers?.isListed(id))
     return {
-      brokers: view.live().map(({ id, host, port, rack }) => ({ nodeId: id, host, port, rack })),
+      brokers: listed.map(({ id, host, port, rack }) => ({ nodeId: id, host, port, rack })),
       clusterId: image.clusterId,
       controllerId: image.controllerId,
       topics,
@@ -155,6 +159,9 @@ export const metadataApi: Api = defineApi({
   maxVersion: 13,
   request: metadataRequest,
   response: metadataResponse,
-  handler: (deps) =>
-    metadata({ ...deps, autoCreates: () => deps.settings.broker.autoCreatesTopics }),
+  handler: (deps) => {
+    const respond = metadata({ ...deps, autoCreates: () => deps.settings.broker.autoCreatesTopics })
+    return (request, context) =>
+      deps.failovers.pending()?.then(() => respond(request, context)) ?? respond(request, context)
+  },
 })

@@ -8,6 +8,7 @@ import type { GroupCoordinator } from '../../../group/coordinator.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
+import type { Failovers } from '../../metadata/failovers.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { TopicCreator } from '../../metadata/topic-creator.ts'
 import type { LeaderLookup } from '../../partitions/leader-lookup.ts'
@@ -28,6 +29,7 @@ export interface ApiDeps {
   readonly groups: GroupCoordinator
   readonly coordinators: Coordinators
   readonly producerIds: ProducerIds
+  readonly failovers: Failovers
   readonly creator: TopicCreator
   /** Absolute path of the data directory. */
   readonly directory: string

@@ -1,0 +1,84 @@
+// Adapts Metadata responses to the moments after a broker's process has died. A client asks for the
+// new leader as soon as its connection breaks. librdkafka waits up to a second before it asks again,
+// so that first response must be usable:
+//
+// - It waits until the controller has fenced the broker, and therefore names the new leaders.
+// - It still lists the dead broker. If a response moves a partition and also removes its old leader
+//   from the list, librdkafka 2.16 forgets the new leader.
+import type { ClusterImage } from '../../cluster/image.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
+import type { Cancel, Clock } from '../../ports/clock.ts'
+
+/** Without a controller no broker is fenced, so the wait needs a limit. */
+const WAIT_MS_MAX = 500
+const LISTED_MS = 2000
+
+interface Death {
+  readonly brokerEpoch: number
+  readonly atMs: number
+}
+
+/** Follows the member's peers and metadata until the member closes. */
+export function watchFailovers(clock: Clock, member: ClusterMember): Failovers {
+  const failovers = new Failovers(clock, () => member.image())
+  member.peers.onDown((id) => failovers.onDown(id))
+  member.subscribe(() => failovers.onMetadata())
+  return failovers
+}
+
+/** The brokers that died before they were fenced. */
+export class Failovers {
+  readonly #clock: Clock
+  readonly #image: () => ClusterImage
+  readonly #deaths = new Map<number, Death>()
+  #wait: { readonly done: Promise<void>; readonly end: Cancel } | null = null
+
+  constructor(clock: Clock, image: () => ClusterImage) {
+    this.#clock = clock
+    this.#image = image
+  }
+
+  /** Takes evidence that a broker's process has died. */
+  onDown(id: number): void {
+    const broker = this.#image().broker(id)
+    if (broker?.fenced !== false || this.#deaths.get(id)?.brokerEpoch === broker.epoch) return
+    this.#deaths.set(id, { brokerEpoch: broker.epoch, atMs: this.#clock.monotonicMs() })
+  }
+
+  /** Ends the wait if the new metadata shows the failover. */
+  onMetadata(): void {
+    if (this.#waitMs() === 0) this.#wait?.end()
+  }
+
+  /** Resolves when the dead brokers are fenced or the wait is over. Null if there is no wait. */
+  pending(): Promise<void> | null {
+    const waitMs = this.#waitMs()
+    if (waitMs === 0) return null
+    if (this.#wait === null) {
+      const { promise: done, resolve } = Promise.withResolvers<undefined>()
+      const end = (): void => {
+        cancel()
+        this.#wait = null
+        resolve(undefined)
+      }
+      const cancel = this.#clock.after(waitMs, end)
+      this.#wait = { done, end }
+    }
+    return this.#wait.done
+  }
+
+  /** Whether a fenced broker stays in the list of brokers. */
+  isListed(id: number): boolean {
+    return this.#clock.monotonicMs() < (this.#deaths.get(id)?.atMs ?? -Infinity) + LISTED_MS
+  }
+
+  #waitMs(): number {
+    let waitMs = 0
+    for (const [id, { brokerEpoch, atMs }] of this.#deaths) {
+      const broker = this.#image().broker(id)
+      if (broker?.epoch !== brokerEpoch || broker.fenced) continue
+      waitMs = Math.max(waitMs, atMs + WAIT_MS_MAX - this.#clock.monotonicMs())
+    }
+    return waitMs
+  }
+}
