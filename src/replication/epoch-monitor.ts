@@ -57,6 +57,7 @@ export class EpochMonitor {
   #progressMs: number
   /** The last time at which enough members were connected. */
   #connectedMs: number
+  #isConnected = false
   /** The high watermark at the last two ticks. A replica that has the older one has caught up. */
   #olderMark = Infinity
   #newerMark = Infinity
@@ -75,6 +76,24 @@ export class EpochMonitor {
 
   get #nowMs(): number {
     return this.#replica.host.store.clock.monotonicMs()
+  }
+
+  get #isPlaced(): boolean {
+    const { copyset, learners, replicas, wantedLeader } = this.#replica.placement
+    return learners.length === 0 && replicas.length === copyset.length && wantedLeader < 0
+  }
+
+  /** Whether further ticks would change nothing until the next event. */
+  get isIdle(): boolean {
+    const { core, host } = this.#replica
+    if (this.lead.stage !== 'open' || this.#handover !== null || !this.#isPlaced) return false
+    return this.#olderMark === core.log.end && this.#isConnected && !host.isUnfit()
+  }
+
+  /** Restarts the timers after an idle period. */
+  resume(): void {
+    this.#progressMs = this.#nowMs
+    this.#connectedMs = this.#progressMs
   }
 
   /** Why writes have not committed for some time, or null if they do. */
@@ -155,7 +174,7 @@ export class EpochMonitor {
   /** Starts the next change of copyset or leader, if one is due. */
   plan(nowMs: number): void {
     const { core, placement, host } = this.#replica
-    const { copyset, learners, replicas, wantedLeader } = placement
+    const { copyset, learners } = placement
     if (this.#handover !== null && nowMs >= this.#handover.untilMs) {
       this.#handover = null
       this.#leader.release()
@@ -163,8 +182,7 @@ export class EpochMonitor {
     }
     if (this.lead.stage !== 'open' || this.#handover !== null || nowMs < this.#nextRequestMs) return
     const isStalled = nowMs - this.#progressMs >= STALLED_MS
-    const isPlaced = learners.length === 0 && replicas.length === copyset.length && wantedLeader < 0
-    if ((isPlaced && !isStalled && !host.isUnfit()) || !host.hasLease()) return
+    if ((this.#isPlaced && !isStalled && !host.isUnfit()) || !host.hasLease()) return
     const holdsBack = (id: number): boolean => heldBy(core, id) <= core.state.highWatermark
     const change = planChange(placement, {
       caughtUp: [...copyset, ...learners].filter((id) => this.hasCaughtUp(id)),
@@ -195,7 +213,8 @@ export class EpochMonitor {
       else if (host.links.wasReset(id)) ended++
     }
     const needed = this.lead.stage === 'sealing' ? Math.min(sealing.quorum, copyset.length) : write
-    if (connected >= needed) this.#connectedMs = nowMs
+    this.#isConnected = connected >= needed
+    if (this.#isConnected) this.#connectedMs = nowMs
     const isDoubtful = isAvailable || connected < write || nowMs - this.#progressMs >= CUT_OFF_MS
     const hasRivals = copyset.length - ended >= Math.max(write, 2)
     // With a majority left, the controller may be about to shrink the copyset.

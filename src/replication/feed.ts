@@ -57,12 +57,17 @@ export class Feed implements Source, Sleeper {
     return core.state.highWatermark + log.logStart + log.localStart + log.active.base
   }
 
+  /** Whether the log has entries that have not been sent. */
+  get isBehind(): boolean {
+    const { log } = this.#origin.core
+    return this.stream.end < log.end || this.stream.lastEpoch < log.lastEpoch
+  }
+
   /** Sends new entries in this turn, and new offsets shortly. */
   wake(): void {
-    const { stream } = this
-    const { core, host } = this.#origin
+    const { host } = this.#origin
     if (this.#isActive) return
-    if (stream.end < core.log.end || stream.lastEpoch < core.log.lastEpoch) this.wakeNow()
+    if (this.isBehind) this.wakeNow()
     else if (this.#offsets !== this.#sentOffsets) host.pacing.soon(this)
   }
 

@@ -44,6 +44,8 @@ export interface ReplicaHost {
   readonly pacing: Pacing
   readonly incomplete: Pick<IncompleteReplicas, 'has' | 'add' | 'delete' | 'lowerLevel'>
   readonly requests: EpochRequests
+  /** The replicas that need periodic ticks. Idle ones leave the set, so they cost no CPU. */
+  readonly ticking: Set<{ tick(nowMs: number): void }>
   /** Whether the controller has responded within the session timeout. */
   hasLease(): boolean
   /** Whether this broker should give its leadership away. */

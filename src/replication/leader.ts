@@ -71,6 +71,8 @@ export interface LeadingReplica {
   appended(): void
   /** The leader has advanced the log start offset. */
   trimmed(): void
+  /** A request has a deadline to enforce. */
+  activate(): void
 }
 
 /** A partition led by this broker. */
@@ -311,6 +313,11 @@ export class Leader implements Partition {
     this.#conditions.check()
   }
 
+  /** Whether a request waits, or could wait for uncommitted records. */
+  get hasWaiters(): boolean {
+    return this.#highWatermark < this.log.nextOffset || this.#conditions.size > 0
+  }
+
   /** Fails the requests that are past their deadline. */
   expire(nowMs: number): void {
     if (this.#commitWaiters.size > 0) this.#commitWaiters.expire(nowMs, ErrorCode.REQUEST_TIMED_OUT)
@@ -337,6 +344,7 @@ export class Leader implements Partition {
     const core = this.#core
     const { epoch, copyset, write } = core.state.assignment
     const needed = Math.min(Math.max(this.#rules.readQuorum, write), copyset.length)
+    this.#replica.activate()
     const round = ++this.#round
     for (const id of copyset) core.send(id, { kind: 'confirm', epoch, round })
     const isConfirmed = (): boolean =>
@@ -389,6 +397,7 @@ export class Leader implements Partition {
     const isHeld = (): boolean =>
       this.isOpen &&
       countMembers(core, ({ ackedLogStart }) => ackedLogStart >= to) >= core.state.assignment.write
+    this.#replica.activate()
     const deadlineMs = this.#store.clock.monotonicMs() + DELETE_WAIT_MS
     if (!this.#resigned && (await this.#conditions.wait(isHeld, deadlineMs)))
       return { code, logStart: this.log.logStart }

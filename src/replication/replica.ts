@@ -56,6 +56,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   /** Whether the next append is sampled for the lag metric. */
   #isSampling = false
   #isFailing = false
+  #isTicking = false
   #archiveWaits = 0
   #cancelRetry: Cancel | null = null
 
@@ -86,7 +87,7 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Why this leader's writes do not commit and what to do, or null. */
   get blockage(): string | null {
-    return this.#isAlone ? null : (this.monitor?.blockage ?? null)
+    return !this.#isTicking || this.#isAlone ? null : (this.monitor?.blockage ?? null)
   }
 
   /** Whether followers may serve consumers. They cannot provide what `read.quorum` asks for. */
@@ -152,11 +153,13 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   connect(peer: number): void {
     events.connect(this.core, peer)
+    this.activate()
     this.monitor?.checkReach()
   }
 
   disconnect(peer: number): void {
     events.disconnect(this.core, peer)
+    this.activate()
     this.monitor?.checkReach()
     this.#update()
   }
@@ -183,6 +186,7 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** The leader has appended a batch. */
   appended(): void {
+    this.activate()
     for (const feed of this.#feeds) {
       if (this.#isSampling) feed.sample(this.host.store.clock.monotonicMs())
       feed.wakeNow()
@@ -190,14 +194,31 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.#isSampling = false
   }
 
-  /** Enforces deadlines. The broker calls it periodically. */
+  /** Resumes the ticks of an idle replica. */
+  activate(): void {
+    if (this.#isTicking || (this.monitor === null && this.#feeds.length === 0)) return
+    this.#isTicking = true
+    this.host.ticking.add(this)
+    this.monitor?.resume()
+  }
+
+  /** Enforces deadlines, and stops the ticks once nothing is pending. */
   tick(nowMs: number): void {
-    if (this.monitor === null && this.#feeds.length === 0) return
     this.leader?.expire(nowMs)
-    if (this.#isAlone) return
-    this.#isSampling = true
-    this.monitor?.tick(nowMs)
-    this.#update()
+    if (!this.#isAlone && !this.isClosed) {
+      this.#isSampling = true
+      this.monitor?.tick(nowMs)
+      this.#update()
+    }
+    if (this.leader?.hasWaiters === true || this.#feeds.some(({ isBehind }) => isBehind)) return
+    if (this.monitor?.isIdle === false && !this.#isAlone) return
+    this.#isTicking = false
+    this.host.ticking.delete(this)
+  }
+
+  /** Tells followers of rolls and local deletions, which the log does not announce. */
+  publishOffsets(): void {
+    for (const feed of this.#feeds) feed.wake()
   }
 
   supervise(work: Promise<void>): void {
@@ -242,6 +263,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   #update(): void {
     if (this.core.state.lead !== (this.monitor?.lead ?? null)) this.#changeRole()
     this.#updateFeeds()
+    this.activate()
     this.monitor?.update()
     this.leader?.update()
     this.view.update()

@@ -81,6 +81,10 @@ interface Condition {
 export class Conditions {
   #waiting: Condition[] = []
 
+  get size(): number {
+    return this.#waiting.length
+  }
+
   /** Resolves with true once `isMet` holds, or with false at the deadline. */
   wait(isMet: () => boolean, deadlineMs: number): Promise<boolean> {
     if (isMet()) return Promise.resolve(true)

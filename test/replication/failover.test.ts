@@ -269,3 +269,15 @@ test.each([
     expect(cluster.logged('replicas may be incomplete')).toHaveLength(count)
   })(),
 )
+
+test(
+  'An idle partition needs no ticks, and an available one still stops when it is cut off',
+  scenario({ configs: { 'replication.mode': 'available' } }, async (it, cluster) => {
+    await it.produce('a')
+    await cluster.sleep(1000)
+    for (const id of [1, 2, 3]) expect(it.replica(id)?.host.ticking.size).toBe(0)
+    cluster.isolate([1])
+    await cluster.sleep(1700)
+    expect(await it.codeOfProduce(1, ['b'])).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }),
+)

@@ -59,6 +59,7 @@ export function soleLeader(
     pacing: new Pacing(store.clock, () => Infinity),
     incomplete: new IncompleteReplicas(store.disk),
     requests: { settle: unexpected, change: unexpected },
+    ticking: new Set(),
     hasLease: () => true,
     isUnfit: () => false,
     hasArchive: () => false,

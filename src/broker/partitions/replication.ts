@@ -26,6 +26,8 @@ import { ReplicationHealth } from './replication-health.ts'
 /** Limit of the handover at shutdown. The controller moves the remaining partitions. */
 const HAND_OVER_MS = 1000
 const HAND_OVER_CHECK_MS = 5
+/** Interval at which idle leaders look for offsets that their followers do not know. */
+const PUBLISH_MS = 2000
 
 /** Dependencies of Replication. */
 export interface ReplicationDeps {
@@ -59,9 +61,13 @@ export class Replication implements ReplicaHost {
   readonly requests: EpochRequests
   /** The open replicas. */
   readonly replicas: Set<Replica> = new Set()
+  readonly ticking: ReplicaHost['ticking'] = new Set()
   readonly #deps: ReplicationDeps
   readonly #health: ReplicationHealth
   #isLeaving = false
+  #hadLease = true
+  #wasUnfit = false
+  #nextPublishMs = 0
 
   constructor(deps: ReplicationDeps) {
     const { store, telemetry, settings, member } = deps
@@ -100,7 +106,16 @@ export class Replication implements ReplicaHost {
   }
 
   tick(nowMs: number): void {
-    for (const replica of this.replicas) replica.tick(nowMs)
+    if (this.hasLease() !== this.#hadLease || this.isUnfit() !== this.#wasUnfit) {
+      this.#hadLease = this.hasLease()
+      this.#wasUnfit = this.isUnfit()
+      for (const replica of this.replicas) replica.activate()
+    }
+    for (const replica of this.ticking) replica.tick(nowMs)
+    if (nowMs >= this.#nextPublishMs) {
+      this.#nextPublishMs = nowMs + PUBLISH_MS
+      for (const replica of this.replicas) replica.publishOffsets()
+    }
     this.links.grant()
     this.#health.tick(nowMs)
     if (!this.store.full) this.incomplete.retry()
@@ -112,7 +127,10 @@ export class Replication implements ReplicaHost {
     const deadlineMs = clock.monotonicMs() + HAND_OVER_MS
     this.#isLeaving = true
     this.links.grant()
-    for (const { monitor } of this.replicas) monitor?.plan(clock.monotonicMs())
+    for (const replica of this.replicas) {
+      replica.activate()
+      replica.monitor?.plan(clock.monotonicMs())
+    }
     const isPending = ({ monitor }: Replica): boolean => monitor?.isHandingOver === true
     while ([...this.replicas].some(isPending) && clock.monotonicMs() < deadlineMs) {
       await sleep(clock, HAND_OVER_CHECK_MS)
