@@ -1,6 +1,6 @@
 // Adapts Metadata responses to the moments after a broker's process has died. A client asks for the
-// new leader as soon as its connection breaks. librdkafka waits up to a second before it asks again,
-// so that first response must be usable:
+// new leader as soon as its connection breaks. librdkafka waits up to a second before it asks
+// again, so that first response must be usable:
 //
 // - It waits until the controller has fenced the broker, and therefore names the new leaders.
 // - It still lists the dead broker. If a response moves a partition and also removes its old leader

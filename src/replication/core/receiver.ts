@@ -92,7 +92,8 @@ export function acknowledge(core: Core): void {
   if (inbound?.stage !== 'flowing' || inbound.from !== assignment.leader) return
   const { epoch } = assignment
   const { heldEpoch: lastEpoch, heldEnd: end, logStart } = log
-  // Reaching the high watermark is not enough. An acknowledgement of a lost record may be in flight.
+  // Reaching the high watermark is not enough. An acknowledgement of a lost record may be in
+  // flight.
   if (log.isIncomplete && lastEpoch === epoch && end >= inbound.wholeAt) log.markWhole()
   core.send(inbound.from, { kind: 'ack', epoch, lastEpoch, end, logStart })
 }

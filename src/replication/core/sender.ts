@@ -1,6 +1,6 @@
-// The sending side of a stream. A leader streams its log to members and learners. A follower streams
-// its log to a new leader that lacks some of it. The driver sets the pace: it calls `sendStarts`,
-// reads the records that are due and passes them to `sendRecords`.
+// The sending side of a stream. A leader streams its log to members and learners. A follower
+// streams its log to a new leader that lacks some of it. The driver sets the pace: it calls
+// `sendStarts`, reads the records that are due and passes them to `sendRecords`.
 //
 //   begun ──at──▶ flowing        begun ──behind──▶ resetting ──at──▶ flowing
 import type { Ack, At, Behind, Records } from './messages.ts'

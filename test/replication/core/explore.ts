@@ -1,6 +1,6 @@
 // Explores a scenario, exhaustively or by random walks. Faults and requests are limited, so every
-// run must come to rest. A cycle among the states is therefore a livelock, and the exhaustive search
-// proves progress for every schedule within its bounds.
+// run must come to rest. A cycle among the states is therefore a livelock, and the exhaustive
+// search proves progress for every schedule within its bounds.
 import { Prng } from '../../../src/base/prng.ts'
 import type { Scenario } from './model-controller.ts'
 import type { Step } from './replica-table.ts'

@@ -1,6 +1,6 @@
 // A partition log as plain data, for the search over the replication core. A record is a number and
-// takes one offset. Records below the local start stay in the array so that checks can compare them.
-// The log asserts the preconditions of the real one.
+// takes one offset. Records below the local start stay in the array so that checks can compare
+// them. The log asserts the preconditions of the real one.
 import { assert } from '../../../src/base/assert.ts'
 import type {
   Append,

@@ -1,6 +1,6 @@
 // Deliberate bugs that the search must find. Most are in the replication core. Those made with
-// `rule` break a rule of the controller, the log or the restart. The search only models these parts,
-// so such a bug shows that the rule is needed, not that the broker follows it.
+// `rule` break a rule of the controller, the log or the restart. The search only models these
+// parts, so such a bug shows that the rule is needed, not that the broker follows it.
 import type { Edit, Mutant } from '../../mutants/load.ts'
 import type { Scenario } from './model-controller.ts'
 import { GROWING, THREE, TWO } from './scenarios.ts'
