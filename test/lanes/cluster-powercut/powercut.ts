@@ -12,7 +12,12 @@ import { Brokers } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 
 const { values } = parseArgs({
-  options: { rounds: { type: 'string', default: '10' }, seed: { type: 'string', default: '1' } },
+  options: {
+    rate: { type: 'string', default: '200' },
+    seconds: { type: 'string', default: 'Infinity' },
+    rounds: { type: 'string', default: '10' },
+    seed: { type: 'string', default: '1' },
+  },
 })
 const prng = new Prng(Number(values.seed))
 const brokers = new Brokers(3)
@@ -47,10 +52,16 @@ await brokers.run(async () => {
   const lossy = await brokers.createTopic('write', { partitions: 1, replicas: 3 }, [
     'ack.after=write',
   ])
-  const load = new Load(brokers, { partitions, lossy, rate: 200, settings: QUICK_RETRIES })
+  const load = new Load(brokers, {
+    partitions,
+    lossy,
+    rate: Number(values.rate),
+    settings: QUICK_RETRIES,
+  })
   await load.start()
   let droppedFiles = 0
-  for (let round = 0; round < Number(values.rounds); round++) {
+  let round = 0
+  for (; round < Number(values.rounds) && process.uptime() < Number(values.seconds); round++) {
     await pause(prng.below(800))
     const canaries = disks.map((disk) => join(disk, `canary${round}`))
     for (const path of canaries) writeFileSync(path, 'not synced')
@@ -68,5 +79,5 @@ await brokers.run(async () => {
   await Promise.all([brokers.healthy(), load.progress()])
   const operations = await load.finish()
   await cutPower()
-  return { lane: 'cluster-powercut', ...values, droppedFiles, operations }
+  return { lane: 'cluster-powercut', ...values, rounds: round, droppedFiles, operations }
 })

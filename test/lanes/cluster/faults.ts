@@ -13,6 +13,7 @@ const { values } = parseArgs({
     brokers: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '8' },
     seed: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: 'Infinity' },
     rate: { type: 'string', default: '30' },
   },
 })
@@ -91,6 +92,7 @@ await brokers.run(async () => {
   const plan = Array.from({ length: rounds }, () => shuffled(Object.entries(FAULTS))).flat()
   const faults: Record<string, number> = {}
   for (const [round, [name, fault]] of plan.slice(0, rounds).entries()) {
+    if (process.uptime() > Number(values.seconds)) break
     const recovers = prng.chance(0.6)
     if (recovers) await Promise.all([brokers.healthy(), load.progress()])
     else await pause(prng.below(800))
@@ -111,5 +113,13 @@ await brokers.run(async () => {
   let epochs = 0
   const { image } = await brokers.survey()
   image.forEachPartition(({ leaderEpoch }) => (epochs += leaderEpoch))
-  return { lane: 'cluster', ...values, faults, epochs, operations: await load.finish() }
+  const done = Object.values(faults).reduce((sum, count) => sum + count, 0)
+  return {
+    lane: 'cluster',
+    ...values,
+    rounds: done,
+    faults,
+    epochs,
+    operations: await load.finish(),
+  }
 })

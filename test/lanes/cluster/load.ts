@@ -164,7 +164,7 @@ export class Load {
         await producer?.disconnect()
         producer = null
       }
-      await pause(50)
+      await pause(Math.max(50, 2000 / this.#options.rate))
     }
     await producer?.disconnect()
     this.#active.delete(partition)
