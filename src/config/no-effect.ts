@@ -2,6 +2,7 @@
 // valid so that existing files, tools and data directories keep working. The tables mark them with
 // `noEffect`. The caller logs the warnings.
 import { brokerSetting } from './broker-settings.ts'
+import { ignoredReason } from './kafka-names.ts'
 import type { Setting } from './setting.ts'
 import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 
@@ -27,9 +28,19 @@ const MISPLACED: ReadonlyMap<string, Setting> = new Map(
   }),
 )
 
+/** The ignored settings that Kafka can change at runtime, except those that may hold secrets. */
+const TUNABLE = /^(background\.threads$|num\.|sasl\.kerberos\.|replica\.alter\.log\.dirs\.)/
+
+const ignoredTunable = (name: string): Setting | undefined => {
+  const reason = TUNABLE.test(name) ? ignoredReason(name) : null
+  if (reason === null) return undefined
+  const noEffect = `In Stratalog, ${reason}.`
+  return { name, type: 'string', default: null, doc: '', dynamic: true, noEffect }
+}
+
 /** Looks up a name in a broker's dynamic settings. */
 export const storedBrokerSetting = (name: string): Setting | undefined =>
-  brokerSetting(name) ?? MISPLACED.get(name)
+  brokerSetting(name) ?? MISPLACED.get(name) ?? ignoredTunable(name)
 
 /** Formats the warning for a `noEffect` setting. `place` says where it was set. */
 export const noEffectWarning = ({ name, noEffect = '' }: Setting, place: string): string =>

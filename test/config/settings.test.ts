@@ -308,6 +308,8 @@ describe('brokerConfigFault()', () => {
     expect(brokerConfigFault(map({ 'log.retention.ms': '5' }))).toBeNull()
     expect(brokerConfigFault(map({ 'log.retention.ms': 'x' }))).toMatch('whole number')
     expect(brokerConfigFault(map({ 'node.id': '5' }))).toMatch('cannot be altered')
+    expect(brokerConfigFault(map({ 'ssl.key.password': 'x' }))).not.toBeNull()
+    expect(brokerConfigFault(map({ 'num.io.treads': '5' }))).not.toBeNull()
     expect(brokerConfigFault(map({ nonsense: '5' }))).toMatch('Unknown broker config name')
   })
 })

@@ -52,15 +52,19 @@ test(
 )
 
 test(
-  'A broker accepts a topic setting and warns at startup that it has no effect',
+  'A broker stores settings that Kafka accepts, and warns at startup that they have no effect',
   scenario({}, async (_, cluster) => {
-    const configs = [{ name: 'cleanup.policy', value: 'delete' }]
+    const configs = [
+      { name: 'cleanup.policy', value: 'delete' },
+      { name: 'background.threads', value: '9' },
+    ]
     const resources = [{ resourceType: ResourceType.BROKER, resourceName: '2', configs }]
     const { responses } = await cluster.client.call(2, Api.alterConfigs, 1, { resources })
     expect(responses).toMatchObject([{ errorCode: ErrorCode.NONE }])
     await cluster.machine(2).stop()
     await cluster.machine(2).start()
     expect(cluster.logged('Brokers use log.cleanup.policy')).toHaveLength(1)
+    expect(cluster.logged('background.threads has no effect')).toHaveLength(1)
   }),
 )
 

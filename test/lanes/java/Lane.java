@@ -301,7 +301,9 @@ public final class Lane {
             each.poll(Duration.ofMillis(100)).forEach(
                 record -> seen.add(record.partition() + "/" + record.offset()));
           }
+          // A rebalance rewinds the first member, even if it has already seen every record.
           if (first.assignment().size() == 2 && second.assignment().size() == 2
+              && first.assignment().stream().allMatch(part -> first.position(part) == 10)
               && seen.size() == 40) break;
         }
         equal(first.assignment().size() + second.assignment().size(), 4);
