@@ -1,6 +1,6 @@
 // Loads a module with deliberate bugs, to check that a test detects them. The loader edits the
 // source text while it bundles the module in memory, so it writes no files. The bundle has its own
-// copy of every import. Classes in it therefore fail `instanceof` checks against the originals.
+// copy of every source file. Its classes therefore fail `instanceof` checks against the originals.
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { compileFunction } from 'node:vm'
@@ -34,6 +34,8 @@ export async function loadMutant<Module>(entry: string, mutant: Mutant): Promise
   const build = await rolldown({
     input: resolve(ROOT, entry),
     platform: 'node',
+    // Packages may load files relative to their own location.
+    external: /^[^./]/,
     plugins: [{ name: 'mutant', transform }],
   })
   const { output } = await build
@@ -44,8 +46,10 @@ export async function loadMutant<Module>(entry: string, mutant: Mutant): Promise
     throw new Error(`Cannot mutate ${missed.file}: ${entry} does not import it`)
   }
   const exports = {}
-  const run = compileFunction(output[0].code, ['exports', 'require'], { filename: 'mutant.cjs' })
-  Reflect.apply(run, undefined, [exports, createRequire(import.meta.url)])
+  const run = compileFunction(output[0].code, ['exports', 'require', '__filename'], {
+    filename: 'mutant.cjs',
+  })
+  Reflect.apply(run, undefined, [exports, createRequire(import.meta.url), resolve(ROOT, entry)])
   return exports as Module
 }
 

@@ -49,6 +49,8 @@ interface Choices {
   /** Whether faults may destroy every copy of a record. */
   readonly exceedsAtlas: boolean
   readonly hasGroup: boolean
+  /** The longest pause between two faults, in session timeouts. Their durations scale with it. */
+  readonly pace: number
 }
 
 const DURABLE = { mode: 'majority', ackAfter: 'fsync' } as const
@@ -104,6 +106,11 @@ const PROFILES = {
     exceedsAtlas: true,
     topic: { mode: 'majority', ackAfter: 'memory' },
   },
+  storm: {
+    faults: [...FAULT_NAMES, ...CRASHES],
+    tasks: [...TASK_NAMES, 'deleteRecords', 'reassign'],
+    pace: 0.15,
+  },
   disaster: { faults: [...FAILOVER, 'wipe', 'blackout'], exceedsAtlas: true },
 } satisfies Record<string, Partial<Choices & { topic: Partial<TopicPlan> }>>
 
@@ -146,6 +153,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
   const { topic, ...fixed }: Partial<Choices & { topic: Partial<TopicPlan> }> = PROFILES[profile]
   const brokers = fixed.brokers ?? pick(prng, [3, 3, 3, 3, 4, 4, 5, 5, 6, 7])
   const sessionMs = pick(prng, [1500, 3000, 6000])
+  const pace = fixed.pace ?? 4
   const topics = Array.from({ length: prng.between(1, 3) }, (): TopicPlan => ({
     replicas: Math.min(brokers, pick(prng, [2, 3, 3, 3, 3, 4, 5])),
     mode: pick(prng, [
@@ -182,6 +190,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     brokers,
     faults: sample(prng, FAULT_NAMES, prng.between(2, 8)),
     tasks: sample(prng, TASK_NAMES, prng.below(5)),
+    pace,
     exceedsAtlas: false,
     hasGroup: prng.chance(0.3),
     ...fixed,
@@ -193,7 +202,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     hasGateway: prng.chance(0.2),
     sessionMs,
     syncMs: pick(prng, [1, 4, 20]),
-    faultsForMs: 22 * sessionMs,
+    faultsForMs: (2 + 5 * pace) * sessionMs,
     valueBytes: pick(prng, [1, 100, 600]),
   }
 }

@@ -18,6 +18,8 @@ export class Violation extends Error {
 
 /** A topic with what the run has done to it. */
 export interface Topic extends TopicRef {
+  /** Empty until its creation has succeeded. */
+  topicId: string
   readonly plan: TopicPlan
   /** The weakest `ack.after` that it has had. */
   ackAfter: AckAfter

@@ -56,7 +56,7 @@ function* backgroundWork({ cluster, image, partitions, topics }: Run): Generator
   }
   for (const { id, disk } of cluster.machines) {
     const paths = disk.paths()
-    for (const { topicId, name } of topics) {
+    for (const { topicId, name } of topics.filter((topic) => topic.topicId !== '')) {
       const holders = [...(image.topicById(topicId)?.partitions.values() ?? [])].flatMap(holdersOf)
       const left = holders.includes(id) ? undefined : paths.find((path) => path.includes(topicId))
       if (left !== undefined) yield `broker ${id} keeps ${left} of ${name}`

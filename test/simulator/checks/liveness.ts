@@ -79,13 +79,13 @@ function acceptLoss(
   topic: TopicImage,
   partition: PartitionImage,
 ): void {
-  const known = run.topics.find(({ topicId }) => topicId === topic.id)
+  const known = run.topics.find(({ name }) => name === topic.name)
   if (topic.configs.get('ack.after')?.match(/write|memory/)) return
   if (known !== undefined && !known.wasDamaged && !known.isDeleted) return
   run.note(known?.isBeyondAtlas === false ? 'halt within the atlas' : 'accept loss', {
     topic: topic.name,
   })
-  monitor.acceptedLosses.add(topic.id)
+  monitor.acceptedLosses.add(topic.name)
   const stuck = [{ topic: topic.name, index: partition.index, epoch: partition.leaderEpoch }]
   run.spawn(
     'accept loss',

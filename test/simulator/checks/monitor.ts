@@ -15,7 +15,7 @@ const DECLARED_LOSS = 'acknowledged records may be lost'
 
 /** Watches one run. */
 export class Monitor {
-  /** The ids of the topics for which the operator has accepted a loss. */
+  /** The names of the topics for which the operator has accepted a loss. */
   readonly acceptedLosses = new Set<string>()
   readonly #run: Run
   readonly #atlas: Atlas
@@ -58,7 +58,7 @@ export class Monitor {
       ({ name, topicId }) => fields['topic'] === name || fields['topicId'] === topicId,
     )
     if (topic === undefined || topic.isDeleted || topic.plan.mode === 'available') return
-    const needsOperator = topic.ackAfter === 'fsync' && !this.acceptedLosses.has(topic.topicId)
+    const needsOperator = topic.ackAfter === 'fsync' && !this.acceptedLosses.has(topic.name)
     if (needsOperator || !topic.wasDamaged)
       this.#violate(`INV-20: ${topic.name} declared a loss without cause or consent`)
     // Within the atlas a leader may be unable to rule a loss out, but nothing may be missing.

@@ -32,8 +32,8 @@ export class Faults implements Record<FaultName, Fault> {
     const { cluster, plan, prng } = run
     const active = new Set<Promise<unknown>>()
     for (const endMs = cluster.nowMs + plan.faultsForMs; cluster.nowMs < endMs;) {
-      if (prng.chance(0.4)) await run.next('metadata', 2 * plan.sessionMs)
-      else await cluster.sleep(prng.float() * 4 * plan.sessionMs)
+      if (prng.chance(0.4)) await run.next('metadata', (plan.pace * plan.sessionMs) / 2)
+      else await cluster.sleep(prng.float() * plan.pace * plan.sessionMs)
       for (const machine of cluster.machines) if (machine.failure !== null) boot(run, machine)
       if (active.size >= CONCURRENT_MAX) continue
       await run.burst()
@@ -226,7 +226,9 @@ export class Faults implements Record<FaultName, Fault> {
   /** Logs a fault and waits for its duration, which is often near the session timeout. */
   async #last(name: FaultName, machine?: Machine, fields: object = {}): Promise<void> {
     const { prng, plan, cluster } = this.#run
-    const forMs = Math.ceil(prng.float() * plan.sessionMs * pick(prng, [0.02, 0.5, 2, 2, 5]))
+    const forMs = Math.ceil(
+      prng.float() * plan.pace * plan.sessionMs * pick(prng, [0.005, 0.125, 0.5, 0.5, 1.25]),
+    )
     this.#run.note(name, { id: machine?.id, ...fields, forMs })
     await cluster.sleep(forMs)
   }

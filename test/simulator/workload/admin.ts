@@ -140,7 +140,9 @@ export async function administer(run: Run): Promise<void> {
   while (run.phase === 'safety' && plan.tasks.length > 0) {
     const name = pick(prng, plan.tasks)
     await TASKS[name](run, pick(prng, run.partitions)).then(() => run.note(name), ignoreRefusal)
-    await run.cluster.sleep(prng.float() * pick(prng, [10, 2 * plan.sessionMs, 2 * plan.sessionMs]))
+    await run.cluster.sleep(
+      prng.float() * plan.pace * plan.sessionMs * pick(prng, [0.001, 0.5, 0.5]),
+    )
     await run.next('burst', prng.float() * 3 * plan.sessionMs)
   }
 }

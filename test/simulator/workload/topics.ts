@@ -6,7 +6,7 @@ import type { Run, Topic } from '../run.ts'
 import { Consumer } from './consumer.ts'
 import { Producer } from './producer.ts'
 
-/** Adds an existing topic to the run. */
+/** Adds a topic to the run. */
 export function trackTopic(run: Run, ref: TopicRef, plan: TopicPlan): Topic {
   const topic = {
     ...ref,
@@ -22,12 +22,15 @@ export function trackTopic(run: Run, ref: TopicRef, plan: TopicPlan): Topic {
 
 /** Creates a topic with one partition. Throws if the outcome is unknown. */
 export async function addTopic(run: Run, name: string, plan: TopicPlan): Promise<void> {
+  // Faults can damage the topic before the response arrives.
+  const topic = trackTopic(run, { name, topicId: '' }, plan)
   const ref = await run.cluster.client.createTopic(name, {
     replicas: plan.replicas,
     configs: configsOf(plan),
   })
   run.note('topic', { ...ref, ...plan })
-  usePartition(run, trackTopic(run, ref, plan), 0)
+  topic.topicId = ref.topicId
+  usePartition(run, topic, 0)
 }
 
 /** Starts producers and a consumer. */
