@@ -208,7 +208,7 @@ function checkWatermarks(operations: readonly Operation[], log: Log, report: Rep
     }
     const higher = [...highest].find(([other, before]) => other <= epoch && before > offset)
     if (higher === undefined) continue
-    report('watermark-regress', `${client} got ${offset} in epoch ${epoch} after ${higher[1]}`)
+    report('watermark-regress', `${client} got ${offset} after ${higher[1]}`)
   }
 }
 

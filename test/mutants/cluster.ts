@@ -156,15 +156,15 @@ const LOG = {
 }
 
 const TIER = {
-  'archive-uncommitted': bug('tier', 'tier/upload/plan', ' || segment.end > limit'),
+  'archive-uncommitted': bug('uploads', 'tier/upload/plan', ' || segment.end > limit'),
   'evict-before-upload': bug(
-    'tier',
+    'uploads',
     'log/retention/sweeper',
     'archivedEnd < newest.base ? archivedEnd : newest.base',
     'newest.base',
   ),
   'follower-evicts-unarchived': bug(
-    'tier',
+    'uploads',
     'replication/replica-log',
     'Math.min(message.localStart, message.to)',
     'message.to',

@@ -49,6 +49,8 @@ interface Choices {
   /** Whether faults may destroy every copy of a record. */
   readonly exceedsAtlas: boolean
   readonly hasGroup: boolean
+  /** The most padding in a record. */
+  readonly valueBytes: number
   /** The longest pause between two faults, in session timeouts. Their durations scale with it. */
   readonly pace: number
 }
@@ -111,6 +113,13 @@ const PROFILES = {
     tasks: [...TASK_NAMES, 'deleteRecords', 'reassign'],
     pace: 0.15,
   },
+  uploads: {
+    brokers: 3,
+    faults: ['diverge', 'isolate', 'storeOutage', 'kill'],
+    tasks: [],
+    valueBytes: 2000,
+    topic: { mode: 'majority', storage: 'tiered' },
+  },
   disaster: { faults: [...FAILOVER, 'wipe', 'blackout'], exceedsAtlas: true },
 } satisfies Record<string, Partial<Choices & { topic: Partial<TopicPlan> }>>
 
@@ -134,8 +143,6 @@ export interface Plan extends Choices {
   readonly syncMs: number
   /** The duration of the safety phase. */
   readonly faultsForMs: number
-  /** The most padding in a record. */
-  readonly valueBytes: number
 }
 
 /** Returns a random item. */
@@ -203,7 +210,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     sessionMs,
     syncMs: pick(prng, [1, 4, 20]),
     faultsForMs: (2 + 5 * pace) * sessionMs,
-    valueBytes: pick(prng, [1, 100, 600]),
+    valueBytes: fixed.valueBytes ?? pick(prng, [1, 100, 600]),
   }
 }
 

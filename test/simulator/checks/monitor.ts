@@ -49,7 +49,18 @@ export class Monitor {
     if (level === 'info') return
     const text = formatLine(line)
     const isError = level === 'error' || level === 'fatal'
-    if (BUG.test(text) || (isError && !INJECTED.test(text))) this.#violate(`INV-83: ${text}`)
+    if (BUG.test(text) || (isError && !INJECTED.test(text) && !this.#missesDeletedArchive(line)))
+      this.#violate(`INV-83: ${text}`)
+  }
+
+  /** A leader that is cut off sees the archive of a deleted topic vanish before it learns why. */
+  #missesDeletedArchive(line: LogLine): boolean {
+    const { topics, image } = this.#run
+    const text = formatLine(line)
+    const deleted = topics.filter(
+      ({ isDeleted, topicId }) => isDeleted && !image.topicById(topicId),
+    )
+    return line.event.includes('archive') && deleted.some(({ topicId }) => text.includes(topicId))
   }
 
   #onLoss({ fields }: LogLine): void {

@@ -7,6 +7,7 @@ import { Api } from '../../broker/requests.ts'
 import { succeeded } from '../client.ts'
 import { Violation } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
+import { ignoreRefusal } from './admin.ts'
 import { Route } from './route.ts'
 
 const GROUP = 'readers'
@@ -53,6 +54,9 @@ export class GroupMember {
     }
     this.#check({ errorCode: await this.#commit(broker, this.#generation) })
     this.#run.count('commit')
+    // A former coordinator must refuse instead of returning what it remembers.
+    if (prng.chance(0.15))
+      await this.#readOffset(this.#route.client.anyBroker()).catch(ignoreRefusal)
     this.#coordinator = broker
   }
 

@@ -122,7 +122,9 @@ export class Producer {
     const run = this.#run
     const mayRepeat = !mayLose(this.#partition.topic) && run.prng.chance(0.3)
     if (this.#previous !== undefined && mayRepeat) this.#window.push(this.#previous)
-    for (let left = 1 + run.prng.below(1 + run.prng.below(NEW_BATCHES_MAX)); left > 0; left--) {
+    // A broker lets an unknown producer start at any sequence, so the first batch travels alone.
+    const limit = this.#sequence === 0 ? 1 : NEW_BATCHES_MAX
+    for (let left = 1 + run.prng.below(1 + run.prng.below(limit)); left > 0; left--) {
       const records = Array.from({ length: run.prng.between(1, 4) }, () =>
         newRecord(run, this.#name, this.#partition),
       )
