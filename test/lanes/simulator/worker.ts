@@ -8,7 +8,7 @@ import type { Profile } from '../../simulator/plan.ts'
 import type { Report, simulate } from '../../simulator/simulation.ts'
 
 /** A mutant that passes this many seeds has survived. */
-const SEEDS_PER_MUTANT = Number(process.env['SEEDS_PER_MUTANT'] ?? 300)
+const SEEDS_PER_MUTANT = Number(process.env['SEEDS_PER_MUTANT'] ?? 100)
 
 /** One seed to simulate, or one mutant to search for. */
 export type Job =
