@@ -1,5 +1,6 @@
-// Deliberate bugs in the code around the protocol cores. The simulation of the whole cluster must catch
-// them. Each names the profile whose faults expose it, and the simulator lane searches its seeds.
+// Deliberate bugs in the code around the protocol cores. The simulation of the whole cluster must
+// catch them. Each names the profile whose faults expose it, and the simulator lane searches its
+// seeds.
 import type { Profile } from '../simulator/plan.ts'
 import type { Mutant } from './load.ts'
 

@@ -1,5 +1,5 @@
-// A small Kafka client on the simulated network. `call`, `produceTo` and `fetchFrom` send one request
-// to a given broker. The other methods find the right broker and retry for a minute.
+// A small Kafka client on the simulated network. `call`, `produceTo` and `fetchFrom` send one
+// request to a given broker. The other methods find the right broker and retry for a minute.
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode, errorName } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'

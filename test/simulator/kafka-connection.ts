@@ -1,5 +1,5 @@
-// A client's connection to one broker on the simulated network. Requests are pipelined. A timeout or
-// a lost connection fails all requests in flight with OperatingError `retry`.
+// A client's connection to one broker on the simulated network. Requests are pipelined. A timeout
+// or a lost connection fails all requests in flight with OperatingError `retry`.
 import { assert, must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'

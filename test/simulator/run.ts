@@ -139,7 +139,7 @@ export class Run {
   }
 
   /**
-   * Call this before a request. The result tells whether the broker has known the partition's newest
+   * Call this before a request. The result tells whether the broker has known the newest
    * epoch ever since. Only then must its response be up to date.
    */
   watchEpoch(broker: number, topicId: string, index: number): () => boolean {

@@ -1,5 +1,5 @@
-// Runs the cluster simulation on many seeds, and measures how many mutants it catches. run.sh has the
-// usage. A clean run of seeds counts only if it passes four gates:
+// Runs the cluster simulation on many seeds, and measures how many mutants it catches. run.sh has
+// the usage. A clean run of seeds counts only if it passes four gates:
 //
 //   - A seed gives the same trace in another process, on Node, Deno and Bun.
 //   - The simulation catches a deliberate bug.
@@ -72,8 +72,10 @@ async function distribute<J extends Job>(
 
 async function runSeeds([count = '1000', first = '1', name]: readonly string[]): Promise<void> {
   const only = PROFILE_NAMES.find((known) => known === name)
-  if (only !== name || !/^[1-9]\d* \d+$/.test(`${count} ${first}`))
-    return judge(false, `usage: seeds [COUNT] [FIRST] [${PROFILE_NAMES.join('|')}]`)
+  if (only !== name || !/^[1-9]\d* \d+$/.test(`${count} ${first}`)) {
+    judge(false, `usage: seeds [COUNT] [FIRST] [${PROFILE_NAMES.join('|')}]`)
+    return
+  }
   const seeds = Array.from({ length: Number(count) }, (_, i) => Number(first) + i)
   const jobs = seeds.map((seed) => ({ seed, profile: only ?? profileOf(seed) }))
   const results: (SeedResult & (typeof jobs)[number])[] = []
@@ -89,7 +91,8 @@ async function runSeeds([count = '1000', first = '1', name]: readonly string[]):
   const seconds = Math.round(performance.now() / 1000)
   judge(
     violations === 0,
-    `${results.length} seeds, ${hours.toFixed(1)} cluster-hours in ${seconds} s: ${violations} violations`,
+    `${results.length} seeds, ${hours.toFixed(1)} cluster-hours in ${seconds} s: ` +
+      `${violations} violations`,
   )
   const [before, during] = [total('batch in warm-up'), total('batch in safety')]
   judge(

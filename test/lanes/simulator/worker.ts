@@ -1,4 +1,5 @@
-// A worker process of the simulator lane. It performs each job that it receives and sends the result.
+// A worker process of the simulator lane. It performs each job that it receives and sends the
+// result.
 import { must } from '../../../src/base/assert.ts'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { loadMutant } from '../../mutants/load.ts'

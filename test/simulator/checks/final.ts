@@ -1,5 +1,6 @@
-// The checks on a converged cluster whose clients have stopped. They read each partition through the
-// Kafka API, judge the history, and compare every replica's own log with what the client has read.
+// The checks on a converged cluster whose clients have stopped. They read each partition through
+// the Kafka API, judge the history, and compare every replica's own log with what the client has
+// read.
 import { must } from '../../../src/base/assert.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { offset } from '../../../src/base/units.ts'

@@ -1,5 +1,6 @@
 // The liveness phase. After the last fault the cluster must converge by itself in bounded time. The
-// operator only restarts processes, and accepts the loss of a partition with too few whole replicas.
+// operator only restarts processes, and accepts the loss of a partition with too few whole
+// replicas.
 import { sameMembers } from '../../../src/cluster/image.ts'
 import type { PartitionImage, TopicImage } from '../../../src/cluster/image.ts'
 import type { ReplicaStatus } from '../../../src/replication/status.ts'
@@ -23,7 +24,7 @@ export async function eventually(run: Run, obstacles: () => Iterable<string>): P
   }
 }
 
-/** Waits until all brokers are live and every partition is open and whole on its wanted replicas. */
+/** Waits until all brokers are live and every partition is open and whole where it belongs. */
 export function converge(run: Run, monitor: Monitor): Promise<void> {
   return eventually(run, function* () {
     const { machines } = run.cluster

@@ -85,8 +85,13 @@ export class Monitor {
       .topicNames()
       .map((name) =>
         [...(image.topicByName(name)?.partitions.values() ?? [])].map(
-          ({ leader, leaderEpoch, copyset, unsettled }) =>
-            `${name} ${leader} ${leaderEpoch} ${copyset.join()} ${unsettled?.copyset.join() ?? '-'}`,
+          ({ leader, leaderEpoch, copyset, unsettled }) => [
+            name,
+            leader,
+            leaderEpoch,
+            copyset,
+            unsettled?.copyset,
+          ],
         ),
       )
     const brokers = image.brokers().map(({ id, epoch, fenced }) => [id, epoch, fenced])

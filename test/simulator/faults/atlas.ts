@@ -1,5 +1,6 @@
-// The fault atlas limits the faults that destroy data. Every write quorum has at least two replicas,
-// so one replica of a topic may forget at a time. It must be whole before the next one forgets.
+// The fault atlas limits the faults that destroy data. Every write quorum has at least two
+// replicas, so one replica of a topic may forget at a time. It must be whole before the next one
+// forgets.
 //
 // A plan may exceed the atlas. The affected topics must then halt or declare their loss. The
 // metadata quorum always keeps a majority of its disks.

@@ -1,6 +1,6 @@
-// Injects the faults of the safety phase. Each fault lasts for a random time and then undoes itself.
-// Faults overlap. They often strike a leader or the controller, and often just after a metadata
-// change, when a takeover is under way.
+// Injects the faults of the safety phase. Each fault lasts for a random time and then undoes
+// itself. Faults overlap. They often strike a leader or the controller, and often just after a
+// metadata change, when a takeover is under way.
 import type { SimDisk } from '../../sim/disk.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
@@ -142,7 +142,7 @@ export class Faults implements Record<FaultName, Fault> {
     free()
   }
 
-  /** A failed sync leaves pages in the cache that never reach the device, so the machine reboots. */
+  /** A failed sync leaves cached pages that never reach the device, so the machine reboots. */
   async failDisk(machine: Machine): Promise<void> {
     if (!this.#atlas.permit([machine], 'page cache')) return
     const { faults } = machine.disk

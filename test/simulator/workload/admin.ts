@@ -1,5 +1,5 @@
-// An administrator who changes topics and placement while faults strike. A task may be refused or time
-// out. It then may or may not take effect, and the checks allow for both.
+// An administrator who changes topics and placement while faults strike. A task may be refused or
+// time out. It then may or may not take effect, and the checks allow for both.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import type { ControllerApi } from '../../../src/cluster/controller-api.ts'

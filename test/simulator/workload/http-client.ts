@@ -1,5 +1,5 @@
-// An HTTP client of the gateways inside the brokers. It posts each record with an Idempotency-Key and
-// retries on any broker, then reads the record through another one. Requests call the gateway's
+// An HTTP client of the gateways inside the brokers. It posts each record with an Idempotency-Key
+// and retries on any broker, then reads the record through another one. Requests call the gateway's
 // routes directly, so the HTTP server is not part of the simulation.
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { OperatingError } from '../../../src/base/errors.ts'

@@ -1,5 +1,6 @@
-// An idempotent producer with up to five batches in flight. It repeats every unacknowledged batch in
-// order until it succeeds. It sometimes repeats an acknowledged one, as if the response was lost.
+// An idempotent producer with up to five batches in flight. It repeats every unacknowledged batch
+// in order until it succeeds. It sometimes repeats an acknowledged one, as if the response was
+// lost.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError, asError } from '../../../src/base/errors.ts'
 import { Api } from '../../broker/requests.ts'

@@ -1,5 +1,6 @@
-// The retry logic that the simulated Kafka clients share. Like real clients, they know nothing about
-// faults. They cache the leader, ignore metadata with an older epoch, and refresh after an error.
+// The retry logic that the simulated Kafka clients share. Like real clients, they know nothing
+// about faults. They cache the leader, ignore metadata with an older epoch, and refresh after an
+// error.
 import { OperatingError, asError } from '../../../src/base/errors.ts'
 import { SimClient, isRetriable } from '../client.ts'
 import { pick } from '../plan.ts'
