@@ -4,6 +4,7 @@
 import itertools
 import json
 import os
+import re
 import sys
 import threading
 import time
@@ -81,17 +82,34 @@ def produce():
     producer.flush()
 
 
+def is_false_truncation(error, starts):
+    """librdkafka may compare a late OffsetForLeaderEpoch response with a newer position. Such a
+    response agrees with the epoch starts that were read. The checker still finds a real loss."""
+    found = re.search(r'broker end offset is (\d+) \(offset leader epoch (\d+)', error.str())
+    later = [start for epoch, start in starts.items() if found and epoch > int(found[2])]
+    return bool(later) and min(later) == int(found[1])
+
+
 def follow():
+    starts, positions = {}, {}
     reader = consumer('follow')
     reader.assign([place(name) for name in options['partitions']])
     while not stopping.is_set():
         invoked = now()
         polled = {}
         for message in reader.consume(1000, 0.1):
-            if message.error():
-                emit(kind='error', text=f'poll of {name_of(message)}: {message.error()}')
-            elif message.key() is None:
-                polled.setdefault(name_of(message), []).append(seen(message))
+            name, error = name_of(message), message.error()
+            if error and is_false_truncation(error, starts.get(name, {})):
+                record('poll', name, invoked, 'fail')
+                reader.incremental_unassign([place(name)])
+                reader.incremental_assign([place(name, positions[name])])
+            elif error:
+                emit(kind='error', text=f'poll of {name}: {error}')
+            else:
+                starts.setdefault(name, {}).setdefault(message.leader_epoch(), message.offset())
+                positions[name] = message.offset() + 1
+                if message.key() is None:
+                    polled.setdefault(name, []).append(seen(message))
         for name, records in polled.items():
             record('poll', name, invoked, records=records)
     reader.close()
