@@ -120,6 +120,12 @@ const PROFILES = {
     valueBytes: 2000,
     topic: { mode: 'majority', storage: 'tiered' },
   },
+  'lost-disks': {
+    brokers: 5,
+    faults: ['wipe', 'lagAndCrash'],
+    exceedsAtlas: true,
+    topic: { ackAfter: 'fsync' },
+  },
   disaster: { faults: [...FAILOVER, 'wipe', 'blackout'], exceedsAtlas: true },
 } satisfies Record<string, Partial<Choices & { topic: Partial<TopicPlan> }>>
 

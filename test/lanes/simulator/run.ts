@@ -70,7 +70,7 @@ async function distribute<J extends Job>(
   console.log(`skipped ${left.length} of ${jobs.length} jobs`)
 }
 
-async function runSeeds([count = '1000', first = '1', name]: readonly string[]): Promise<void> {
+async function runSeeds([count = '1100', first = '1', name]: readonly string[]): Promise<void> {
   const only = PROFILE_NAMES.find((known) => known === name)
   if (only !== name || !/^[1-9]\d* \d+$/.test(`${count} ${first}`)) {
     judge(false, `usage: seeds [COUNT] [FIRST] [${PROFILE_NAMES.join('|')}]`)
