@@ -1,6 +1,7 @@
-// The released broker fills a tiered topic and is upgraded. Under load, two brokers then join and the
-// topics get three replicas. No client may see an error, and the new brokers must copy only what the
-// bucket lacks. Finally the first broker is killed, and the others must serve every record.
+// The released broker fills a tiered topic and is upgraded. Under load, two brokers then join and
+// the topics get three replicas. No client may see an error, and the new brokers must copy only
+// what the bucket lacks. Finally the first broker is killed, and the others must serve every
+// record.
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs'
@@ -28,14 +29,20 @@ function unpackRelease(): string {
   return join(root, 'bin/stratalog')
 }
 
-function segmentBytesIn(directory: string): number {
-  return readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.seg'))
-    .reduce(
-      (sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0),
-      0,
-    )
+/** The sizes of the segments in a bucket or on a disk, by topic id, partition and base offset. */
+function segmentsIn(directory: string): Map<string, number> {
+  const sizes = new Map<string, number>()
+  for (const path of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
+    const match = /([^/]+)\/(\d+)\/(?:seg\/)?(\d{20})[^/]*\.seg$/.exec(path)
+    if (match === null) continue
+    const size = statSync(join(directory, path), { throwIfNoEntry: false })?.size ?? 0
+    sizes.set(match.slice(1).join('/').replaceAll('-', ''), size)
+  }
+  return sizes
 }
+
+const segmentBytesIn = (directory: string): number =>
+  [...segmentsIn(directory).values()].reduce((sum, size) => sum + size, 0)
 
 /** Writes the bulk records and returns their checksum. */
 async function fill(): Promise<number> {
@@ -82,6 +89,10 @@ await brokers.run(async () => {
   await load.start()
 
   const startMs = now()
+  const archived = segmentsIn(bucket)
+  const archivedOn = (id: number): string[] =>
+    [...segmentsIn(brokers.diskOf(id)).keys()].filter((name) => archived.has(name))
+  if (archivedOn(1).length === 0) throw new Error('Broker 1 has no archived segment to skip')
   const archivedBytes = segmentBytesIn(bucket)
   brokers.start([2, 3], ['--join', internalOf(1)])
   await brokers.ready()
@@ -105,12 +116,7 @@ await brokers.run(async () => {
   // A clean stop moves all records from the journal to the segments.
   await brokers.stop([2, 3], 'SIGTERM')
   const copiedBytes = [2, 3].map((id) => segmentBytesIn(brokers.diskOf(id)))
-  // A record of the load takes less than 300 bytes on average.
-  const unarchivedBytes = totalBytes - archivedBytes + load.operations.length * 300
-  if (copiedBytes.some((bytes) => bytes === 0 || bytes > unarchivedBytes + MiB)) {
-    throw new Error(
-      `The bucket lacks ${unarchivedBytes} bytes, but the disks hold ${copiedBytes.join()}`,
-    )
-  }
+  const needless = [2, 3].flatMap(archivedOn)
+  if (needless.length > 0) throw new Error(`Archived segments were copied: ${needless.join(', ')}`)
   return { lane: 'cluster-growth', totalBytes, archivedBytes, copiedBytes, growthMs, operations }
 })

@@ -1,6 +1,6 @@
 // Cuts the power of all brokers under load. Each has its own ext4 file system on a loop device. The
-// shutdown ioctl drops all unsynced data, and the brokers restart with a new boot id. `fsync` topics
-// must keep every acknowledged record. `write` topics must resume and never reuse an offset.
+// shutdown ioctl drops all unsynced data, and the brokers restart with a new boot id. `fsync`
+// topics must keep every acknowledged record. `write` topics must resume and never reuse an offset.
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, statSync, writeFileSync } from 'node:fs'

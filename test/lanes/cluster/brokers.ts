@@ -1,6 +1,6 @@
-// Broker processes on the private network, and the frame of a cluster lane. A lane fails if a broker
-// exits by itself or if a wait times out. It then keeps its directory, which has every broker's log.
-// With LANE_KEEP set, a lane that passes keeps it too.
+// Broker processes on the private network, and the frame of a cluster lane. A lane fails if a
+// broker exits by itself or if a wait times out. It then keeps its directory, which has every
+// broker's log. With LANE_KEEP set, a lane that passes keeps it too.
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { appendFileSync, closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,6 +1,6 @@
-// A private network with one namespace for each broker, joined by a bridge. The lane and its clients
-// are host 0. A cut gives the sender a wrong hardware address for the receiver, so packets vanish
-// without an error, as in a real partition.
+// A private network with one namespace for each broker, joined by a bridge. The lane and its
+// clients are host 0. A cut gives the sender a wrong hardware address for the receiver, so packets
+// vanish without an error, as in a real partition.
 import { execFileSync } from 'node:child_process'
 import { networkInterfaces } from 'node:os'
 

@@ -189,7 +189,8 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   ),
   'stale-settle': unsafe(
     scripted(
-      'elect 1 without 2, elect 0 without 1 2, then append 0 without 1 2, then elect 1 without 0 2, then elect 1 without 0',
+      'elect 1 without 2, elect 0 without 1 2, then append 0 without 1 2, ' +
+        'then elect 1 without 0 2, then elect 1 without 0',
       GROWING,
     ),
     rule('model-controller', 'asked === epoch', 'asked > 0'),
