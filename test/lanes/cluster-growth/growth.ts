@@ -87,6 +87,11 @@ await brokers.run(async () => {
   await brokers.ready([1])
   const load = new Load(brokers, { partitions, rate: 200, settings: {} })
   await load.start()
+  // The stop may have left uploaded objects that no manifest lists. They are uploaded again.
+  await until('the manifests', async () => {
+    const reports = (await brokers.survey()).reports.get(1)?.values() ?? []
+    return [...reports].map((one) => one.unarchivedBytes).filter((bytes) => bytes > SEGMENT_BYTES)
+  })
 
   const startMs = now()
   const archived = segmentsIn(bucket)
