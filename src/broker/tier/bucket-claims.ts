@@ -1,7 +1,7 @@
 // Claims buckets for the cluster's incarnation. A single broker keeps the incarnation in a file of
 // its data directory. Several brokers agree on it through a property in the metadata, which then
 // overrides the file. See tier/bucket/claim.ts for the bucket's side.
-import { OperatingError } from '../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { readFile, replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -103,10 +103,15 @@ export class BucketClaims {
   /** Adopts the cluster's incarnation, which becomes `proposal` if there is none yet. */
   async #agree(proposal: Incarnation): Promise<void> {
     const { controller } = this.#deps.member
-    this.#incarnation = parse(
-      this.#published ??
-        (await controller.setProperty(INCARNATION_PROPERTY, null, format(proposal))),
-    )
+    try {
+      this.#incarnation = parse(
+        this.#published ??
+          (await controller.setProperty(INCARNATION_PROPERTY, null, format(proposal))),
+      )
+    } catch (error) {
+      // The controller is away or this broker is stopping. Neither needs an operator.
+      throw error instanceof KafkaError ? new OperatingError('retry', error.message, error) : error
+    }
   }
 
   get #published(): string | null {
