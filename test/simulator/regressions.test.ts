@@ -46,3 +46,16 @@ test(
     },
   ),
 )
+
+test(
+  'A segment is archived although its seal found the disk full',
+  scenario({ brokers: 1, replicas: [1], configs: TIERED }, async (it, cluster) => {
+    const { faults } = cluster.machine(1).disk
+    await it.produce('a')
+    faults.plan(({ kind, path, at }) =>
+      kind === 'write' && path.endsWith('.seg') && at > 0 ? 'ENOSPC' : null,
+    )
+    await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
+    expect(faults.counts.ENOSPC).toBe(1)
+  }),
+)

@@ -410,12 +410,17 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (active.bytes.length === 0 || this.isTruncating) return
     this.stage(this.host.journal)
     active.finish(this.state)
-    this.host.background(`seal ${active.bytes.path}`, active.seal())
+    this.#superviseSeal(`seal ${active.bytes.path}`, active.seal())
     const next = Segment.create(this.host, this.identity, this.#nextOffset)
     if (this.#settings.ackAfter !== 'memory') next.bytes.restrict(0)
     this.segments.push(next)
     this.#stagedTo = 0
     assert(this.active.base === this.#nextOffset, 'A new segment begins at the end of the log')
+  }
+
+  /** Repeats a seal that finds the disk full. Uploads and compaction wait for every seal. */
+  #superviseSeal(name: string, sealing: Promise<void>): void {
+    this.host.background(name, sealing, () => this.#superviseSeal(name, this.persist()))
   }
 
   /** Makes all appends so far durable in segment files. Concurrent calls run sequentially. */

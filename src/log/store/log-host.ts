@@ -136,8 +136,11 @@ export interface LogHost extends SegmentHost {
   forgetReads(readKey: string): void
   /** Includes the log in the group commit at the end of this turn. */
   markDirty(log: DirtyLog): void
-  /** Supervises a background task. */
-  background(name: string, work: Promise<void>): void
+  /**
+   * Supervises a background task.
+   * After a transient failure, `retry` is called once the disk can be written again.
+   */
+  background(name: string, work: Promise<void>, retry?: () => void): void
   /**
    * Runs `write` until it succeeds, waiting while the disk is full. Throws `closed` if `owner` or
    * the store closes meanwhile. A permanent error fails the store.

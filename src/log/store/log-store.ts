@@ -436,10 +436,12 @@ export class LogStore implements LogHost {
     return sizeClass
   }
 
-  background(name: string, work: Promise<void>): void {
+  background(name: string, work: Promise<void>, retryWrites?: () => void): void {
     const supervised = work.catch((error: unknown) => {
       // The log was removed or reset while the work was pending.
       if (isClosed(error)) return
+      if (retryWrites !== undefined && isTransient(error))
+        this.#space.retryLater({ retryWrites }, error)
       this.#onWriteError(error)
       this.#telemetry.log('error', 'background work failed', { name, error: String(error) })
     })
