@@ -265,7 +265,7 @@ async function readLog(
     if (logName(header.sequence) !== name) throw corrupt(path, 'its name does not match its header')
     if (header.diskId !== state.diskId) throw corrupt(path, 'it belongs to another disk')
     replay.open(path, header)
-    const end = readBatches(options, replay, { path, file, nonce: header.nonce })
+    const { lastAt, end } = readBatches(options, replay, { path, file, nonce: header.nonce })
     if (end < file.length) {
       if (!isLast || hasBatchAfter(options, replay, { file, nonce: header.nonce, from: end + 1 })) {
         throw corrupt(path, `the batch at byte ${end} is unreadable and others follow it`)
@@ -275,6 +275,7 @@ async function readLog(
       }
       await truncateFile(options, path, end)
     }
+    if (isLast && lastAt < end) await rewrite(options, path, lastAt, file.subarray(lastAt, end))
     replay.activeBytes = end
     const current = replay.files.at(-1)
     if (current !== undefined) current.bytes = end
@@ -296,20 +297,26 @@ interface OpenLog {
   readonly nonce: number
 }
 
-/** Replays batches up to the first unreadable one. Returns the byte position reached. */
-function readBatches(options: RecoveryOptions, replay: Replay, log: OpenLog): number {
+/** Replays batches up to the first unreadable one. Returns the range of the last one read. */
+function readBatches(
+  options: RecoveryOptions,
+  replay: Replay,
+  log: OpenLog,
+): { readonly lastAt: number; readonly end: number } {
   const crc = options.crypto.crc32c
   const { path, file, nonce } = log
   let at = LOG_HEADER_BYTES
+  let lastAt = at
   while (at < file.length) {
     const header = decodeBatchHeader(crc, file, { nonce, at })
-    if (header === null) return at
+    if (header === null) break
     const entries = decodeBatch(crc, path, file, { nonce, at, header })
-    if (entries === null) return at
+    if (entries === null) break
     replay.addBatch(path, entries, header.batch)
+    lastAt = at
     at += BATCH_HEADER_BYTES + header.length
   }
-  return at
+  return { lastAt, end: at }
 }
 
 /** Whether a batch newer than the unreadable one starts at or after byte `from`. */
@@ -323,6 +330,25 @@ function hasBatchAfter(
     if (header !== null && header.batch > replay.batch + 1) return true
   }
   return false
+}
+
+/** After a failed sync, the last batch may exist only in cached pages that no sync will write. */
+async function rewrite(
+  options: RecoveryOptions,
+  path: string,
+  at: number,
+  batch: Uint8Array,
+): Promise<void> {
+  const file = await options.disk.open(path, { mode: 'write' })
+  try {
+    file.writeNow(at, [batch])
+    await file.sync()
+  } catch (error) {
+    // A full copy-on-write file system rejects overwrites. That must not prevent the start.
+    if (!(error instanceof OperatingError) || error.kind !== 'full') throw error
+  } finally {
+    await file.close()
+  }
 }
 
 async function truncateFile(options: RecoveryOptions, path: string, to: number): Promise<void> {
