@@ -14,6 +14,7 @@ import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
+import { readUnsynced } from '../replication/incomplete.ts'
 import { servedApis } from './apis.ts'
 import { warnInvalidSettings } from './metadata/config-view.ts'
 import { kafkaListener, logStoreOptions } from './components.ts'
@@ -28,6 +29,7 @@ import { offsetsLog } from './groups/offsets-log.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
+import { openingSettings } from './partitions/topic-rules.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
 import { watchFailovers } from './metadata/failovers.ts'
@@ -146,18 +148,18 @@ export class Broker {
     const image = member.image()
     this.#applyBrokerSettings(image)
     const tools = { crypto, compression }
+    const isUnsynced = await readUnsynced(disk)
     const store = await LogStore.open(
       { disk, clock, crypto, telemetry },
       logStoreOptions(this.#options),
       {
         clean: directory.wasClean,
-        settingsOf: ({ topicId, index }) =>
-          Partitions.logSettingsOf(
-            this.#partitions === null ? image : member.image(),
-            settings,
-            topicId,
-            index,
-          ),
+        settingsOf: ({ topicId, index }) => {
+          const isRecovering = this.#partitions === null
+          const current = isRecovering ? image : member.image()
+          const found = Partitions.logSettingsOf(current, settings, topicId, index)
+          return found && openingSettings(found, isRecovering && isUnsynced({ topicId, index }))
+        },
         topicName: (topicId) => member.image().topicById(topicId)?.name ?? topicId,
       },
       (error) => this.#fail(error),

@@ -156,6 +156,13 @@ export class IncompleteReplicas {
   }
 }
 
+/** Returns a test for the replicas that may hold unsynced records. Log recovery needs it. */
+export async function readUnsynced(disk: Disk): Promise<(partition: PartitionIdentity) => boolean> {
+  const found = await readContent(disk)
+  const keys = new Set([...(found?.incomplete ?? []), ...Object.keys(found?.levels ?? {})])
+  return (partition) => keys.has(partition.topicId) || keys.has(keyOf(partition))
+}
+
 async function readContent(disk: Disk): Promise<Content | null> {
   try {
     const text = new TextDecoder().decode(await readFile(disk, NAME))

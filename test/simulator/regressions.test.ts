@@ -59,3 +59,39 @@ test(
     expect(faults.counts.ENOSPC).toBe(1)
   }),
 )
+
+test(
+  'A torn replica catches up although ack.after became fsync while it was down',
+  scenario({ configs: { 'ack.after': 'memory' } }, async (it, cluster) => {
+    const machine = cluster.machine(2)
+    for (const value of ['a', 'b', 'c']) await it.produce(value.repeat(5000))
+    await cluster.sleep(1000)
+    machine.kill()
+    for (const path of machine.disk.paths()) if (path.endsWith('.seg')) machine.disk.rot(path, 7000)
+    const configs = [{ name: 'ack.after', value: 'fsync', configOperation: 0 }]
+    const resources = [{ resourceType: 2, resourceName: it.topic.name, configs }]
+    succeeded(
+      (await cluster.client.call(1, Api.incrementalAlterConfigs, 1, { resources })).responses[0],
+    )
+    await machine.start()
+    await it.caughtUp(2)
+    expect(it.replica(2)?.log.settings.ackAfter).toBe('fsync')
+  }),
+)
+
+test(
+  'The metadata log survives a failed sync, a restart and then a power cut',
+  scenario({ brokers: 1, replicas: [1] }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    await it.produce('a')
+    machine.disk.faults.failNth('sync', 1, 'EIO', 'raft/log')
+    const topics = [{ name: 'wide', numPartitions: 500, replicationFactor: 1 }]
+    await cluster.client.call(1, Api.createTopics, 7, { timeoutMs: 1000, topics }).catch(() => null)
+    await cluster.until(() => machine.state === 'down')
+    await machine.start()
+    machine.kill()
+    for (const onlySynced of machine.disk.crashImages(1)) machine.disk = onlySynced
+    await machine.start()
+    expect(await it.values()).toEqual(['a'])
+  }),
+)

@@ -21,7 +21,7 @@ import { Replica } from '../../replication/replica.ts'
 import { statusOf, type ReplicaStatus } from '../../replication/status.ts'
 import { isLedBy, placementOf } from './placement.ts'
 import { Replication, type ReplicationDeps } from './replication.ts'
-import { logSettings, topicRules } from './topic-rules.ts'
+import { logSettings, openingSettings, topicRules } from './topic-rules.ts'
 
 /** Interval between the deadline checks of requests and replicas. */
 const TICK_MS = 100
@@ -245,7 +245,11 @@ export class Partitions {
     await this.#pause()
     const before = this.#topicSettings(topic.id)
     if (before === null || this.#placement(identity) === null) return
-    const log = await store.open(identity, logSettings(before, settings))
+    const mayBeTorn = this.#deps.incomplete.has(identity)
+    const log = await store.open(
+      identity,
+      openingSettings(logSettings(before, settings), mayBeTorn),
+    )
     if (log.hasLostFiles && this.image().brokers().length > 1) {
       // The journal's ledger still has the epochs of the deleted records.
       await this.#deps.incomplete.add(identity)

@@ -58,3 +58,10 @@ export function topicRules(values: TopicSettings): TopicRules {
     compression: compressionType === 'uncompressed' ? 'none' : compressionType,
   }
 }
+
+/**
+ * The settings with which a log opens. Recovery treats a hole in an `fsync` log as corruption, but
+ * records from before a change of `ack.after` may be torn. The replica applies the real level.
+ */
+export const openingSettings = (settings: LogSettings, mayBeTorn: boolean): LogSettings =>
+  mayBeTorn && settings.ackAfter === 'fsync' ? { ...settings, ackAfter: 'write' } : settings
