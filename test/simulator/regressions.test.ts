@@ -1,6 +1,8 @@
 // Bugs that the seeded simulation has found. Any change of timing gives a seed another run, so each
 // bug is reduced to the steps that cause it.
 import { expect, test } from 'vitest'
+import { offset as at } from '../../src/base/units.ts'
+import { planUpload } from '../../src/tier/upload/plan.ts'
 import { Api } from '../broker/requests.ts'
 import { scenario } from '../replication/scenario.ts'
 import type { Scenario } from '../replication/scenario.ts'
@@ -52,8 +54,8 @@ test(
   scenario({ brokers: 1, replicas: [1], configs: TIERED }, async (it, cluster) => {
     const { faults } = cluster.machine(1).disk
     await it.produce('a')
-    faults.plan(({ kind, path, at }) =>
-      kind === 'write' && path.endsWith('.seg') && at > 0 ? 'ENOSPC' : null,
+    faults.plan(({ kind, path, at: position }) =>
+      kind === 'write' && path.endsWith('.seg') && position > 0 ? 'ENOSPC' : null,
     )
     await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
     expect(faults.counts.ENOSPC).toBe(1)
@@ -95,3 +97,10 @@ test(
     expect(await it.values()).toEqual(['a'])
   }),
 )
+
+test('A leader that may not archive yet reports no hole below its local segments', () => {
+  const segments = [{ base: at(42), end: at(50), dataLength: 100, sealed: {} }]
+  const bounds = { logStart: at(0), archivedEnd: null, countMax: 1 }
+  expect(planUpload(segments, { ...bounds, limit: at(0) }).hole).toBeNull()
+  expect(planUpload(segments, { ...bounds, limit: at(50) }).hole).toEqual({ from: 0, to: 42 })
+})

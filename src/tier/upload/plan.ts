@@ -41,7 +41,8 @@ export function planUpload(segments: readonly LocalSegment[], bounds: UploadBoun
   const next = archivedEnd === null ? logStart : offset(Math.max(archivedEnd, logStart))
   const first = segments.findIndex(({ end }) => end > next)
   const empty = { from: 0, to: 0, base: next, hole: null }
-  if (first < 0) return empty
+  // Until the limit rises, a new leader cannot adopt the archive's log start and may see a hole.
+  if (first < 0 || limit <= next) return empty
   const { base: firstBase, sealed } = must(segments[first], 'A segment of the list')
   if (firstBase > next) return { ...empty, hole: { from: next, to: firstBase } }
   // A large segment may finish sealing after its successors. They must wait for it.
