@@ -15,6 +15,9 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 
 options = json.loads(sys.argv[1])
 settings = {'bootstrap.servers': options['bootstrap'], **options['settings']}
+# For example, LANE_CLIENT_DEBUG=broker,metadata,eos adds detail to librdkafka.log.
+if 'LANE_CLIENT_DEBUG' in os.environ:
+    settings['debug'] = os.environ['LANE_CLIENT_DEBUG']
 stopping = threading.Event()
 output = threading.Lock()
 PADDING = ' ' * 3000
