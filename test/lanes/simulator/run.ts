@@ -13,8 +13,8 @@ import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulat
 import type { Job, MutantResult, SeedResult } from './worker.ts'
 
 const WORKERS = Number(process.env['LANE_WORKERS'] ?? availableParallelism())
-/** The lane leaves half of the remaining time of a CI run to the other lanes. */
-const DEADLINE_MS = Number(process.env['LANE_SECONDS'] ?? Infinity) * 500
+/** The lane leaves a fifth of the remaining time of a CI run to the other lanes. */
+const DEADLINE_MS = Number(process.env['LANE_SECONDS'] ?? Infinity) * 800
 /** Stack traces are costly, and the replay of a seed prints them. */
 const WORKER_FLAGS = ['--max-semi-space-size=32', '--single-threaded-gc', '--stack-trace-limit=0']
 const KILL_RATE_MIN = 0.95
