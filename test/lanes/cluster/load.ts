@@ -30,6 +30,8 @@ export const QUICK_TIMEOUTS: Settings = {
   'socket.connection.setup.timeout.ms': 1000,
   'topic.metadata.refresh.interval.ms': 250,
   'metadata.max.age.ms': 900_000,
+  // With sparse connections, a producer whose connections all timed out has stayed disconnected.
+  'enable.sparse.connections': 'false',
 }
 
 /** What the clients do. */
