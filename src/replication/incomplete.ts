@@ -14,7 +14,8 @@ const FORMAT = 1
 /** A registration can commit after its process has died, so several incarnations are kept. */
 const INCARNATIONS_MAX = 16
 
-interface Content {
+/** The contents of replicas.json. */
+export interface ReplicasFile {
   readonly format: number
   readonly bootId: string | null
   readonly diskId: number
@@ -139,7 +140,7 @@ export class IncompleteReplicas {
     const write = this.#writing.then(() => {
       this.#nextWrite = null
       this.#isDirty = false
-      const content: Content = {
+      const content: ReplicasFile = {
         format: FORMAT,
         bootId: this.#bootId,
         diskId: this.#diskId,
@@ -163,14 +164,22 @@ export async function readUnsynced(disk: Disk): Promise<(partition: PartitionIde
   return (partition) => keys.has(partition.topicId) || keys.has(keyOf(partition))
 }
 
-async function readContent(disk: Disk): Promise<Content | null> {
+/** Parses the file. Returns null if it is damaged. */
+export function parseReplicasFile(bytes: Uint8Array): ReplicasFile | null {
+  let content: ReplicasFile | null
   try {
-    const text = new TextDecoder().decode(await readFile(disk, NAME))
-    const content = JSON.parse(text) as Content | null
-    if (content?.format !== FORMAT) return null
-    return Array.isArray(content.incarnations) && Array.isArray(content.incomplete) ? content : null
+    content = JSON.parse(new TextDecoder().decode(bytes)) as ReplicasFile | null
+  } catch {
+    return null
+  }
+  if (content?.format !== FORMAT) return null
+  return Array.isArray(content.incarnations) && Array.isArray(content.incomplete) ? content : null
+}
+
+async function readContent(disk: Disk): Promise<ReplicasFile | null> {
+  try {
+    return parseReplicasFile(await readFile(disk, NAME))
   } catch (error) {
-    if (error instanceof SyntaxError) return null
     if (error instanceof OperatingError && error.kind === 'absent') return null
     throw error
   }

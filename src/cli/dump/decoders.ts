@@ -8,12 +8,13 @@ import { ledgerDecoder } from './ledger.ts'
 import { raftLogDecoder } from './raft-log.ts'
 import { raftSnapshotDecoder, raftStateDecoder } from './raft-state.ts'
 import { segmentDecoder } from './segment.ts'
-import { logStartDecoder, metaDecoder } from './small-files.ts'
+import { logStartDecoder, metaDecoder, replicasDecoder } from './small-files.ts'
 import { tailDecoder } from './tail.ts'
 
 /** The decoders of every file that a broker writes. */
 export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   metaDecoder,
+  replicasDecoder,
   logStartDecoder,
   ...archiveDecoders(crypto),
   raftStateDecoder(crypto),

@@ -1,14 +1,16 @@
-// Decodes two single-row files: `meta.json` at the root of a data directory, and the `log-start`
-// file of a partition whose first records were deleted.
+// Decodes the single-row files: `meta.json` and `replicas.json` at the root of a data directory,
+// and the `log-start` file of a partition whose first records were deleted.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
 import { decodeLogStart } from '../../log/partition/log-start.ts'
 import { int32At } from '../../record/header.ts'
+import { parseReplicasFile } from '../../replication/incomplete.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
 import { FileWindow, tryDecode, isDamage } from './window.ts'
 
 const META_BYTES_MAX = 65536
+const REPLICAS_BYTES_MAX = 1 << 24
 const LOG_START_BYTES_MAX = 64
 
 /** Decodes the identity of a data directory. */
@@ -20,6 +22,18 @@ export const metaDecoder: FileDecoder = {
       what: 'meta',
       ...parseMeta(new TextDecoder().decode(bytes)),
     })),
+}
+
+/** Decodes the list of incomplete replicas. */
+export const replicasDecoder: FileDecoder = {
+  name: 'replicas.json',
+  matches: (name) => name === 'replicas.json' || name === 'replicas.json.new',
+  dump: (path) =>
+    dumpWhole(path, REPLICAS_BYTES_MAX, (bytes) => {
+      const file = parseReplicasFile(bytes)
+      if (file === null) throw new FormatError('the file is not a list of replicas')
+      return { what: 'replicas', ...file }
+    }),
 }
 
 /** Decodes the log start offset of a partition. */
