@@ -63,10 +63,11 @@ it('clusters that share a cache do not share entries', async () => {
   const cache = shared((block) => block)
   const seen = watched(store)
   await replay(await gateway(seen, cache), 'orders')
-  const asked = seen.requests.length
+  const entries = cache.kept.size
   const other = { ...watched(store), traits: { ...store.traits, url: 'memory:other' } }
   await replay(await gateway(other, cache), 'orders')
-  expect(other.requests.length).toBe(asked)
+  expect(entries).toBeGreaterThan(0)
+  expect(cache.kept.size).toBe(2 * entries)
 })
 
 it.each([
