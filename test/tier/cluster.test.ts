@@ -229,6 +229,8 @@ describe('separate buckets', () => {
           await c.sleep(4_000)
         }
         expect(complaints(c)).toEqual([expect.stringContaining('all brokers the same --store')])
+        // The same evidence arises when a shared store recovers from an outage.
+        expect(c.logged('the same --store')).toMatchObject([{ level: 'warn' }])
         for (const machine of c.machines) {
           await machine.stop()
           expect(await read(c, topic)).toBe('abc')

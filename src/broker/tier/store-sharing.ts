@@ -69,7 +69,8 @@ export class StoreSharing {
       absent.length === 1 ? `broker ${absent.join()} has` : `brokers ${absent.join(', ')} have`
     this.#bucket.hold =
       `Cannot archive to ${this.#bucket.store.traits.url}: ${subject} not reached this store, ` +
-      'so records stay on local disk; give all brokers the same --store and --mirror'
+      'so records stay on local disk; check their access to it, and ' +
+      'give all brokers the same --store and --mirror'
   }
 
   #schedule(delayMs: number): void {
@@ -107,8 +108,9 @@ export class StoreSharing {
     }
     if (this.#isClosed) return
     this.#judge()
+    // A missing marker does not prove a wrong setting. Its broker may be paused or in an outage.
     if (bucket.hold === null) bucket.claim()
-    else if (this.#ageMs >= QUIET_MS) this.#report(new OperatingError('refused', bucket.hold))
+    else if (this.#ageMs >= QUIET_MS) this.#report(new OperatingError('retry', bucket.hold))
   }
 
   #report(error: Error): void {
