@@ -113,6 +113,11 @@ export class PeerNetwork implements Peers {
     return () => void this.#downListeners.delete(listener)
   }
 
+  /** Whether a link was reset and it is not yet known if that peer's process is gone. */
+  get isProbing(): boolean {
+    return this.#probes.size > 0
+  }
+
   /** Closes the listener and all links. Pending calls fail with `closed`. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()

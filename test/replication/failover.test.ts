@@ -281,3 +281,14 @@ test(
     expect(await it.codeOfProduce(1, ['b'])).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
   }),
 )
+
+test(
+  'A Metadata request that arrives together with a crash names the new leader',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    await cluster.client.describe(it.topic, 0, 2)
+    const described = cluster.client.describe(it.topic, 0, 2)
+    cluster.machine(1).kill()
+    expect((await described).leaderId).not.toBe(1)
+  }),
+)

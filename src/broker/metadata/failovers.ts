@@ -7,11 +7,15 @@
 //   from the list, librdkafka 2.16 forgets the new leader.
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
+import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 
 /** Without a controller no broker is fenced, so the wait needs a limit. */
 const WAIT_MS_MAX = 500
 const LISTED_MS = 2000
+/** A client can notice a crash this much earlier than another broker does. */
+const NOTICE_MS = 2
+const PROBE_WAIT_MS_MAX = 50
 
 interface Death {
   readonly brokerEpoch: number
@@ -20,7 +24,11 @@ interface Death {
 
 /** Follows the member's peers and metadata until the member closes. */
 export function watchFailovers(clock: Clock, member: ClusterMember): Failovers {
-  const failovers = new Failovers(clock, () => member.image())
+  const failovers = new Failovers(
+    clock,
+    () => member.image(),
+    () => member.isProbing,
+  )
   member.peers.onDown((id) => failovers.onDown(id))
   member.subscribe(() => failovers.onMetadata())
   return failovers
@@ -30,10 +38,12 @@ export function watchFailovers(clock: Clock, member: ClusterMember): Failovers {
 export class Failovers {
   readonly #clock: Clock
   readonly #image: () => ClusterImage
+  readonly #isProbing: () => boolean
   readonly #deaths = new Map<number, Death>()
   #wait: { readonly done: Promise<void>; readonly end: Cancel } | null = null
 
-  constructor(clock: Clock, image: () => ClusterImage) {
+  constructor(clock: Clock, image: () => ClusterImage, isProbing: () => boolean) {
+    this.#isProbing = isProbing
     this.#clock = clock
     this.#image = image
   }
@@ -50,8 +60,21 @@ export class Failovers {
     if (this.#waitMs() === 0) this.#wait?.end()
   }
 
-  /** Resolves when the dead brokers are fenced or the wait is over. Null if there is no wait. */
+  /** Resolves when the dead brokers are fenced or the wait is over. Null for a single broker. */
   pending(): Promise<void> | null {
+    if (this.#image().state.brokers.size < 2) return null
+    return this.#awaitEvidence().then(() => this.#awaitFencing() ?? undefined)
+  }
+
+  async #awaitEvidence(): Promise<void> {
+    const deadlineMs = this.#clock.monotonicMs() + PROBE_WAIT_MS_MAX
+    await sleep(this.#clock, NOTICE_MS)
+    // A timer can fire before the resets that have already arrived are read.
+    do await sleep(this.#clock, 1)
+    while (this.#isProbing() && this.#clock.monotonicMs() < deadlineMs)
+  }
+
+  #awaitFencing(): Promise<void> | null {
     const waitMs = this.#waitMs()
     if (waitMs === 0) return null
     if (this.#wait === null) {

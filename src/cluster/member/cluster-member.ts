@@ -100,6 +100,11 @@ export class ClusterMember {
     return this.#network
   }
 
+  /** Whether `peers.onDown` may be about to report a broker. */
+  get isProbing(): boolean {
+    return this.#network.isProbing
+  }
+
   /** The controller's methods. Each resolves once the local image shows its result. */
   get controller(): ControllerApi {
     return this.#running.forwarder.api
