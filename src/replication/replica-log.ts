@@ -37,6 +37,8 @@ export interface ReplicaLogOwner {
 /** The local log of a replica. */
 export class ReplicaLog implements CoreLog {
   isIncomplete: boolean
+  /** The high watermark in the last append, capped at the log end. */
+  reportedHighWatermark = 0
   readonly #host: ReplicaHost
   readonly #view: PartitionView
   readonly #log: PartitionLog
@@ -144,6 +146,7 @@ export class ReplicaLog implements CoreLog {
       }
     }
     this.#fillTo(message.to, nowMs)
+    this.reportedHighWatermark = Math.min(message.highWatermark, message.to)
     this.#wantedLogStart = Math.min(message.logStart, message.to)
     this.#wantedLocalStart = Math.min(message.localStart, message.to)
     this.trim()
@@ -240,6 +243,7 @@ export class ReplicaLog implements CoreLog {
   }
 
   #rewrite(change: () => Promise<void>): void {
+    this.reportedHighWatermark = 0
     this.#firstBatch = null
     this.#wantedLogStart = 0
     this.#wantedLocalStart = 0

@@ -4,7 +4,7 @@
 //   following ◀──▶ leading (one Leader for consecutive epochs)        either ──▶ closed
 import { ErrorCode } from '../base/error-codes.ts'
 import { asError, isClosed } from '../base/errors.ts'
-import { leaderEpoch } from '../base/units.ts'
+import { leaderEpoch, offset, type Offset } from '../base/units.ts'
 import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
 import { PartitionReader } from '../log/partition/partition-reader.ts'
 import type { PartitionIdentity } from '../log/store/log-host.ts'
@@ -72,7 +72,8 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.reader = new PartitionReader(log, host.store.diskReader, host.store.cursor)
     this.view = new PartitionView(host, log, this.reader, state)
     this.#replicaLog = new ReplicaLog(host, this.view, this)
-    const send = (to: number, message: Message): void => host.links.to(to)?.send(this, message)
+    const send = (to: number, message: Message): void =>
+      host.links.to(to)?.send(this, this.#limited(message))
     this.core = { state, log: this.#replicaLog, send }
     this.slot = host.links.add(this)
     log.listener = this
@@ -92,7 +93,27 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Whether followers may serve consumers. They cannot provide what `read.quorum` asks for. */
   get allowsFollowerReads(): boolean {
-    return this.#rules.readQuorum <= 1
+    return this.#rules.readQuorum <= 1 && !this.#needsAllMembers
+  }
+
+  /**
+   * An `available` topic can lose records below the high watermark. If such a record had replaced
+   * an older one in a compaction, the key would have no value left.
+   */
+  get #needsAllMembers(): boolean {
+    return this.placement.isAvailable && this.log.settings.compaction !== null
+  }
+
+  /** Exclusive end of the records that compaction and retention may act on. */
+  get cleanupLimit(): Offset {
+    if (!this.#needsAllMembers) return this.view.offsets.highWatermark
+    return this.leader?.archiveLimit ?? offset(this.#replicaLog.reportedHighWatermark)
+  }
+
+  /** Followers of such a topic are told the cleanup limit in place of the high watermark. */
+  #limited(message: Message): Message {
+    if (message.kind !== 'append' || !this.#needsAllMembers) return message
+    return { ...message, highWatermark: this.cleanupLimit }
   }
 
   /** Applies the partition's current metadata. */

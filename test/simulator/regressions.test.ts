@@ -104,3 +104,31 @@ test('A leader that may not archive yet reports no hole below its local segments
   expect(planUpload(segments, { ...bounds, limit: at(0) }).hole).toBeNull()
   expect(planUpload(segments, { ...bounds, limit: at(50) }).hole).toEqual({ from: 0, to: 42 })
 })
+
+test(
+  'An available topic is compacted only with records that all members hold',
+  scenario(
+    {
+      configs: {
+        'replication.mode': 'available',
+        'cleanup.policy': 'compact',
+        'min.cleanable.dirty.ratio': '0',
+      },
+      settings: { 'log.cleaner.backoff.ms': '100' },
+    },
+    async (it, cluster) => {
+      const counts = (id: number) => it.replica(id)?.log.segments[0]?.recordCount
+      await it.produce('a')
+      await it.caughtUp(3)
+      cluster.isolate([3])
+      await it.produce('a')
+      it.replica(1)?.log.roll()
+      await cluster.sleep(5000)
+      expect([1, 2].map(counts)).toEqual([2, 2])
+      cluster.heal()
+      await it.caughtUp(3)
+      await it.produce('b')
+      await cluster.until(() => [1, 2, 3].every((id) => counts(id) === 1))
+    },
+  ),
+)

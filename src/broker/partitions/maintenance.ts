@@ -112,7 +112,7 @@ function* sweptPartitions(
     // A round takes a while, and the replica may change its role meanwhile.
     yield {
       log,
-      limit: () => view.offsets.highWatermark,
+      limit: () => replica.cleanupLimit,
       get archive(): SweptPartition['archive'] {
         return view.tier
       },
