@@ -26,6 +26,8 @@ export interface FeedOrigin {
   readonly core: Core
   readonly log: PartitionLog
   readonly reader: PartitionReader
+  /** The high watermark that followers are told. */
+  readonly sharedHighWatermark: number
 }
 
 /** Sends one partition to one replica. */
@@ -53,8 +55,8 @@ export class Feed implements Source, Sleeper {
 
   /** The sum of the offsets that an append reports. Each only grows, so any change changes it. */
   get #offsets(): number {
-    const { core, log } = this.#origin
-    return core.state.highWatermark + log.logStart + log.localStart + log.active.base
+    const { sharedHighWatermark, log } = this.#origin
+    return sharedHighWatermark + log.logStart + log.localStart + log.active.base
   }
 
   /** Whether the log has entries that have not been sent. */

@@ -111,9 +111,13 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   /** Followers of such a topic are told the cleanup limit in place of the high watermark. */
+  get sharedHighWatermark(): number {
+    return this.#needsAllMembers ? this.cleanupLimit : this.core.state.highWatermark
+  }
+
   #limited(message: Message): Message {
     if (message.kind !== 'append' || !this.#needsAllMembers) return message
-    return { ...message, highWatermark: this.cleanupLimit }
+    return { ...message, highWatermark: this.sharedHighWatermark }
   }
 
   /** Applies the partition's current metadata. */

@@ -127,7 +127,6 @@ test(
       expect([1, 2].map(counts)).toEqual([2, 2])
       cluster.heal()
       await it.caughtUp(3)
-      await it.produce('b')
       await cluster.until(() => [1, 2, 3].every((id) => counts(id) === 1))
     },
   ),
