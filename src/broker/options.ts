@@ -1,4 +1,4 @@
-// What the composition root passes to a broker: its ports and its options.
+// The ports and options that the composition root passes to a broker.
 import type { Settings } from '../config/settings.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compression } from '../ports/compression.ts'

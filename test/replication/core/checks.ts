@@ -1,4 +1,4 @@
-// What the search demands of the replicas. Safety is stated in terms of what clients see. Progress
+// The search checks these properties. Safety covers the records that clients see. Progress
 // is judged in states where nothing more happens without a new fault or request.
 import type { Assignment } from '../../../src/replication/core/state.ts'
 import type { ModelReplica } from './model-replica.ts'
