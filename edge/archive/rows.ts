@@ -6,7 +6,7 @@
 // Injection"). It also doubles an existing apostrophe there, so the escaping is reversible. The
 // file starts with a byte order mark because Excel needs one to detect UTF-8.
 import type { BatchRecord } from '../../src/record/reader.ts'
-import { toBase64 } from '../json/base64.ts'
+import { toBase64 } from '../../src/base/base64.ts'
 import { headersJson, recordJson, textOf } from '../json/records-out.ts'
 import { BATCH_TYPE, LINES_TYPE } from '../media-types.ts'
 

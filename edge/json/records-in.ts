@@ -10,7 +10,7 @@ import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
 import { bomLength } from '../../src/base/text.ts'
 import { PARTITION_MAX, parseTime } from '../query.ts'
-import { fromBase64 } from './base64.ts'
+import { fromBase64 } from '../../src/base/base64.ts'
 import { JsonReader } from './json-reader.ts'
 import { jsonText } from './json-text.ts'
 

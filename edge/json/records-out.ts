@@ -3,7 +3,7 @@
 // because their names may repeat.
 import { equalBytes } from '../../src/base/bytes.ts'
 import type { BatchRecord } from '../../src/record/reader.ts'
-import { toBase64 } from './base64.ts'
+import { toBase64 } from '../../src/base/base64.ts'
 
 // Keep a leading U+FEFF, which is part of the stored data.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })

@@ -1,7 +1,7 @@
 // Builds a self-contained HTML page with inline style and script. The Content Security Policy
 // allows only their hashes and requires Trusted Types, so record content can never execute.
 import type { Crypto } from '../../src/ports/crypto.ts'
-import { toBase64 } from '../json/base64.ts'
+import { toBase64 } from '../../src/base/base64.ts'
 
 /** The parts of a page. They are trusted and not escaped. */
 export interface PageParts {

@@ -3,7 +3,7 @@
 // two appends decodes correctly only if both are in the same event.
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
-import { toBase64 } from '../json/base64.ts'
+import { toBase64 } from '../../src/base/base64.ts'
 import { problemOf } from '../problems.ts'
 import { isText, joinMessages, TYPE_DEFAULT } from './content.ts'
 import { cursorAfter } from './cursor.ts'

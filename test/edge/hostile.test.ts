@@ -2,7 +2,7 @@
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { fromBase64, toBase64 } from '../../edge/json/base64.ts'
+import { fromBase64, toBase64 } from '../../src/base/base64.ts'
 import { JsonReader } from '../../edge/json/json-reader.ts'
 import { ProblemError } from '../../edge/problems.ts'
 import { parseTime } from '../../edge/query.ts'
