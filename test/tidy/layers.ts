@@ -11,6 +11,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/record': 2,
   'src/wire': 2,
   'src/raft': 2,
+  'src/encryption': 2,
   'src/log': 3,
   'src/peer': 3,
   'src/security': 3,
@@ -29,17 +30,18 @@ const LAYERS: Readonly<Record<string, number>> = {
 /** Folders outside the layer order, with their allowed imports. */
 const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
   'src/platform': ['src/base', 'src/ports'],
-  adapters: ['src/base', 'src/ports'],
+  adapters: ['src/base', 'src/ports', 'src/encryption'],
   edge: [
     'src/base',
     'src/ports',
+    'src/encryption',
     'src/flow',
     'src/record',
     'src/security',
     'src/tier',
     'src/cluster',
   ],
-  'edge/entry': ['edge', 'adapters', 'src/base', 'src/ports', 'src/platform'],
+  'edge/entry': ['edge', 'adapters', 'src/base', 'src/ports', 'src/encryption', 'src/platform'],
   // Applications bundle the client, so it has no dependencies.
   'edge/client': [],
 }
