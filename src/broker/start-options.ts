@@ -91,6 +91,7 @@ export async function resolveSettings(
       : { file: await readConfig(options.configFile, read) }),
     ...(options.environment === undefined ? {} : { environment: options.environment }),
     flags: settingFlags(options),
+    readSecret: (setting, path) => new TextDecoder().decode(readFile(setting, path, read)),
   })
   const settings = new Settings(loaded.values)
   // A lone broker tolerates an unusable internal.listen only because earlier versions ignored it.
@@ -99,15 +100,18 @@ export async function resolveSettings(
   return { settings, warnings: loaded.warnings }
 }
 
-async function readConfig(path: string, read: ReadFile): Promise<ParsedSettingsFile> {
-  let bytes: Uint8Array
+function readFile(what: string, path: string, read: ReadFile): Uint8Array {
   try {
-    bytes = read(path)
+    return read(path)
   } catch (cause) {
     const { code = String(cause) } = cause as { readonly code?: string }
     const reason = code === 'ENOENT' ? 'there is no such file' : code
-    throw new UsageError(`Cannot read the configuration file ${path}: ${reason}`)
+    throw new UsageError(`Cannot read ${what} ${path}: ${reason}`)
   }
+}
+
+async function readConfig(path: string, read: ReadFile): Promise<ParsedSettingsFile> {
+  const bytes = readFile('the configuration file', path, read)
   const { readSettingsFile } = await import('../config/settings-file.ts')
   return readSettingsFile(path, bytes)
 }

@@ -2,6 +2,8 @@
 // exists in Kafka keeps Kafka's name. The defaults that topics inherit are in log-settings.ts. A
 // `dynamic` setting can change at runtime. All others require a restart.
 import { LOG_SETTINGS } from './log-settings.ts'
+import { LISTENER_PREFIX } from './security/table.ts'
+import { SECURITY_TABLES } from './security/tables.ts'
 import type { Setting } from './setting.ts'
 import { INT_MAX, listItems, rowsOf } from './setting.ts'
 
@@ -387,9 +389,20 @@ export const BROKER_SETTINGS: readonly Setting[] = [
   ...topics,
   ...groups,
   ...LOG_SETTINGS,
+  ...SECURITY_TABLES.flatMap(({ settings }) => settings),
 ].sort((a, b) => (a.name < b.name ? -1 : 1))
 
 const byName = new Map(BROKER_SETTINGS.map((setting) => [setting.name, setting]))
 
-/** Looks up a broker setting by name. */
-export const brokerSetting = (name: string): Setting | undefined => byName.get(name)
+/** Returns the setting that `listener.name.NAME.SETTING` overrides. */
+export function overriddenSetting(name: string): Setting | undefined {
+  if (!name.startsWith(LISTENER_PREFIX)) return undefined
+  const rest = name.slice(LISTENER_PREFIX.length)
+  return BROKER_SETTINGS.find((row) => row.perListener === true && rest.endsWith(`.${row.name}`))
+}
+
+/** Looks up a broker setting by name. A listener's override has no default. */
+export function brokerSetting(name: string): Setting | undefined {
+  const base = overriddenSetting(name)
+  return base === undefined ? byName.get(name) : { ...base, name, default: null, dynamic: false }
+}

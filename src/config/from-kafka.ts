@@ -2,6 +2,7 @@
 // settings, drops controller listeners, and turns unsupported settings into warnings. All other
 // names pass through unchanged. The caller rejects the unknown ones.
 import { UsageError } from '../base/errors.ts'
+import { brokerSetting } from './broker-settings.ts'
 import { ignoredReason } from './kafka-names.ts'
 import { listItems } from './setting.ts'
 
@@ -56,7 +57,7 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
   }
   for (const entry of entries) {
     const { name, value } = entry
-    const reason = ignoredReason(name)
+    const reason = brokerSetting(name) === undefined ? ignoredReason(name) : null
     if (reason !== null) {
       notes.push({ ...entry, note: `Setting ${name} has no effect here: ${reason}` })
     } else if (name === 'broker.id') {

@@ -41,7 +41,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
   ],
   [
     'listeners support neither TLS nor authentication; see network.unauthenticated.allow',
-    `listener.security.protocol.map inter.broker.listener.name security.inter.broker.protocol
+    `inter.broker.listener.name security.inter.broker.protocol
      early.start.listeners security.providers connections.max.reauth.ms
      connection.failed.authentication.delay.ms principal.builder.class authorizer.class.name
      super.users allow.everyone.if.no.acl.found delegation.token.expiry.check.interval.ms

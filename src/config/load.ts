@@ -11,6 +11,8 @@ import { isLoopback, isWildcard } from '../peer/internal-listener.ts'
 import { IGNORED_NAMES } from './kafka-names.ts'
 import { nearest } from './nearest.ts'
 import { noEffectWarning } from './no-effect.ts'
+import { settingReader } from './security/table.ts'
+import { SECURITY_TABLES } from './security/tables.ts'
 import { canonical, settingFault } from './setting.ts'
 
 /** The prefix of environment variables that hold settings. */
@@ -48,6 +50,8 @@ export interface Sources {
   readonly environment?: Readonly<Record<string, string | undefined>>
   /** `key=value` pairs. If a key repeats, the last value wins. */
   readonly flags?: readonly string[]
+  /** Returns the text of a secret's `.file` form. Without it, such secrets stay unset. */
+  readonly readSecret?: (setting: string, path: string) => string
 }
 
 /** The environment variable of a setting. */
@@ -172,7 +176,11 @@ interface RawSetting {
 
 const fromFile = function* (file: NonNullable<Sources['file']>): Generator<RawSetting> {
   const origin = { source: 'file', place: `in ${file.path}` } as const
-  for (const [name, value] of flatten(file.content, '', file.path)) yield { name, value, origin }
+  const directory = file.path.slice(0, file.path.lastIndexOf('/') + 1)
+  for (const [name, value] of flatten(file.content, '', file.path)) {
+    const isRelative = brokerSetting(name)?.isPath === true && /^[^/]/.test(value)
+    yield { name, value: isRelative ? directory + value : value, origin }
+  }
 }
 
 const fromEnvironment = function* (
@@ -227,6 +235,13 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     for (const entry of translated.settings) set(entry)
     for (const { note, origin } of translated.notes) warnings.push(`${note} (${origin.place})`)
   }
+  for (const [file, origin] of [...origins]) {
+    const name = file.replace(/\.file$/, '')
+    if (name === file || brokerSetting(name)?.type !== 'password') continue
+    if (values.has(name)) throw new UsageError(`Set either ${name} or ${file}, not both`)
+    const value = sources.readSecret?.(file, values.get(file) ?? '').replace(/\r?\n$/, '')
+    if (value !== undefined) set({ name, value, origin })
+  }
   for (const [name, { place }] of origins) {
     const setting = brokerSetting(name)
     if (setting?.noEffect !== undefined) warnings.push(noEffectWarning(setting, place))
@@ -239,5 +254,9 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
   const settings = brokerValues(text)
   const fault = findConflict(settings) ?? findClusterConflict(settings)
   if (fault !== null) throw new UsageError(fault)
+  for (const table of SECURITY_TABLES) {
+    const conflict = table.conflict?.(settingReader(text)) ?? null
+    if (conflict !== null) throw new UsageError(conflict)
+  }
   return { values, origins, warnings: [...warnings, ...combinationWarnings(settings, text)] }
 }

@@ -54,6 +54,10 @@ export interface Setting {
   readonly synonyms?: readonly Synonym[]
   /** Broker settings only. The setting can change at runtime. */
   readonly dynamic?: boolean
+  /** Broker settings only. A listener can override it as `listener.name.NAME.SETTING`. */
+  readonly perListener?: boolean
+  /** The value is a path. In a settings file, it is relative to that file's directory. */
+  readonly isPath?: boolean
   /** Marks a setting that is accepted but ignored. The text says why and what to do instead. */
   readonly noEffect?: string
 }

@@ -10,6 +10,8 @@ import type { Setting } from './setting.ts'
 import { canonical, effective, settingFault } from './setting.ts'
 import { nearest } from './nearest.ts'
 import { storedBrokerSetting } from './no-effect.ts'
+import type { SettingReader } from './security/table.ts'
+import { settingReader } from './security/table.ts'
 import { topicConflicts } from './topic-conflicts.ts'
 import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 import type { TopicSettings } from './topic-values.ts'
@@ -65,6 +67,11 @@ export class Settings {
   #topics = new WeakMap<ConfigMap, TopicSettings>()
   /** Caches the layers of the broker settings that topics inherit, by name. */
   readonly #inheritable = new Map<string, readonly Layer[]>()
+
+  /** Reads the current broker settings by name. It does not cache. */
+  readonly read: SettingReader = settingReader((name) =>
+    brokerSetting(name) === undefined ? null : this.#brokerText(name),
+  )
 
   constructor(statics: ConfigMap = NONE) {
     this.#statics = statics
