@@ -19,7 +19,7 @@ import { canonical, settingFault } from './setting.ts'
 const ENVIRONMENT_PREFIX = 'STRATALOG_'
 
 /** Prefixed variables that belong to the launcher and the CLI. */
-const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP'])
+const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP', 'PROFILE'])
 
 /** Matches the variables that Kubernetes injects for a service named `stratalog`. */
 const KUBERNETES = /(^|_)(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP)(_\w+)?)?)$/

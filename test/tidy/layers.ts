@@ -66,6 +66,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@noble/hashes': ['adapters'],
   '@node-rs/crc32': ['src/platform', 'adapters'],
   '@platformatic/wasm-utils': ['src/platform'],
+  asn1js: ['src/cli'],
   aws4fetch: ['adapters'],
   // Built into the Workers runtime.
   'cloudflare:workers': ['edge/entry'],
@@ -75,6 +76,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   hono: ['src/broker', 'edge', 'edge/entry', 'src/main.ts'],
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],
+  pkijs: ['src/cli'],
   ws: ['src/platform'],
   yaml: ['src/config', 'src/cli'],
   zod: ['src/config', 'edge'],
