@@ -35,6 +35,7 @@ import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-m
 import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
+import { listenerPolicies } from './security/listeners.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { Maintenance } from './partitions/maintenance.ts'
@@ -203,7 +204,7 @@ export class Broker {
 
   async #serve(member: ClusterMember, partitions: Partitions): Promise<void> {
     const { controller, identity } = member
-    const { clock, crypto, compression, telemetry, network, disk } = this.#ports
+    const { clock, crypto, compression, telemetry, disk } = this.#ports
     const { settings, hostName, dataDirectory } = this.#options
     const { nodeId } = settings.broker
     const groups = new GroupCoordinator(groupLimits(settings), {
@@ -272,7 +273,8 @@ export class Broker {
       ),
     })
     this.#listener = listener
-    const { address, endpoints } = await listener.open(network, settings.broker, hostName)
+    const policies = listenerPolicies(this.#ports, settings.read, null)
+    const { address, endpoints } = await listener.open(policies, settings.broker, hostName)
     this.#address = address
     const { rack, hostLabel } = settings.broker
     await member.register({

@@ -14,6 +14,8 @@ export interface BrokerPorts {
   readonly network: Network
   /** The network for other brokers, if it differs, as it does with TLS. */
   readonly internalNetwork?: Network
+  /** The transport of each Kafka listener that uses TLS, by listener name. */
+  readonly tlsListeners?: ReadonlyMap<string, Pick<Network, 'listen'>>
   readonly clock: Clock
   readonly crypto: Crypto
   readonly compression: Compression

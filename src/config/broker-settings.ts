@@ -15,6 +15,7 @@ const long = rowsOf('long')
 const list = rowsOf('list')
 
 const MiB = 1_048_576
+const PATH = { isPath: true }
 
 const LISTENER = /^[A-Za-z][\w.-]*:\/\/(\[[0-9A-Fa-f:.]+\]|[^\s:/,\[\]]*):(\d{1,5})$/
 
@@ -84,7 +85,7 @@ const processSettings: readonly Setting[] = [
         .map(checkAddress)
         .find((fault) => fault !== null) ?? null,
   }),
-  string('cluster.key.file', null, 'File with the secret that brokers use to authenticate.'),
+  string('cluster.key.file', null, 'File with the secret that brokers use to authenticate.', PATH),
   long('cache.bytes', 128 * MiB, 'Memory for the write cache and recently written batches.', {
     min: 16 * MiB,
     max: 4095 * MiB,
@@ -133,9 +134,14 @@ const network: readonly Setting[] = [
   string('internal.advertised', null, 'Address that other brokers dial, if not internal.listen.', {
     check: checkAddress,
   }),
-  string('internal.tls.cert.file', null, "This broker's PEM certificate for mutual TLS."),
-  string('internal.tls.key.file', null, 'PEM private key of internal.tls.cert.file.'),
-  string('internal.tls.ca.file', null, "PEM certificates of the CA that signs the brokers' own."),
+  string('internal.tls.cert.file', null, "This broker's PEM certificate for mutual TLS.", PATH),
+  string('internal.tls.key.file', null, 'PEM private key of internal.tls.cert.file.', PATH),
+  string(
+    'internal.tls.ca.file',
+    null,
+    "PEM certificates of the CA that signs the brokers' own.",
+    PATH,
+  ),
   boolean(
     'network.unauthenticated.allow',
     'false',

@@ -22,17 +22,6 @@ export interface Translated<Entry extends Named> {
 
 const listenerOf = (item: string): string => item.slice(0, item.indexOf(':')).toUpperCase()
 
-/** Returns the listeners that request TLS or SASL, by the protocol map or else by their name. */
-const secureListeners = (listeners: readonly string[], protocols: string | undefined): string[] => {
-  const map = new Map(
-    listItems(protocols ?? '').map((item) => {
-      const [name = '', protocol = ''] = item.split(':')
-      return [name.trim().toUpperCase(), protocol.trim().toUpperCase()]
-    }),
-  )
-  return listeners.map(listenerOf).filter((name) => /SSL|SASL/.test(map.get(name) ?? name))
-}
-
 /**
  * Translates the settings of one source and keeps their order. Throws UsageError if `log.dir` or
  * `log.dirs` is empty.
@@ -45,12 +34,6 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
   const controllers = listItems(valueOf('controller.listener.names') ?? '').map((name) =>
     name.toUpperCase(),
   )
-  const clients = listItems(valueOf('listeners') ?? '').filter(
-    (item) => !controllers.includes(listenerOf(item)),
-  )
-  const protocols = valueOf('listener.security.protocol.map')
-  // Earlier versions served only the first listener. An upgrade must not open others as plain text.
-  const unserved = secureListeners(clients.slice(1), protocols)
   const rename = (entry: Entry, name: string, value: string): void => {
     if (valueOf(name) === undefined) settings.push({ ...entry, name, value })
     else notes.push({ ...entry, note: `Setting ${entry.name} is ignored: ${name} is set too` })
@@ -74,15 +57,9 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
       notes.push({ ...entry, note: `Only one data.dir is used, ${first}: ignoring ${unused}` })
     } else if (name === 'listeners' || name === 'advertised.listeners') {
       const items = listItems(value)
-      const kept = items.filter((item) => ![...controllers, ...unserved].includes(listenerOf(item)))
+      const kept = items.filter((item) => !controllers.includes(listenerOf(item)))
       if (kept.length === items.length) settings.push(entry)
       else if (kept.length > 0) settings.push({ ...entry, value: kept.join(',') })
-      if (name === 'advertised.listeners') continue
-      for (const listener of secureListeners(clients, protocols)) {
-        const why = 'TLS and SASL are not supported'
-        const outcome = unserved.includes(listener) ? 'not served' : 'plain text'
-        notes.push({ ...entry, note: `Listener ${listener} is ${outcome} here: ${why}` })
-      }
     } else settings.push(entry)
   }
   return { settings, notes }

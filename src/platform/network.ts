@@ -2,7 +2,7 @@
 // Deno uses its native sockets, because its node:net starves connections. Listening on 'localhost'
 // binds both loopback addresses, because clients often try ::1 first [W15].
 import { OperatingError } from '../base/errors.ts'
-import type { Accept, Address, Listener, Network } from '../ports/network.ts'
+import type { Accept, Address, ClientTls, Listener, Network } from '../ports/network.ts'
 import { denoConnect, denoListen } from './sockets/deno-socket.ts'
 import { nodeConnect, nodeListen } from './sockets/node-socket.ts'
 
@@ -11,8 +11,8 @@ type Listen = (address: Address, accept: Accept) => Promise<Listener>
 /** The number of attempts to find a port that is free on both loopback addresses. */
 const LOCALHOST_TRIES = 10
 
-/** Creates the Network for the current runtime. */
-export const createNetwork = (): Network => {
+/** Creates the Network for the current runtime. With `tls`, its `connect` uses TLS. */
+export const createNetwork = (tls?: ClientTls): Network => {
   const isDeno = 'Deno' in globalThis
   const listen: Listen = isDeno ? denoListen : nodeListen
   const connect: Network['connect'] = isDeno ? denoConnect : nodeConnect
@@ -21,7 +21,15 @@ export const createNetwork = (): Network => {
       address.host === 'localhost'
         ? listenLocalhost(listen, address, accept)
         : listen(address, accept),
-    connect,
+    connect: tls === undefined ? connect : lazyTlsConnect(tls),
+  }
+}
+
+const lazyTlsConnect = (tls: ClientTls): Network['connect'] => {
+  let connect: Network['connect'] | undefined
+  return async (address, open, signal) => {
+    connect ??= (await import('./tls/client.ts')).tlsConnector(tls)
+    return connect(address, open, signal)
   }
 }
 

@@ -28,6 +28,8 @@ export interface ConnectionHandler {
 export interface Connection {
   /** Peer address as `host:port`, for logs. */
   readonly peer: string
+  /** The verified certificate of a TLS client, in DER. Absent if the client presented none. */
+  readonly peerCertificate?: Uint8Array | undefined
   /**
    * Queues `parts` for sending in order. Calls `written` once the OS has accepted all of them or
    * the connection has closed. The caller must not modify the bytes until then.
@@ -59,6 +61,16 @@ export interface Listener {
   readonly port: number
   /** Stops accepting connections. Established connections stay open. */
   close(): Promise<void>
+}
+
+/** The TLS options of a client. Certificates and the key are PEM text. */
+export interface ClientTls {
+  /** The trusted certificate authorities. Defaults to those of the runtime. */
+  readonly ca?: string
+  /** The certificate chain for mutual TLS. It requires `key`. */
+  readonly cert?: string
+  readonly key?: string
+  readonly passphrase?: string
 }
 
 /** Accepts and opens connections. */

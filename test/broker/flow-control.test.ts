@@ -1,6 +1,7 @@
 // Tests when a connection pauses and resumes, using a fake socket, clock and handlers.
 import { describe, expect, it } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
+import { anonymousIdentity } from '../../src/security/identity.ts'
 import type { ConnectionHost } from '../../src/broker/kafka/connection-host.ts'
 import { KafkaConnection } from '../../src/broker/kafka/connection.ts'
 import { FrameMemory } from '../../src/broker/kafka/frame-memory.ts'
@@ -87,10 +88,15 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
       },
     },
     closed: () => undefined,
+    rejected: () => undefined,
     failed: () => void seen.failed++,
   }
   const socket = new HeldSocket()
-  const connection = new KafkaConnection(host, socket, 1, { host: 'h', port: 1 })
+  const connection = new KafkaConnection(host, socket, 1, {
+    advertised: { host: 'h', port: 1 },
+    identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
+    sasl: null,
+  })
   return {
     host,
     seen,

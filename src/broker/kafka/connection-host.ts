@@ -1,6 +1,9 @@
 // The interfaces between a connection and the broker: limits, shared memory and request paths.
 import type { Reader } from '../../base/reader.ts'
+import type { SecurityProtocol } from '../../config/security/listeners.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { Connection, Network } from '../../ports/network.ts'
+import type { Identity } from '../../security/identity.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
 import type { FrameMemory } from './frame-memory.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
@@ -16,6 +19,42 @@ export interface ConnectionLimits {
   /** Reading pauses above this many unsent response bytes, or earlier under memory pressure. */
   readonly queuedBytesMax: number
 }
+
+/** The SASL state of one connection. */
+export interface SaslExchange {
+  /** Null until the client has authenticated. */
+  readonly identity: Identity | null
+  /** Whether the next frame belongs to `handle`. The key is -1 if the frame has no header. */
+  intercepts(apiKey: number): boolean
+  /** Handles a frame without its length prefix. The view is valid only during the call. */
+  handle(frameView: Uint8Array): Promise<{ response: Uint8Array | null; close: boolean }>
+  close(): void
+}
+
+/** The limits of a connection that has not completed SASL. */
+export interface UnauthenticatedLimits {
+  readonly frames: FrameMemory
+  readonly requestBytesMax: number
+  readonly timeoutMs: number
+}
+
+/** The security state with which a connection starts. */
+export interface Admission {
+  /** On a SASL listener, this identity sends only ApiVersions. */
+  readonly identity: Identity
+  readonly sasl: { readonly session: SaslExchange; readonly limits: UnauthenticatedLimits } | null
+}
+
+/** The security of one listen address. */
+export interface ListenerPolicy {
+  readonly protocol: SecurityProtocol
+  readonly transport: Pick<Network, 'listen'>
+  /** Returns null to reject the connection. */
+  admit(connection: Connection): Admission | null
+}
+
+/** Why a connection was closed before its first authenticated request. */
+export type Rejection = 'unexpected-tls' | 'sasl-timeout' | 'sasl-oversized'
 
 /** The position of a Produce frame in a buffer. */
 export interface ProduceFrame {
@@ -34,12 +73,15 @@ export interface RequestSource {
   readonly id: number
   /** The advertised address of the connection's listener. */
   readonly advertised: RequestContext['advertised']
+  readonly identity: Identity
   readonly responses: ResponseQueue
   readonly closed: boolean
   /** Signals that a slot in `responses` was filled. */
   responseReady(): void
   /** Closes the connection after sending the completed responses. */
   closeAfterResponses(): void
+  /** Runs no further request for `delayMs`. Responses are still sent (KIP-219). */
+  throttle(delayMs: number): void
 }
 
 /** The broker services that a connection uses. */
@@ -75,6 +117,8 @@ export interface ConnectionHost {
   }
   /** Called when a connection has closed. */
   closed(connection: RequestSource & { readonly peer: string }): void
+  /** Called before a connection closes because of the listener's security protocol. */
+  rejected(identity: Identity, why: Rejection): void
   /** Called when a connection fails. `expected` means that the client caused the error. */
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void
 }

@@ -5,22 +5,31 @@
 // Reading pauses when too many requests are in flight, the client stops reading, or the log applies
 // backpressure. A malformed request or a handler exception closes only this connection. Complete
 // requests still run after the client disconnects, which acks=0 and LeaveGroup rely on.
-import { FormatError, KafkaError, UnservedError } from '../../base/errors.ts'
+//
+// On a SASL listener the session sees each frame first. A frame that it takes blocks later ones, so
+// a pipelined request runs only after the exchange has succeeded.
+import { assert } from '../../base/assert.ts'
+import { FormatError, KafkaError, OperatingError, UnservedError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { KiB } from '../../base/units.ts'
+import type { Cancel } from '../../ports/clock.ts'
 import type { Address, Connection, ConnectionHandler } from '../../ports/network.ts'
+import type { Identity } from '../../security/identity.ts'
 import type { ClientIdCache } from '../../wire/headers.ts'
 import { clientIdCache, readRequestHeader } from '../../wire/headers.ts'
 import { FrameInput } from './frame-input.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
-import type { ConnectionHost } from './connection-host.ts'
+import type { Admission, ConnectionHost, SaslExchange } from './connection-host.ts'
 import { fetchApi } from './fetch/fetch-path.ts'
 import { FIRST_PRODUCE_VERSION, produceApi } from './produce-path.ts'
 
 const PRODUCE = produceApi.key
 const FETCH = fetchApi.key
+const API_VERSIONS = 18
+/** The first two bytes of a TLS handshake. As a frame length they exceed 350 MiB. */
+const TLS_HANDSHAKE = 0x1603
 /** Bytes of a request header up to and including the client id's length. */
 const FIXED_HEADER_BYTES = 10
 const FIRST_FLEXIBLE_PRODUCE = 9
@@ -47,6 +56,11 @@ export class KafkaConnection implements ConnectionHandler {
   readonly #host: ConnectionHost
   /** The advertised address of the listener that accepted this connection. */
   readonly advertised: Address
+  #identity: Identity
+  readonly #sasl: SaslExchange | null
+  /** The time by which SASL must complete. Null once it has, and on other listeners. */
+  #authenticateByMs: number | null
+  #throttle: { readonly untilMs: number; readonly cancel: Cancel } | null = null
   readonly #connection: Connection
   readonly #input: FrameInput
   readonly responses: ResponseQueue = new ResponseQueue()
@@ -76,7 +90,15 @@ export class KafkaConnection implements ConnectionHandler {
   #frameMs: number
   readonly #onMemory = (): void => this.#memoryFreed()
 
-  constructor(host: ConnectionHost, connection: Connection, id: number, advertised: Address) {
+  constructor(
+    host: ConnectionHost,
+    connection: Connection,
+    id: number,
+    { advertised, identity, sasl }: Admission & { readonly advertised: Address },
+  ) {
+    this.#identity = identity
+    this.#sasl = sasl?.session ?? null
+    this.#authenticateByMs = sasl && host.clock.monotonicMs() + sasl.limits.timeoutMs
     this.advertised = advertised
     this.id = id
     this.#host = host
@@ -84,13 +106,24 @@ export class KafkaConnection implements ConnectionHandler {
     this.lastRequestMs = host.coarseNowMs
     this.#sentMs = host.coarseNowMs
     this.#frameMs = host.coarseNowMs
-    this.#input = new FrameInput(host.frames, host.limits.requestBytesMax, (bytes, at, end) =>
+    const { frames } = sasl?.limits ?? host
+    const { requestBytesMax } = sasl?.limits ?? host.limits
+    this.#input = new FrameInput(frames, requestBytesMax, (bytes, at, end) =>
       this.#frame(bytes, at, end),
     )
   }
 
   get closed(): boolean {
     return this.#closed
+  }
+
+  get identity(): Identity {
+    return this.#identity
+  }
+
+  /** True until the client of a SASL listener has authenticated. */
+  get awaitsSasl(): boolean {
+    return this.#authenticateByMs !== null
   }
 
   get peer(): string {
@@ -104,11 +137,16 @@ export class KafkaConnection implements ConnectionHandler {
 
   /**
    * Returns true if the connection should be closed: it was idle or read no responses for
-   * `idleMaxMs` (-1 disables this), or it stalls while holding contended memory. Called every
-   * second.
+   * `idleMaxMs` (-1 disables this), it stalls while holding contended memory, or it missed the
+   * authentication deadline. Called every second.
    */
   overdue(nowMs: number, idleMaxMs: number): boolean {
-    const { frames, responseMemory } = this.#host
+    if (this.#authenticateByMs !== null && nowMs > this.#authenticateByMs) {
+      if (!this.#ending) this.#host.rejected(this.#identity, 'sasl-timeout')
+      return true
+    }
+    if (this.#throttle !== null) this.lastRequestMs = nowMs
+    const { responseMemory } = this.#host
     const queued = this.#connection.queuedBytes
     const sent = this.#writtenBytes - queued
     if (queued === 0 || sent !== this.#sentBytes) this.#sentMs = nowMs
@@ -117,7 +155,7 @@ export class KafkaConnection implements ConnectionHandler {
     const isExempt = !this.#input.gathering || this.#host.log.pressed
     if (isExempt || this.lastRequestMs > this.#frameMs) this.#frameMs = nowMs
     if (responseMemory.underPressure && nowMs - this.#sentMs > STALLED_MS) return true
-    if (frames.starving && nowMs - this.#frameMs > FRAME_MS) return true
+    if (this.#input.memory.starving && nowMs - this.#frameMs > FRAME_MS) return true
     if (idleMaxMs <= 0) return false
     if (nowMs - this.#sentMs > idleMaxMs) return true
     return this.idle && nowMs - this.lastRequestMs > idleMaxMs
@@ -148,7 +186,11 @@ export class KafkaConnection implements ConnectionHandler {
     if (this.#closed) return
     this.#closed = true
     this.responses.clear()
-    this.#host.frames.cancel(this.#onMemory)
+    this.#sasl?.close()
+    if (this.awaitsSasl) this.#ending = true
+    this.#throttle?.cancel()
+    this.#throttle = null
+    this.#input.memory.cancel(this.#onMemory)
     this.#host.responseMemory.queued(-this.#countedBytes)
     this.#countedBytes = 0
     this.#host.closed(this)
@@ -184,6 +226,20 @@ export class KafkaConnection implements ConnectionHandler {
     if (!this.#flushing) this.#connection.end()
   }
 
+  /** Runs no further request for `delayMs`. Overlapping throttles end with the later one. */
+  throttle(delayMs: number): void {
+    if (delayMs <= 0 || this.#closed) return
+    const { clock } = this.#host
+    const untilMs = clock.monotonicMs() + delayMs
+    if (this.#throttle !== null && untilMs <= this.#throttle.untilMs) return
+    this.#throttle?.cancel()
+    const cancel = clock.after(delayMs, () => {
+      this.#throttle = null
+      this.#resume()
+    })
+    this.#throttle = { untilMs, cancel }
+  }
+
   #flush(): void {
     this.#flushing = false
     if (this.#closed) return
@@ -215,7 +271,7 @@ export class KafkaConnection implements ConnectionHandler {
   /** Returns true if the next request may be processed. */
   #canProceed(): boolean {
     const { limits, responseMemory } = this.#host
-    if (this.#muted || this.#opening || this.#ending) return false
+    if (this.#muted || this.#opening || this.#ending || this.#throttle !== null) return false
     if (!this.#closed) {
       if (this.responses.length >= limits.requestsInFlightMax) return false
       const queued = this.#connection.queuedBytes
@@ -250,7 +306,7 @@ export class KafkaConnection implements ConnectionHandler {
 
   #waitForMemory(): void {
     this.#connection.pause()
-    this.#host.frames.onFreed(this.#onMemory)
+    this.#input.memory.onFreed(this.#onMemory)
   }
 
   /** Delivers buffered frames. Returns false if one of them failed the connection. */
@@ -272,12 +328,37 @@ export class KafkaConnection implements ConnectionHandler {
   }
 
   #frame(bytes: Uint8Array, at: number, end: number): 'more' | 'stop' | 'later' {
-    if (end - at < FIXED_HEADER_BYTES) throw new FormatError('A request is shorter than its header')
+    if (this.#throttle !== null) return 'later'
     this.lastRequestMs = this.#host.coarseNowMs
-    const apiKey = ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
+    const hasHeader = end - at >= FIXED_HEADER_BYTES
+    const apiKey = hasHeader ? ((bytes[at] as number) << 8) | (bytes[at + 1] as number) : -1
+    const sasl = this.#sasl
+    if (sasl !== null) {
+      if (sasl.intercepts(apiKey)) {
+        this.#mute(this.#authenticate(sasl, bytes.subarray(at, end)))
+        return 'stop'
+      }
+      assert(!this.awaitsSasl || apiKey === API_VERSIONS, 'Only ApiVersions precedes SASL')
+    }
+    if (!hasHeader) throw new FormatError('A request is shorter than its header')
     if (apiKey !== PRODUCE) this.#request(bytes, at, end)
     else if (!this.#produce(bytes, at, end)) return 'later'
     return this.#canProceed() ? 'more' : 'stop'
+  }
+
+  /** Passes a frame to the SASL session. The first success lifts the unauthenticated limits. */
+  async #authenticate(sasl: SaslExchange, frameView: Uint8Array): Promise<void> {
+    const result = this.#closed ? null : await sasl.handle(frameView)
+    if (result === null || this.#closed) {
+      throw new OperatingError('closed', 'The connection closed during authentication')
+    }
+    if (result.response !== null) this.#fill(this.responses.take(0, 0), result.response)
+    if (result.close) return this.closeAfterResponses()
+    if (sasl.identity === null) return
+    this.#identity = sasl.identity
+    if (!this.awaitsSasl) return
+    this.#authenticateByMs = null
+    this.#input.moveTo(this.#host.frames, this.#host.limits.requestBytesMax)
   }
 
   /** Handles a Produce frame. Returns false if the frame must be redelivered later. */
@@ -330,6 +411,7 @@ export class KafkaConnection implements ConnectionHandler {
       version: apiVersion,
       clientId,
       connectionId: this.id,
+      identity: this.#identity,
       peer: this.#connection.peer,
       advertised: this.advertised,
     }
@@ -380,6 +462,11 @@ export class KafkaConnection implements ConnectionHandler {
     if (this.#closed) {
       this.#finish()
       return
+    }
+    const { refusedLength } = this.#input
+    if (refusedLength >> 16 === TLS_HANDSHAKE) this.#host.rejected(this.#identity, 'unexpected-tls')
+    else if (refusedLength > 0 && this.awaitsSasl) {
+      this.#host.rejected(this.#identity, 'sasl-oversized')
     }
     const expected = error instanceof FormatError || error instanceof KafkaError
     this.#host.failed(this, error, expected)

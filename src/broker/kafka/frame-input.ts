@@ -31,8 +31,8 @@ export type FrameCallback = (
 
 /** Assembles the frames of one connection. */
 export class FrameInput {
-  readonly #memory: FrameMemory
-  readonly #bytesMax: number
+  #memory: FrameMemory
+  #bytesMax: number
   readonly #onFrame: FrameCallback
   #buffer: Uint8Array | null = null
   #received = 0
@@ -46,11 +46,17 @@ export class FrameInput {
   #stopped = false
   /** True while waiting for frame memory. The transport should pause. */
   starved = false
+  /** The announced length that exceeded the limit, or 0. */
+  refusedLength = 0
 
   constructor(memory: FrameMemory, bytesMax: number, onFrame: FrameCallback) {
     this.#memory = memory
     this.#bytesMax = bytesMax
     this.#onFrame = onFrame
+  }
+
+  get memory(): FrameMemory {
+    return this.#memory
   }
 
   /** True if the callback has paused delivery. */
@@ -110,6 +116,17 @@ export class FrameInput {
     this.#draining = backlog
     this.#run(backlog, 0)
     this.#draining = null
+  }
+
+  /** Switches to another budget and frame limit. The input must have stopped between frames. */
+  moveTo(memory: FrameMemory, bytesMax: number): void {
+    assert(this.#buffer === null, 'The input changes its memory between frames')
+    const backlog = this.#backlog
+    this.#backlog = null
+    this.#memory.releaseBacklog(backlog?.length ?? 0)
+    this.#memory = memory
+    this.#bytesMax = bytesMax
+    if (backlog !== null) this.#addToBacklog(backlog, 0)
   }
 
   /** Releases all memory. */
@@ -242,6 +259,7 @@ export class FrameInput {
       (bytes[at + 3] as number)
     if (length < 0) throw new FormatError(`A frame has the negative length ${length}`)
     if (length > this.#bytesMax) {
+      this.refusedLength = length
       throw new FormatError(`A frame of ${length} bytes is over the limit of ${this.#bytesMax}`)
     }
     return length

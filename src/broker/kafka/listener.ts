@@ -5,15 +5,10 @@ import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
-import type {
-  Address,
-  Connection,
-  ConnectionHandler,
-  Listener,
-  Network,
-} from '../../ports/network.ts'
+import type { Address, Connection, ConnectionHandler, Listener } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import type { ConnectionHost, RequestSource } from './connection-host.ts'
+import type { Identity } from '../../security/identity.ts'
+import type { ConnectionHost, ListenerPolicy, Rejection, RequestSource } from './connection-host.ts'
 import { KafkaConnection } from './connection.ts'
 import { UnservedLog } from './unserved-log.ts'
 
@@ -114,7 +109,7 @@ export class KafkaListener implements ConnectionHost {
    * endpoints. Requests are not read until `serve` is called.
    */
   async open(
-    network: Network,
+    policies: ReadonlyMap<string, ListenerPolicy>,
     settings: Pick<BrokerSettings, 'listeners' | 'advertisedListeners'>,
     hostName: string,
   ): Promise<{ readonly address: Address; readonly endpoints: readonly NamedAddress[] }> {
@@ -123,14 +118,18 @@ export class KafkaListener implements ConnectionHost {
       const { listener, host, port } =
         settings.advertisedListeners.find((other) => other.listener === entry.listener) ?? entry
       const advertised = { host: host === '' ? hostName : host, port }
+      const policy = must(policies.get(listener), 'Every listener has a policy')
       try {
-        const bound = await network.listen(entry, (socket) => this.#accept(socket, advertised))
+        const bound = await policy.transport.listen(entry, (socket) =>
+          this.#accept(socket, advertised, policy),
+        )
         this.#listeners.push(bound)
         if (port === 0) advertised.port = bound.port
         endpoints.push({ listener, ...advertised })
       } catch (error) {
         // Earlier versions bound only the first entry, and their configurations must still start.
-        if (endpoints.length === 0 || !(error instanceof OperatingError)) throw error
+        const isOptional = endpoints.length > 0 && policy.protocol === 'PLAINTEXT'
+        if (!isOptional || !(error instanceof OperatingError)) throw error
         this.#telemetry.log('warn', 'listener not served', { listener, reason: error.message })
       }
     }
@@ -146,7 +145,7 @@ export class KafkaListener implements ConnectionHost {
     for (const connection of early) connection.resume()
   }
 
-  #accept(connection: Connection, advertised: Address): ConnectionHandler {
+  #accept(connection: Connection, advertised: Address, policy: ListenerPolicy): ConnectionHandler {
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const fromIp = this.#perIp.get(ip) ?? 0
     const full = this.#connections.size >= this.#acceptLimits.connectionsMax
@@ -156,8 +155,16 @@ export class KafkaListener implements ConnectionHost {
       connection.destroy()
       return refused
     }
+    const admission = policy.admit(connection)
+    if (admission === null) {
+      connection.destroy()
+      return refused
+    }
     this.#perIp.set(ip, fromIp + 1)
-    const accepted = new KafkaConnection(this, connection, this.#nextId++, advertised)
+    const accepted = new KafkaConnection(this, connection, this.#nextId++, {
+      ...admission,
+      advertised,
+    })
     if (this.#early !== null) {
       this.#early.set(accepted.id, connection)
       connection.pause()
@@ -189,6 +196,10 @@ export class KafkaListener implements ConnectionHost {
     const left = (this.#perIp.get(ip) ?? 1) - 1
     if (left > 0) this.#perIp.set(ip, left)
     else this.#perIp.delete(ip)
+  }
+
+  rejected({ listener, host }: Identity, why: Rejection): void {
+    this.#telemetry.log('debug', 'connection rejected', { listener, host, why })
   }
 
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void {

@@ -1,4 +1,5 @@
 // Calls a handler as a connection would. Requests and responses pass through the wire format.
+import { anonymousIdentity } from '../../../src/security/identity.ts'
 import type { Handler } from '../../../src/broker/handlers/shared/handler.ts'
 import { decodeBytes, encodeBytes } from '../../wire/support.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
@@ -26,6 +27,7 @@ export const api =
       version,
       clientId: 'client',
       connectionId: 1,
+      identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
       peer: '127.0.0.1:50000',
       advertised: { host: 'localhost', port: 9092 },
     }

@@ -1,5 +1,6 @@
 // Test support for handlers. Requests and responses pass through the wire format, which catches
 // fields that a version cannot carry.
+import { anonymousIdentity } from '../../../src/security/identity.ts'
 import type { Handler, RequestContext } from '../../../src/broker/handlers/shared/handler.ts'
 import { controllerPolicy } from '../../../src/broker/metadata/config-view.ts'
 import { Controller } from '../../../src/cluster/controller.ts'
@@ -42,6 +43,7 @@ export const ask = async <Q, R>(
     version,
     clientId: 'test',
     connectionId: 1,
+    identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
     peer: '127.0.0.1:5000',
     advertised,
   }

@@ -1,5 +1,6 @@
 // The signature of a Kafka API handler. A handler maps a decoded request to a response body. The
 // connection and the dispatcher do the decoding, ordering, backpressure and encoding.
+import type { Identity } from '../../../security/identity.ts'
 
 /** Header and connection details of a request. */
 export interface RequestContext {
@@ -9,6 +10,8 @@ export interface RequestContext {
   readonly clientId: string
   /** Unique within this process. */
   readonly connectionId: number
+  /** The same object until the client authenticates again. */
+  readonly identity: Identity
   /** Peer address as host:port. */
   readonly peer: string
   /** This broker's advertised address on the request's listener. */
