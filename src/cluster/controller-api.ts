@@ -10,6 +10,10 @@ import type { FeatureUpdate } from './decide/features.ts'
 import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
 import type { BrokerIdentity, Outcome } from './decision.ts'
 import type { BrokerDetails } from './records.ts'
+import type { Acl, AclFilter, RoleChange } from '../security/acl/acl.ts'
+import type { DeletedAcls } from './security/acls.ts'
+import type { QuotaChange } from './security/quotas.ts'
+import type { CredentialChange, StoredToken } from './security/security-records.ts'
 
 /** Changes to the cluster metadata. Each method resolves once its change is committed. */
 export interface ControllerApi {
@@ -42,6 +46,13 @@ export interface ControllerApi {
   replaceBroker(ids: { readonly from: number; readonly to: number }): Promise<readonly Move[]>
   rebalance(validateOnly: boolean): Promise<readonly Move[]>
   updateFeatures(updates: readonly FeatureUpdate[], validateOnly: boolean): Promise<null>
+  createAcls(acls: readonly Acl[]): Promise<readonly Outcome[]>
+  deleteAcls(filters: readonly AclFilter[]): Promise<readonly DeletedAcls[]>
+  alterRoles(changes: readonly RoleChange[]): Promise<readonly Outcome[]>
+  alterQuotas(changes: readonly QuotaChange[], validateOnly: boolean): Promise<readonly Outcome[]>
+  alterCredentials(changes: readonly CredentialChange[]): Promise<readonly Outcome[]>
+  putToken(token: StoredToken): Promise<Outcome>
+  removeTokens(tokenIds: readonly string[]): Promise<null>
 }
 
 const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
@@ -66,6 +77,13 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   replaceBroker: true,
   rebalance: true,
   updateFeatures: true,
+  createAcls: true,
+  deleteAcls: true,
+  alterRoles: true,
+  alterQuotas: true,
+  alterCredentials: true,
+  putToken: true,
+  removeTokens: true,
 }
 
 /** The names of all methods of ControllerApi. */

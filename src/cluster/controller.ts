@@ -22,7 +22,7 @@ import type { FeatureUpdate } from './decide/features.ts'
 import { reassign, setReplicationFactor } from './decide/assignments.ts'
 import { drainBroker, removeBroker, replaceBroker } from './decide/decommission.ts'
 import { acceptLoss, electLeaders } from './decide/elections.ts'
-import { updateFeatures } from './decide/features.ts'
+import { updateFeatures, withSecurityLevel } from './decide/features.ts'
 import { rebalance } from './decide/rebalance.ts'
 import { Reconciler } from './decide/reconciler.ts'
 import type { CreatedTopic, NewPartitions, NewTopic, TopicReference } from './decide/topics.ts'
@@ -39,6 +39,13 @@ import { applyEntry } from './image-apply.ts'
 import type { ClusterImage } from './image.ts'
 import type { BrokerDetails } from './records.ts'
 import { encodeEntry } from './records.ts'
+import type { Acl, AclFilter, RoleChange } from '../security/acl/acl.ts'
+import type { DeletedAcls } from './security/acls.ts'
+import { alterRoles, createAcls, deleteAcls } from './security/acls.ts'
+import type { QuotaChange } from './security/quotas.ts'
+import { alterQuotas } from './security/quotas.ts'
+import { alterCredentials, putToken, removeTokens } from './security/credentials.ts'
+import type { CredentialChange, StoredToken } from './security/security-records.ts'
 
 /** The controller's interface to the replicated metadata log. */
 export interface ControllerLog {
@@ -261,6 +268,40 @@ export class Controller implements ControllerApi {
 
   allocateProducerIds(broker: BrokerIdentity): Promise<ProducerIdBlock> {
     return this.#decide((image) => brokers.allocateProducerIds(image, broker))
+  }
+
+  createAcls(acls: readonly Acl[]): Promise<readonly Outcome[]> {
+    return this.#decideSecurity((image) => createAcls(image, acls))
+  }
+
+  deleteAcls(filters: readonly AclFilter[]): Promise<readonly DeletedAcls[]> {
+    return this.#decideSecurity((image) => deleteAcls(image, filters))
+  }
+
+  alterRoles(changes: readonly RoleChange[]): Promise<readonly Outcome[]> {
+    return this.#decideSecurity((image) => alterRoles(image, changes))
+  }
+
+  alterQuotas(changes: readonly QuotaChange[], validateOnly: boolean): Promise<readonly Outcome[]> {
+    return this.#decideSecurity((image) => alterQuotas(image, changes, validateOnly))
+  }
+
+  alterCredentials(changes: readonly CredentialChange[]): Promise<readonly Outcome[]> {
+    return this.#decideSecurity((image) => alterCredentials(image, changes))
+  }
+
+  putToken(token: StoredToken): Promise<Outcome> {
+    return this.#decideSecurity((image) => putToken(image, token))
+  }
+
+  removeTokens(tokenIds: readonly string[]): Promise<null> {
+    return this.#decideSecurity((image) => removeTokens(image, tokenIds))
+  }
+
+  #decideSecurity<Result>(decide: (image: ClusterImage) => Decision<Result>): Promise<Result> {
+    return this.#decide((image) =>
+      withSecurityLevel(image, decide(image), this.#policy.cluster().finalizesFeatures),
+    )
   }
 
   async #decide<Result>(decide: (image: ClusterImage) => Decision<Result>): Promise<Result> {

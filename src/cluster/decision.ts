@@ -109,3 +109,8 @@ export const chunked = (
   }
   return entries
 }
+
+/** Puts records that must apply together into one entry. Returns no entry if there are none. */
+export const atomic = (
+  records: readonly MetadataRecord[],
+): readonly (readonly MetadataRecord[])[] => (records.length === 0 ? [] : [records])

@@ -10,6 +10,8 @@ import { afterAssign, afterOpenEpoch, afterSettle, partitionImage } from './part
 import type { MapDraft } from './persistent-map.ts'
 import { PersistentMap } from './persistent-map.ts'
 import type { MetadataRecord } from './records.ts'
+import type { SecurityImage } from './security/security-image.ts'
+import { applySecurity } from './security/security-image.ts'
 import { collisionKey } from './topic-name.ts'
 
 type RecordOf<K extends MetadataRecord['kind']> = Extract<MetadataRecord, { kind: K }>
@@ -41,6 +43,7 @@ class ImageDraft {
   readonly #brokers: MapDraft<number, BrokerImage>
   readonly #brokerConfigs: MapDraft<string, ConfigMap>
   readonly #features: MapDraft<string, number>
+  #security: SecurityImage
   #clusterId: string
   #format: number
   #nextProducerId: number
@@ -54,6 +57,7 @@ class ImageDraft {
     this.#brokers = state.brokers.draft()
     this.#brokerConfigs = state.brokerConfigs.draft()
     this.#features = state.features.draft()
+    this.#security = state.security
     this.#clusterId = state.clusterId
     this.#format = state.format
     this.#nextProducerId = state.nextProducerId
@@ -75,6 +79,7 @@ class ImageDraft {
       brokerConfigs: this.#brokerConfigs.freeze(),
       nextProducerId: this.#nextProducerId,
       features: this.#features.freeze(),
+      security: this.#security,
     })
   }
 
@@ -114,6 +119,9 @@ class ImageDraft {
       case 'feature':
         if (record.level === 0) this.#features.delete(record.name)
         else this.#features.set(record.name, record.level)
+        return
+      default:
+        this.#security = applySecurity(this.#security, record)
     }
   }
 

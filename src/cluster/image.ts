@@ -3,6 +3,8 @@
 // settings without interpreting them, and contains no Raft or local storage state.
 import { PersistentMap } from './persistent-map.ts'
 import type { BrokerDetails, Endpoint, PartitionState } from './records.ts'
+import type { SecurityImage } from './security/security-image.ts'
+import { NO_SECURITY } from './security/security-image.ts'
 
 /** The position of an image in the metadata log. */
 export interface LogPosition {
@@ -79,6 +81,7 @@ export interface ImageState {
   readonly brokerConfigs: PersistentMap<string, ConfigMap>
   readonly nextProducerId: number
   readonly features: PersistentMap<string, number>
+  readonly security: SecurityImage
 }
 
 const sortedNames = new WeakMap<PersistentMap<string, string>, readonly string[]>()
@@ -106,6 +109,7 @@ export class ClusterImage {
       brokerConfigs: PersistentMap.empty(),
       nextProducerId: 0,
       features: PersistentMap.empty(),
+      security: NO_SECURITY,
     })
   }
 
@@ -121,6 +125,10 @@ export class ClusterImage {
   /** Term of the last applied entry (Kafka's metadata epoch). */
   get epoch(): number {
     return this.state.position.term
+  }
+
+  get security(): SecurityImage {
+    return this.state.security
   }
 
   get topicCount(): number {

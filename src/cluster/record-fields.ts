@@ -4,6 +4,22 @@ import { FormatError } from '../base/errors.ts'
 import type { Reader } from '../base/reader.ts'
 import type { Writer } from '../base/writer.ts'
 
+/** Encodes one kind of record. */
+export interface Codec<R> {
+  readonly tag: number
+  /** The newest version. */
+  readonly version: number
+  /** The oldest version that can express `record`. Defaults to `version`. */
+  readonly versionOf?: (record: R) => number
+  readonly write: (writer: Writer, record: R, version: number) => void
+  readonly read: (reader: Reader, version: number) => R
+}
+
+/** One codec for each kind of a union of records. */
+export type Codecs<R extends { readonly kind: string }> = {
+  readonly [K in R['kind']]: Codec<Extract<R, { kind: K }>>
+}
+
 const utf8 = new TextEncoder()
 
 /** Writes a string as a uvarint byte length followed by UTF-8. */

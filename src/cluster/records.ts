@@ -9,6 +9,7 @@ import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
 import type { Address } from '../ports/network.ts'
+import type { Codec, Codecs } from './record-fields.ts'
 import {
   readIds,
   readList,
@@ -21,6 +22,8 @@ import {
   writeOptional,
   writeText,
 } from './record-fields.ts'
+import type { SecurityRecord } from './security/security-records.ts'
+import { SECURITY_CODECS } from './security/security-records.ts'
 
 /** The address that clients use for one of a broker's listeners. */
 export interface Endpoint {
@@ -94,6 +97,7 @@ export type ConfigOwner = 'topic' | 'broker'
 
 /** One change to the metadata. */
 export type MetadataRecord =
+  | SecurityRecord
   | { readonly kind: 'cluster'; readonly clusterId: string; readonly format: number }
   | {
       /** Registers a broker process with a higher epoch. The broker starts fenced. */
@@ -162,16 +166,6 @@ export type MetadataRecord =
 
 type Kind = MetadataRecord['kind']
 type RecordOf<K extends Kind> = Extract<MetadataRecord, { kind: K }>
-
-interface Codec<R> {
-  readonly tag: number
-  /** The newest version. */
-  readonly version: number
-  /** The oldest version that can express `record`. Defaults to `version`. */
-  readonly versionOf?: (record: R) => number
-  readonly write: (writer: Writer, record: R, version: number) => void
-  readonly read: (reader: Reader, version: number) => R
-}
 
 /** Whether two lists hold the same ids in the same order. */
 export const sameIds = (a: readonly number[], b: readonly number[]): boolean =>
@@ -381,7 +375,8 @@ const configCodec: Codec<RecordOf<'config'>> = {
   },
 }
 
-const codecs: { readonly [K in Kind]: Codec<RecordOf<K>> } = {
+const codecs: Codecs<MetadataRecord> = {
+  ...SECURITY_CODECS,
   cluster: {
     tag: 1,
     version: 0,

@@ -5,10 +5,12 @@
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
-import type { ClusterImage, ConfigMap, TopicImage } from './image.ts'
+import type { ConfigMap, TopicImage } from './image.ts'
+import { ClusterImage } from './image.ts'
 import { imageOf } from './image-apply.ts'
 import type { ConfigOwner, MetadataRecord } from './records.ts'
 import { readRecord, writeRecord } from './records.ts'
+import { NO_SECURITY, securityRecords } from './security/security-image.ts'
 
 /** "STMD": Stratalog metadata. */
 const MAGIC = 0x53544d44
@@ -59,6 +61,7 @@ export const imageRecords = function* (image: ClusterImage): Generator<MetadataR
   if (state.nextProducerId > 0) {
     yield { kind: 'producerIds', brokerId: -1, brokerEpoch: -1, next: state.nextProducerId }
   }
+  yield* securityRecords(state.security)
   for (const name of image.topicNames()) {
     const topic = image.topicByName(name)
     if (topic !== undefined) yield* topicRecords(topic)
@@ -81,6 +84,16 @@ export const encodeSnapshot = (image: ClusterImage): Uint8Array => {
   }
   writer.patchUint32(countAt, count)
   return writer.copy()
+}
+
+/**
+ * Encodes an image for a bucket, without credentials and tokens. Every gateway reads the bucket,
+ * and a SCRAM credential lets its reader guess the password offline and pose as a broker.
+ */
+export const encodeBucketSnapshot = (image: ClusterImage): Uint8Array => {
+  const { acls, roleMembers, quotas } = image.security
+  const security = { ...NO_SECURITY, acls, roleMembers, quotas }
+  return encodeSnapshot(new ClusterImage({ ...image.state, security }))
 }
 
 /** Decodes an image. Throws FormatError unless `bytes` is exactly one snapshot. */

@@ -1,7 +1,8 @@
 // DescribeReplicas returns the state of this broker's replicas and, on request, its metadata. It
-// contacts no other broker, so it works during any outage. Settings are left out because they may
-// hold secrets. This is Stratalog's own API and is not advertised.
+// contacts no other broker, so it works during any outage. Settings and security metadata are left
+// out because they hold secrets. This is Stratalog's own API and is not advertised.
 import { encodeEntry } from '../../cluster/records.ts'
+import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { imageRecords } from '../../cluster/snapshot.ts'
 import { describeReplicasRequest, describeReplicasResponse } from '../../wire/cluster-admin.ts'
 import type { Api } from './shared/api.ts'
@@ -31,7 +32,9 @@ export const describeReplicasApi: Api = defineApi({
       }
       const replicas = [...partitions.status(), ...broken]
       if (!includeMetadata) return { replicas }
-      const records = [...imageRecords(image())].filter(({ kind }) => kind !== 'config')
+      const records = [...imageRecords(image())].filter(
+        (record) => record.kind !== 'config' && !isSecurityRecord(record),
+      )
       const topics = [...image().allTopics()].map(({ id, configs }) => {
         const { replicationMode, minInsyncReplicas, ackAfter } = settings.topic(configs)
         return { topicId: id, replicationMode, minInsyncReplicas, ackAfter }

@@ -8,10 +8,12 @@
 //   read snapshot ▶ take over bucket ▶ partitions ▶ metadata ▶ offsets ▶ mark directory clean
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
+import { SECURITY_FEATURE } from '../../cluster/decide/features.ts'
 import { PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
+import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { decodeSnapshot, imageRecords } from '../../cluster/snapshot.ts'
 import type { Settings } from '../../config/settings.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -237,6 +239,13 @@ async function writeMetadata(
     }
     const next = restoredRecord(record, ids, found, nodeId)
     if (next !== null) records.push(next)
+  }
+  if (records.some(isSecurityRecord)) {
+    records.unshift(SECURITY_FEATURE)
+    warn(
+      'ACLs, roles and quotas are restored. A bucket holds no SCRAM users or delegation tokens: ' +
+        'create them again',
+    )
   }
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)

@@ -7,7 +7,7 @@
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
-import { encodeSnapshot } from '../../cluster/snapshot.ts'
+import { encodeBucketSnapshot } from '../../cluster/snapshot.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import { partitionFor } from '../../group/hash.ts'
 import { decodeRecord } from '../../group/records.ts'
@@ -79,11 +79,13 @@ export class Snapshots {
     this.scheduleSoon()
   }
 
-  /** Schedules a snapshot if a topic or setting has changed. A restore ignores leaders. */
-  applied({ before, removedTopics, topicConfigs, brokerConfigs, partitions }: ImageDelta): void {
+  /** Schedules a snapshot if topics, settings or security changed. A restore ignores leaders. */
+  applied(delta: ImageDelta): void {
+    const { before, image, removedTopics, topicConfigs, brokerConfigs, partitions } = delta
     const isChanged =
       removedTopics.length + topicConfigs.length > 0 ||
       brokerConfigs ||
+      image.security !== before.security ||
       partitions.some(({ topicId, index }) => before.partition(topicId, index) === undefined)
     if (isChanged) this.scheduleSoon()
   }
@@ -194,7 +196,7 @@ export class Snapshots {
     const collected = await coordinators.collect()
     const earlier = await this.#unavailable(collected, store)
     const groups = [...earlier, ...collected.flatMap((records) => records ?? [])]
-    return { clusterId, metadata: encodeSnapshot(member.image()), groups }
+    return { clusterId, metadata: encodeBucketSnapshot(member.image()), groups }
   }
 
   /**

@@ -10,6 +10,7 @@ import {
   decodeLogHeader,
 } from '../../cluster/raft/raft-format.ts'
 import type { BatchHeader, LogHeader } from '../../cluster/raft/raft-format.ts'
+import { redactRecord } from '../../cluster/security/security-records.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { decodeMembership } from '../../raft/membership.ts'
 import type { Entry } from '../../raft/messages.ts'
@@ -120,7 +121,9 @@ async function entryRow(entry: Entry): Promise<DumpRow> {
   const row = { what: 'entry', index, term, kind, bytes: data.length }
   if (kind === 'empty') return row
   const content = await tryDecode((): object =>
-    kind === 'data' ? { records: decodeEntry(data) } : { members: decodeMembership(data) },
+    kind === 'data'
+      ? { records: decodeEntry(data).map(redactRecord) }
+      : { members: decodeMembership(data) },
   )
   // The checksum matched, so an undecodable entry comes from a newer version.
   return isDamage(content) ? { ...row, unknown: content.message } : { ...row, ...content }

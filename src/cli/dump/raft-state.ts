@@ -1,6 +1,7 @@
 // Decodes `raft/state`, which holds two copies of the term and vote, and the metadata snapshots
 // `raft/S-T.snap`. Like the broker, it loads a whole snapshot into memory, up to
 // SNAPSHOT_BYTES_MAX.
+import { redactRecord } from '../../cluster/security/security-records.ts'
 import { imageRecords, decodeSnapshot as decodeImage } from '../../cluster/snapshot.ts'
 import {
   SNAPSHOT_BYTES_MAX,
@@ -73,7 +74,7 @@ async function* dumpSnapshot(crc: Crypto['crc32c'], path: string): AsyncGenerato
       yield damageRow(window.size - data.length, window.size, image.message)
       return
     }
-    for (const record of imageRecords(image)) yield { what: 'record', ...record }
+    for (const record of imageRecords(image)) yield { what: 'record', ...redactRecord(record) }
   } finally {
     await window.close()
   }

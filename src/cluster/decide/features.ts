@@ -9,9 +9,16 @@ import { chunked } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
 import type { FeatureRange, MetadataRecord } from '../records.ts'
 
-/** The features of this build. Level 1 of `stratalog.version` is replication by epochs. */
+/** Finalizes the level that security records need. */
+export const SECURITY_FEATURE: MetadataRecord & FeatureUpdate = {
+  kind: 'feature',
+  name: STRATALOG_FEATURE,
+  level: 2,
+}
+
+/** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
-  { name: STRATALOG_FEATURE, min: 1, max: 1 },
+  { name: STRATALOG_FEATURE, min: 1, max: 2 },
 ]
 
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>
@@ -87,4 +94,26 @@ export const updateFeatures = (
     throw new KafkaError(ErrorCode.INVALID_UPDATE_VERSION, `No feature was updated: ${fault}.`)
   }
   return { entries: validateOnly ? [] : chunked(upgradeRecords(image, distinct)), result: null }
+}
+
+/**
+ * Makes a decision with security records finalize their level first, so that older brokers cannot
+ * join. Throws UNSUPPORTED_VERSION if a registered broker could not read the records, or if the
+ * operator finalizes levels by hand and has not done so.
+ */
+export const withSecurityLevel = <Result>(
+  image: ClusterImage,
+  { entries, result }: Decision<Result>,
+  finalizesFeatures: boolean,
+): Decision<Result> => {
+  const { name, level } = SECURITY_FEATURE
+  const isFinalized = (image.state.features.get(name) ?? 0) >= level
+  if (entries.length === 0 || isFinalized) return { entries, result }
+  // A broker that has never joined a cluster registers no features. It runs this code itself.
+  const brokers = image.brokers()
+  const isAlone = brokers.length <= 1 && brokers.every(({ features }) => features.length === 0)
+  const manual = finalizesFeatures ? null : `finalize ${name} ${level} first`
+  const fault = isAlone ? null : (updateFault(image, SECURITY_FEATURE) ?? manual)
+  if (fault === null) return { entries: [[SECURITY_FEATURE], ...entries], result }
+  throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `Cannot store security metadata: ${fault}.`)
 }
