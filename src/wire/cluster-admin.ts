@@ -1,6 +1,12 @@
 // Stratalog's own APIs on the Kafka listener. The `cluster` commands use them where Kafka has no
 // API. They have Kafka's framing and headers, and keys far above Kafka's. ApiVersions omits them,
 // because some clients fail on unknown keys. Add new fields as tagged fields.
+import {
+  alterRolesRequest,
+  alterRolesResponse,
+  describeRolesRequest,
+  describeRolesResponse,
+} from './roles.ts'
 import type { Field, Schema } from './schema.ts'
 
 /** A broker serves these APIs if ApiVersions lists this among its supported features. */
@@ -173,4 +179,6 @@ export const alterClusterResponse: Schema<AlterClusterResponse> = {
 export const ownMessages: readonly (readonly [string, Schema<unknown>, Schema<unknown>])[] = [
   ['DescribeReplicas', describeReplicasRequest, describeReplicasResponse],
   ['AlterCluster', alterClusterRequest, alterClusterResponse],
+  ['DescribeRoles', describeRolesRequest, describeRolesResponse],
+  ['AlterRoles', alterRolesRequest, alterRolesResponse],
 ]

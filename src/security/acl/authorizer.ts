@@ -1,0 +1,226 @@
+// Decides whether a principal may perform an operation, by the rules of Kafka's StandardAuthorizer:
+//
+//   1. A super user may do everything.
+//   2. A matching deny refuses.
+//   3. A matching allow permits.
+//   4. `allow.everyone.if.no.acl.found` decides for a resource that no ACL covers.
+//   5. Everything else is refused.
+//
+// An ACL matches the principal itself, `User:*` and the principal's roles. The authorizer reads the
+// current rules before each decision, so it needs no notification of changes.
+import type { Identity } from '../identity.ts'
+import type { Rule, RulesByPrincipal } from './acl-index.ts'
+import { AclIndex, EVERY_OPERATION } from './acl-index.ts'
+import type { Acl } from './acl.ts'
+import {
+  Operation,
+  PatternType,
+  Permission,
+  ResourceType,
+  ROLE_PREFIX,
+  WILDCARD,
+  WILDCARD_PRINCIPAL,
+} from './acl.ts'
+import { canonicalHost } from './hosts.ts'
+
+/** The authorization settings. */
+export interface AccessPolicy {
+  /** If false, everything is allowed. */
+  readonly isEnabled: boolean
+  readonly superUsers: readonly string[]
+  /** `allow.everyone.if.no.acl.found` */
+  readonly allowsIfNoAcl: boolean
+}
+
+/** The policy without an authorizer. */
+export const NO_POLICY: AccessPolicy = { isEnabled: false, superUsers: [], allowsIfNoAcl: false }
+
+/** An immutable collection of distinct values. An array or a Map will do. */
+export interface RuleTable<Value> {
+  values(): Iterable<Value>
+  /** With these two methods, a change updates the index instead of rebuilding it. */
+  keysChangedSince?(before: RuleTable<Value>): readonly string[]
+  get?(key: string): Value | undefined
+}
+
+/** A principal's membership in a role. `role` has no `Role:` prefix. */
+export interface Membership {
+  readonly role: string
+  readonly principal: string
+}
+
+/** ACLs and roles. A table must be replaced when its content changes. */
+export interface AccessRules {
+  readonly acls: RuleTable<Acl>
+  readonly roleMembers: RuleTable<Membership>
+}
+
+/** No ACLs and no roles. */
+export const NO_RULES: AccessRules = { acls: [], roleMembers: [] }
+
+/** The part of an identity that ACLs match. */
+export type Subject = Pick<Identity, 'principal' | 'host'>
+
+const bitsOf = (...names: (keyof typeof Operation)[]): number =>
+  names.reduce((bits, name) => bits | (1 << Operation[name]), 0)
+
+const CONFIGURABLE = bitsOf('DESCRIBE', 'DESCRIBE_CONFIGS', 'ALTER_CONFIGS')
+
+/** The operations that apply to each resource type, as bit sets (KIP-430). */
+const APPLICABLE: ReadonlyMap<number, number> = new Map([
+  [ResourceType.TOPIC, CONFIGURABLE | bitsOf('READ', 'WRITE', 'CREATE', 'DELETE', 'ALTER')],
+  [ResourceType.GROUP, CONFIGURABLE | bitsOf('READ', 'DELETE')],
+  [
+    ResourceType.CLUSTER,
+    CONFIGURABLE | bitsOf('CREATE', 'ALTER', 'CLUSTER_ACTION', 'IDEMPOTENT_WRITE'),
+  ],
+  [ResourceType.TRANSACTIONAL_ID, bitsOf('DESCRIBE', 'WRITE', 'TWO_PHASE_COMMIT')],
+  [ResourceType.DELEGATION_TOKEN, bitsOf('DESCRIBE')],
+  [ResourceType.USER, bitsOf('CREATE_TOKENS', 'DESCRIBE_TOKENS')],
+])
+
+/** Returns the bit set of the operations that apply to a resource type. */
+export const applicableOperations = (resourceType: number): number =>
+  APPLICABLE.get(resourceType) ?? 0
+
+/** Kafka probes this name first when it asks for any resource of a type. */
+const PROBE_NAME = 'hardcode'
+
+/** Returns the values to remove and to add, in that order, to get from one table to the other. */
+function difference<Value>(
+  before: RuleTable<Value>,
+  after: RuleTable<Value>,
+): readonly [Iterable<Value>, Iterable<Value>] {
+  if (before === after) return [[], []]
+  const keys = before.keysChangedSince === undefined ? undefined : after.keysChangedSince?.(before)
+  if (keys === undefined) return [before.values(), after.values()]
+  const valuesIn = (table: RuleTable<Value>): Value[] =>
+    keys.map((key) => table.get?.(key)).filter((value) => value !== undefined)
+  return [valuesIn(before), valuesIn(after)]
+}
+
+const denies = ({ acl, operations }: Rule, operation: number): boolean =>
+  acl.permission !== Permission.ALLOW && (operations & (1 << operation)) !== 0
+
+/** Evaluates ACLs. It neither logs nor audits: see `Guard`. */
+export class Authorizer {
+  readonly isEnabled: boolean
+  readonly policy: AccessPolicy
+  readonly #current: () => AccessRules
+  readonly #indexes = new Map<number, AclIndex>()
+  /** The role principals of each member. */
+  readonly #roles = new Map<string, Set<string>>()
+  #rules = NO_RULES
+  #version = 0
+
+  constructor(policy: AccessPolicy, current: () => AccessRules) {
+    this.isEnabled = policy.isEnabled
+    this.policy = policy
+    this.#current = current
+  }
+
+  /** Rises whenever an ACL or a role changes. A cached decision is valid for one version. */
+  get version(): number {
+    this.#refresh()
+    return this.#version
+  }
+
+  isSuperUser(principal: string): boolean {
+    return this.policy.superUsers.includes(principal)
+  }
+
+  allows(subject: Subject, operation: number, resourceType: number, name: string): boolean {
+    return (this.#allowed(subject, resourceType, name) & (1 << operation)) !== 0
+  }
+
+  /** Returns the bit set of the operations that are allowed on a resource (KIP-430). */
+  operations(subject: Subject, resourceType: number, name: string): number {
+    return this.#allowed(subject, resourceType, name) & applicableOperations(resourceType)
+  }
+
+  /** Whether the operation is allowed on at least one resource of a type (KIP-679). */
+  allowsAny(subject: Subject, operation: number, resourceType: number): boolean {
+    if (this.allows(subject, operation, resourceType, PROBE_NAME)) return true
+    const index = this.#indexOf(resourceType)
+    return this.#matching(subject, [index.all]).some(({ acl }) => {
+      if (acl.permission !== Permission.ALLOW) return false
+      // As in Kafka, implied operations do not count here.
+      if (acl.operation !== operation && acl.operation !== Operation.ALL) return false
+      const name = acl.resourceName
+      const isPrefix = acl.patternType === PatternType.PREFIXED
+      const wider =
+        isPrefix || name === WILDCARD
+          ? index.prefixesOf(isPrefix ? name : '')
+          : index.covering(name)
+      return !this.#matching(subject, wider).some((rule) => denies(rule, operation))
+    })
+  }
+
+  /** Returns an ACL that denies the operation, or null. */
+  denyingAcl(subject: Subject, operation: number, resourceType: number, name: string): Acl | null {
+    this.#refresh()
+    const rules = this.#matching(subject, this.#indexOf(resourceType).covering(name))
+    return rules.find((rule) => denies(rule, operation))?.acl ?? null
+  }
+
+  #allowed(subject: Subject, resourceType: number, name: string): number {
+    if (!this.isEnabled || this.isSuperUser(subject.principal)) return EVERY_OPERATION
+    this.#refresh()
+    const patterns = this.#indexOf(resourceType).covering(name)
+    if (patterns.length === 0) return this.policy.allowsIfNoAcl ? EVERY_OPERATION : 0
+    let allowed = 0
+    let denied = 0
+    for (const { acl, operations } of this.#matching(subject, patterns)) {
+      if (acl.permission === Permission.ALLOW) allowed |= operations
+      else denied |= operations
+    }
+    return allowed & ~denied
+  }
+
+  /** Returns the rules that match the subject's principal and host. */
+  #matching(subject: Subject, patterns: readonly RulesByPrincipal[]): Rule[] {
+    const roles = this.#roles.get(subject.principal) ?? []
+    const found: Rule[] = []
+    let host: string | null = null
+    for (const principal of [subject.principal, WILDCARD_PRINCIPAL, ...roles]) {
+      for (const rules of patterns) {
+        for (const rule of rules.get(principal)?.values() ?? []) {
+          if (rule.host !== WILDCARD) host ??= canonicalHost(subject.host)
+          if (rule.host === WILDCARD || rule.host === host) found.push(rule)
+        }
+      }
+    }
+    return found
+  }
+
+  #indexOf(resourceType: number): AclIndex {
+    const index = this.#indexes.get(resourceType) ?? new AclIndex()
+    this.#indexes.set(resourceType, index)
+    return index
+  }
+
+  #refresh(): void {
+    const { acls, roleMembers } = this.#current()
+    if (acls !== this.#rules.acls || roleMembers !== this.#rules.roleMembers) {
+      this.#apply({ acls, roleMembers })
+    }
+  }
+
+  #apply(rules: AccessRules): void {
+    const [removed, added] = difference(this.#rules.acls, rules.acls)
+    for (const acl of removed) this.#indexOf(acl.resourceType).remove(acl)
+    for (const acl of added) this.#indexOf(acl.resourceType).add(acl)
+    const [left, joined] = difference(this.#rules.roleMembers, rules.roleMembers)
+    for (const { role, principal } of left) {
+      const roles = this.#roles.get(principal)
+      roles?.delete(ROLE_PREFIX + role)
+      if (roles?.size === 0) this.#roles.delete(principal)
+    }
+    for (const { role, principal } of joined) {
+      const roles = this.#roles.get(principal) ?? new Set<string>()
+      this.#roles.set(principal, roles.add(ROLE_PREFIX + role))
+    }
+    this.#rules = rules
+    this.#version++
+  }
+}

@@ -1,0 +1,103 @@
+// Logs refused operations with the command that would allow them. Clients retry and choose the
+// resource names, so each denial is logged once a minute and the total is capped.
+import type { Clock } from '../../ports/clock.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { Identity } from '../identity.ts'
+import { Operation, ResourceType, WILDCARD, WILDCARD_PRINCIPAL } from './acl.ts'
+import type { Authorizer } from './authorizer.ts'
+import { aclText, nameOf, resourceText } from './names.ts'
+
+const WINDOW_MS = 60_000
+/** Maximum lines per window. */
+export const DENIAL_LINES_MAX = 100
+/** Maximum lines per principal and window, so that one client cannot hide the others. */
+export const PRINCIPAL_LINES_MAX = 10
+const NAME_LENGTH_MAX = 255
+
+const RESOURCE_FLAGS: ReadonlyMap<number, string> = new Map([
+  [ResourceType.TOPIC, '--topic'],
+  [ResourceType.GROUP, '--group'],
+  [ResourceType.TRANSACTIONAL_ID, '--transactional-id'],
+  [ResourceType.DELEGATION_TOKEN, '--delegation-token'],
+  [ResourceType.USER, '--user-principal'],
+])
+
+/** An operation on a resource. */
+export interface Attempt {
+  readonly operation: number
+  readonly resourceType: number
+  readonly name: string
+}
+
+/** Shortens a name that a client chose. */
+export const shortened = (name: string): string =>
+  name.length > NAME_LENGTH_MAX ? `${name.substring(0, NAME_LENGTH_MAX)}…` : name
+
+/**
+ * Operators paste the command into a shell, and the client chose the name. A name that could run
+ * code, read as a flag or widen the grant is therefore replaced by the placeholder.
+ */
+function argument(text: string, placeholder: string): string {
+  if (text === WILDCARD || text === WILDCARD_PRINCIPAL) return placeholder
+  if (text.length > NAME_LENGTH_MAX) return placeholder
+  if (/^[\w.][\w.:@/=,+-]*$/.test(text)) return text
+  return /^[\p{L}\w.][\p{L}\w.:@/=,+ -]*$/u.test(text) ? `'${text}'` : placeholder
+}
+
+/** Returns the command that allows an operation. */
+export function grantCommand(principal: string, attempt: Attempt): string {
+  const flag = RESOURCE_FLAGS.get(attempt.resourceType)
+  const resource = flag === undefined ? '--cluster' : `${flag} ${argument(attempt.name, 'NAME')}`
+  const operation = `--operation ${nameOf(Operation, attempt.operation)}`
+  return `stratalog acl grant ${argument(principal, 'PRINCIPAL')} ${operation} ${resource}`
+}
+
+/** Dependencies of DenialLog. */
+export interface DenialLogDeps {
+  readonly authorizer: Authorizer
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly telemetry: Pick<Telemetry, 'log'>
+}
+
+/** A rate-limited log of denials. */
+export class DenialLog {
+  readonly #deps: DenialLogDeps
+  /** The denials logged in this window, by principal. */
+  readonly #logged = new Map<string, Set<string>>()
+  #lines = 0
+  #windowEndMs = -Infinity
+
+  constructor(deps: DenialLogDeps) {
+    this.#deps = deps
+  }
+
+  note(identity: Identity, action: string, attempt: Attempt): void {
+    const { authorizer, telemetry } = this.#deps
+    const { principal, host } = identity
+    const { resourceType, name } = attempt
+    const operation = nameOf(Operation, attempt.operation)
+    const resource = resourceText(resourceType, shortened(name))
+    if (!this.#admits(principal, `${operation} ${resource}`)) return
+    const deny = authorizer.denyingAcl(identity, attempt.operation, resourceType, name)
+    const fix =
+      deny === null
+        ? grantCommand(principal, attempt)
+        : `a grant cannot override the ACL "${aclText(deny)}"; remove it with stratalog acl revoke`
+    telemetry.log('warn', 'access denied', { principal, host, action, operation, resource, fix })
+  }
+
+  #admits(principal: string, key: string): boolean {
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs >= this.#windowEndMs) {
+      this.#windowEndMs = nowMs + WINDOW_MS
+      this.#logged.clear()
+      this.#lines = 0
+    }
+    if (this.#lines >= DENIAL_LINES_MAX) return false
+    const keys = this.#logged.get(principal) ?? new Set<string>()
+    if (keys.has(key) || keys.size >= PRINCIPAL_LINES_MAX) return false
+    this.#logged.set(principal, keys.add(key))
+    this.#lines++
+    return true
+  }
+}
