@@ -15,6 +15,7 @@ import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { readUnsynced } from '../replication/incomplete.ts'
+import { NO_AUDIT } from '../security/audit/audit-event.ts'
 import { servedApis } from './apis.ts'
 import { warnInvalidSettings } from './metadata/config-view.ts'
 import { kafkaListener, logStoreOptions } from './components.ts'
@@ -36,6 +37,7 @@ import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { listenerPolicies } from './security/listeners.ts'
+import { brokerGuard } from './security/authorization.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { Maintenance } from './partitions/maintenance.ts'
@@ -207,6 +209,13 @@ export class Broker {
     const { clock, crypto, compression, telemetry, disk } = this.#ports
     const { settings, hostName, dataDirectory } = this.#options
     const { nodeId } = settings.broker
+    const guard = brokerGuard({
+      settings,
+      clock,
+      telemetry,
+      audit: NO_AUDIT,
+      image: () => member.image(),
+    })
     const groups = new GroupCoordinator(groupLimits(settings), {
       clock,
       crypto,
@@ -257,6 +266,7 @@ export class Broker {
           partitions,
           groups,
           coordinators,
+          guard,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
           failovers: watchFailovers(clock, member),

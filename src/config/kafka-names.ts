@@ -43,8 +43,8 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'listeners support neither TLS nor authentication; see network.unauthenticated.allow',
     `inter.broker.listener.name security.inter.broker.protocol
      early.start.listeners security.providers connections.max.reauth.ms
-     connection.failed.authentication.delay.ms principal.builder.class authorizer.class.name
-     super.users allow.everyone.if.no.acl.found delegation.token.expiry.check.interval.ms
+     connection.failed.authentication.delay.ms principal.builder.class
+     delegation.token.expiry.check.interval.ms
      delegation.token.expiry.time.ms delegation.token.master.key delegation.token.max.lifetime.ms
      delegation.token.secret.key password.encoder.* listener.name.* ssl.* sasl.*`,
   ],

@@ -17,7 +17,7 @@ import { apiVersionsRequest, apiVersionsResponse } from '../../wire/messages/18-
 import type { Input } from '../../wire/schema.ts'
 import { writeResponseFrame } from '../../wire/frame.ts'
 import { serve } from '../kafka/dispatch.ts'
-import type { Handler } from './shared/handler.ts'
+import type { RequestContext } from './shared/handler.ts'
 import type { Api } from './shared/api.ts'
 
 const RANGE = { key: 18, minVersion: 0, maxVersion: 4 }
@@ -48,7 +48,7 @@ export const tooNewApiVersions = (served: readonly ApiVersion[]): Input<ApiVersi
 /** Handles ApiVersions. */
 export const apiVersions = (
   deps: ApiVersionsDeps,
-): Handler<ApiVersionsRequest, Input<ApiVersionsResponse>> => {
+): ((request: ApiVersionsRequest, context: RequestContext) => Input<ApiVersionsResponse>) => {
   const apiKeys = [...deps.served].sort((a, b) => a.apiKey - b.apiKey)
   return (request, { version }) => {
     const { clientSoftwareName, clientSoftwareVersion } = request

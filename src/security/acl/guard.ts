@@ -48,7 +48,7 @@ interface Cache {
 export class Guard {
   readonly isEnabled: boolean
   readonly authorizer: Authorizer
-  readonly audit: Audit
+  readonly #audit: Audit
   readonly #log: DenialLog
   readonly #denials: Counter
   /** A connection keeps one identity object, so its cache ends with the connection. */
@@ -57,7 +57,7 @@ export class Guard {
   constructor(deps: GuardDeps) {
     this.isEnabled = deps.authorizer.isEnabled
     this.authorizer = deps.authorizer
-    this.audit = deps.audit
+    this.#audit = deps.audit
     this.#log = new DenialLog(deps)
     this.#denials = deps.telemetry.counter(
       'stratalog_access_denied_total',
@@ -90,7 +90,7 @@ export class Guard {
 
   /** Records a decision that was made without `check`. */
   record(identity: Identity, action: string, attempt: Attempt, isAllowed: boolean): void {
-    this.audit.record({
+    this.#audit.record({
       identity,
       action,
       resource: resourceText(attempt.resourceType, shortened(attempt.name)),
@@ -177,17 +177,5 @@ export class Access {
   /** Records a decision that combines several rights. */
   record(attempt: Attempt, isAllowed: boolean): void {
     this.#guard.record(this.#identity, this.#action, attempt, isAllowed)
-  }
-
-  /** Audits a change that the request made, or that the controller refused. */
-  auditChange(resource: string, detail: string, isApplied: boolean): void {
-    const outcome = isApplied ? 'allowed' : 'refused'
-    this.#guard.audit.record({
-      identity: this.#identity,
-      action: this.#action,
-      resource,
-      outcome,
-      detail,
-    })
   }
 }

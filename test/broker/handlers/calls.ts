@@ -4,6 +4,7 @@ import type { Handler } from '../../../src/broker/handlers/shared/handler.ts'
 import { decodeBytes, encodeBytes } from '../../wire/support.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
 import type { ManualClock } from '../../group/fakes.ts'
+import { openAccess } from '../../security/acl/support.ts'
 
 /** Every version of a message. */
 export const versionsOf = ({ min, max }: Schema<unknown>): number[] =>
@@ -26,6 +27,7 @@ export const api =
       apiKey: requestSchema.key ?? -1,
       version,
       clientId: 'client',
+      access: openAccess(),
       connectionId: 1,
       identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
       peer: '127.0.0.1:50000',

@@ -1,7 +1,7 @@
 // Test support for handlers. Requests and responses pass through the wire format, which catches
 // fields that a version cannot carry.
 import { anonymousIdentity } from '../../../src/security/identity.ts'
-import type { Handler, RequestContext } from '../../../src/broker/handlers/shared/handler.ts'
+import type { Handler, HandlerContext } from '../../../src/broker/handlers/shared/handler.ts'
 import { controllerPolicy } from '../../../src/broker/metadata/config-view.ts'
 import { Controller } from '../../../src/cluster/controller.ts'
 import type { NewTopic } from '../../../src/cluster/decide/topics.ts'
@@ -11,6 +11,7 @@ import { Writer } from '../../../src/base/writer.ts'
 import { decode, encode } from '../../../src/wire/codec.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
 import { cluster, TestLog, uuid } from '../../cluster/support.ts'
+import { openAccess } from '../../security/acl/support.ts'
 
 /** An API's schemas and the handler under test. */
 export interface Served<Q, R> {
@@ -36,12 +37,13 @@ export const ask = async <Q, R>(
   { request, response, handler }: Served<Q, R>,
   version: number,
   body: Input<Q>,
-  advertised: RequestContext['advertised'] = ADVERTISED,
+  advertised: HandlerContext['advertised'] = ADVERTISED,
 ): Promise<R> => {
-  const context: RequestContext = {
+  const context: HandlerContext = {
     apiKey: request.key ?? -1,
     version,
     clientId: 'test',
+    access: openAccess(),
     connectionId: 1,
     identity: anonymousIdentity({ host: '127.0.0.1', listener: 'PLAINTEXT' }),
     peer: '127.0.0.1:5000',

@@ -1,11 +1,12 @@
-// Declares a Kafka API: its key, versions, schemas and handler. Each handlers/NN-name.ts file
-// exports one declaration, and apis.ts lists them.
+// Declares a Kafka API: its key, versions, schemas, access rule and handler. Each
+// handlers/NN-name.ts file exports one declaration, and apis.ts lists them.
 import type { ControllerApi } from '../../../cluster/controller-api.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { QuorumStatus } from '../../../cluster/member/methods.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { GroupCoordinator } from '../../../group/coordinator.ts'
 import type { Clock } from '../../../ports/clock.ts'
+import type { Guard } from '../../../security/acl/guard.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
@@ -15,6 +16,7 @@ import type { LeaderLookup } from '../../partitions/leader-lookup.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'
+import type { AccessRule } from './access-rule.ts'
 import type { Handler } from './handler.ts'
 
 /** The broker components available to handlers. */
@@ -24,6 +26,7 @@ export interface ApiDeps {
   readonly clock: Clock
   readonly settings: Settings
   readonly controller: ControllerApi
+  readonly guard: Guard
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator
@@ -51,12 +54,21 @@ export interface Api extends ApiRange {
 interface ApiDefinition<Request, Response> extends ApiRange {
   readonly request: Schema<Request>
   readonly response: Schema<Response>
+  readonly access?: NoInfer<AccessRule<Request, Input<Response>>>
   /** Creates the handler. Called once per broker. */
   readonly handler: (deps: ApiDeps) => Handler<Request, Input<Response>>
 }
 
 /** Declares an API whose requests and responses are coded by schemas. */
 export function defineApi<Request, Response>(definition: ApiDefinition<Request, Response>): Api {
-  const { request, response, handler, ...range } = definition
-  return { ...range, bind: (deps) => serve(range, request, response, handler(deps)) }
+  const { request, response, access: rule, handler, ...range } = definition
+  const action = request.name.replace(/Request$/, '')
+  const bind = (deps: ApiDeps): ServedApi => {
+    const handle = handler(deps)
+    return serve(range, request, response, (body, context) => {
+      const access = deps.guard.access(context.identity, action)
+      return rule?.refuse(body, access) ?? handle(body, { ...context, access })
+    })
+  }
+  return { ...range, bind }
 }

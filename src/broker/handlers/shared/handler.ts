@@ -1,5 +1,6 @@
 // The signature of a Kafka API handler. A handler maps a decoded request to a response body. The
 // connection and the dispatcher do the decoding, ordering, backpressure and encoding.
+import type { Access } from '../../../security/acl/guard.ts'
 import type { Identity } from '../../../security/identity.ts'
 
 /** Header and connection details of a request. */
@@ -18,8 +19,13 @@ export interface RequestContext {
   readonly advertised: { readonly host: string; readonly port: number }
 }
 
+/** A request's context with its authorization checks. */
+export interface HandlerContext extends RequestContext {
+  readonly access: Access
+}
+
 /** Handles one request. An exception closes the connection. */
 export type Handler<Request, Response> = (
   request: Request,
-  context: RequestContext,
+  context: HandlerContext,
 ) => Response | Promise<Response>

@@ -1,0 +1,80 @@
+// The access rules that APIs declare. A rule on one resource runs before the handler, which never
+// sees a refused request. An API with a result per resource checks `context.access` in its handler.
+import { Operation, ResourceType } from '../../../security/acl/acl.ts'
+import type { Access, Denial } from '../../../security/acl/guard.ts'
+
+/** The rights that an API requires. */
+export interface AccessRule<Request, Response> {
+  /** Returns the response to a refused request, or null to run the handler. */
+  readonly refuse: (request: Request, access: Access) => Response | null
+}
+
+/** A rule that refuses no request as a whole. */
+export interface StatedRule extends AccessRule<unknown, never> {
+  readonly statement: string
+}
+
+/** Builds the response to a refused request. */
+type Refusal<Request, Response> = (request: Request, denial: Denial) => Response
+
+/** Requires an operation on the cluster. */
+export const onCluster = <Request, Response>(
+  operation: number,
+  refusal: Refusal<Request, Response>,
+): AccessRule<Request, Response> => ({
+  refuse(request, access) {
+    const denial = access.denial(operation, ResourceType.CLUSTER)
+    return denial === null ? null : refusal(request, denial)
+  },
+})
+
+/** Requires an operation on the request's group. */
+export const onGroup = <Request extends { readonly groupId: string }, Response>(
+  operation: number,
+  refusal: Refusal<Request, Response>,
+): AccessRule<Request, Response> => ({
+  refuse(request, access) {
+    const denial = access.denial(operation, ResourceType.GROUP, request.groupId)
+    return denial === null ? null : refusal(request, denial)
+  },
+})
+
+/** States the checks that the handler makes for each resource. */
+export const perResource = (statement: string): StatedRule => ({ statement, refuse: () => null })
+
+/** States why an API needs no rights. */
+export const unrestricted: (reason: string) => StatedRule = perResource
+
+/** Checks an operation on a topic that the same right on the cluster also allows. */
+export function topicOrClusterDenial(
+  access: Access,
+  operation: number,
+  name: string,
+): Denial | null {
+  const resourceType = ResourceType.TOPIC
+  if (!access.allows(operation, ResourceType.CLUSTER))
+    return access.denial(operation, resourceType, name)
+  access.record({ operation, resourceType, name }, true)
+  return null
+}
+
+/** Returns the allowed cluster operations. As in Kafka, they are hidden without Describe. */
+export const clusterOperations = (access: Access): number =>
+  access.allows(Operation.DESCRIBE, ResourceType.CLUSTER)
+    ? access.operations(ResourceType.CLUSTER)
+    : 0
+
+/** Separates the allowed items from the results of the refused ones. Equal results are merged. */
+export function splitByAccess<Item, Result>(
+  items: readonly Item[],
+  refusalOf: (item: Item) => Result | null,
+): { readonly allowed: readonly Item[]; readonly refused: readonly Result[] } {
+  const allowed: Item[] = []
+  const refused = new Map<string, Result>()
+  for (const item of items) {
+    const result = refusalOf(item)
+    if (result === null) allowed.push(item)
+    else refused.set(JSON.stringify(result), result)
+  }
+  return { allowed, refused: [...refused.values()] }
+}
