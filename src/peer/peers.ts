@@ -4,7 +4,7 @@
 import { OperatingError } from '../base/errors.ts'
 import type { Cancel } from '../ports/clock.ts'
 import type { Address } from '../ports/network.ts'
-import type { Input, Schema } from '../wire/schema.ts'
+import type { Field, Input, Schema } from '../wire/schema.ts'
 
 /** A channel that carries links. */
 export type LinkChannel = 'raft' | 'replication'
@@ -54,6 +54,25 @@ export interface PeerMethod<Q, R> {
   readonly channel?: CallChannel
 }
 
+/** Defines a method with one flexible version, so a later release can add tagged fields. */
+export type MethodBuilder = <Q, R>(
+  key: number,
+  name: string,
+  request: readonly Field[],
+  response: readonly Field[],
+) => PeerMethod<Q, R>
+
+/** Returns the builder for the methods of one channel. */
+export function methodBuilder(channel: CallChannel): MethodBuilder {
+  const versions = { key: null, min: 0, max: 0, flexibleFrom: 0 }
+  return (key, name, request, response) => ({
+    key,
+    channel,
+    request: { ...versions, name: `${name}Request`, fields: request },
+    response: { ...versions, name: `${name}Response`, fields: response },
+  })
+}
+
 /** Serves a method. It owns the request's bytes. `signal` aborts when the caller has given up. */
 export type MethodHandler<Q, R> = (
   request: Q,
@@ -86,7 +105,26 @@ export interface Peers {
   serve(channel: Channel, accept: OpenLink): void
   /** Keeps one link open until cancelled. Each attempt looks up the peer's address again. */
   dial(channel: Channel, peerId: number, open: OpenLink): Cancel
-  /** Serves a method. Until then, calls of it fail with `retry`. */
+  /** Defines a method with one flexible version, so a later release can add tagged fields. */
+export type MethodBuilder = <Q, R>(
+  key: number,
+  name: string,
+  request: readonly Field[],
+  response: readonly Field[],
+) => PeerMethod<Q, R>
+
+/** Returns the builder for the methods of one channel. */
+export function methodBuilder(channel: CallChannel): MethodBuilder {
+  const versions = { key: null, min: 0, max: 0, flexibleFrom: 0 }
+  return (key, name, request, response) => ({
+    key,
+    channel,
+    request: { ...versions, name: `${name}Request`, fields: request },
+    response: { ...versions, name: `${name}Response`, fields: response },
+  })
+}
+
+/** Serves a method. Until then, calls of it fail with `retry`. */
   handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void
   /**
    * Calls a method once, on another broker. Rethrows the handler's KafkaError or OperatingError.

@@ -1,10 +1,11 @@
 // The calls that a broker makes to the group coordinators of other brokers. Partitions are those of
 // `__consumer_offsets`. coordinators.ts has both sides.
 import type { KeyValue } from '../../group/records.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
+import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
 
-const VERSIONS = { key: null, min: 0, max: 0, flexibleFrom: 0 }
+const call = methodBuilder('calls')
+const forward = methodBuilder('forward')
 
 const recordFields: readonly Field[] = [
   ['key', 'bytes'],
@@ -15,20 +16,17 @@ const recordFields: readonly Field[] = [
 export const READ_GROUPS: PeerMethod<
   { readonly partition: number },
   { readonly records: readonly KeyValue[] | null }
-> = {
-  key: 50,
-  channel: 'forward',
-  request: { ...VERSIONS, name: 'ReadGroupsRequest', fields: [['partition', 'int32']] },
-  response: {
-    ...VERSIONS,
-    name: 'ReadGroupsResponse',
-    fields: [['records', '[]struct', { fields: recordFields, nullFrom: 0 }]],
-  },
-}
+> = forward(
+  50,
+  'ReadGroups',
+  [['partition', 'int32']],
+  [['records', '[]struct', { fields: recordFields, nullFrom: 0 }]],
+)
 
 /** Responds once the broker has loaded the partitions, or after a second. */
-export const AWAIT_GROUPS: PeerMethod<{ readonly partitions: readonly number[] }, object> = {
-  key: 51,
-  request: { ...VERSIONS, name: 'AwaitGroupsRequest', fields: [['partitions', '[]int32']] },
-  response: { ...VERSIONS, name: 'AwaitGroupsResponse', fields: [] },
-}
+export const AWAIT_GROUPS: PeerMethod<{ readonly partitions: readonly number[] }, object> = call(
+  51,
+  'AwaitGroups',
+  [['partitions', '[]int32']],
+  [],
+)

@@ -2,7 +2,7 @@
 // A failed batch stays in the intake, and the next round appends it in order.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
+import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import { producerId } from '../../record/header.ts'
@@ -13,30 +13,23 @@ import { drainsTopic, hasPeers, type TierMember } from './membership.ts'
 
 /** Time limit of an append on another broker. */
 const CALL_MS = 10_000
-const VERSIONS = { key: null, min: 0, max: 0, flexibleFrom: 0 }
 
-const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appended> = {
-  key: 52,
-  channel: 'forward',
-  request: {
-    ...VERSIONS,
-    name: 'AppendIntakeRequest',
-    fields: [
-      ['topicId', 'uuid'],
-      ['partition', 'int32'],
-      ['bytes', 'bytes'],
-    ],
-  },
-  response: {
-    ...VERSIONS,
-    name: 'AppendIntakeResponse',
-    fields: [
-      ['baseOffset', 'int64'],
-      ['endOffset', 'int64'],
-      ['isDuplicate', 'bool'],
-    ],
-  },
-}
+const method = methodBuilder('forward')
+
+const APPEND_INTAKE: PeerMethod<IntakeBatch & { readonly topicId: string }, Appended> = method(
+  52,
+  'AppendIntake',
+  [
+    ['topicId', 'uuid'],
+    ['partition', 'int32'],
+    ['bytes', 'bytes'],
+  ],
+  [
+    ['baseOffset', 'int64'],
+    ['endOffset', 'int64'],
+    ['isDuplicate', 'bool'],
+  ],
+)
 
 /** Dependencies of IntakeRouter. */
 export interface IntakeRouterDeps {

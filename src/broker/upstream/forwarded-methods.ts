@@ -1,24 +1,11 @@
 // The calls with which a broker forwards a gateway's operation to the leader of a partition or the
 // coordinator of a group. Durations travel instead of deadlines, because clocks differ.
-import type { PeerMethod } from '../../peer/peers.ts'
+import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
 import type { Appended, GroupOffset, ReadRequest } from '../../ports/upstream.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { Target } from './router.ts'
 
-function method<Q, R>(
-  key: number,
-  name: string,
-  request: readonly Field[],
-  response: readonly Field[],
-): PeerMethod<Q, R> {
-  const versions = { key: null, min: 0, max: 0, flexibleFrom: 0 }
-  return {
-    key,
-    channel: 'forward',
-    request: { ...versions, name: `${name}Request`, fields: request },
-    response: { ...versions, name: `${name}Response`, fields: response },
-  }
-}
+const method = methodBuilder('forward')
 
 interface Range {
   readonly start: number

@@ -1,22 +1,10 @@
 // The calls between the members of a cluster, as schema tables. All are flexible, so a later
 // version can add tagged fields that this one skips.
-import type { PeerMethod } from '../../peer/peers.ts'
+import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { BrokerProcess, Founder, PeerAddress } from './member-state.ts'
 
-function method<Q, R>(
-  key: number,
-  name: string,
-  request: readonly Field[],
-  response: readonly Field[],
-): PeerMethod<Q, R> {
-  const versions = { key, min: 0, max: 0, flexibleFrom: 0 }
-  return {
-    key,
-    request: { ...versions, name: `${name}Request`, fields: request },
-    response: { ...versions, name: `${name}Response`, fields: response },
-  }
-}
+const method = methodBuilder('calls')
 
 const PEER: readonly Field[] = [
   ['id', 'int32'],
