@@ -105,26 +105,7 @@ export interface Peers {
   serve(channel: Channel, accept: OpenLink): void
   /** Keeps one link open until cancelled. Each attempt looks up the peer's address again. */
   dial(channel: Channel, peerId: number, open: OpenLink): Cancel
-  /** Defines a method with one flexible version, so a later release can add tagged fields. */
-export type MethodBuilder = <Q, R>(
-  key: number,
-  name: string,
-  request: readonly Field[],
-  response: readonly Field[],
-) => PeerMethod<Q, R>
-
-/** Returns the builder for the methods of one channel. */
-export function methodBuilder(channel: CallChannel): MethodBuilder {
-  const versions = { key: null, min: 0, max: 0, flexibleFrom: 0 }
-  return (key, name, request, response) => ({
-    key,
-    channel,
-    request: { ...versions, name: `${name}Request`, fields: request },
-    response: { ...versions, name: `${name}Response`, fields: response },
-  })
-}
-
-/** Serves a method. Until then, calls of it fail with `retry`. */
+  /** Serves a method. Until then, calls of it fail with `retry`. */
   handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void
   /**
    * Calls a method once, on another broker. Rethrows the handler's KafkaError or OperatingError.
