@@ -2,12 +2,14 @@
 // replicas have caught up. The controller checks the request and computes the write quorum.
 import type { Change, Placement } from './host.ts'
 
-/** What the leader has observed. */
+/** The leader's observations. */
 export interface Observation {
   /** The live replicas that have caught up, including the leader. */
   readonly caughtUp: readonly number[]
   /** Members that have held back the high watermark for a long time. */
   readonly stalling: readonly number[]
+  /** Whether the leader has found a damaged batch in its own log. */
+  readonly isDamaged?: boolean
   /** Whether a replica should not lead, because its disk is full or it is stopping. */
   isUnfit(id: number): boolean
 }
@@ -45,6 +47,10 @@ function nextCopyset(
   return learners.some(isAwaited) ? copyset : wanted
 }
 
+/** The candidate after `id`, or `id` if there is no other. Repeated steps reach each candidate. */
+export const successorOf = (id: number, candidates: readonly number[]): number =>
+  candidates[(candidates.indexOf(id) + 1) % candidates.length] ?? id
+
 function nextLeader(
   { leader, wantedLeader }: Placement,
   copyset: readonly number[],
@@ -52,6 +58,6 @@ function nextLeader(
 ): number | undefined {
   const fit = copyset.filter((id) => seen.caughtUp.includes(id) && !seen.isUnfit(id))
   if (fit.includes(wantedLeader)) return wantedLeader
-  if (fit.includes(leader)) return leader
+  if (fit.includes(leader)) return seen.isDamaged === true ? successorOf(leader, fit) : leader
   return fit[0] ?? (copyset.includes(leader) ? leader : undefined)
 }

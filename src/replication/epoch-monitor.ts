@@ -5,7 +5,7 @@
 // A handover holds new requests until the successor has the whole log. No request then fails after
 // its records were appended.
 import { ErrorCode } from '../base/error-codes.ts'
-import { planChange } from './changes.ts'
+import { planChange, successorOf } from './changes.ts'
 import { losePatience } from './core/events.ts'
 import { heldBy, wantsSettle } from './core/quorum.ts'
 import type { Core, Leadership } from './core/state.ts'
@@ -27,6 +27,8 @@ const COPY_MS = 200
 const ISOLATED_MS = 2000
 /** A member that holds back the high watermark for this long is stalling. */
 const STALLED_MS = 5000
+/** A damaged leader stays for this long, which limits the rate of epochs if all are damaged. */
+const DAMAGED_MS = 3000
 /** A leader without a lease assumes that it was replaced if no write commits for this long. */
 const CUT_OFF_MS = 500
 
@@ -49,6 +51,8 @@ export interface Monitored {
 /** Watches over one epoch of a leader. */
 export class EpochMonitor {
   readonly lead: Leadership
+  /** Set when a read finds a damaged batch. Another member then leads and serves its own copy. */
+  isDamaged = false
   readonly #replica: Monitored
   readonly #leader: Leader
   readonly #startedMs: number
@@ -87,7 +91,8 @@ export class EpochMonitor {
   get isIdle(): boolean {
     const { core, host } = this.#replica
     if (this.lead.stage !== 'open' || this.#handover !== null || !this.#isPlaced) return false
-    return this.#olderMark === core.log.end && this.#isConnected && !host.isUnfit()
+    if (this.isDamaged || host.isUnfit()) return false
+    return this.#olderMark === core.log.end && this.#isConnected
   }
 
   /** Restarts the timers after an idle period. */
@@ -182,11 +187,13 @@ export class EpochMonitor {
     }
     if (this.lead.stage !== 'open' || this.#handover !== null || nowMs < this.#nextRequestMs) return
     const isStalled = nowMs - this.#progressMs >= STALLED_MS
-    if ((this.#isPlaced && !isStalled && !host.isUnfit()) || !host.hasLease()) return
+    const isDamaged = this.isDamaged && nowMs - this.#startedMs >= DAMAGED_MS
+    if ((this.#isPlaced && !isStalled && !isDamaged && !host.isUnfit()) || !host.hasLease()) return
     const holdsBack = (id: number): boolean => heldBy(core, id) <= core.state.highWatermark
     const change = planChange(placement, {
       caughtUp: [...copyset, ...learners].filter((id) => this.hasCaughtUp(id)),
       stalling: isStalled ? copyset.filter(holdsBack) : [],
+      isDamaged,
       isUnfit: (id) =>
         id === host.selfId ? host.isUnfit() : host.links.to(id)?.isPeerUnfit === true,
     })
@@ -229,8 +236,7 @@ export class EpochMonitor {
     const { copyset, live, write, sealing } = placement
     const candidates = copyset.filter((id) => live.includes(id))
     if (candidates.length < Math.max(write, sealing.quorum, 2) || !host.hasLease()) return
-    const leader = candidates[(candidates.indexOf(host.selfId) + 1) % candidates.length]
-    if (leader !== undefined) this.#request({ copyset, leader })
+    this.#request({ copyset, leader: successorOf(host.selfId, candidates) })
   }
 
   #request(change: Change): void {

@@ -28,6 +28,7 @@ export interface FeedOrigin {
   readonly reader: PartitionReader
   /** The high watermark that followers are told. */
   readonly sharedHighWatermark: number
+  readFailed(error: unknown): void
 }
 
 /** Sends one partition to one replica. */
@@ -172,5 +173,6 @@ export class Feed implements Source, Sleeper {
     if (!this.isCurrent || this.stream.end < core.log.localStart) return
     this.#retryAtMs = host.store.clock.monotonicMs() + RETRY_MS
     host.store.reportReadError(error, log.identity, this.stream.end)
+    this.#origin.readFailed(error)
   }
 }

@@ -3,7 +3,7 @@
 //
 //   following ◀──▶ leading (one Leader for consecutive epochs)        either ──▶ closed
 import { ErrorCode } from '../base/error-codes.ts'
-import { asError, isClosed } from '../base/errors.ts'
+import { OperatingError, asError, isClosed } from '../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../base/units.ts'
 import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
 import { PartitionReader } from '../log/partition/partition-reader.ts'
@@ -71,6 +71,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.identity = log.identity
     this.reader = new PartitionReader(log, host.store.diskReader, host.store.cursor)
     this.view = new PartitionView(host, log, this.reader, state)
+    this.view.onReadError = (error) => this.readFailed(error)
     this.#replicaLog = new ReplicaLog(host, this.view, this)
     const send = (to: number, message: Message): void =>
       host.links.to(to)?.send(this, this.#limited(message))
@@ -171,6 +172,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     locating?.then(retry, (error: unknown) => {
       if (this.isClosed) return
       store.reportReadError(error, this.identity, this.log.localStart)
+      this.readFailed(error)
       store.clock.after(RETRY_MS, retry)
     })
     return locating !== null
@@ -207,6 +209,14 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.view.wake()
     this.held()
     this.#replicaLog.trim()
+  }
+
+  /** Gives leadership away if a read has found the local log damaged. */
+  readFailed(error: unknown): void {
+    const isDamage = error instanceof OperatingError && error.kind === 'corrupt'
+    if (!isDamage || this.monitor === null) return
+    this.monitor.isDamaged = true
+    this.activate()
   }
 
   /** The leader has appended a batch. */

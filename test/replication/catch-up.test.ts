@@ -187,3 +187,44 @@ test.each(['intact', 'quarantined'])(
       expect(await it.values()).toEqual(values)
     })(),
 )
+
+/** Restarts a broker, which empties its caches, with a flipped bit in its first segment. */
+async function damage(it: Scenario, broker: number): Promise<void> {
+  const machine = it.cluster.machine(broker)
+  const path = it.replica(broker)?.log.segments[0]?.path ?? ''
+  await machine.stop()
+  machine.disk.rot(path, 400_000)
+  await machine.start()
+  await it.caughtUp(broker)
+}
+
+async function electFirst(it: Scenario): Promise<void> {
+  const { controller } = it.cluster.machine(1).broker.member
+  await controller.electLeaders('preferred', [{ topic: it.topic.name, index: 0 }])
+  await it.cluster.until(() => it.metadata.leader === 1)
+}
+
+test(
+  'Leadership moves on from damaged segments until a consumer finds an intact one',
+  scenario({ settings: SMALL_SEGMENTS }, async (it) => {
+    const values = await fill(it, 8)
+    await damage(it, 1)
+    await damage(it, 2)
+    await electFirst(it)
+    expect(await it.values()).toEqual(values)
+    expect(it.metadata.leader).toBe(3)
+  }),
+)
+
+test(
+  'A lost disk is restored although the leader has a damaged segment',
+  scenario({ settings: SMALL_SEGMENTS }, async (it, cluster) => {
+    await fill(it, 8)
+    await damage(it, 1)
+    await electFirst(it)
+    cluster.machine(2).wipe()
+    await cluster.machine(2).start()
+    await it.caughtUp(2)
+    expect(it.metadata.leader).toBe(3)
+  }),
+)

@@ -15,6 +15,7 @@ import { uuidBytes } from '../../log/journal/journal-format.ts'
 import type { LogSettings, PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
 import type { Cancel } from '../../ports/clock.ts'
+import { successorOf } from '../../replication/changes.ts'
 import type { Placement } from '../../replication/host.ts'
 import type { Leader } from '../../replication/leader.ts'
 import { Replica } from '../../replication/replica.ts'
@@ -374,7 +375,7 @@ export class Partitions {
   #abdicate(identity: PartitionIdentity, { leader, copyset, live, epoch }: Placement): void {
     const { selfId, requests } = this.#replication
     const candidates = copyset.filter((id) => live.includes(id))
-    const next = candidates[(candidates.indexOf(selfId) + 1) % candidates.length] ?? selfId
+    const next = successorOf(selfId, candidates)
     if (leader !== selfId || next === selfId) return
     // The delay limits the rate of epochs if every replica is damaged.
     this.store.clock.after(TICK_MS, () =>
