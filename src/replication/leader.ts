@@ -29,7 +29,7 @@ import type {
   ReadOutcome,
   TimestampHit,
 } from './partition.ts'
-import { Conditions, Waiters } from './waiters.ts'
+import { ConditionWaiters, Waiters } from './waiters.ts'
 
 const NONE = offset(-1)
 const NO_INDEXES: readonly number[] = []
@@ -101,7 +101,7 @@ export class Leader implements Partition {
   #round = 0
   readonly #commitWaiters = new Waiters()
   readonly #writeWaiters = new Waiters()
-  readonly #conditions = new Conditions()
+  readonly #conditions = new ConditionWaiters()
   readonly #verdict = new BatchVerdict()
   readonly #outcome = newOutcome()
 

@@ -78,7 +78,7 @@ interface Condition {
 }
 
 /** Requests that wait for something other than an offset. Each check tests all of them. */
-export class Conditions {
+export class ConditionWaiters {
   #waiting: Condition[] = []
 
   get size(): number {
