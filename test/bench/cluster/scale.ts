@@ -9,19 +9,18 @@ import { awaitBrokers, createAssigned, deleteTopic, withClient, writeToAll } fro
 import { removeCluster, spreadLayout, startOurCluster, topicSettings } from './clusters.ts'
 
 const TOPIC = 'bench-scale'
-/** Idle CPU is measured in windows, until the work caused by the first writes has ended. */
-const IDLE_WINDOW_MS = 5_000
-const IDLE_WINDOWS_MAX = 12
+/** Idle CPU is measured in the second window. In the first, V8 collects the writes' garbage. */
+const IDLE_WINDOW_MS = 30_000
 const IDLE_SHARE_MAX = 0.05
 /** Small requests load the broker most and the generator and the disk least. */
 const SINGLE = { connections: 8, depth: 64, records: 1, bytes: 100 }
 
 /** Returns the share of a core that the busiest broker uses in the next window. */
-async function cpuShare(brokers: readonly Target[]): Promise<number> {
+async function cpuShare(brokers: readonly Target[], windowMs: number): Promise<number> {
   const shares = brokers.map(async ({ pid }) => {
     const before = cpuSeconds(pid) ?? NaN
-    await sleep(IDLE_WINDOW_MS)
-    return (((cpuSeconds(pid) ?? NaN) - before) * 1000) / IDLE_WINDOW_MS
+    await sleep(windowMs)
+    return (((cpuSeconds(pid) ?? NaN) - before) * 1000) / windowMs
   })
   return Math.max(...(await Promise.all(shares)))
 }
@@ -34,13 +33,11 @@ const partitionsRow: Row = {
     const brokers = await startOurCluster(bench)
     const checks = await withClient(must(brokers[0], 'broker').port, async (client) => {
       await createAssigned(client, TOPIC, spreadLayout(partitions), topicSettings('ours', 'fsync'))
-      for (let window = 0; window < IDLE_WINDOWS_MAX; window++) {
-        const share = await cpuShare(brokers)
-        const mib = brokers.map(({ pid }) => residentMib(pid)?.toFixed(0)).join(', ')
-        bench.say(`  settling: ${(share * 100).toFixed(1)} % of a core; resident ${mib} MiB`)
-        if (!(share > IDLE_SHARE_MAX)) break
-      }
-      const idle = await cpuShare(brokers)
+      const windowMs = bench.plan.isQuick ? 1000 : IDLE_WINDOW_MS
+      const settling = await cpuShare(brokers, windowMs)
+      const mib = brokers.map(({ pid }) => residentMib(pid)?.toFixed(0)).join(', ')
+      bench.say(`  settling: ${(settling * 100).toFixed(1)} % of a core; resident ${mib} MiB`)
+      const idle = await cpuShare(brokers, windowMs)
       const { controllerId } = await client.metadata([])
       const killedMs = performance.now()
       await must(brokers[controllerId - 1], 'controller').stop({ kill: true })

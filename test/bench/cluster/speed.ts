@@ -85,16 +85,18 @@ async function unlessOverrun(bench: Bench, run: Promise<Figures>): Promise<Figur
     return [await run]
   } catch (error) {
     if (!String(error).includes('were not delivered')) throw error
-    bench.say('  kafka: cannot hold the rate')
+    bench.say('  cannot hold the rate')
     return []
   }
 }
 
 async function startClusters(bench: Bench): Promise<void> {
   const kafka = await startKafkaCluster(bench)
-  if (kafka !== null) await warmUp(bench, () => rehearse(bench, kafka, FULL_LOAD))
   if (bench.systems.includes('ours')) running.set('ours', await startOurCluster(bench))
   if (kafka !== null) running.set('kafka', kafka)
+  for (const brokers of running.values()) {
+    await warmUp(bench, () => rehearse(bench, brokers, FULL_LOAD))
+  }
 }
 
 async function runRow(bench: Bench, row: SpeedRow): ReturnType<Row['run']> {
@@ -103,9 +105,8 @@ async function runRow(bench: Bench, row: SpeedRow): ReturnType<Row['run']> {
   const systems = [...running]
     .filter(([system]) => system === 'ours' || row.p99OfSync === undefined)
     .map(([system, brokers]) => ({ system, brokers, all: [] as Figures[] }))
-  const kafka = systems.find(({ system }) => system === 'kafka')
-  if (kafka !== undefined && !bench.plan.isQuick) {
-    await unlessOverrun(bench, rehearse(bench, kafka.brokers, spec))
+  for (const { brokers } of bench.plan.isQuick ? [] : systems) {
+    await unlessOverrun(bench, rehearse(bench, brokers, spec))
   }
   for (let round = 0; round < bench.plan.rounds; round++) {
     for (const { system, brokers, all } of systems) {
