@@ -38,6 +38,7 @@ import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { listenerPolicies } from './security/listeners.ts'
 import { brokerGuard } from './security/authorization.ts'
+import { brokerQuotas } from './security/quotas.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { Maintenance } from './partitions/maintenance.ts'
@@ -216,6 +217,7 @@ export class Broker {
       audit: NO_AUDIT,
       image: () => member.image(),
     })
+    const quotas = brokerQuotas(this.#ports, settings.read, () => member.image())
     const groups = new GroupCoordinator(groupLimits(settings), {
       clock,
       crypto,
@@ -257,6 +259,7 @@ export class Broker {
     })
     const listener = kafkaListener(this.#ports, this.#options, {
       partitions,
+      quotas,
       dispatch: new Dispatch(
         servedApis({
           clock,

@@ -1,6 +1,7 @@
 // Sizes the log and the Kafka listener from a broker's settings. broker.ts decides when they start.
 import { MiB } from '../base/units.ts'
 import type { LogStoreOptions } from '../log/store/log-store.ts'
+import type { ClientQuotas } from '../security/quota/client-quotas.ts'
 import type { BrokerOptions, BrokerPorts } from './options.ts'
 import type { Dispatch } from './kafka/dispatch.ts'
 import { FetchPath } from './kafka/fetch/fetch-path.ts'
@@ -40,7 +41,15 @@ export function logStoreOptions(options: BrokerOptions): LogStoreOptions {
 export function kafkaListener(
   ports: BrokerPorts,
   options: BrokerOptions,
-  { partitions, dispatch }: { readonly partitions: Partitions; readonly dispatch: Dispatch },
+  {
+    partitions,
+    dispatch,
+    quotas,
+  }: {
+    readonly partitions: Partitions
+    readonly dispatch: Dispatch
+    readonly quotas: ClientQuotas
+  },
 ): KafkaListener {
   const { clock, crypto, telemetry } = ports
   const values = options.settings.broker
@@ -61,6 +70,7 @@ export function kafkaListener(
         reach,
       }),
       dispatch,
+      quotas,
       log: partitions.store,
       frames: new FrameMemory(values.queuedRequestBytesMax),
       responseMemory,

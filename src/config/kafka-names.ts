@@ -116,8 +116,8 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      telemetry.max.bytes`,
   ],
   [
-    'there are no quotas; queued.max.request.bytes and related settings limit client load',
-    `quota.window.num quota.window.size.seconds quota.producer.default quota.consumer.default
+    'only client quotas exist, and AlterClientQuotas sets them',
+    `quota.producer.default quota.consumer.default
      replication.quota.window.num replication.quota.window.size.seconds
      alter.log.dirs.replication.quota.window.num
      alter.log.dirs.replication.quota.window.size.seconds controller.quota.window.num

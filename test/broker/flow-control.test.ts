@@ -10,6 +10,7 @@ import { ResponseQueue } from '../../src/broker/kafka/response-queue.ts'
 import type { Connection } from '../../src/ports/network.ts'
 import { apiVersionsRequest } from '../../src/wire/messages/18-api-versions.ts'
 import { frameOf } from './hostile/client.ts'
+import { ClientQuotas } from '../../src/security/quota/client-quotas.ts'
 
 const ANSWER = new Uint8Array(10 * KiB)
 
@@ -64,6 +65,7 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
       after: () => () => undefined,
       turn: (run: () => void) => void turns.push(run),
     },
+    quotas: new ClientQuotas({ clock: { monotonicMs: () => 0 }, quotas: () => new Set() }),
     limits: { requestBytesMax: MiB, requestsInFlightMax: 10, queuedBytesMax: 100 * KiB },
     frames: new FrameMemory(MiB),
     responseMemory: new ResponseMemory(4 * MiB),

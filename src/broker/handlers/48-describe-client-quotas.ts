@@ -1,9 +1,11 @@
-// DescribeClientQuotas (KIP-546) validates the filter as Kafka does. The broker has no quotas, so a
-// valid filter returns an empty list.
+// DescribeClientQuotas (KIP-546) returns the quotas of the entities that match a filter.
 // v1 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, errorOutcome } from '../../cluster/decision.ts'
+import { Operation } from '../../security/acl/acl.ts'
+import type { Quota, QuotaEntity } from '../../security/quota/quota.ts'
+import { entityKey } from '../../security/quota/quota.ts'
 import type {
   ComponentData,
   DescribeClientQuotasRequest,
@@ -15,14 +17,15 @@ import {
 } from '../../wire/messages/48-describe-client-quotas.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import type { Api } from './shared/api.ts'
+import { onCluster } from './shared/access-rule.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 const EXACT = 0
 const DEFAULT = 1
 const ANY = 2
 
-/** Entity types that a quota can apply to. */
+/** Kafka's entity types. No quota of type `ip` can exist here. */
 export const QUOTA_ENTITIES: readonly string[] = ['user', 'client-id', 'ip']
 
 const componentFault = ({ entityType, matchType, match }: ComponentData): Outcome => {
@@ -50,14 +53,47 @@ const filterFault = (components: readonly ComponentData[]): Outcome => {
     : OK
 }
 
-/** Handles DescribeClientQuotas. */
-const describeClientQuotas: Handler<
-  DescribeClientQuotasRequest,
-  Input<DescribeClientQuotasResponse>
-> = ({ components }) => {
-  const { code: errorCode, message: errorMessage } = filterFault(components)
-  return { errorCode, errorMessage, entries: errorCode === ErrorCode.NONE ? [] : null }
+interface EntityPart {
+  readonly entityType: string
+  readonly entityName: string | null
 }
+
+const partsOf = ({ user, clientId }: QuotaEntity): EntityPart[] => [
+  ...(user === undefined ? [] : [{ entityType: 'user', entityName: user }]),
+  ...(clientId === undefined ? [] : [{ entityType: 'client-id', entityName: clientId }]),
+]
+
+const matches = (
+  parts: readonly EntityPart[],
+  { components, strict }: DescribeClientQuotasRequest,
+): boolean =>
+  (!strict || parts.length === components.length) &&
+  components.every(({ entityType, matchType, match }) =>
+    parts.some(
+      (part) => part.entityType === entityType && (matchType === ANY || part.entityName === match),
+    ),
+  )
+
+/** Handles DescribeClientQuotas. */
+const describeClientQuotas =
+  ({
+    image,
+  }: Pick<ApiDeps, 'image'>): Handler<
+    DescribeClientQuotasRequest,
+    Input<DescribeClientQuotasResponse>
+  > =>
+  (request) => {
+    const { code: errorCode, message: errorMessage } = filterFault(request.components)
+    if (errorCode !== ErrorCode.NONE) return { errorCode, errorMessage, entries: null }
+    const entries = new Map<string, { entity: EntityPart[]; values: Quota[] }>()
+    for (const quota of image().security.quotas.values()) {
+      const entity = partsOf(quota.entity)
+      if (!matches(entity, request)) continue
+      const key = entityKey(quota.entity)
+      entries.set(key, { entity, values: [...(entries.get(key)?.values ?? []), quota] })
+    }
+    return { errorCode, errorMessage, entries: [...entries.values()] }
+  }
 
 /** The DescribeClientQuotas API. */
 export const describeClientQuotasApi: Api = defineApi({
@@ -66,5 +102,6 @@ export const describeClientQuotasApi: Api = defineApi({
   maxVersion: 1,
   request: describeClientQuotasRequest,
   response: describeClientQuotasResponse,
-  handler: () => describeClientQuotas,
+  access: onCluster(Operation.DESCRIBE_CONFIGS, (_, denial) => ({ ...denial, entries: null })),
+  handler: describeClientQuotas,
 })

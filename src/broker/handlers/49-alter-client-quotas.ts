@@ -1,9 +1,13 @@
-// AlterClientQuotas (KIP-546) rejects new quotas because the broker would not enforce them.
-// Removing a nonexistent quota succeeds, as in Kafka.
+// AlterClientQuotas (KIP-546) sets and removes the quotas of users and client ids. The controller
+// validates keys and values. Removing a nonexistent quota succeeds, as in Kafka.
 // v1 flexible.
+import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, errorOutcome, findDuplicates } from '../../cluster/decision.ts'
+import { Operation } from '../../security/acl/acl.ts'
+import type { QuotaEntity } from '../../security/quota/quota.ts'
 import type {
   AlterClientQuotasRequest,
   AlterClientQuotasResponse,
@@ -17,8 +21,10 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { QUOTA_ENTITIES } from './48-describe-client-quotas.ts'
-import type { Api } from './shared/api.ts'
+import { onCluster } from './shared/access-rule.ts'
+import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
+import { orKafkaError } from './shared/request-error.ts'
 
 const entityFault = (entity: readonly EntityData[]): string | null => {
   if (entity.length === 0) return 'The entity of a quota is empty.'
@@ -26,16 +32,32 @@ const entityFault = (entity: readonly EntityData[]): string | null => {
   if (unknown !== undefined) return `Unknown entity type ${unknown.entityType}.`
   const empty = entity.find(({ entityName }) => entityName === '')
   if (empty !== undefined) return `The ${empty.entityType} of a quota has an empty name.`
+  if (findDuplicates(entity.map(({ entityType }) => entityType)).size > 0) {
+    return 'An entity type is named twice.'
+  }
   const isMixed = entity.some(({ entityType }) => entityType === 'ip') && entity.length > 1
   return isMixed ? 'Entity type ip cannot be combined with another.' : null
 }
 
-const outcomeOf = ({ entity, ops }: EntryData): Outcome => {
+const entityOf = ({ entity }: EntryData): QuotaEntity =>
+  Object.fromEntries(
+    entity.map(({ entityType, entityName }) => [
+      entityType === 'user' ? 'user' : 'clientId',
+      entityName,
+    ]),
+  )
+
+/** Returns the outcome of an entry, or null if the controller decides it. */
+const localOutcome = ({ entity, ops }: EntryData): Outcome | null => {
   const fault = entityFault(entity)
   if (fault !== null) return errorOutcome(ErrorCode.INVALID_REQUEST, fault)
+  if (entity[0]?.entityType !== 'ip') return null
   return ops.every(({ remove }) => remove)
     ? OK
-    : errorOutcome(ErrorCode.UNSUPPORTED_VERSION, 'This broker does not enforce client quotas.')
+    : errorOutcome(
+        ErrorCode.INVALID_REQUEST,
+        'Quotas by ip are not enforced; use max.connections.per.ip.',
+      )
 }
 
 /** Returns a key for the entity that ignores the order of its components. */
@@ -45,21 +67,36 @@ const keyOf = ({ entity }: EntryData): string =>
     .sort((a, b) => (a < b ? -1 : 1))
     .join()
 
+const NAMED_TWICE = errorOutcome(ErrorCode.INVALID_REQUEST, 'An entity is named twice.')
+
 /** Handles AlterClientQuotas. */
-const alterClientQuotas: Handler<AlterClientQuotasRequest, Input<AlterClientQuotasResponse>> = ({
-  entries,
-}) => {
-  const duplicates = findDuplicates(entries.map(keyOf))
-  const distinct = new Map(entries.map((entry) => [keyOf(entry), entry]))
-  return {
-    entries: [...distinct].map(([key, entry]) => {
-      const { code, message } = duplicates.has(key)
-        ? errorOutcome(ErrorCode.INVALID_REQUEST, 'An entity is named twice.')
-        : outcomeOf(entry)
-      return { errorCode: code, errorMessage: message, entity: entry.entity }
-    }),
+const alterClientQuotas =
+  ({
+    controller,
+  }: Pick<ApiDeps, 'controller'>): Handler<
+    AlterClientQuotasRequest,
+    Input<AlterClientQuotasResponse>
+  > =>
+  async ({ entries, validateOnly }) => {
+    const duplicates = findDuplicates(entries.map(keyOf))
+    const distinct = new Map(entries.map((entry) => [keyOf(entry), entry]))
+    const items = [...distinct].map(([key, entry]) => ({
+      entry,
+      outcome: duplicates.has(key) ? NAMED_TWICE : localOutcome(entry),
+    }))
+    const changes = items
+      .filter(({ outcome }) => outcome === null)
+      .map(({ entry }) => ({ entity: entityOf(entry), ops: entry.ops }))
+    const decided = await orKafkaError(controller.alterQuotas(changes, validateOnly))
+    let next = 0
+    return {
+      entries: items.map(({ entry, outcome }) => {
+        const { code, message } =
+          outcome ?? (decided instanceof KafkaError ? decided : must(decided[next++], 'outcome'))
+        return { errorCode: code, errorMessage: message, entity: entry.entity }
+      }),
+    }
   }
-}
 
 /** The AlterClientQuotas API. */
 export const alterClientQuotasApi: Api = defineApi({
@@ -68,5 +105,8 @@ export const alterClientQuotasApi: Api = defineApi({
   maxVersion: 1,
   request: alterClientQuotasRequest,
   response: alterClientQuotasResponse,
-  handler: () => alterClientQuotas,
+  access: onCluster(Operation.ALTER_CONFIGS, ({ entries }: AlterClientQuotasRequest, denial) => ({
+    entries: entries.map(({ entity }) => ({ ...denial, entity })),
+  })),
+  handler: alterClientQuotas,
 })

@@ -4,9 +4,11 @@ import type { SecurityProtocol } from '../../config/security/listeners.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Connection, Network } from '../../ports/network.ts'
 import type { Identity } from '../../security/identity.ts'
+import type { ClientQuotas } from '../../security/quota/client-quotas.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
 import type { FrameMemory } from './frame-memory.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
+import type { QuotaMeter } from './quota-meter.ts'
 import type { ResponseMemory } from './response-memory.ts'
 import type { ResponseQueue, ResponseSlot } from './response-queue.ts'
 
@@ -80,14 +82,15 @@ export interface RequestSource {
   responseReady(): void
   /** Closes the connection after sending the completed responses. */
   closeAfterResponses(): void
-  /** Runs no further request for `delayMs`. Responses are still sent (KIP-219). */
-  throttle(delayMs: number): void
+  /** Null while the cluster has no quotas. */
+  readonly meter: QuotaMeter | null
 }
 
 /** The broker services that a connection uses. */
 export interface ConnectionHost {
   readonly clock: Clock
   readonly limits: ConnectionLimits
+  readonly quotas: ClientQuotas
   readonly frames: FrameMemory
   readonly responseMemory: ResponseMemory
   /** Monotonic time, updated about once a second. */

@@ -24,6 +24,7 @@ import { ResponseQueue } from './response-queue.ts'
 import type { Admission, ConnectionHost, SaslExchange } from './connection-host.ts'
 import { fetchApi } from './fetch/fetch-path.ts'
 import { FIRST_PRODUCE_VERSION, produceApi } from './produce-path.ts'
+import { QuotaMeter } from './quota-meter.ts'
 
 const PRODUCE = produceApi.key
 const FETCH = fetchApi.key
@@ -61,6 +62,7 @@ export class KafkaConnection implements ConnectionHandler {
   /** The time by which SASL must complete. Null once it has, and on other listeners. */
   #authenticateByMs: number | null
   #throttle: { readonly untilMs: number; readonly cancel: Cancel } | null = null
+  meter: QuotaMeter | null = null
   readonly #connection: Connection
   readonly #input: FrameInput
   readonly responses: ResponseQueue = new ResponseQueue()
@@ -341,8 +343,14 @@ export class KafkaConnection implements ConnectionHandler {
       assert(!this.awaitsSasl || apiKey === API_VERSIONS, 'Only ApiVersions precedes SASL')
     }
     if (!hasHeader) throw new FormatError('A request is shorter than its header')
+    const { quotas, clock } = this.#host
+    const isMetered = quotas.isActive && !this.awaitsSasl
+    this.meter = isMetered ? (this.meter ?? new QuotaMeter(quotas, clock, this)) : null
+    if (this.meter?.begin(apiKey, bytes.subarray(at, end)) === false && !this.#closed)
+      return 'later'
     if (apiKey !== PRODUCE) this.#request(bytes, at, end)
     else if (!this.#produce(bytes, at, end)) return 'later'
+    this.meter?.end()
     return this.#canProceed() ? 'more' : 'stop'
   }
 
@@ -414,6 +422,7 @@ export class KafkaConnection implements ConnectionHandler {
       identity: this.#identity,
       peer: this.#connection.peer,
       advertised: this.advertised,
+      meter: this.meter,
     }
     if (apiKey === FETCH) {
       if (this.#closed) return

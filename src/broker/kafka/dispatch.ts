@@ -50,7 +50,9 @@ export function serve<Request, Response>(
       copy.elementsLeft = reader.elementsLeft
       // Ignore trailing bytes, as Kafka does. librdkafka 2.16 sends some in Metadata.
       const body = decode(request, header.apiVersion, copy)
-      const encode = (body: Input<Response>): Uint8Array | Promise<Uint8Array> => {
+      const encode = (handled: Input<Response>): Uint8Array | Promise<Uint8Array> => {
+        const throttleTimeMs = context.meter?.throttle() ?? 0
+        const body = throttleTimeMs === 0 ? handled : { ...handled, throttleTimeMs }
         const writer = new Writer(256)
         const { apiVersion, correlationId } = header
         const result = { schema: response, apiVersion, correlationId, body }

@@ -32,7 +32,7 @@ export interface ListenerLimits {
 
 type Paths = Pick<
   ConnectionHost,
-  'produce' | 'fetch' | 'dispatch' | 'log' | 'frames' | 'responseMemory' | 'limits'
+  'produce' | 'fetch' | 'dispatch' | 'log' | 'frames' | 'responseMemory' | 'limits' | 'quotas'
 >
 
 /** Accepts Kafka clients. */
@@ -40,6 +40,7 @@ export class KafkaListener implements ConnectionHost {
   readonly clock: Clock
   readonly limits: ConnectionHost['limits']
   readonly frames: ConnectionHost['frames']
+  readonly quotas: ConnectionHost['quotas']
   readonly responseMemory: ConnectionHost['responseMemory']
   readonly log: ConnectionHost['log']
   readonly produce: ConnectionHost['produce']
@@ -67,6 +68,7 @@ export class KafkaListener implements ConnectionHost {
     this.coarseNowMs = clock.monotonicMs()
     this.limits = paths.limits
     this.frames = paths.frames
+    this.quotas = paths.quotas
     this.responseMemory = paths.responseMemory
     this.log = paths.log
     this.produce = paths.produce

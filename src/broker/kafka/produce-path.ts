@@ -7,6 +7,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { AppendOutcome } from '../../replication/partition.ts'
 import type { Leader } from '../../replication/leader.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
@@ -87,6 +88,7 @@ export class ProducePath {
     if (opening !== null) return opening
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
+    source.meter?.throttleBytes('produce', frame.end - frame.at)
     cursor.reset(frame.bytes, frame.body, frame.end, frame.version)
     if (cursor.partitionCount === 1) this.#appendSingle(source, frame)
     else this.#appendMany(source, frame)
@@ -176,7 +178,7 @@ export class ProducePath {
     slot.baseOffset = outcome.baseOffset
     slot.logAppendTimeMs = outcome.logAppendTimeMs
     slot.logStartOffset = leader.log.logStart
-    slot.throttleTimeMs = 0
+    slot.throttleTimeMs = source.meter?.throttleMs ?? 0
     const done = (code: number): void => {
       if (source.closed) return
       if (code === 0) slot.state = 1
@@ -206,6 +208,7 @@ export class ProducePath {
       const broken = this.#partitions.isBroken(topic.id, partition)
       return broken ? ErrorCode.KAFKA_STORAGE_ERROR : ErrorCode.NOT_LEADER_OR_FOLLOWER
     }
+    if (topic.name === AUDIT_TOPIC) return ErrorCode.INVALID_TOPIC_EXCEPTION
     if (topic.internal && clientIdOf(frame) !== ADMIN_CLIENT) {
       return ErrorCode.INVALID_TOPIC_EXCEPTION
     }
@@ -260,7 +263,7 @@ export class ProducePath {
         ? (topics[0]?.partitions ?? [])
         : topics.flatMap(({ partitions }) => partitions)
     const nodeEndpoints = leaderEndpoints(results, this.#reach, source.advertised)
-    const produced = { topics, throttleTimeMs: 0, nodeEndpoints }
+    const produced = { topics, throttleTimeMs: source.meter?.throttleMs ?? 0, nodeEndpoints }
     const bytes = new Uint8Array(produceResponseBytes(slot.version, produced))
     writeProduceResponse(bytes, 0, slot, produced)
     slot.parts = [bytes]

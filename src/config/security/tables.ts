@@ -2,7 +2,8 @@
 // load.ts runs their conflict checks.
 import { AUTHORIZATION_TABLE } from './authorization.ts'
 import { LISTENER_TABLE } from './listeners.ts'
+import { QUOTA_TABLE } from './quotas.ts'
 import type { SettingTable } from './table.ts'
 
 /** One table for each security feature. */
-export const SECURITY_TABLES: readonly SettingTable[] = [LISTENER_TABLE, AUTHORIZATION_TABLE]
+export const SECURITY_TABLES: readonly SettingTable[] = [LISTENER_TABLE, AUTHORIZATION_TABLE, QUOTA_TABLE]

@@ -26,4 +26,4 @@ export interface Audit {
 export const NO_AUDIT: Audit = { record: () => undefined }
 
 /** The topic of the audit log. Only brokers create, write and change it. */
-export const AUDIT_TOPIC = '__audit_log'
+export const AUDIT_TOPIC = '__stratalog_audit'

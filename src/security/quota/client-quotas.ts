@@ -11,6 +11,8 @@ import { QUOTA_KEYS } from './quota.ts'
 export const BUCKETS_MAX = 50_000
 /** The longest throttle. Debt beyond it is forgiven. */
 export const THROTTLE_MS_MAX = 600_000
+/** As in Kafka, a garbage collection inside one request must not cause a long throttle. */
+const REQUEST_THROTTLE_MS_MAX = 1000
 /** Names that agree in this many characters share the bucket of a default quota. */
 const NAME_LENGTH_MAX = 200
 const SWEEP_INTERVAL_MS = 10_000
@@ -28,7 +30,7 @@ export interface ClientQuotasDeps {
   /** An idle client may use the quota of this period at once. The default is Kafka's 10 s. */
   readonly burstMs?: number
   quotas(): QuotaSet
-  onThrottle?(kind: QuotaKind, throttleMs: number): void
+  onThrottle?(kind: QuotaKind, throttleMs: number, user: string, clientId: string): void
 }
 
 interface Rule {
@@ -102,11 +104,12 @@ export class ClientQuotas {
       Math.max(0, (fullMs ?? nowMs) - nowMs) + costMs,
       this.#burstMs + THROTTLE_MS_MAX,
     )
-    const throttleMs = Math.max(0, Math.floor(usedMs - this.#burstMs))
+    const debtMs = Math.max(0, Math.floor(usedMs - this.#burstMs))
+    const throttleMs = kind === 'request' ? Math.min(debtMs, REQUEST_THROTTLE_MS_MAX) : debtMs
     if (amount === 0) return throttleMs
     if (fullMs === undefined) this.#bucketCount += 1
     buckets.set(name, nowMs + usedMs)
-    if (throttleMs > 0) this.#deps.onThrottle?.(kind, throttleMs)
+    if (throttleMs > 0) this.#deps.onThrottle?.(kind, throttleMs, user, clientId)
     return throttleMs
   }
 

@@ -17,6 +17,8 @@ export interface RequestContext {
   readonly peer: string
   /** This broker's advertised address on the request's listener. */
   readonly advertised: { readonly host: string; readonly port: number }
+  /** Mutes the connection and returns the throttle time. Set while the cluster has quotas. */
+  readonly meter?: { throttle(): number } | null
 }
 
 /** A request's context with its authorization checks. */

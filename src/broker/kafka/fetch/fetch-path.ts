@@ -61,11 +61,12 @@ export class FetchPath {
       this.#send(source, slot, session, [], 0, context)
       return null
     }
+    const quotaBytes = source.meter?.fetchBytesMax ?? this.#deps.bytesMax
     const task = new FetchTask(this.#deps, source, slot, session, {
       version,
       isolation: request.isolationLevel === 1 ? 1 : 0,
-      minBytes: request.minBytes,
-      maxBytes: Math.min(Math.max(request.maxBytes, 0), this.#deps.bytesMax),
+      minBytes: source.meter === null ? request.minBytes : Math.min(request.minBytes, quotaBytes),
+      maxBytes: Math.min(Math.max(request.maxBytes, 0), this.#deps.bytesMax, quotaBytes),
       maxWaitMs: request.maxWaitMs,
       rack: request.rackId,
     })
@@ -115,7 +116,7 @@ export class FetchPath {
       return
     }
     const frame = encodeFetchResponse(slot, {
-      throttleTimeMs: 0,
+      throttleTimeMs: source.meter?.throttleBytes('fetch', bytes) ?? 0,
       errorCode: session.code,
       sessionId: session.id,
       topics,

@@ -1,0 +1,61 @@
+// Connects a broker's client quotas to its metadata, settings and metrics. Clients choose their
+// ids, so the metrics have no label for them. The log names throttled clients instead.
+import type { ClusterImage } from '../../cluster/image.ts'
+import { quotaBurstMs } from '../../config/security/quotas.ts'
+import type { SettingReader } from '../../config/security/table.ts'
+import { ClientQuotas } from '../../security/quota/client-quotas.ts'
+import type { QuotaKind } from '../../security/quota/quota.ts'
+import { QUOTA_KEYS } from '../../security/quota/quota.ts'
+import type { BrokerPorts } from '../options.ts'
+
+const LOG_INTERVAL_MS = 10_000
+const LOGGED_NAME_LENGTH_MAX = 200
+
+/** Creates the quotas that the Kafka listeners and the built-in gateway share. */
+export function brokerQuotas(
+  { clock, telemetry }: Pick<BrokerPorts, 'clock' | 'telemetry'>,
+  read: SettingReader,
+  image: () => ClusterImage,
+): ClientQuotas {
+  const metricsOf = (kind: QuotaKind) => ({
+    requests: telemetry.counter(
+      'stratalog_quota_throttled_total',
+      'Requests that exceeded a quota.',
+      { kind },
+    ),
+    seconds: telemetry.counter(
+      'stratalog_quota_throttle_seconds_total',
+      'Sum of the throttle times.',
+      { kind },
+    ),
+  })
+  const metrics = {
+    produce: metricsOf('produce'),
+    fetch: metricsOf('fetch'),
+    request: metricsOf('request'),
+  }
+  let loggedMs = -Infinity
+  const quotas = new ClientQuotas({
+    clock,
+    burstMs: quotaBurstMs(read),
+    quotas: () => image().security.quotas,
+    onThrottle: (kind, throttleMs, user, clientId) => {
+      metrics[kind].requests.value++
+      metrics[kind].seconds.value += throttleMs / 1000
+      if (clock.monotonicMs() - loggedMs < LOG_INTERVAL_MS) return
+      loggedMs = clock.monotonicMs()
+      telemetry.log('info', 'client is throttled', {
+        user: user.slice(0, LOGGED_NAME_LENGTH_MAX),
+        clientId: clientId.slice(0, LOGGED_NAME_LENGTH_MAX),
+        quota: QUOTA_KEYS[kind],
+        throttleMs,
+      })
+    },
+  })
+  telemetry.gauge(
+    'stratalog_quota_buckets',
+    'Groups of clients whose usage is tracked.',
+    () => quotas.bucketCount,
+  )
+  return quotas
+}
