@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
 import { encodeBatch } from '../simulator/records.ts'
+import { Api } from '../broker/requests.ts'
 import { scenario } from './scenario.ts'
 
 const GAP_END = 2_000_000_000
@@ -290,5 +291,15 @@ test(
     const described = cluster.client.describe(it.topic, 0, 2)
     cluster.machine(1).kill()
     expect((await described).leaderId).not.toBe(1)
+  }),
+)
+
+test(
+  'DescribeConfigs reports the replication factor that new topics get',
+  scenario({}, async (_, cluster) => {
+    const configurationKeys = ['default.replication.factor']
+    const resources = [{ resourceType: 4, resourceName: '1', configurationKeys }]
+    const { results } = await cluster.client.call(1, Api.describeConfigs, 4, { resources })
+    expect(results[0]?.configs[0]?.value).toBe('3')
   }),
 )

@@ -5,6 +5,7 @@
 // the cluster-wide dynamic settings. A topic that fails to archive has an extra `tier.error` row.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { ResourceType } from '../../cluster/decide/configs.ts'
+import { automaticReplicas } from '../../cluster/decide/topics.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { NO_CONFIGS } from '../../cluster/image.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
@@ -53,13 +54,22 @@ const topicRows = (
   return { code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, message }
 }
 
+/** The default replication factor depends on the size of the cluster. */
+function withAutomaticDefault(row: ResolvedSetting, image: ClusterImage): ResolvedSetting {
+  if (row.setting.name !== 'default.replication.factor' || row.source !== ConfigSource.DEFAULT)
+    return row
+  const value = String(automaticReplicas(image))
+  return { ...row, value, layers: row.layers.map((layer) => ({ ...layer, value })) }
+}
+
 const brokerRows = (
   { image, settings, selfId }: DescribeConfigsDeps,
   name: string,
 ): readonly ResolvedSetting[] | Refusal => {
   const shared = image().brokerConfigs('')
   if (name === String(selfId)) {
-    return brokerView(settings.describeBroker({ own: image().brokerConfigs(name), shared }))
+    const rows = settings.describeBroker({ own: image().brokerConfigs(name), shared })
+    return brokerView(rows.map((row) => withAutomaticDefault(row, image())))
   }
   if (name === '') {
     return settings

@@ -172,9 +172,13 @@ const place = (
   }
   const count = topic.partitions === -1 ? defaultPartitions : topic.partitions
   if (count > partitionsLeft) return tooManyPartitions()
-  const fallback = defaultReplicas ?? Math.min(DEFAULT_REPLICAS, image.state.brokers.size)
+  const fallback = defaultReplicas ?? automaticReplicas(image)
   return placeByCount(placer, count, topic.replicas === -1 ? fallback : topic.replicas)
 }
+
+/** The replication factor of new topics if `default.replication.factor` is not set. */
+export const automaticReplicas = (image: ClusterImage): number =>
+  Math.min(DEFAULT_REPLICAS, Math.max(image.state.brokers.size, 1))
 
 const tooManyPartitions = (): Outcome =>
   errorOutcome(
