@@ -2,10 +2,9 @@
 // the topics get three replicas. No client may see an error, and the new brokers must copy only
 // what the bucket lacks. Finally the first broker is killed, and the others must serve every
 // record.
-import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { appendFileSync, mkdirSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { Brokers, internalOf, until } from '../cluster/brokers.ts'
@@ -19,15 +18,6 @@ const PARTITIONS = 2
 const totalBytes = Number(values.mebibytes) * MiB
 const brokers = new Brokers(3)
 const bucket = join(brokers.directory, 'bucket')
-
-/** Unpacks the release and returns its launcher. */
-function unpackRelease(): string {
-  const root = join(brokers.directory, 'release')
-  mkdirSync(root)
-  execFileSync('sh', ['-c', 'git archive "$LANE_RELEASE" | tar -x -C "$0"', root])
-  symlinkSync(resolve('node_modules'), join(root, 'node_modules'))
-  return join(root, 'bin/stratalog')
-}
 
 /** The sizes of the segments in a bucket or on a disk, by topic id, partition and base offset. */
 function segmentsIn(directory: string): Map<string, number> {
@@ -74,7 +64,7 @@ async function fill(): Promise<number> {
 }
 
 await brokers.run(async () => {
-  brokers.launch(1, unpackRelease(), [])
+  brokers.launch(1, brokers.unpackRelease(), [])
   await brokers.ready([1])
   const tiering = ['remote.storage.enable=true', `segment.bytes=${SEGMENT_BYTES}`]
   const partitions = [

@@ -1,9 +1,18 @@
 // Broker processes on the private network, and the frame of a cluster lane. A lane fails if a
 // broker exits by itself or if a wait times out. It then keeps its directory, which has every
 // broker's log. With LANE_KEEP set, a lane that passes keeps it too.
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { appendFileSync, closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -63,12 +72,21 @@ export class Brokers {
     return join(this.directory, `disk${id}`)
   }
 
+  /** Unpacks the commit that LANE_RELEASE names and returns its launcher. */
+  unpackRelease(): string {
+    const root = join(this.directory, 'release')
+    mkdirSync(root)
+    execFileSync('sh', ['-c', 'git archive "$LANE_RELEASE" | tar -x -C "$0"', root])
+    symlinkSync(resolve('node_modules'), join(root, 'node_modules'))
+    return join(root, 'bin/stratalog')
+  }
+
   /** Starts members of a cluster. By default all brokers found it together. Does not wait. */
-  start(ids: readonly number[], discovery?: readonly string[]): void {
+  start(ids: readonly number[], discovery?: readonly string[], launcher: string = LAUNCHER): void {
     const peers = discovery ?? this.ids.flatMap((id) => ['--peer', `${id}@${internalOf(id)}`])
     const key = ['--cluster-key-file', join(this.directory, 'key')]
     for (const id of ids) {
-      this.launch(id, LAUNCHER, [
+      this.launch(id, launcher, [
         '--internal',
         internalOf(id),
         '--set',

@@ -1,0 +1,55 @@
+// Upgrades three brokers one at a time under load, with one rollback. Each mixed cluster must
+// survive a crash of its controller and create a topic. The feature level must rise only after the
+// last broker, and no client may see an error.
+import { strictEqual } from 'node:assert'
+import { must } from '../../../src/base/assert.ts'
+import { SUPPORTED_FEATURES } from '../../../src/cluster/decide/features.ts'
+import { Client } from '../../broker/harness.ts'
+import { Api } from '../../broker/requests.ts'
+import { Brokers, until } from '../cluster/brokers.ts'
+import { Load, QUICK_RETRIES } from '../cluster/load.ts'
+import { addressOf } from '../cluster/network.ts'
+
+/** Each step switches this broker to the other version. */
+const STEPS = [1, 2, 1, 3, 1]
+const feature = must(SUPPORTED_FEATURES[0], 'The build has a feature')
+const brokers = new Brokers(3)
+const upgraded = new Set<number>()
+
+async function finalizedLevel(): Promise<number | undefined> {
+  const client = await Client.connect({ host: addressOf(1), port: 9092 })
+  const software = { clientSoftwareName: 'lane', clientSoftwareVersion: '1' }
+  const { finalizedFeatures } = await client.call(Api.apiVersions, 3, software)
+  await client.close()
+  return finalizedFeatures.find(({ name }) => name === feature.name)?.maxVersionLevel
+}
+
+await brokers.run(async () => {
+  const oldLauncher = brokers.unpackRelease()
+  const start = (id: number): void =>
+    upgraded.has(id) ? brokers.start([id]) : brokers.start([id], undefined, oldLauncher)
+  brokers.ids.forEach(start)
+  await brokers.healthy()
+  const size = { partitions: 3, replicas: 3 }
+  const tiering = ['remote.storage.enable=true', 'tier.upload.max.lag.ms=1000']
+  const partitions = await brokers.createTopic('orders', size, tiering)
+  const load = new Load(brokers, { partitions, rate: 30, settings: QUICK_RETRIES })
+  await load.start()
+  const restart = async (id: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> => {
+    await brokers.stop([id], signal)
+    await load.progress()
+    start(id)
+    await brokers.healthy()
+  }
+  for (const [step, id] of STEPS.entries()) {
+    await restart(must((await brokers.healthy()).quorum, 'A quorum').leader, 'SIGKILL')
+    await brokers.createTopic(`step${step}`, size)
+    strictEqual(await finalizedLevel(), 1)
+    if (!upgraded.delete(id)) upgraded.add(id)
+    await restart(id, 'SIGTERM')
+  }
+  await until('the new level', async () =>
+    (await finalizedLevel()) === feature.max ? [] : [feature.max],
+  )
+  return { lane: 'cluster-upgrade', level: feature.max, operations: await load.finish() }
+})
