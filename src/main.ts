@@ -49,6 +49,11 @@ import { createTelemetry } from './platform/telemetry.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve, type HttpServer } from './platform/http-server.ts'
+import { openKms } from '../adapters/kms/open.ts'
+import { configuredKeys } from './config/security/encryption-settings.ts'
+import { loadKeyring } from './encryption/key-list.ts'
+import type { Keyring } from './encryption/keyring.ts'
+import { createCipher } from './platform/cipher.ts'
 
 export { VERSION }
 export type { HostPort, StartBrokerOptions }
@@ -112,6 +117,8 @@ async function assemble(
   for (const about of warnings) telemetry.log('warn', 'configuration warning', { about })
   const clusterKey = values.clusterKeyFile === null ? null : readClusterKey(values.clusterKeyFile)
   const internalNetwork = await openInternalTls(values, telemetry)
+  const keyring = await openKeyring(settings, options, telemetry)
+  void keyring
   const dataDirectory = options.memory === true ? 'memory:' : path.resolve(values.dataDir)
   const disk =
     options.memory === true
@@ -270,6 +277,21 @@ async function openInternalTls(
     ca: readSecretFile('internal.tls.ca.file', ca),
   }
   return createTlsNetwork(credentials, (from, reason) => log.rejected(from, reason))
+}
+
+/** Loads the master keys. Returns null if none are configured. */
+async function openKeyring(
+  settings: Settings,
+  { environment = {} }: StartBrokerOptions,
+  telemetry: Telemetry,
+): Promise<Keyring | null> {
+  const keys = configuredKeys(settings.read)
+  if (keys === null) return null
+  telemetry.log('info', 'loading master keys', { source: keys.source })
+  const ports = { cipher: createCipher(), crypto: createCrypto() }
+  const keyring = await loadKeyring(keys, ports, openKms(environment))
+  telemetry.log('info', 'loaded master keys', { active: keyring.activeId, ids: keyring.ids })
+  return keyring
 }
 
 /** Divides the file descriptor limit among its users. Warns if the limit is low. */

@@ -7,7 +7,7 @@ import type { GcsSigner } from './gcs/sign.ts'
 import { gcsStore, type GcsStoreOptions } from './gcs/store.ts'
 import { ResponseError } from './shared/failure.ts'
 import { fetchHttp } from './shared/fetch-http.ts'
-import { base64, queryOf, responseText, unbase64, utf8, type Http } from './shared/http.ts'
+import { base64url, queryOf, responseText, unbase64, utf8 } from './shared/http.ts'
 
 /** The fields of a service account key file that this adapter reads. */
 export interface ServiceAccountKey {
@@ -41,7 +41,7 @@ export function openFetchGcsStore(options: FetchGcsOptions): ObjectStore {
     return gcsStore(restApi({ ...deps, token: credentials }, options), bucket, options)
   }
   const signer = signerOf(credentials)
-  const token = tokenProvider(credentials, signer, http)
+  const token = serviceAccountTokens(credentials, SCOPE)
   const api = restApi({ ...deps, token, signer: async () => signer }, options)
   return gcsStore(api, bucket, options)
 }
@@ -66,18 +66,20 @@ function signerOf({ client_email, private_key }: ServiceAccountKey): GcsSigner {
   }
 }
 
-function tokenProvider(
+/** Returns a provider of a service account's access tokens, which it caches. */
+export function serviceAccountTokens(
   key: ServiceAccountKey,
-  signer: GcsSigner,
-  http: Http,
+  scope: string,
 ): (signal: AbortSignal) => Promise<string> {
+  const signer = signerOf(key)
+  const http = fetchHttp()
   let cached: { readonly token: string; readonly endsMs: number } | null = null
   const url = key.token_uri ?? TOKEN_URL
   const part = (value: object): string => base64url(utf8(JSON.stringify(value)))
   return async (signal) => {
     if (cached !== null && cached.endsMs - REFRESH_MARGIN_MS > Date.now()) return cached.token
     const iat = Math.floor(Date.now() / 1000)
-    const claims = { iss: key.client_email, scope: SCOPE, aud: url, iat, exp: iat + TOKEN_SECONDS }
+    const claims = { iss: key.client_email, scope, aud: url, iat, exp: iat + TOKEN_SECONDS }
     const unsigned = `${part({ alg: 'RS256', typ: 'JWT' })}.${part(claims)}`
     const assertion = `${unsigned}.${base64url(await signer.sign(unsigned))}`
     const grant_type = 'urn:ietf:params:oauth:grant-type:jwt-bearer'
@@ -96,6 +98,3 @@ function tokenProvider(
     return cached.token
   }
 }
-
-const base64url = (bytes: Uint8Array): string =>
-  base64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')

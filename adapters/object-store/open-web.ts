@@ -51,21 +51,43 @@ export function openWebStore(url: string, secrets: StoreSecrets): ObjectStore {
   }
   if (protocol === 'gs:') {
     const { GOOGLE_CREDENTIALS: json } = secrets
-    const key = json === undefined ? {} : { credentials: parseKey(json) }
+    const key = json === undefined ? {} : { credentials: parseServiceAccount(json) }
     return withPrefix(openFetchGcsStore({ ...endpointOption, ...key, bucket: host }), path)
   }
-  const { AWS_SESSION_TOKEN: sessionToken } = secrets
   const expiration = new Date(secrets.AWS_CREDENTIAL_EXPIRATION ?? '')
   const store = openFetchS3Store({
     ...endpointOption,
     bucket: host,
     region: searchParams.get('region') ?? secrets.AWS_REGION ?? 'us-east-1',
-    accessKeyId: requireSecret(secrets.AWS_ACCESS_KEY_ID, 'AWS_ACCESS_KEY_ID'),
-    secretAccessKey: requireSecret(secrets.AWS_SECRET_ACCESS_KEY, 'AWS_SECRET_ACCESS_KEY'),
-    ...(sessionToken === undefined ? {} : { sessionToken }),
+    ...awsSecrets(secrets),
     ...(Number.isNaN(expiration.getTime()) ? {} : { expiration }),
   })
   return withPrefix(store, path)
+}
+
+/** Returns the AWS credentials among the secrets. Throws UsageError if they are missing. */
+export function awsSecrets(secrets: StoreSecrets): {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+  readonly sessionToken?: string
+} {
+  const { AWS_SESSION_TOKEN: sessionToken } = secrets
+  return {
+    accessKeyId: requireSecret(secrets.AWS_ACCESS_KEY_ID, 'AWS_ACCESS_KEY_ID'),
+    secretAccessKey: requireSecret(secrets.AWS_SECRET_ACCESS_KEY, 'AWS_SECRET_ACCESS_KEY'),
+    ...(sessionToken === undefined ? {} : { sessionToken }),
+  }
+}
+
+/** Returns a token fetcher for the Entra ID application among the secrets, or null. */
+export function azureApplication(
+  secrets: StoreSecrets,
+  resource?: string,
+): ReturnType<typeof tokenSource> {
+  // Pick only these secrets, because a Worker's environment also contains bindings.
+  const { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET } = secrets
+  const identity = { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET }
+  return tokenSource(identity, fetchHttp(), undefined, resource)
 }
 
 function parse(url: string): URL {
@@ -77,13 +99,10 @@ function parse(url: string): URL {
 }
 
 function azureCredentials(account: string, secrets: StoreSecrets): AzureCredentials {
-  const { AZURE_STORAGE_KEY: key, AZURE_STORAGE_SAS_TOKEN: sas, ...named } = secrets
+  const { AZURE_STORAGE_KEY: key, AZURE_STORAGE_SAS_TOKEN: sas } = secrets
   if (sas !== undefined) return { kind: 'sas', sas: sas.replace(/^\?/, '') }
   if (key !== undefined) return { kind: 'key', account, key }
-  // Pick only these secrets, because a Worker's environment also contains bindings.
-  const { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET } = named
-  const identity = { AZURE_TENANT_ID, AZURE_CLIENT_ID, AZURE_CLIENT_SECRET }
-  const fetchToken = tokenSource(identity, fetchHttp())
+  const fetchToken = azureApplication(secrets)
   if (fetchToken !== null) return { kind: 'token', token: cachedToken(fetchToken) }
   return { kind: 'key', account, key: requireSecret(key, 'AZURE_STORAGE_SAS_TOKEN') }
 }
@@ -91,12 +110,14 @@ function azureCredentials(account: string, secrets: StoreSecrets): AzureCredenti
 const withPrefix = (store: ObjectStore, folders: readonly string[]): ObjectStore =>
   prefixed(store, folders.map((folder) => `${decodeURIComponent(folder)}/`).join(''))
 
-function requireSecret(secret: string | undefined, name: string): string {
+/** Returns `secret`. Throws UsageError if it is missing. */
+export function requireSecret(secret: string | undefined, name: string): string {
   if (secret === undefined) throw new UsageError(`The secret ${name} is missing`)
   return secret
 }
 
-function parseKey(json: string): ServiceAccountKey {
+/** Parses the secret GOOGLE_CREDENTIALS. Throws UsageError. */
+export function parseServiceAccount(json: string): ServiceAccountKey {
   try {
     return JSON.parse(json) as ServiceAccountKey
   } catch {

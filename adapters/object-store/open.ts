@@ -5,6 +5,7 @@
 //   gs://bucket/prefix?endpoint=URL            az://account/container/prefix?endpoint=URL
 import { UsageError } from '../../src/base/errors.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import type { S3Options } from './s3.ts'
 import { prefixed } from './shared/prefixed.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -118,6 +119,22 @@ async function openS3(parsed: StoreUrl, environment: Environment): Promise<Objec
     environment['AWS_REGION'] ??
     environment['AWS_DEFAULT_REGION'] ??
     (endpoint === undefined ? undefined : 'us-east-1')
+  const credentials = awsCredentials(environment)
+  const { openS3Store } = await import('./s3.ts')
+  const store = await openS3Store({
+    bucket,
+    pathStyle: pathStyle === 'true',
+    ...(endpoint === undefined ? {} : { endpoint }),
+    ...(region === undefined ? {} : { region }),
+    ...(credentials && { credentials }),
+  })
+  return prefixed(store, prefixOf(parsed, parsed.path))
+}
+
+/** Returns the AWS credentials in `environment`, or null if the default chain should be used. */
+export function awsCredentials(
+  environment: Environment,
+): NonNullable<S3Options['credentials']> | null {
   const accessKeyId = environment['AWS_ACCESS_KEY_ID']
   const secretAccessKey = environment['AWS_SECRET_ACCESS_KEY']
   const sessionToken = environment['AWS_SESSION_TOKEN']
@@ -125,37 +142,33 @@ async function openS3(parsed: StoreUrl, environment: Environment): Promise<Objec
   if ((accessKeyId === undefined) !== (secretAccessKey === undefined)) {
     throw new UsageError('AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY belong together; set both')
   }
-  const { openS3Store } = await import('./s3.ts')
-  const store = await openS3Store({
-    bucket,
-    pathStyle: pathStyle === 'true',
-    ...(endpoint === undefined ? {} : { endpoint }),
-    ...(region === undefined ? {} : { region }),
-    ...(accessKeyId !== undefined &&
-      secretAccessKey !== undefined && {
-        credentials: {
-          accessKeyId,
-          secretAccessKey,
-          ...(sessionToken === undefined ? {} : { sessionToken }),
-          ...(Number.isNaN(expiration.getTime()) ? {} : { expiration }),
-        },
-      }),
-  })
-  return prefixed(store, prefixOf(parsed, parsed.path))
+  if (accessKeyId === undefined || secretAccessKey === undefined) return null
+  return {
+    accessKeyId,
+    secretAccessKey,
+    ...(sessionToken === undefined ? {} : { sessionToken }),
+    ...(Number.isNaN(expiration.getTime()) ? {} : { expiration }),
+  }
+}
+
+/** Whether `environment` names a Google credentials file. Throws if the SDK would not see it. */
+export function checkGoogleCredentials(environment: Environment): boolean {
+  const name = 'GOOGLE_APPLICATION_CREDENTIALS'
+  if (environment[name] !== undefined && environment[name] !== process.env[name]) {
+    throw new UsageError(`Set ${name} for the whole process: Google's SDK reads it there`)
+  }
+  return environment[name] !== undefined
 }
 
 async function openGs(parsed: StoreUrl, environment: Environment): Promise<ObjectStore> {
   const bucket = requireName(parsed, parsed.host, 'bucket')
   const endpoint = parsed.parameters.get('endpoint')
-  const name = 'GOOGLE_APPLICATION_CREDENTIALS'
-  if (environment[name] !== undefined && environment[name] !== process.env[name]) {
-    throw new UsageError(`Set ${name} for the whole process: Google's SDK reads it there`)
-  }
+  const hasCredentials = checkGoogleCredentials(environment)
   const { openGcsStore } = await import('./gcs.ts')
   const store = await openGcsStore({
     bucket,
     ...(endpoint === undefined ? {} : { endpoint }),
-    isAnonymous: endpoint !== undefined && environment[name] === undefined,
+    isAnonymous: endpoint !== undefined && !hasCredentials,
   })
   return prefixed(store, prefixOf(parsed, parsed.path))
 }

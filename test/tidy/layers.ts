@@ -30,7 +30,7 @@ const LAYERS: Readonly<Record<string, number>> = {
 /** Folders outside the layer order, with their allowed imports. */
 const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
   'src/platform': ['src/base', 'src/ports'],
-  adapters: ['src/base', 'src/ports', 'src/encryption'],
+  adapters: ['src/base', 'src/ports'],
   edge: [
     'src/base',
     'src/ports',

@@ -10,7 +10,8 @@ import { queryOf, type Http } from '../shared/http.ts'
 import type { AzureCredentials } from './auth.ts'
 import {
   NO_TOKEN,
-  SCOPE,
+  STORAGE_RESOURCE,
+  scopeOf,
   withSdkTimeout,
   cachedToken,
   resourceFor,
@@ -74,11 +75,21 @@ export function credentialsOf(
   if (key !== undefined) return { kind: 'key', account, key }
   const sas = environment['AZURE_STORAGE_SAS_TOKEN']
   if (sas !== undefined) return { kind: 'sas', sas: sas.replace(/^\?/, '') }
-  const fetchToken = isProcessIdentity(environment)
-    ? sdkTokenSource()
-    : (tokenSource(environment, http, (file) => readFile(file, 'utf8')) ??
-      imdsTokenSource(environment, http))
+  const fetchToken = identityTokenSource(environment, http, STORAGE_RESOURCE)
   return { kind: 'token', token: cachedToken(singleFlight(fetchToken)) }
+}
+
+/** Fetches tokens for `resource` with the Entra ID identity that `environment` selects. */
+export function identityTokenSource(
+  environment: Environment,
+  http: Http,
+  resource: string,
+): (signal: AbortSignal) => Promise<Token> {
+  if (isProcessIdentity(environment)) return sdkTokenSource(scopeOf(resource))
+  return (
+    tokenSource(environment, http, (file) => readFile(file, 'utf8'), resource) ??
+    imdsTokenSource(environment, http, resource)
+  )
 }
 
 /** Whether `environment` selects the same identity as `process.env`, which the SDK reads. */
@@ -99,7 +110,7 @@ function singleFlight(
 }
 
 /** Fetches tokens with DefaultAzureCredential. */
-function sdkTokenSource(): (signal: AbortSignal) => Promise<Token> {
+function sdkTokenSource(scope: string): (signal: AbortSignal) => Promise<Token> {
   const load = async (): Promise<DefaultAzureCredential> => {
     const identity = await import('@azure/identity')
     return new identity.DefaultAzureCredential({ retryOptions: RETRIES })
@@ -108,7 +119,7 @@ function sdkTokenSource(): (signal: AbortSignal) => Promise<Token> {
   return async (abortSignal) => {
     const credential = await (loaded ??= load())
     try {
-      const { token, expiresOnTimestamp: endsMs } = await credential.getToken(SCOPE, {
+      const { token, expiresOnTimestamp: endsMs } = await credential.getToken(scope, {
         abortSignal,
       })
       return { token, endsMs }
@@ -150,8 +161,9 @@ function statusesIn(error: unknown, depth = 0): number[] {
 function imdsTokenSource(
   environment: Environment,
   http: Http,
+  resource: string,
 ): (signal: AbortSignal) => Promise<Token> {
-  const query = queryOf({ 'api-version': '2018-02-01', ...resourceFor(environment) })
+  const query = queryOf({ 'api-version': '2018-02-01', ...resourceFor(environment, resource) })
   return (signal) =>
     requestToken(http, AbortSignal.any([signal, AbortSignal.timeout(IMDS_TIMEOUT_MS)]), {
       method: 'GET',

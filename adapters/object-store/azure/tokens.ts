@@ -16,9 +16,12 @@ export interface Token {
   readonly endsMs: number
 }
 
-/** The OAuth scope of Azure Storage. */
-export const SCOPE = 'https://storage.azure.com/.default'
-const RESOURCE = 'https://storage.azure.com/'
+/** The OAuth resource of Azure Storage. */
+export const STORAGE_RESOURCE = 'https://storage.azure.com/'
+
+/** Returns the OAuth scope of a resource. */
+export const scopeOf = (resource: string): string => `${resource.replace(/\/$/, '')}/.default`
+
 const REFRESH_MARGIN_MS = 5 * 60_000
 const TIMEOUT_MS = 10_000
 /** Timeout for token and key requests through Microsoft's SDKs, some of which have none. */
@@ -48,6 +51,7 @@ export function tokenSource(
   environment: Environment,
   http: Http,
   readText?: (file: string) => Promise<string>,
+  resource: string = STORAGE_RESOURCE,
 ): ((signal: AbortSignal) => Promise<Token>) | null {
   const tenant = environment['AZURE_TENANT_ID']
   const client = environment['AZURE_CLIENT_ID']
@@ -55,8 +59,9 @@ export function tokenSource(
   const file = environment['AZURE_FEDERATED_TOKEN_FILE']
   if (tenant !== undefined && client !== undefined) {
     const host = environment['AZURE_AUTHORITY_HOST'] ?? 'https://login.microsoftonline.com'
+    const scope = scopeOf(resource)
     const send = (signal: AbortSignal, proof: Readonly<Record<string, string>>): Promise<Token> => {
-      const form = { grant_type: 'client_credentials', client_id: client, scope: SCOPE, ...proof }
+      const form = { grant_type: 'client_credentials', client_id: client, scope, ...proof }
       return requestToken(http, signal, {
         method: 'POST',
         url: `${host.replace(/\/$/, '')}/${tenant}/oauth2/v2.0/token`,
@@ -76,7 +81,7 @@ export function tokenSource(
   const endpoint = environment['IDENTITY_ENDPOINT']
   const header = environment['IDENTITY_HEADER']
   if (endpoint === undefined || header === undefined) return null
-  const query = { 'api-version': '2019-08-01', ...resourceFor(environment) }
+  const query = { 'api-version': '2019-08-01', ...resourceFor(environment, resource) }
   return (signal) =>
     requestToken(http, signal, {
       method: 'GET',
@@ -85,10 +90,13 @@ export function tokenSource(
     })
 }
 
-/** Builds the query parameters of a managed identity request for a storage token. */
-export const resourceFor = (environment: Environment): Readonly<Record<string, string>> => {
+/** Builds the query parameters of a managed identity request. */
+export const resourceFor = (
+  environment: Environment,
+  resource: string,
+): Readonly<Record<string, string>> => {
   const client = environment['AZURE_CLIENT_ID']
-  return { resource: RESOURCE, ...(client !== undefined && { client_id: client }) }
+  return { resource, ...(client !== undefined && { client_id: client }) }
 }
 
 /**

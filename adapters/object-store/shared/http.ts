@@ -79,6 +79,10 @@ export function base64(bytes: Uint8Array): string {
 export const unbase64 = (text: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(text), (char) => char.charCodeAt(0))
 
+/** Encodes bytes in URL-safe base64 without padding. */
+export const base64url = (bytes: Uint8Array): string =>
+  base64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
+
 /** Encodes a CRC as S3 and GCS expect: big-endian, in base64. */
 export function crcBase64(crc: number): string {
   const bytes = new Uint8Array(4)

@@ -1,9 +1,15 @@
 // Lists the tables of security settings. broker-settings.ts adds their rows to the broker's, and
 // load.ts runs their conflict checks.
 import { AUTHORIZATION_TABLE } from './authorization.ts'
+import { ENCRYPTION_TABLE } from './encryption-settings.ts'
 import { LISTENER_TABLE } from './listeners.ts'
 import { QUOTA_TABLE } from './quotas.ts'
 import type { SettingTable } from './table.ts'
 
 /** One table for each security feature. */
-export const SECURITY_TABLES: readonly SettingTable[] = [LISTENER_TABLE, AUTHORIZATION_TABLE, QUOTA_TABLE]
+export const SECURITY_TABLES: readonly SettingTable[] = [
+  ENCRYPTION_TABLE,
+  LISTENER_TABLE,
+  AUTHORIZATION_TABLE,
+  QUOTA_TABLE,
+]
