@@ -53,6 +53,8 @@ import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
 import { describeReplicasApi } from './handlers/1000-describe-replicas.ts'
 import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
+import { describeRolesApi } from './handlers/1002-describe-roles.ts'
+import { alterRolesApi } from './handlers/1003-alter-roles.ts'
 import { produceApi } from './kafka/produce-path.ts'
 import { fetchApi } from './kafka/fetch/fetch-path.ts'
 import type { Api, ApiDeps } from './handlers/shared/api.ts'
@@ -111,7 +113,12 @@ const APIS: readonly (Api | ApiRange)[] = [
 ]
 
 /** Stratalog's own APIs. They are served but not advertised. */
-const OWN_APIS: readonly Api[] = [describeReplicasApi, alterClusterApi]
+const OWN_APIS: readonly Api[] = [
+  describeReplicasApi,
+  alterClusterApi,
+  describeRolesApi,
+  alterRolesApi,
+]
 
 /** Binds the APIs to a broker. Omits Produce and Fetch, which connections call directly. */
 export const servedApis = (deps: ApiDeps): readonly ServedApi[] =>

@@ -260,6 +260,7 @@ export class Broker {
     const listener = kafkaListener(this.#ports, this.#options, {
       partitions,
       quotas,
+      guard,
       dispatch: new Dispatch(
         servedApis({
           clock,
@@ -270,6 +271,7 @@ export class Broker {
           groups,
           coordinators,
           guard,
+          telemetry,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
           failovers: watchFailovers(clock, member),

@@ -2,6 +2,7 @@
 import { MiB } from '../base/units.ts'
 import type { LogStoreOptions } from '../log/store/log-store.ts'
 import type { ClientQuotas } from '../security/quota/client-quotas.ts'
+import type { Guard } from '../security/acl/guard.ts'
 import type { BrokerOptions, BrokerPorts } from './options.ts'
 import type { Dispatch } from './kafka/dispatch.ts'
 import { FetchPath } from './kafka/fetch/fetch-path.ts'
@@ -43,10 +44,12 @@ export function kafkaListener(
   options: BrokerOptions,
   {
     partitions,
+    guard,
     dispatch,
     quotas,
   }: {
     readonly partitions: Partitions
+    readonly guard: Guard
     readonly dispatch: Dispatch
     readonly quotas: ClientQuotas
   },
@@ -58,8 +61,15 @@ export function kafkaListener(
     new ListenerView(partitions.image(), values.nodeId, advertised).reach(id)
   return new KafkaListener(
     {
-      produce: new ProducePath({ partitions, clock, reach, metrics: produceMetrics(telemetry) }),
+      produce: new ProducePath({
+        guard,
+        partitions,
+        clock,
+        reach,
+        metrics: produceMetrics(telemetry),
+      }),
       fetch: new FetchPath({
+        guard,
         partitions,
         sessions: new FetchSessions(crypto, values.fetchSessionsMax),
         clock,

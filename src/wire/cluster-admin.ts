@@ -49,6 +49,8 @@ export interface TopicReport {
 
 /** A broker's replicas. `metadata` and `topics` are empty unless requested. */
 export interface DescribeReplicasResponse {
+  readonly errorCode: number
+  readonly errorMessage: string | null
   /** The metadata records that rebuild the broker's image, without any settings. */
   readonly metadata: Uint8Array
   readonly topics: readonly TopicReport[]
@@ -146,6 +148,8 @@ export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
     ['metadata', 'bytes'],
     ['topics', '[]struct', { fields: topicFields }],
     ['replicas', '[]struct', { fields: replicaFields }],
+    ['errorCode', 'int16', { tag: 0 }],
+    ['errorMessage', 'string', { tag: 1, nullFrom: 0, default: null }],
   ],
 }
 

@@ -5,6 +5,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { findDuplicates } from '../../cluster/decision.ts'
 import type { Leader } from '../../replication/leader.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   ListOffsetsPartition,
   ListOffsetsPartitionResponse,
@@ -16,6 +17,7 @@ import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -45,7 +47,7 @@ const listOffsets =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<ListOffsetsRequest, Input<ListOffsetsResponse>> =>
-  async ({ topics, isolationLevel }, { version }) => {
+  async ({ topics, isolationLevel }, { version, access }) => {
     // Duplicates can span several entries for the same topic.
     const duplicates = findDuplicates(
       topics.flatMap(({ name, partitions }) =>
@@ -54,7 +56,9 @@ const listOffsets =
     )
     const distinct = distinctPartitions(topics, ({ partitionIndex }) => partitionIndex)
     const topicResults = distinct.map(async ({ name, partitions }) => {
+      const isAllowed = access.check(Operation.DESCRIBE, ResourceType.TOPIC, name)
       const results = partitions.map(async (query) => {
+        if (!isAllowed) return failed(query, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
         if (duplicates.has(`${name}/${query.partitionIndex}`)) {
           return failed(query, ErrorCode.INVALID_REQUEST)
         }
@@ -134,5 +138,6 @@ export const listOffsetsApi: Api = defineApi({
   maxVersion: 11,
   request: listOffsetsRequest,
   response: listOffsetsResponse,
+  access: perResource('Describe on each topic'),
   handler: listOffsets,
 })

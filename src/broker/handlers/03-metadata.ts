@@ -5,6 +5,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   MetadataRequest,
   MetadataRequestTopic,
@@ -18,12 +19,8 @@ import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
-import {
-  CLUSTER_OPERATIONS,
-  ListenerView,
-  OPERATIONS_UNKNOWN,
-  TOPIC_OPERATIONS,
-} from '../metadata/topic-view.ts'
+import { ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import { clusterOperations, perResource, topicOrClusterDenial } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -108,12 +105,13 @@ const distinct = (topics: readonly MetadataRequestTopic[]): readonly MetadataReq
 /** Handles Metadata. */
 export const metadata =
   (deps: MetadataDeps): Handler<MetadataRequest, Input<MetadataResponse>> =>
-  (request, { version, advertised }) => {
+  (request, { version, advertised, access }) => {
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
-    const operations = request.includeTopicAuthorizedOperations
-      ? TOPIC_OPERATIONS
-      : OPERATIONS_UNKNOWN
+    const operationsOn = (name: string): number =>
+      request.includeTopicAuthorizedOperations
+        ? access.operations(ResourceType.TOPIC, name)
+        : OPERATIONS_UNKNOWN
     const mayCreate = deps.autoCreates() && (version < 4 || request.allowAutoTopicCreation)
     const toCreate: string[] = []
 
@@ -124,9 +122,20 @@ export const metadata =
         return topicError(ErrorCode.INVALID_REQUEST, name ?? '', topicId)
       }
       const topic = isById ? image.topicById(topicId) : image.topicByName(name ?? '')
+      if (topic === undefined && isById)
+        return topicError(ErrorCode.UNKNOWN_TOPIC_ID, null, topicId)
+      const topicName = topic?.name ?? name ?? ''
+      // A refusal repeats only the name or id from the request.
+      const refused = {
+        errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+        name: isById ? null : name,
+        topicId,
+      }
+      if (!access.check(Operation.DESCRIBE, ResourceType.TOPIC, topicName)) return refused
+      const operations = operationsOn(topicName)
       if (topic !== undefined) return describeTopic(view, topic, version, operations)
-      if (isById) return topicError(ErrorCode.UNKNOWN_TOPIC_ID, null, topicId)
-      const topicName = name ?? ''
+      if (mayCreate && topicOrClusterDenial(access, Operation.CREATE, topicName) !== null)
+        return refused
       const isValid = validateTopicName(topicName) === null
       if (isValid && mayCreate) toCreate.push(topicName)
       const code = isValid
@@ -138,7 +147,9 @@ export const metadata =
 
     const isAll = request.topics === null || (version === 0 && request.topics.length === 0)
     const topics = isAll
-      ? [...image.allTopics()].map((topic) => describeTopic(view, topic, version, operations))
+      ? [...image.allTopics()]
+          .filter(({ name }) => access.allows(Operation.DESCRIBE, ResourceType.TOPIC, name))
+          .map((topic) => describeTopic(view, topic, version, operationsOn(topic.name)))
       : distinct(request.topics ?? []).map(lookUp)
     if (toCreate.length > 0) deps.creator.create(toCreate)
     const asksCluster = request.includeClusterAuthorizedOperations
@@ -148,7 +159,7 @@ export const metadata =
       clusterId: image.clusterId,
       controllerId: image.controllerId,
       topics,
-      clusterAuthorizedOperations: asksCluster ? CLUSTER_OPERATIONS : OPERATIONS_UNKNOWN,
+      clusterAuthorizedOperations: asksCluster ? clusterOperations(access) : OPERATIONS_UNKNOWN,
     }
   }
 
@@ -159,6 +170,7 @@ export const metadataApi: Api = defineApi({
   maxVersion: 13,
   request: metadataRequest,
   response: metadataResponse,
+  access: perResource('Describe on each topic; Create on the topic or the cluster to create it'),
   handler: (deps) => {
     const respond = metadata({ ...deps, autoCreates: () => deps.settings.broker.autoCreatesTopics })
     return (request, context) =>

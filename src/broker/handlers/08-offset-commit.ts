@@ -1,10 +1,11 @@
-// OffsetCommit stores a group's offsets. Unknown topics and partitions fail individually.
+// OffsetCommit stores a group's offsets. Unknown and unreadable topics fail individually.
 // v5 drops the retention time · v6 leader epoch · v7 static members · v9 GROUP_ID_NOT_FOUND · v10
 // topic ids replace names.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { commitOffsets } from '../../group/offset-service.ts'
 import type { CommitItem } from '../../group/offset-service.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   OffsetCommitRequest,
   OffsetCommitRequestTopic,
@@ -12,8 +13,15 @@ import type {
 } from '../../wire/messages/08-offset-commit.ts'
 import { offsetCommitRequest, offsetCommitResponse } from '../../wire/messages/08-offset-commit.ts'
 import type { Handler } from './shared/handler.ts'
-import { hasPartition, TOPIC_IDS_FROM, topicLookup } from './shared/group-topics.ts'
+import {
+  hasPartition,
+  partitionError,
+  readableTopic,
+  TOPIC_IDS_FROM,
+  topicLookup,
+} from './shared/group-topics.ts'
 import type { KnownTopic, TopicLookup } from './shared/group-topics.ts'
+import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -25,12 +33,17 @@ export const offsetCommitHandler =
     coordinator: GroupCoordinator,
     topics: TopicLookup,
   ): Handler<OffsetCommitRequest, OffsetCommitResponse> =>
-  async (request, { version }) => {
+  async (request, { version, access }) => {
     const withIds = version >= TOPIC_IDS_FROM
-    const known = request.topics.map(({ name, topicId }) =>
-      withIds ? topics.byId(topicId) : topics.byName(name),
-    )
-    const items = request.topics.flatMap((topic, i) => itemsOf(topic, known[i]))
+    const requested = request.topics.map((topic) => ({
+      ...topic,
+      known: readableTopic(
+        topics,
+        access,
+        withIds ? topics.byId(topic.topicId)?.topic : topic.name,
+      ),
+    }))
+    const items = requested.flatMap((topic) => itemsOf(topic, topic.known))
     const codes =
       items.length === 0
         ? []
@@ -45,26 +58,23 @@ export const offsetCommitHandler =
                 : ErrorCode.ILLEGAL_GENERATION,
             items,
           })
-    const unknown = withIds ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     let next = 0
     return {
       throttleTimeMs: 0,
-      topics: request.topics.map(({ name, topicId, partitions }, i) => ({
+      topics: requested.map(({ name, topicId, partitions, known }) => ({
         name,
         topicId,
         partitions: partitions.map(({ partitionIndex }) => ({
           partitionIndex,
-          errorCode: hasPartition(known[i], partitionIndex)
+          errorCode: hasPartition(known, partitionIndex)
             ? (codes[next++] as number)
-            : known[i] === undefined
-              ? unknown
-              : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+            : partitionError(known),
         })),
       })),
     }
   }
 
-function itemsOf(topic: OffsetCommitRequestTopic, known: KnownTopic | undefined): CommitItem[] {
+function itemsOf(topic: OffsetCommitRequestTopic, known: KnownTopic | number): CommitItem[] {
   const items: CommitItem[] = []
   for (const partition of topic.partitions) {
     if (!hasPartition(known, partition.partitionIndex)) continue
@@ -87,5 +97,12 @@ export const offsetCommitApi: Api = defineApi({
   maxVersion: 10,
   request: offsetCommitRequest,
   response: offsetCommitResponse,
+  access: onGroup(Operation.READ, ({ topics }: OffsetCommitRequest, { errorCode }) => ({
+    topics: topics.map(({ name, topicId, partitions }) => ({
+      name,
+      topicId,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
+    })),
+  })),
   handler: ({ groups, image }) => offsetCommitHandler(groups, topicLookup(image)),
 })

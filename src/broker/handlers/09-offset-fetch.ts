@@ -6,6 +6,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { fetchOffsets } from '../../group/offset-service.ts'
 import type { FetchedOffset, FetchReply, FetchTopic } from '../../group/offset-service.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Access } from '../../security/acl/guard.ts'
 import type {
   OffsetFetchRequest,
   OffsetFetchRequestGroup,
@@ -18,11 +20,34 @@ import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { TOPIC_IDS_FROM, topicLookup } from './shared/group-topics.ts'
 import type { TopicLookup } from './shared/group-topics.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 const TOP_LEVEL_ERROR_FROM = 2
 const SEVERAL_GROUPS_FROM = 8
+
+/** Reads a group's offsets, with one result per requested topic. Null selects all topics. */
+type ReadOffsets = (groupId: string, requested: readonly FetchTopic[] | null) => Promise<FetchReply>
+
+const authorizedReader =
+  (coordinator: GroupCoordinator, access: Access, requireStable: boolean): ReadOffsets =>
+  async (groupId, requested) => {
+    if (!access.check(Operation.DESCRIBE, ResourceType.GROUP, groupId)) {
+      return { code: ErrorCode.GROUP_AUTHORIZATION_FAILED, topics: [] }
+    }
+    const { code, topics } = await fetchOffsets(coordinator, groupId, requested, requireStable)
+    const visible = topics.flatMap((found) => {
+      const { topic, partitions } = found
+      if (requested === null) {
+        return access.allows(Operation.DESCRIBE, ResourceType.TOPIC, topic) ? found : []
+      }
+      if (access.check(Operation.DESCRIBE, ResourceType.TOPIC, topic)) return found
+      const refused = ErrorCode.TOPIC_AUTHORIZATION_FAILED
+      return { topic, partitions: partitions.map(({ partition }) => failed(partition, refused)) }
+    })
+    return { code, topics: visible }
+  }
 
 /** Handles OffsetFetch. */
 export const offsetFetchHandler =
@@ -30,21 +55,21 @@ export const offsetFetchHandler =
     coordinator: GroupCoordinator,
     topics: TopicLookup,
   ): Handler<OffsetFetchRequest, OffsetFetchResponse> =>
-  async (request, { version }) => {
+  async (request, { version, access }) => {
+    const read = authorizedReader(coordinator, access, request.requireStable)
     if (version >= SEVERAL_GROUPS_FROM) {
-      const { requireStable } = request
       const fetch =
         version >= TOPIC_IDS_FROM
-          ? (group: OffsetFetchRequestGroup) => byIds(coordinator, topics, group, requireStable)
-          : (group: OffsetFetchRequestGroup) => byNames(coordinator, topics, group, requireStable)
+          ? (group: OffsetFetchRequestGroup) => byIds(read, topics, group)
+          : (group: OffsetFetchRequestGroup) => byNames(read, topics, group)
       const groups = await Promise.all(request.groups.map(fetch))
       return { throttleTimeMs: 0, topics: [], errorCode: ErrorCode.NONE, groups }
     }
-    const { groupId, requireStable } = request
+    const { groupId } = request
     const requested = request.topics?.map(({ name, partitionIndexes }) =>
       toFetchTopic(topics, name, partitionIndexes),
     )
-    const reply = await fetchOffsets(coordinator, groupId, requested ?? null, requireStable)
+    const reply = await read(groupId, requested ?? null)
     // Version 1 has no top-level error code, so every partition repeats it.
     const { code } = reply
     const found =
@@ -61,16 +86,15 @@ export const offsetFetchHandler =
   }
 
 async function byNames(
-  coordinator: GroupCoordinator,
+  read: ReadOffsets,
   topics: TopicLookup,
   group: OffsetFetchRequestGroup,
-  requireStable: boolean,
 ): Promise<OffsetFetchResponseGroup> {
   const { groupId } = group
   const requested = group.topics?.map(({ name, partitionIndexes }) =>
     toFetchTopic(topics, name, partitionIndexes),
   )
-  const reply = await fetchOffsets(coordinator, groupId, requested ?? null, requireStable)
+  const reply = await read(groupId, requested ?? null)
   return {
     groupId,
     topics: reply.topics.map(({ topic, partitions }) => ({
@@ -83,10 +107,9 @@ async function byNames(
 }
 
 async function byIds(
-  coordinator: GroupCoordinator,
+  read: ReadOffsets,
   topics: TopicLookup,
   group: OffsetFetchRequestGroup,
-  requireStable: boolean,
 ): Promise<OffsetFetchResponseGroup> {
   const { groupId } = group
   const known = group.topics?.map(({ topicId }) => topics.byId(topicId))
@@ -96,7 +119,7 @@ async function byIds(
     if (topic !== undefined) requested.push({ topic, topicId, partitions: partitionIndexes })
   })
   const isAll = group.topics === null
-  const reply = await fetchOffsets(coordinator, groupId, isAll ? null : requested, requireStable)
+  const reply = await read(groupId, isAll ? null : requested)
   if (reply.code !== ErrorCode.NONE) return { groupId, topics: [], errorCode: reply.code }
   if (group.topics === null) {
     const found = reply.topics.flatMap(({ topic, partitions }) => {
@@ -162,5 +185,6 @@ export const offsetFetchApi: Api = defineApi({
   maxVersion: 10,
   request: offsetFetchRequest,
   response: offsetFetchResponse,
+  access: perResource('Describe on each group and each topic'),
   handler: ({ groups, image }) => offsetFetchHandler(groups, topicLookup(image)),
 })

@@ -10,6 +10,8 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { partitionFor } from '../../group/hash.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Access, Denial } from '../../security/acl/guard.ts'
 import type {
   Coordinator,
   FindCoordinatorRequest,
@@ -25,6 +27,7 @@ import type { Coordinators } from '../groups/coordinators.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 import { ListenerView } from '../metadata/topic-view.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -49,6 +52,12 @@ const refused = (key: string, errorCode: number, errorMessage: string): Coordina
   errorMessage,
 })
 
+function denialOf(access: Access, keyType: number, key: string): Denial | null {
+  if (keyType === GROUP) return access.denial(Operation.DESCRIBE, ResourceType.GROUP, key)
+  if (keyType !== TRANSACTION) return null
+  return access.denial(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, key)
+}
+
 const findGroup = (image: ClusterImage, view: ListenerView, key: string): Coordinator => {
   const topic = image.topicByName(OFFSETS_TOPIC)
   const partition = topic?.partitions.get(partitionFor(key, topic.partitions.size))
@@ -65,13 +74,16 @@ const findGroup = (image: ClusterImage, view: ListenerView, key: string): Coordi
 /** Handles FindCoordinator. */
 export const findCoordinator =
   (deps: FindCoordinatorDeps): Handler<FindCoordinatorRequest, Input<FindCoordinatorResponse>> =>
-  async (request, { version, advertised }) => {
-    if (request.keyType === GROUP) {
-      await deps.coordinators.awaitLoad(version >= 4 ? request.coordinatorKeys : [request.key])
-    }
+  async (request, { version, advertised, access }) => {
+    const keys = version >= 4 ? request.coordinatorKeys : [request.key]
+    const denials = new Map(keys.map((key) => [key, denialOf(access, request.keyType, key)]))
+    const groupIds = keys.filter((key) => request.keyType === GROUP && denials.get(key) === null)
+    if (groupIds.length > 0) await deps.coordinators.awaitLoad(groupIds)
     const image = deps.image()
     const view = new ListenerView(image, deps.selfId, advertised)
     const find = (key: string): Coordinator => {
+      const denial = denials.get(key) ?? null
+      if (denial !== null) return refused(key, denial.errorCode, denial.errorMessage)
       if (request.keyType === TRANSACTION) {
         const message = 'This broker does not serve transactions yet'
         return refused(key, ErrorCode.UNSUPPORTED_VERSION, message)
@@ -86,10 +98,10 @@ export const findCoordinator =
       }
       return findGroup(image, view, key)
     }
-    if (request.keyType === GROUP && image.topicByName(OFFSETS_TOPIC) === undefined) {
+    if (groupIds.length > 0 && image.topicByName(OFFSETS_TOPIC) === undefined) {
       deps.creator.create([OFFSETS_TOPIC])
     }
-    if (version >= 4) return { coordinators: request.coordinatorKeys.map(find) }
+    if (version >= 4) return { coordinators: keys.map(find) }
     const { key: _, ...coordinator } = find(request.key)
     return coordinator
   }
@@ -101,5 +113,6 @@ export const findCoordinatorApi: Api = defineApi({
   maxVersion: 6,
   request: findCoordinatorRequest,
   response: findCoordinatorResponse,
+  access: perResource('Describe on each group or transactional id'),
   handler: findCoordinator,
 })

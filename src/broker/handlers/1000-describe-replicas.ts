@@ -4,7 +4,9 @@
 import { encodeEntry } from '../../cluster/records.ts'
 import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { imageRecords } from '../../cluster/snapshot.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import { describeReplicasRequest, describeReplicasResponse } from '../../wire/cluster-admin.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -17,6 +19,7 @@ export const describeReplicasApi: Api = defineApi({
   maxVersion: 0,
   request: describeReplicasRequest,
   response: describeReplicasResponse,
+  access: onCluster(Operation.DESCRIBE, (_, denial) => denial),
   handler:
     ({ image, partitions, settings, selfId }) =>
     async ({ includeMetadata, includeUnused }) => {

@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type { AlterClusterRequest, AlterClusterResponse } from '../../wire/cluster-admin.ts'
 import {
   alterClusterRequest,
@@ -10,6 +11,7 @@ import {
   ClusterAction,
 } from '../../wire/cluster-admin.ts'
 import type { Input } from '../../wire/schema.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 import { orKafkaError } from './shared/request-error.ts'
@@ -48,6 +50,7 @@ export const alterClusterApi: Api = defineApi({
   maxVersion: 0,
   request: alterClusterRequest,
   response: alterClusterResponse,
+  access: onCluster(Operation.ALTER, (_, denial) => denial),
   handler:
     ({ controller }) =>
     async (request) => {

@@ -3,9 +3,11 @@
 // members · v7 protocol type, nullable protocol · v8 reason (informational) · v9 skip_assignment
 // (KIP-814).
 import type { GroupCoordinator } from '../../group/coordinator.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type { JoinGroupRequest, JoinGroupResponse } from '../../wire/messages/11-join-group.ts'
 import { joinGroupRequest, joinGroupResponse } from '../../wire/messages/11-join-group.ts'
 import type { Handler } from './shared/handler.ts'
+import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -63,5 +65,6 @@ export const joinGroupApi: Api = defineApi({
   maxVersion: 9,
   request: joinGroupRequest,
   response: joinGroupResponse,
+  access: onGroup(Operation.READ, (_, { errorCode }) => ({ errorCode })),
   handler: ({ groups }) => joinGroupHandler(groups),
 })

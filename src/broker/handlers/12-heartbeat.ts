@@ -2,9 +2,11 @@
 // handler is synchronous.
 // v3 static members.
 import type { GroupCoordinator } from '../../group/coordinator.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type { HeartbeatRequest, HeartbeatResponse } from '../../wire/messages/12-heartbeat.ts'
 import { heartbeatRequest, heartbeatResponse } from '../../wire/messages/12-heartbeat.ts'
 import type { Handler } from './shared/handler.ts'
+import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -23,5 +25,6 @@ export const heartbeatApi: Api = defineApi({
   maxVersion: 4,
   request: heartbeatRequest,
   response: heartbeatResponse,
+  access: onGroup(Operation.READ, (_, { errorCode }) => ({ errorCode })),
   handler: ({ groups }) => heartbeatHandler(groups),
 })

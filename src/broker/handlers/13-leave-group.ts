@@ -3,9 +3,11 @@
 // v3 batches by member id or instance id, with one code each · v5 reason (informational).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type { LeaveGroupRequest, LeaveGroupResponse } from '../../wire/messages/13-leave-group.ts'
 import { leaveGroupRequest, leaveGroupResponse } from '../../wire/messages/13-leave-group.ts'
 import type { Handler } from './shared/handler.ts'
+import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -42,5 +44,6 @@ export const leaveGroupApi: Api = defineApi({
   maxVersion: 5,
   request: leaveGroupRequest,
   response: leaveGroupResponse,
+  access: onGroup(Operation.READ, (_, { errorCode }) => ({ errorCode })),
   handler: ({ groups }) => leaveGroupHandler(groups),
 })

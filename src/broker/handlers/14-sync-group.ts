@@ -1,9 +1,11 @@
 // SyncGroup distributes the group leader's assignments to the members.
 // v3 static members · v5 protocol type and name, which must match the group's (KIP-559).
 import type { GroupCoordinator } from '../../group/coordinator.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type { SyncGroupRequest, SyncGroupResponse } from '../../wire/messages/14-sync-group.ts'
 import { syncGroupRequest, syncGroupResponse } from '../../wire/messages/14-sync-group.ts'
 import type { Handler } from './shared/handler.ts'
+import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -40,5 +42,6 @@ export const syncGroupApi: Api = defineApi({
   maxVersion: 5,
   request: syncGroupRequest,
   response: syncGroupResponse,
+  access: onGroup(Operation.READ, (_, { errorCode }) => ({ errorCode })),
   handler: ({ groups }) => syncGroupHandler(groups),
 })

@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupDescription } from '../../group/classic/types.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   DescribedGroup,
   DescribeGroupsRequest,
@@ -14,24 +15,25 @@ import {
   describeGroupsResponse,
 } from '../../wire/messages/15-describe-groups.ts'
 import type { Handler } from './shared/handler.ts'
-import { GROUP_OPERATIONS, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import { OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 const NOT_FOUND_FROM = 6
 
-/** Handles DescribeGroups. `operationsOf` returns the bit set of authorized operations. */
+/** Handles DescribeGroups. */
 export const describeGroupsHandler =
-  (
-    coordinator: GroupCoordinator,
-    operationsOf: (groupId: string) => number,
-  ): Handler<DescribeGroupsRequest, DescribeGroupsResponse> =>
-  ({ groups, includeAuthorizedOperations }, { version }) => ({
+  (coordinator: GroupCoordinator): Handler<DescribeGroupsRequest, DescribeGroupsResponse> =>
+  ({ groups, includeAuthorizedOperations }, { version, access }) => ({
     throttleTimeMs: 0,
     groups: groups.map((groupId) => {
-      const described = describe(groupId, coordinator.describe(groupId), version)
+      const group = access.check(Operation.DESCRIBE, ResourceType.GROUP, groupId)
+        ? coordinator.describe(groupId)
+        : ErrorCode.GROUP_AUTHORIZATION_FAILED
+      const described = describe(groupId, group, version)
       if (!includeAuthorizedOperations || described.errorCode !== ErrorCode.NONE) return described
-      return { ...described, authorizedOperations: operationsOf(groupId) }
+      return { ...described, authorizedOperations: access.operations(ResourceType.GROUP, groupId) }
     }),
   })
 
@@ -80,5 +82,6 @@ export const describeGroupsApi: Api = defineApi({
   maxVersion: 6,
   request: describeGroupsRequest,
   response: describeGroupsResponse,
-  handler: ({ groups }) => describeGroupsHandler(groups, () => GROUP_OPERATIONS),
+  access: perResource('Describe on each group'),
+  handler: ({ groups }) => describeGroupsHandler(groups),
 })

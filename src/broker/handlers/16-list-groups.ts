@@ -2,9 +2,11 @@
 // v4 state filter (KIP-518) · v5 type filter (KIP-848).
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { ListGroupsRequest, ListGroupsResponse } from '../../wire/messages/16-list-groups.ts'
 import { listGroupsRequest, listGroupsResponse } from '../../wire/messages/16-list-groups.ts'
 import type { Handler } from './shared/handler.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -13,12 +15,16 @@ const GROUP_TYPE = 'classic'
 /** Handles ListGroups. */
 export const listGroupsHandler =
   (coordinator: GroupCoordinator): Handler<ListGroupsRequest, ListGroupsResponse> =>
-  ({ statesFilter, typesFilter }) => {
+  ({ statesFilter, typesFilter }, { access }) => {
     const listed = coordinator.list()
     if (typeof listed === 'number') return { throttleTimeMs: 0, errorCode: listed, groups: [] }
     const states = filterOf(statesFilter)
     const types = filterOf(typesFilter)
+    const seesAll = access.allows(Operation.DESCRIBE, ResourceType.CLUSTER)
     const groups = listed
+      .filter(
+        ({ groupId }) => seesAll || access.allows(Operation.DESCRIBE, ResourceType.GROUP, groupId),
+      )
       .filter(({ state }) => states(state) && types(GROUP_TYPE))
       .map(({ groupId, protocolType, state }) => ({
         groupId,
@@ -41,5 +47,6 @@ export const listGroupsApi: Api = defineApi({
   maxVersion: 5,
   request: listGroupsRequest,
   response: listGroupsResponse,
+  access: perResource('Describe on the cluster, or on each listed group'),
   handler: ({ groups }) => listGroupsHandler(groups),
 })

@@ -6,6 +6,8 @@ import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
 import type { Settings } from '../../config/settings.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Access } from '../../security/acl/guard.ts'
 import type {
   CreatableTopic,
   CreatableTopicResult,
@@ -18,6 +20,7 @@ import { ZERO_UUID } from '../../wire/schema.ts'
 import { describedSetting } from '../metadata/config-view.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { perResource, splitByAccess, topicOrClusterDenial } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -66,14 +69,21 @@ const resultOf = (
   describe: (topic: CreatedTopic) => Configs,
   topic: CreatedTopic,
   validateOnly: boolean,
+  access: Access,
 ): Input<CreatableTopicResult> => {
   const { name, code: errorCode, message: errorMessage } = topic
   if (errorCode !== ErrorCode.NONE) return { name, errorCode, errorMessage, configs: null }
-  return {
+  const result = {
     name,
     topicId: validateOnly ? ZERO_UUID : topic.topicId,
     errorCode,
     errorMessage,
+  }
+  if (!access.allows(Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, name)) {
+    return { ...result, topicConfigErrorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+  }
+  return {
+    ...result,
     numPartitions: topic.partitions,
     replicationFactor: topic.replicas,
     configs: describe(topic),
@@ -86,18 +96,23 @@ export const createTopics =
     controller,
     settings,
   }: CreateTopicsDeps): Handler<CreateTopicsRequest, Input<CreateTopicsResponse>> =>
-  async (request) => {
+  async (request, { access }) => {
     const { validateOnly } = request
-    const created = await orKafkaError(
-      controller.createTopics(request.topics.map(newTopic), validateOnly),
-    )
+    const { allowed, refused } = splitByAccess(request.topics, ({ name }) => {
+      const denial = topicOrClusterDenial(access, Operation.CREATE, name)
+      return denial && { name, ...denial, configs: null }
+    })
+    if (allowed.length === 0) return { topics: refused }
+    const created = await orKafkaError(controller.createTopics(allowed.map(newTopic), validateOnly))
     if (created instanceof KafkaError) {
       const { code: errorCode, message: errorMessage } = created
-      const names = [...new Set(request.topics.map(({ name }) => name))]
-      return { topics: names.map((name) => ({ name, errorCode, errorMessage, configs: null })) }
+      const names = [...new Set(allowed.map(({ name }) => name))]
+      const failed = names.map((name) => ({ name, errorCode, errorMessage, configs: null }))
+      return { topics: [...failed, ...refused] }
     }
     const describe = describer(settings)
-    return { topics: created.map((topic) => resultOf(describe, topic, validateOnly)) }
+    const results = created.map((topic) => resultOf(describe, topic, validateOnly, access))
+    return { topics: [...results, ...refused] }
   }
 
 /** The CreateTopics API. */
@@ -107,5 +122,6 @@ export const createTopicsApi: Api = defineApi({
   maxVersion: 7,
   request: createTopicsRequest,
   response: createTopicsResponse,
+  access: perResource('Create on each topic or on the cluster; DescribeConfigs to see settings'),
   handler: createTopics,
 })

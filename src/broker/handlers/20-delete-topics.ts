@@ -4,7 +4,10 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { ClusterImage } from '../../cluster/image.ts'
 import type { TopicReference } from '../../cluster/decide/topics.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Access } from '../../security/acl/guard.ts'
 import type {
   DeletableTopicResult,
   DeleteTopicsRequest,
@@ -15,12 +18,14 @@ import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { perResource, splitByAccess, topicOrClusterDenial } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
 /** Dependencies of the DeleteTopics handler. */
 export interface DeleteTopicsDeps {
   readonly controller: Pick<ControllerApi, 'deleteTopics'>
+  readonly image: () => ClusterImage
   /** Current value of `delete.topic.enable`. */
   readonly allowsDeletion: () => boolean
 }
@@ -53,10 +58,33 @@ const referenceError = (topic: TopicReference): Result | null => {
   return fault('Neither topic name nor id were specified.')
 }
 
+/** Returns an error unless the client may delete the topic. Only Describe reveals more about it. */
+function accessError(image: ClusterImage, access: Access, topic: TopicReference): Result | null {
+  const deletesAll = access.allows(Operation.DELETE, ResourceType.CLUSTER)
+  const name = topic.name ?? image.topicById(topic.topicId ?? '')?.name
+  if (name === undefined) {
+    // The controller may already know this id and would delete the topic unchecked.
+    return deletesAll
+      ? null
+      : failed(topic, ErrorCode.UNKNOWN_TOPIC_ID, 'The topic id is not known.')
+  }
+  const isVisible = deletesAll || access.allows(Operation.DESCRIBE, ResourceType.TOPIC, name)
+  const denial =
+    topicOrClusterDenial(access, Operation.DELETE, name) ??
+    (isVisible || topic.name === null
+      ? null
+      : access.denial(Operation.DESCRIBE, ResourceType.TOPIC, name))
+  if (denial === null) return null
+  if (isVisible && image.topicByName(name) === undefined) {
+    return failed(topic, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'The topic does not exist.')
+  }
+  return failed(isVisible ? { ...topic, name } : topic, denial.errorCode, denial.errorMessage)
+}
+
 /** Handles DeleteTopics. */
 export const deleteTopics =
   (deps: DeleteTopicsDeps): Handler<DeleteTopicsRequest, Input<DeleteTopicsResponse>> =>
-  async (request, { version }) => {
+  async (request, { version, access }) => {
     const topics = referencesOf(request, version)
     if (!deps.allowsDeletion()) {
       const code = version < 3 ? ErrorCode.INVALID_REQUEST : ErrorCode.TOPIC_DELETION_DISABLED
@@ -64,8 +92,12 @@ export const deleteTopics =
       return { responses: topics.map((topic) => failed(topic, code, text)) }
     }
     const faults = topics.map(referenceError)
-    const valid = topics.filter((_, at) => faults[at] === null)
-    const deleted = await orKafkaError(deps.controller.deleteTopics(valid))
+    const { allowed: valid, refused } = splitByAccess(
+      topics.filter((_, at) => faults[at] === null),
+      (topic) => accessError(deps.image(), access, topic),
+    )
+    const deleted =
+      valid.length === 0 ? [] : await orKafkaError(deps.controller.deleteTopics(valid))
     const results =
       deleted instanceof KafkaError
         ? valid.map((topic) => failed(topic, deleted.code, deleted.message))
@@ -75,7 +107,7 @@ export const deleteTopics =
             errorCode: code,
             errorMessage: message,
           }))
-    return { responses: [...faults.filter((fault) => fault !== null), ...results] }
+    return { responses: [...faults.filter((fault) => fault !== null), ...refused, ...results] }
   }
 
 /** The DeleteTopics API. */
@@ -85,6 +117,7 @@ export const deleteTopicsApi: Api = defineApi({
   maxVersion: 6,
   request: deleteTopicsRequest,
   response: deleteTopicsResponse,
-  handler: ({ controller, settings }) =>
-    deleteTopics({ controller, allowsDeletion: () => settings.broker.allowsTopicDeletion }),
+  access: perResource('Delete on each topic or on the cluster'),
+  handler: ({ controller, image, settings }) =>
+    deleteTopics({ controller, image, allowsDeletion: () => settings.broker.allowsTopicDeletion }),
 })

@@ -2,6 +2,7 @@
 // response is sent. Compact-only topics reject the request.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   DeleteRecordsPartitionResult,
   DeleteRecordsRequest,
@@ -15,6 +16,7 @@ import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -26,9 +28,10 @@ const deleteRecords =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<DeleteRecordsRequest, Input<DeleteRecordsResponse>> =>
-  async ({ topics }) => {
+  async ({ topics }, { access }) => {
     const distinct = distinctPartitions(topics, ({ partitionIndex }) => partitionIndex)
     const topicResults = distinct.map(async ({ name, partitions }) => {
+      const isAllowed = access.check(Operation.DELETE, ResourceType.TOPIC, name)
       const deleteBefore = async (
         index: number,
         target: number,
@@ -38,6 +41,7 @@ const deleteRecords =
           lowWatermark,
           errorCode,
         })
+        if (!isAllowed) return result(ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1)
         const leader = await deps.leaders.byName(name, index)
         if (typeof leader === 'number') return result(leader, -1)
         if (!leader.log.settings.deletes) return result(ErrorCode.POLICY_VIOLATION, -1)
@@ -60,5 +64,6 @@ export const deleteRecordsApi: Api = defineApi({
   maxVersion: 2,
   request: deleteRecordsRequest,
   response: deleteRecordsResponse,
+  access: perResource('Delete on each topic'),
   handler: deleteRecords,
 })

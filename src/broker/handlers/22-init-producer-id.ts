@@ -6,6 +6,8 @@
 // an authorization failure.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Access } from '../../security/acl/guard.ts'
 import type {
   InitProducerIdRequest,
   InitProducerIdResponse,
@@ -26,6 +28,19 @@ const refused = (errorCode: number): Input<InitProducerIdResponse> => ({
   producerId: -1,
   producerEpoch: -1,
 })
+
+/** Without a transactional id, Write on any topic can replace IdempotentWrite (KIP-679). */
+function refuse(
+  { transactionalId }: InitProducerIdRequest,
+  access: Access,
+): Input<InitProducerIdResponse> | null {
+  if (transactionalId === null && access.allowsAny(Operation.WRITE, ResourceType.TOPIC)) return null
+  const denial =
+    transactionalId === null
+      ? access.denial(Operation.IDEMPOTENT_WRITE, ResourceType.CLUSTER)
+      : access.denial(Operation.WRITE, ResourceType.TRANSACTIONAL_ID, transactionalId)
+  return denial && refused(denial.errorCode)
+}
 
 /** Handles InitProducerId. */
 export const initProducerId =
@@ -50,5 +65,6 @@ export const initProducerIdApi: Api = defineApi({
   maxVersion: 5,
   request: initProducerIdRequest,
   response: initProducerIdResponse,
+  access: { refuse },
   handler: initProducerId,
 })

@@ -2,6 +2,7 @@
 // truncation (KIP-320) [E2].
 import { ErrorCode } from '../../base/error-codes.ts'
 import { leaderEpoch } from '../../base/units.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   EpochEndOffset,
   OffsetForLeaderEpochRequest,
@@ -14,6 +15,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { LeaderLookup } from '../partitions/leader-lookup.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -22,8 +24,10 @@ const offsetForLeaderEpoch =
   (deps: {
     readonly leaders: LeaderLookup
   }): Handler<OffsetForLeaderEpochRequest, Input<OffsetForLeaderEpochResponse>> =>
-  async ({ topics }) => {
+  async ({ topics }, { access }) => {
+    const isReplica = access.allows(Operation.CLUSTER_ACTION, ResourceType.CLUSTER)
     const topicResults = topics.map(async ({ topic, partitions }) => {
+      const isAllowed = isReplica || access.check(Operation.DESCRIBE, ResourceType.TOPIC, topic)
       const results = partitions.map(async (query): Promise<Input<EpochEndOffset>> => {
         const { partition, currentLeaderEpoch } = query
         const result = (errorCode: number, epoch: number, endOffset: number) => ({
@@ -32,6 +36,7 @@ const offsetForLeaderEpoch =
           leaderEpoch: epoch,
           endOffset,
         })
+        if (!isAllowed) return result(ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1, -1)
         const leader = await deps.leaders.byName(topic, partition)
         if (typeof leader === 'number') return result(leader, -1, -1)
         if (currentLeaderEpoch >= 0 && currentLeaderEpoch < leader.leaderEpoch) {
@@ -56,5 +61,6 @@ export const offsetForLeaderEpochApi: Api = defineApi({
   maxVersion: 4,
   request: offsetForLeaderEpochRequest,
   response: offsetForLeaderEpochResponse,
+  access: perResource('ClusterAction on the cluster, or Describe on each topic'),
   handler: offsetForLeaderEpoch,
 })

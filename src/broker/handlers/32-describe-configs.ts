@@ -11,6 +11,7 @@ import { NO_CONFIGS } from '../../cluster/image.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
 import { SettingTypeCode } from '../../config/setting.ts'
 import { ConfigSource, type ResolvedSetting, type Settings } from '../../config/settings.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   DescribeConfigsRequest,
   DescribeConfigsResource,
@@ -25,6 +26,8 @@ import type { Input } from '../../wire/schema.ts'
 import { brokerView, topicView } from './shared/config-sources.ts'
 import { describedSetting } from '../metadata/config-view.ts'
 import type { Handler } from './shared/handler.ts'
+import { perResource } from './shared/access-rule.ts'
+import { configRefusal } from './shared/config-access.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -122,9 +125,11 @@ const errorRow = (
 /** Handles DescribeConfigs. */
 export const describeConfigs =
   (deps: DescribeConfigsDeps): Handler<DescribeConfigsRequest, Input<DescribeConfigsResponse>> =>
-  (request) => ({
+  (request, { access }) => ({
     results: distinct(request.resources).map((resource) => {
       const { resourceType, resourceName, configurationKeys: keys } = resource
+      const refusal = configRefusal(access, Operation.DESCRIBE_CONFIGS, resource)
+      if (refusal !== null) return refusal
       const rows = rowsOf(deps, resource)
       if ('code' in rows) {
         return { errorCode: rows.code, errorMessage: rows.message, resourceType, resourceName }
@@ -156,5 +161,6 @@ export const describeConfigsApi: Api = defineApi({
   maxVersion: 4,
   request: describeConfigsRequest,
   response: describeConfigsResponse,
+  access: perResource('DescribeConfigs on each topic or group, and on the cluster for brokers'),
   handler: describeConfigs,
 })

@@ -4,6 +4,8 @@
 import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { ConfigChange } from '../../cluster/decide/configs.ts'
+import { Operation } from '../../security/acl/acl.ts'
+import type { Access } from '../../security/acl/guard.ts'
 import type {
   AlterConfigsRequest,
   AlterConfigsResourceResponse,
@@ -13,6 +15,8 @@ import { alterConfigsRequest, alterConfigsResponse } from '../../wire/messages/3
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { perResource, splitByAccess } from './shared/access-rule.ts'
+import { configRefusal } from './shared/config-access.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -24,32 +28,38 @@ export interface AlterConfigsDeps {
 /** Applies changes and returns one result per resource. Shared with IncrementalAlterConfigs. */
 export const alter = async (
   { controller }: AlterConfigsDeps,
+  access: Access,
   changes: readonly ConfigChange[],
   validateOnly: boolean,
 ): Promise<readonly AlterConfigsResourceResponse[]> => {
-  const outcome = await orKafkaError(controller.alterConfigs(changes, validateOnly))
+  const { allowed, refused } = splitByAccess(changes, (change) =>
+    configRefusal(access, Operation.ALTER_CONFIGS, change),
+  )
+  if (allowed.length === 0) return refused
+  const outcome = await orKafkaError(controller.alterConfigs(allowed, validateOnly))
   const results =
     outcome instanceof KafkaError
-      ? changes.map((change) => ({ ...change, code: outcome.code, message: outcome.message }))
+      ? allowed.map((change) => ({ ...change, code: outcome.code, message: outcome.message }))
       : outcome
-  return results.map(({ resourceType, resourceName, code, message }) => ({
+  const responses = results.map(({ resourceType, resourceName, code, message }) => ({
     errorCode: code,
     errorMessage: message,
     resourceType,
     resourceName,
   }))
+  return [...responses, ...refused]
 }
 
 /** Handles AlterConfigs. */
 export const alterConfigs =
   (deps: AlterConfigsDeps): Handler<AlterConfigsRequest, Input<AlterConfigsResponse>> =>
-  async ({ resources, validateOnly }) => {
+  async ({ resources, validateOnly }, { access }) => {
     const changes = resources.map(({ resourceType, resourceName, configs }) => ({
       resourceType,
       resourceName,
       replace: configs,
     }))
-    return { responses: await alter(deps, changes, validateOnly) }
+    return { responses: await alter(deps, access, changes, validateOnly) }
   }
 
 /** The AlterConfigs API. */
@@ -59,5 +69,6 @@ export const alterConfigsApi: Api = defineApi({
   maxVersion: 2,
   request: alterConfigsRequest,
   response: alterConfigsResponse,
+  access: perResource('AlterConfigs on each topic or group, and on the cluster for brokers'),
   handler: alterConfigs,
 })

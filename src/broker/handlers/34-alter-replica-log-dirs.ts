@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   AlterReplicaLogDirsRequest,
   AlterReplicaLogDirsResponse,
@@ -15,6 +16,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -69,5 +71,13 @@ export const alterReplicaLogDirsApi: Api = defineApi({
   maxVersion: 2,
   request: alterReplicaLogDirsRequest,
   response: alterReplicaLogDirsResponse,
+  access: onCluster(Operation.ALTER, ({ dirs }: AlterReplicaLogDirsRequest, { errorCode }) => ({
+    results: dirs
+      .flatMap(({ topics }) => topics)
+      .map(({ name, partitions }) => ({
+        topicName: name,
+        partitions: partitions.map((partitionIndex) => ({ partitionIndex, errorCode })),
+      })),
+  })),
   handler: alterReplicaLogDirs,
 })

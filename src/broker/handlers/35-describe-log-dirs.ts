@@ -2,6 +2,7 @@
 // v2 flexible · v3 top-level error · v4 volume capacity · v5 cordoned directories (never set).
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import type { Partition } from '../../replication/partition.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   DescribeLogDirsPartition,
   DescribeLogDirsRequest,
@@ -14,6 +15,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { distinctPartitions } from './shared/named-partitions.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -74,6 +76,7 @@ export const describeLogDirsApi: Api = defineApi({
   maxVersion: 5,
   request: describeLogDirsRequest,
   response: describeLogDirsResponse,
+  access: onCluster(Operation.DESCRIBE, (_, { errorCode }) => ({ errorCode })),
   handler: ({ image, directory, volume, partitions }) =>
     describeLogDirs({
       image,

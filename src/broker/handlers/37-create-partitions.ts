@@ -2,6 +2,7 @@
 // v2 flexible.
 import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   CreatePartitionsRequest,
   CreatePartitionsResponse,
@@ -13,6 +14,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { perResource, splitByAccess } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -21,8 +23,13 @@ export const createPartitions =
   (deps: {
     readonly controller: Pick<ControllerApi, 'createPartitions'>
   }): Handler<CreatePartitionsRequest, Input<CreatePartitionsResponse>> =>
-  async ({ topics, validateOnly }) => {
-    const changes = topics.map(({ name, count, assignments }) => ({
+  async ({ topics, validateOnly }, { access }) => {
+    const { allowed, refused } = splitByAccess(topics, ({ name }) => {
+      const denial = access.denial(Operation.ALTER, ResourceType.TOPIC, name)
+      return denial && { name, ...denial }
+    })
+    if (allowed.length === 0) return { results: refused }
+    const changes = allowed.map(({ name, count, assignments }) => ({
       name,
       count,
       assignments: assignments?.map(({ brokerIds }) => brokerIds) ?? null,
@@ -30,16 +37,15 @@ export const createPartitions =
     const outcome = await orKafkaError(deps.controller.createPartitions(changes, validateOnly))
     if (outcome instanceof KafkaError) {
       const { code: errorCode, message: errorMessage } = outcome
-      const names = [...new Set(topics.map(({ name }) => name))]
-      return { results: names.map((name) => ({ name, errorCode, errorMessage })) }
+      const names = [...new Set(allowed.map(({ name }) => name))]
+      return { results: [...names.map((name) => ({ name, errorCode, errorMessage })), ...refused] }
     }
-    return {
-      results: outcome.map(({ name, code, message }) => ({
-        name,
-        errorCode: code,
-        errorMessage: message,
-      })),
-    }
+    const results = outcome.map(({ name, code, message }) => ({
+      name,
+      errorCode: code,
+      errorMessage: message,
+    }))
+    return { results: [...results, ...refused] }
   }
 
 /** The CreatePartitions API. */
@@ -49,5 +55,6 @@ export const createPartitionsApi: Api = defineApi({
   maxVersion: 3,
   request: createPartitionsRequest,
   response: createPartitionsResponse,
+  access: perResource('Alter on each topic'),
   handler: createPartitions,
 })

@@ -8,6 +8,7 @@ import type { PartitionName } from '../../cluster/decide/assignments.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, errorOutcome } from '../../cluster/decision.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   ElectLeadersRequest,
   ElectLeadersResponse,
@@ -16,6 +17,7 @@ import { electLeadersRequest, electLeadersResponse } from '../../wire/messages/4
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -114,5 +116,16 @@ export const electLeadersApi: Api = defineApi({
   maxVersion: 2,
   request: electLeadersRequest,
   response: electLeadersResponse,
+  access: onCluster(Operation.ALTER, ({ topicPartitions }: ElectLeadersRequest, { errorCode }) => ({
+    errorCode,
+    replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
+      topic,
+      partitionResult: partitions.map((partitionId) => ({
+        partitionId,
+        errorCode,
+        errorMessage: null,
+      })),
+    })),
+  })),
   handler: electLeaders,
 })

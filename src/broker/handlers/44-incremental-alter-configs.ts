@@ -12,6 +12,7 @@ import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import type { AlterConfigsDeps } from './33-alter-configs.ts'
 import { alter } from './33-alter-configs.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -20,7 +21,7 @@ export const incrementalAlterConfigs =
   (
     deps: AlterConfigsDeps,
   ): Handler<IncrementalAlterConfigsRequest, Input<IncrementalAlterConfigsResponse>> =>
-  async ({ resources, validateOnly }) => {
+  async ({ resources, validateOnly }, { access }) => {
     const changes = resources.map(({ resourceType, resourceName, configs }) => ({
       resourceType,
       resourceName,
@@ -30,7 +31,7 @@ export const incrementalAlterConfigs =
         value,
       })),
     }))
-    return { responses: await alter(deps, changes, validateOnly) }
+    return { responses: await alter(deps, access, changes, validateOnly) }
   }
 
 /** The IncrementalAlterConfigs API. */
@@ -40,5 +41,6 @@ export const incrementalAlterConfigsApi: Api = defineApi({
   maxVersion: 1,
   request: incrementalAlterConfigsRequest,
   response: incrementalAlterConfigsResponse,
+  access: perResource('AlterConfigs on each topic or group, and on the cluster for brokers'),
   handler: incrementalAlterConfigs,
 })

@@ -3,6 +3,7 @@
 // v1 can forbid a change of replication factor.
 import { KafkaError } from '../../base/errors.ts'
 import { OK } from '../../cluster/decision.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
@@ -14,6 +15,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -53,5 +55,6 @@ export const alterPartitionReassignmentsApi: Api = defineApi({
   maxVersion: 1,
   request: alterPartitionReassignmentsRequest,
   response: alterPartitionReassignmentsResponse,
+  access: onCluster(Operation.ALTER, (_, denial) => denial),
   handler: alterPartitionReassignments,
 })

@@ -2,6 +2,7 @@
 // the controller starts itself. As in Kafka, unknown topics and partitions are ignored.
 import type { PartitionImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse,
@@ -13,6 +14,7 @@ import {
 } from '../../wire/messages/46-list-partition-reassignments.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -53,5 +55,6 @@ export const listPartitionReassignmentsApi: Api = defineApi({
   maxVersion: 0,
   request: listPartitionReassignmentsRequest,
   response: listPartitionReassignmentsResponse,
+  access: onCluster(Operation.DESCRIBE, (_, denial) => denial),
   handler: listPartitionReassignments,
 })

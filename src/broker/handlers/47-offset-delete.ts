@@ -1,16 +1,19 @@
 // OffsetDelete deletes a group's committed offsets (KIP-496), except for topics that a member
 // subscribes to. Unknown partitions fail because their offsets were deleted with the topic.
+// Each topic also needs Read.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { GroupCoordinator } from '../../group/coordinator.ts'
 import { deleteOffsets } from '../../group/offset-service.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   OffsetDeleteRequest,
   OffsetDeleteResponse,
 } from '../../wire/messages/47-offset-delete.ts'
 import { offsetDeleteRequest, offsetDeleteResponse } from '../../wire/messages/47-offset-delete.ts'
 import type { Handler } from './shared/handler.ts'
-import { hasPartition, topicLookup } from './shared/group-topics.ts'
+import { hasPartition, partitionError, readableTopic, topicLookup } from './shared/group-topics.ts'
 import type { TopicLookup } from './shared/group-topics.ts'
+import { onGroup } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -20,11 +23,14 @@ export const offsetDeleteHandler =
     coordinator: GroupCoordinator,
     topics: TopicLookup,
   ): Handler<OffsetDeleteRequest, OffsetDeleteResponse> =>
-  async ({ groupId, topics: requested }) => {
-    const known = requested.map(({ name }) => topics.byName(name))
-    const partitions = requested.flatMap(({ name, partitions }, i) =>
+  async ({ groupId, topics: named }, { access }) => {
+    const requested = named.map((topic) => ({
+      ...topic,
+      known: readableTopic(topics, access, topic.name),
+    }))
+    const partitions = requested.flatMap(({ name, partitions, known }) =>
       partitions
-        .filter(({ partitionIndex }) => hasPartition(known[i], partitionIndex))
+        .filter(({ partitionIndex }) => hasPartition(known, partitionIndex))
         .map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex })),
     )
     const { code, codes } = await deleteOffsets(coordinator, groupId, partitions)
@@ -33,13 +39,13 @@ export const offsetDeleteHandler =
     return {
       errorCode: ErrorCode.NONE,
       throttleTimeMs: 0,
-      topics: requested.map(({ name, partitions }, i) => ({
+      topics: requested.map(({ name, partitions, known }) => ({
         name,
         partitions: partitions.map(({ partitionIndex }) => ({
           partitionIndex,
-          errorCode: hasPartition(known[i], partitionIndex)
+          errorCode: hasPartition(known, partitionIndex)
             ? (codes[next++] as number)
-            : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+            : partitionError(known),
         })),
       })),
     }
@@ -52,5 +58,6 @@ export const offsetDeleteApi: Api = defineApi({
   maxVersion: 0,
   request: offsetDeleteRequest,
   response: offsetDeleteResponse,
+  access: onGroup(Operation.DELETE, (_, { errorCode }) => ({ errorCode })),
   handler: ({ groups, image }) => offsetDeleteHandler(groups, topicLookup(image)),
 })

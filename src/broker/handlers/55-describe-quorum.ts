@@ -6,6 +6,7 @@ import { KafkaError } from '../../base/errors.ts'
 import type { BrokerImage, ClusterImage } from '../../cluster/image.ts'
 import type { QuorumReplica, QuorumStatus } from '../../cluster/member/methods.ts'
 import { METADATA_TOPIC } from '../../cluster/topic-name.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   DescribeQuorumRequest,
   DescribeQuorumResponse,
@@ -19,6 +20,7 @@ import {
 } from '../../wire/messages/55-describe-quorum.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 import { orKafkaError } from './shared/request-error.ts'
@@ -94,5 +96,6 @@ export const describeQuorumApi: Api = defineApi({
   maxVersion: 2,
   request: describeQuorumRequest,
   response: describeQuorumResponse,
+  access: onCluster(Operation.DESCRIBE, (_, denial) => denial),
   handler: describeQuorum,
 })

@@ -2,6 +2,7 @@
 // one invalid update fails the whole request.
 // v1 upgrade types, validate-only · v2 no per-feature results.
 import { KafkaError } from '../../base/errors.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   UpdateFeaturesRequest,
   UpdateFeaturesResponse,
@@ -13,6 +14,7 @@ import {
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
 import { orKafkaError } from './shared/request-error.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -42,5 +44,6 @@ export const updateFeaturesApi: Api = defineApi({
   maxVersion: 2,
   request: updateFeaturesRequest,
   response: updateFeaturesResponse,
+  access: onCluster(Operation.ALTER, (_, denial) => denial),
   handler: updateFeatures,
 })

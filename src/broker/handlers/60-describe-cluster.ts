@@ -13,7 +13,8 @@ import {
 } from '../../wire/messages/60-describe-cluster.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { CLUSTER_OPERATIONS, ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import { ListenerView, OPERATIONS_UNKNOWN } from '../metadata/topic-view.ts'
+import { clusterOperations, unrestricted } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -26,7 +27,7 @@ export const describeCluster =
     readonly selfId: number
     readonly image: () => ClusterImage
   }): Handler<DescribeClusterRequest, Input<DescribeClusterResponse>> =>
-  (request, { version, advertised }) => {
+  (request, { version, advertised, access }) => {
     const { endpointType } = request
     if (version >= 1 && endpointType !== BROKERS) {
       const isController = endpointType === CONTROLLERS
@@ -55,7 +56,7 @@ export const describeCluster =
         rack,
         isFenced: fenced,
       })),
-      clusterAuthorizedOperations: withOperations ? CLUSTER_OPERATIONS : OPERATIONS_UNKNOWN,
+      clusterAuthorizedOperations: withOperations ? clusterOperations(access) : OPERATIONS_UNKNOWN,
     }
   }
 
@@ -66,5 +67,6 @@ export const describeClusterApi: Api = defineApi({
   maxVersion: 2,
   request: describeClusterRequest,
   response: describeClusterResponse,
+  access: unrestricted('Metadata returns the same brokers to every client'),
   handler: describeCluster,
 })

@@ -1,6 +1,7 @@
 // DescribeProducers returns the idempotent producer state of any local replica (KIP-664).
 import { ErrorCode } from '../../base/error-codes.ts'
 import { validateTopicName } from '../../cluster/topic-name.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   DescribeProducersRequest,
   DescribeProducersResponse,
@@ -12,6 +13,7 @@ import {
 } from '../../wire/messages/61-describe-producers.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api, ApiDeps } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -24,7 +26,7 @@ const describeProducers =
     DescribeProducersRequest,
     Input<DescribeProducersResponse>
   > =>
-  async ({ topics }) => {
+  async ({ topics }, { access }) => {
     const describe = async (
       name: string,
       partitionIndex: number,
@@ -32,6 +34,9 @@ const describeProducers =
       const errorMessage = validateTopicName(name)
       if (errorMessage !== null) {
         return { partitionIndex, errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage }
+      }
+      if (!access.check(Operation.READ, ResourceType.TOPIC, name)) {
+        return { partitionIndex, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
       }
       const topic = partitions.byName(name)
       const replica = topic === null ? undefined : await partitions.replica(topic, partitionIndex)
@@ -57,5 +62,6 @@ export const describeProducersApi: Api = defineApi({
   maxVersion: 0,
   request: describeProducersRequest,
   response: describeProducersResponse,
+  access: perResource('Read on each topic'),
   handler: describeProducers,
 })

@@ -1,6 +1,7 @@
 // DescribeTransactions (KIP-664) finds no transactional id because the broker does not support
 // transactions.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   DescribeTransactionsRequest,
   DescribeTransactionsResponse,
@@ -11,6 +12,7 @@ import {
 } from '../../wire/messages/65-describe-transactions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -18,11 +20,13 @@ import { defineApi } from './shared/api.ts'
 const describeTransactions: Handler<
   DescribeTransactionsRequest,
   Input<DescribeTransactionsResponse>
-> = ({ transactionalIds }) => ({
+> = ({ transactionalIds }, { access }) => ({
   transactionStates: transactionalIds.map((transactionalId) => ({
     transactionalId,
     errorCode:
-      transactionalId === '' ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_NOT_FOUND,
+      access.denial(Operation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, transactionalId)
+        ?.errorCode ??
+      (transactionalId === '' ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_NOT_FOUND),
   })),
 })
 
@@ -33,5 +37,6 @@ export const describeTransactionsApi: Api = defineApi({
   maxVersion: 0,
   request: describeTransactionsRequest,
   response: describeTransactionsResponse,
+  access: perResource('Describe on each transactional id'),
   handler: () => describeTransactions,
 })

@@ -12,6 +12,7 @@ import {
 } from '../../wire/messages/66-list-transactions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import { unrestricted } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -58,5 +59,6 @@ export const listTransactionsApi: Api = defineApi({
   maxVersion: 2,
   request: listTransactionsRequest,
   response: listTransactionsResponse,
+  access: unrestricted('The list is always empty'),
   handler: () => listTransactions,
 })

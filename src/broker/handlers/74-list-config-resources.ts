@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { ResourceType } from '../../cluster/decide/configs.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import { Operation } from '../../security/acl/acl.ts'
 import type {
   ConfigResource,
   ListConfigResourcesRequest,
@@ -14,6 +15,7 @@ import {
 } from '../../wire/messages/74-list-config-resources.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
+import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -51,5 +53,6 @@ export const listConfigResourcesApi: Api = defineApi({
   maxVersion: 1,
   request: listConfigResourcesRequest,
   response: listConfigResourcesResponse,
+  access: onCluster(Operation.DESCRIBE_CONFIGS, (_, { errorCode }) => ({ errorCode })),
   handler: listConfigResources,
 })

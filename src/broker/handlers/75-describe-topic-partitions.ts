@@ -5,6 +5,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { firstAtLeast } from '../../base/sorted.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Access } from '../../security/acl/guard.ts'
 import type {
   DescribeTopicPartitionsRequest,
   DescribeTopicPartitionsResponse,
@@ -18,7 +20,8 @@ import {
 } from '../../wire/messages/75-describe-topic-partitions.ts'
 import type { Input } from '../../wire/schema.ts'
 import type { Handler } from './shared/handler.ts'
-import { ListenerView, TOPIC_OPERATIONS } from '../metadata/topic-view.ts'
+import { ListenerView } from '../metadata/topic-view.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
 
@@ -57,14 +60,14 @@ const partitionsOf = (
   return partitions
 }
 
-const topicError = (name: string): Input<DescribeTopicPartitionsResponseTopic> => ({
+const topicError = (name: string, access: Access): Input<DescribeTopicPartitionsResponseTopic> => ({
   errorCode:
     validateTopicName(name) === null
       ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       : ErrorCode.INVALID_TOPIC_EXCEPTION,
   name,
   isInternal: INTERNAL_TOPICS.has(name),
-  topicAuthorizedOperations: TOPIC_OPERATIONS,
+  topicAuthorizedOperations: access.operations(ResourceType.TOPIC, name),
 })
 
 /** Handles DescribeTopicPartitions. */
@@ -72,7 +75,7 @@ export const describeTopicPartitions =
   (
     deps: DescribeTopicPartitionsDeps,
   ): Handler<DescribeTopicPartitionsRequest, Input<DescribeTopicPartitionsResponse>> =>
-  ({ topics: requested, responsePartitionLimit, cursor }, { advertised }) => {
+  ({ topics: requested, responsePartitionLimit, cursor }, { advertised, access }) => {
     if (cursor !== null && cursor.partitionIndex < 0) {
       const errorCode = ErrorCode.INVALID_REQUEST
       return { topics: requested.map(({ name }) => ({ name, errorCode })), nextCursor: null }
@@ -89,6 +92,13 @@ export const describeTopicPartitions =
     let nextCursor: DescribeTopicPartitionsResponseCursor | null = null
     for (let at = firstAtLeast(names, cursor?.topicName ?? ''); at < names.length; at++) {
       const name = names[at] ?? ''
+      // This precedes the page limit, so that a cursor never names a hidden topic.
+      if (requested.length === 0) {
+        if (!access.allows(Operation.DESCRIBE, ResourceType.TOPIC, name)) continue
+      } else if (!access.check(Operation.DESCRIBE, ResourceType.TOPIC, name)) {
+        topics.push({ name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
+        continue
+      }
       const topic = image.topicByName(name)
       const from = name === cursor?.topicName ? cursor.partitionIndex : 0
       if (remaining === 0) {
@@ -96,7 +106,7 @@ export const describeTopicPartitions =
         break
       }
       if (topic === undefined) {
-        topics.push(topicError(name))
+        topics.push(topicError(name, access))
         continue
       }
       const to = Math.min(topic.partitions.size, from + remaining)
@@ -106,7 +116,7 @@ export const describeTopicPartitions =
         topicId: topic.id,
         isInternal: INTERNAL_TOPICS.has(name),
         partitions: partitionsOf(view, topic, from, to),
-        topicAuthorizedOperations: TOPIC_OPERATIONS,
+        topicAuthorizedOperations: access.operations(ResourceType.TOPIC, name),
       })
       remaining -= Math.max(0, to - from)
       if (to < topic.partitions.size) {
@@ -124,6 +134,7 @@ export const describeTopicPartitionsApi: Api = defineApi({
   maxVersion: 0,
   request: describeTopicPartitionsRequest,
   response: describeTopicPartitionsResponse,
+  access: perResource('Describe on each topic'),
   handler: (deps) =>
     describeTopicPartitions({
       ...deps,

@@ -1,6 +1,8 @@
 // The Produce request path. It parses a request in place and appends every batch before the next
 // request is read. The response is sent once all partitions satisfy `acks`. Single-partition
 // requests, the common case, use a pooled response slot and build no result lists.
+//
+// A request needs Write on each topic, and on its transactional id if it has one.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -8,6 +10,8 @@ import type { Counter } from '../../ports/telemetry.ts'
 import type { AppendOutcome } from '../../replication/partition.ts'
 import type { Leader } from '../../replication/leader.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
+import { Operation, ResourceType } from '../../security/acl/acl.ts'
+import type { Guard } from '../../security/acl/guard.ts'
 import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
@@ -49,6 +53,7 @@ export interface ProduceMetrics {
 /** Dependencies of ProducePath. */
 export interface ProduceDeps {
   readonly partitions: Partitions
+  readonly guard: Guard
   readonly clock: Clock
   readonly metrics: ProduceMetrics
   readonly reach: Reach
@@ -57,6 +62,7 @@ export interface ProduceDeps {
 /** Handles produce requests of all connections. */
 export class ProducePath {
   readonly #partitions: Partitions
+  readonly #guard: Guard
   readonly #clock: Clock
   readonly #metrics: ProduceMetrics
   readonly #reach: Reach
@@ -67,6 +73,7 @@ export class ProducePath {
 
   constructor(deps: ProduceDeps) {
     this.#partitions = deps.partitions
+    this.#guard = deps.guard
     this.#clock = deps.clock
     this.#metrics = deps.metrics
     this.#reach = deps.reach
@@ -84,7 +91,7 @@ export class ProducePath {
     if (cursor.topicCount + cursor.partitionCount > PRODUCE_ENTRIES_MAX) {
       throw new FormatError('A produce request names too many partitions')
     }
-    const opening = this.#openAll(frame)
+    const opening = this.#openAll(source, frame)
     if (opening !== null) return opening
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
@@ -96,7 +103,7 @@ export class ProducePath {
   }
 
   /** Waits for partitions that are closed or changing epochs. Returns null if there are none. */
-  #openAll(frame: ProduceFrame): Promise<unknown> | null {
+  #openAll(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
     let missing: Promise<unknown>[] | null = null
     while (cursor.nextTopic()) {
@@ -109,6 +116,10 @@ export class ProducePath {
             ? this.#partitions.isClosed(topic, cursor.partition)
             : leader.pending !== null
         if (!mustWait) continue
+        // A refused request must not open a partition, and a wait would reveal that it exists.
+        const { authorizer } = this.#guard
+        if (!authorizer.allows(source.identity, Operation.WRITE, ResourceType.TOPIC, topic.name))
+          continue
         missing ??= []
         missing.push(this.#partitions.lead(topic, cursor.partition))
       }
@@ -131,16 +142,43 @@ export class ProducePath {
     return found
   }
 
+  /** Returns an error code, or 0 if the client may use the request's transactional id. */
+  #authorizeTransaction({ identity }: RequestSource): number {
+    const id = this.#guard.isEnabled ? this.#cursor.transactionalId() : null
+    if (id === null) return 0
+    return this.#guard.check(
+      identity,
+      'Produce',
+      Operation.WRITE,
+      ResourceType.TRANSACTIONAL_ID,
+      id,
+    )
+      ? 0
+      : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+  }
+
+  /** Returns an error code or 0. An unknown name is checked too, so its absence stays hidden. */
+  #authorizeTopic(source: RequestSource, frame: ProduceFrame, topic: TopicEntry | null): number {
+    if (!this.#guard.isEnabled || (topic === null && frame.version >= FIRST_TOPIC_ID)) return 0
+    const { topicAt, topicEnd } = this.#cursor
+    const name = topic?.name ?? decoder.decode(frame.bytes.subarray(topicAt, topicEnd))
+    return this.#guard.check(source.identity, 'Produce', Operation.WRITE, ResourceType.TOPIC, name)
+      ? 0
+      : ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  }
+
   #appendSingle(source: RequestSource, frame: ProduceFrame): void {
     const cursor = this.#cursor
     const { acks, timeoutMs } = cursor
+    const refused = this.#authorizeTransaction(source)
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
+      const denied = refused || this.#authorizeTopic(source, frame, topic)
       while (cursor.nextPartition()) {
         const partition = cursor.partition
         const leader = topic?.leaders[partition]
         const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
-        const code = this.#validate(frame, topic, leader, batch)
+        const code = denied || this.#validate(frame, topic, leader, batch)
         if (code !== 0 || leader === undefined || topic === null) {
           this.#rejectSingle(source, frame, this.#error(topic, partition, code))
           return
@@ -273,6 +311,7 @@ export class ProducePath {
   #appendMany(source: RequestSource, frame: ProduceFrame): void {
     const cursor = this.#cursor
     const { acks, timeoutMs, partitionCount } = cursor
+    const refused = this.#authorizeTransaction(source)
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     const slot = acks === 0 ? null : source.responses.take(frame.version, frame.correlationId)
     const topics: {
@@ -291,6 +330,7 @@ export class ProducePath {
     }
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
+      const denied = refused || this.#authorizeTopic(source, frame, topic)
       const partitions: ProducedPartition[] = []
       const key = Uint8Array.from(frame.bytes.subarray(cursor.topicAt, cursor.topicEnd))
       topics.push({ source: key, start: 0, end: key.length, partitions })
@@ -299,7 +339,7 @@ export class ProducePath {
         const at = partitions.length
         const leader = topic?.leaders[index]
         const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
-        const code = this.#validate(frame, topic, leader, batch)
+        const code = denied || this.#validate(frame, topic, leader, batch)
         if (code !== 0 || leader === undefined) {
           partitions.push(this.#error(topic, index, code))
           this.#noteRejection(frame, code)

@@ -28,12 +28,6 @@ export interface PartitionView {
   readonly offline: readonly number[]
 }
 
-/** Bit set that authorizes all topic operations (KIP-430). */
-export const TOPIC_OPERATIONS = 0b1101_1111_1000
-/** Bit set that authorizes all group operations. */
-export const GROUP_OPERATIONS = 0b1101_0100_1000
-/** Bit set that authorizes all cluster operations. */
-export const CLUSTER_OPERATIONS = 0b1_1111_1010_0000
 /** Kafka's value for authorized operations that were not requested. */
 export const OPERATIONS_UNKNOWN = -2147483648
 

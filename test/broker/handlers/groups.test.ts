@@ -69,7 +69,7 @@ const leave = api(leaveGroupRequest, leaveGroupResponse, (request, context) =>
   leaveGroupHandler(broker.coordinator)(request, context),
 )
 const describeGroups = api(describeGroupsRequest, describeGroupsResponse, (request, context) =>
-  describeGroupsHandler(broker.coordinator, () => 328)(request, context),
+  describeGroupsHandler(broker.coordinator)(request, context),
 )
 const list = api(listGroupsRequest, listGroupsResponse, (request, context) =>
   listGroupsHandler(broker.coordinator)(request, context),
@@ -210,7 +210,7 @@ describe('DescribeGroups, ListGroups and DeleteGroups', () => {
         groupState: 'Stable',
         protocolType: 'consumer',
         protocolData: 'range',
-        authorizedOperations: version >= 3 ? 328 : -2147483648,
+        authorizedOperations: version >= 3 ? 3400 : -2147483648,
         members: [
           {
             memberId,

@@ -23,7 +23,7 @@ import { ask, versions, world } from './support.ts'
 
 const start = (statics: Record<string, string> = {}) => {
   const made = world({ statics })
-  const { controller, settings } = made
+  const { controller, image, settings } = made
   const allowsDeletion = () => settings.broker.allowsTopicDeletion
   return {
     ...made,
@@ -35,7 +35,7 @@ const start = (statics: Record<string, string> = {}) => {
     deleting: {
       request: deleteTopicsRequest,
       response: deleteTopicsResponse,
-      handler: deleteTopics({ controller, allowsDeletion }),
+      handler: deleteTopics({ controller, image, allowsDeletion }),
     },
     growing: {
       request: createPartitionsRequest,

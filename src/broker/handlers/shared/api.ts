@@ -6,6 +6,7 @@ import type { QuorumStatus } from '../../../cluster/member/methods.ts'
 import type { Settings } from '../../../config/settings.ts'
 import type { GroupCoordinator } from '../../../group/coordinator.ts'
 import type { Clock } from '../../../ports/clock.ts'
+import type { Telemetry } from '../../../ports/telemetry.ts'
 import type { Guard } from '../../../security/acl/guard.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
@@ -24,6 +25,7 @@ export interface ApiDeps {
   /** This broker's node id. */
   readonly selfId: number
   readonly clock: Clock
+  readonly telemetry: Pick<Telemetry, 'log'>
   readonly settings: Settings
   readonly controller: ControllerApi
   readonly guard: Guard

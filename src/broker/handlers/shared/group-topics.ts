@@ -1,5 +1,8 @@
 // Topic lookup for the OffsetCommit, OffsetFetch and OffsetDelete handlers.
+import { ErrorCode } from '../../../base/error-codes.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import { Operation, ResourceType } from '../../../security/acl/acl.ts'
+import type { Access } from '../../../security/acl/guard.ts'
 
 /** A topic that exists in the metadata. */
 export interface KnownTopic {
@@ -16,10 +19,24 @@ export interface TopicLookup {
 }
 
 /** Whether a topic is known and has the partition. */
-export const hasPartition = (
-  known: KnownTopic | undefined,
-  partition: number,
-): known is KnownTopic => known !== undefined && partition >= 0 && partition < known.partitions
+export const hasPartition = (known: KnownTopic | number, partition: number): known is KnownTopic =>
+  typeof known !== 'number' && partition >= 0 && partition < known.partitions
+
+/** Returns the error of a partition that `hasPartition` rejected. */
+export const partitionError = (known: KnownTopic | number): number =>
+  typeof known === 'number' ? known : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+
+/** Returns a topic that the client may read, or an error code. No name means an unknown id. */
+export function readableTopic(
+  topics: TopicLookup,
+  access: Access,
+  name: string | undefined,
+): KnownTopic | number {
+  if (name === undefined) return ErrorCode.UNKNOWN_TOPIC_ID
+  if (!access.check(Operation.READ, ResourceType.TOPIC, name))
+    return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  return topics.byName(name) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
 
 /** First version of OffsetCommit and OffsetFetch that names topics by id (KIP-848). */
 export const TOPIC_IDS_FROM = 10

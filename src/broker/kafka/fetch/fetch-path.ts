@@ -56,7 +56,8 @@ export class FetchPath {
     const request = decodeFetchRequest(version, reader)
     // Trailing bytes are ignored, as in Kafka.
     this.#deps.metrics.requests.value++
-    const session = this.#deps.sessions.begin(request, version >= FIRST_TOPIC_ID)
+    const { principal } = source.identity
+    const session = this.#deps.sessions.begin(request, version >= FIRST_TOPIC_ID, principal)
     if (session.code !== 0) {
       this.#send(source, slot, session, [], 0, context)
       return null
@@ -69,6 +70,7 @@ export class FetchPath {
       maxBytes: Math.min(Math.max(request.maxBytes, 0), this.#deps.bytesMax, quotaBytes),
       maxWaitMs: request.maxWaitMs,
       rack: request.rackId,
+      isReplica: request.replicaId >= 0 || request.replicaState.replicaId >= 0,
     })
     const parts = task.run()
     if (!(parts instanceof Promise)) {

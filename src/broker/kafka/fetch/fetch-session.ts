@@ -1,6 +1,7 @@
 // Incremental fetch sessions (KIP-227). Within a session, requests and responses list only the
 // partitions that changed. Sessions live in a bounded LRU cache. A client whose session was evicted
-// gets FETCH_SESSION_ID_NOT_FOUND and starts a new one.
+// gets FETCH_SESSION_ID_NOT_FOUND and starts a new one. A session lists topics, so only its owner
+// can use or close it.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { FetchPartition, FetchRequest } from '../../../wire/messages/01-fetch.ts'
@@ -39,6 +40,7 @@ interface CachedPartition {
 
 interface Session {
   readonly id: number
+  readonly principal: string
   readonly usesIds: boolean
   nextEpoch: number
   /** In read order. */
@@ -68,17 +70,18 @@ export class FetchSessions {
   }
 
   /** Finds or creates the request's session and returns the partitions to read. */
-  begin(request: FetchRequest, usesIds: boolean): SessionFetch {
+  begin(request: FetchRequest, usesIds: boolean, principal: string): SessionFetch {
     const { sessionId, sessionEpoch } = request
+    const found = this.#sessions.get(sessionId)
+    const session = found?.principal === principal ? found : undefined
     if (sessionEpoch === FINAL_EPOCH || sessionEpoch === INITIAL_EPOCH) {
-      this.#sessions.delete(sessionId)
+      if (session !== undefined) this.#sessions.delete(sessionId)
       const targets = targetsOf(request)
       if (sessionEpoch === FINAL_EPOCH || targets.length === 0) {
         return { code: 0, id: 0, targets, shouldInclude: always }
       }
-      return this.#create(targets, usesIds)
+      return this.#create(targets, usesIds, principal)
     }
-    const session = this.#sessions.get(sessionId)
     if (session === undefined) return failed(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
     if (session.usesIds !== usesIds) return failed(ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR)
     if (session.nextEpoch !== sessionEpoch) return failed(ErrorCode.INVALID_FETCH_SESSION_EPOCH)
@@ -88,7 +91,7 @@ export class FetchSessions {
     return this.#continue(session, request)
   }
 
-  #create(targets: readonly FetchTarget[], usesIds: boolean): SessionFetch {
+  #create(targets: readonly FetchTarget[], usesIds: boolean, principal: string): SessionFetch {
     if (this.#sessionsMax <= 0) return { code: 0, id: 0, targets, shouldInclude: always }
     for (const oldest of this.#sessions.keys()) {
       if (this.#sessions.size < this.#sessionsMax) break
@@ -96,6 +99,7 @@ export class FetchSessions {
     }
     const session: Session = {
       id: this.#newId(),
+      principal,
       usesIds,
       nextEpoch: 1,
       partitions: new Map(),

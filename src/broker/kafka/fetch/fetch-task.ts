@@ -4,7 +4,7 @@
 //
 // The completion conditions match Kafka's ReplicaManager and DelayedFetch. A partition that is
 // unknown when the request arrives does not end the wait. Otherwise a consumer that still lists a
-// deleted topic would poll thousands of times a second.
+// deleted topic would poll thousands of times a second. The same holds for a refused topic.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { offset } from '../../../base/units.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
@@ -12,6 +12,8 @@ import { checkedPart, isArchived, isDecided, isSegmentBehind, partOf } from './f
 import type { FetchTarget, PartitionFetch } from './fetch-part.ts'
 import { preferredReplica } from './read-replica.ts'
 import type { Isolation, ReadOutcome } from '../../../replication/partition.ts'
+import { CLUSTER_NAME, Operation, ResourceType } from '../../../security/acl/acl.ts'
+import type { Guard } from '../../../security/acl/guard.ts'
 import type { Partitions, TopicEntry } from '../../partitions/partitions.ts'
 import type { RequestSource } from '../connection-host.ts'
 import type { SessionFetch } from './fetch-session.ts'
@@ -31,6 +33,7 @@ const RECORDS_WAIT_MS = 50
 /** Dependencies of FetchTask. */
 export interface FetchTaskDeps {
   readonly partitions: Partitions
+  readonly guard: Guard
   readonly clock: Clock
   readonly memory: ResponseMemory
   /** Maximum wait for archive reads: `remote.fetch.max.wait.ms`. */
@@ -47,6 +50,8 @@ export interface FetchLimits {
   readonly maxWaitMs: number
   /** The client's rack, or ''. */
   readonly rack: string
+  /** The request has a replica id. As in Kafka, it then needs ClusterAction instead of Read. */
+  readonly isReplica: boolean
 }
 
 /** The bytes left in a response, and whether it is still empty. */
@@ -63,7 +68,7 @@ export class FetchTask {
   readonly #limits: FetchLimits
   /** Partitions that existed when the request arrived. */
   #targets: readonly FetchTarget[]
-  /** Results for unknown partitions. They come last in the response. */
+  /** Results for unknown and refused partitions. They come last in the response. */
   #absent: readonly PartitionFetch[] = []
   /** Partitions whose `read.quorum` did not confirm this leader. */
   #unconfirmed: Set<FetchTarget> | null = null
@@ -113,7 +118,10 @@ export class FetchTask {
     for (const target of this.#targets) {
       const topic = this.#topic(target)
       const leader = topic?.leaders[target.partition]
-      if (leader !== undefined) {
+      if (!this.#mayRead(target, topic)) {
+        absent ??= new Map()
+        absent.set(target, partOf(target, null, ErrorCode.TOPIC_AUTHORIZATION_FAILED))
+      } else if (leader !== undefined) {
         // A new partition opens within milliseconds. Until then it has no offsets to report.
         const isNew = leader.leaderEpoch === 0 && !leader.isOpen
         if (isNew && leader.pending !== null) (opening ??= []).push(leader.pending)
@@ -139,6 +147,25 @@ export class FetchTask {
 
   async #awaitConfirmation(target: FetchTarget, confirming: Promise<boolean>): Promise<void> {
     if (!(await confirming)) (this.#unconfirmed ??= new Set()).add(target)
+  }
+
+  /** An unknown name is checked too, so its absence stays hidden. An unknown id has no ACLs. */
+  #mayRead(target: FetchTarget, topic: TopicEntry | null): boolean {
+    const { guard } = this.#deps
+    if (!guard.isEnabled) return true
+    const { identity } = this.#source
+    if (this.#limits.isReplica) {
+      return guard.check(
+        identity,
+        'Fetch',
+        Operation.CLUSTER_ACTION,
+        ResourceType.CLUSTER,
+        CLUSTER_NAME,
+      )
+    }
+    if (topic === null && this.#limits.version >= FIRST_TOPIC_ID) return true
+    const name = topic?.name ?? target.topic
+    return guard.check(identity, 'Fetch', Operation.READ, ResourceType.TOPIC, name)
   }
 
   /** Returns the error code for an unknown topic or partition. */
@@ -212,6 +239,10 @@ export class FetchTask {
   #part(target: FetchTarget): PartitionFetch {
     const { partitions } = this.#deps
     const topic = this.#topic(target)
+    // The ACLs may have changed while the fetch waited.
+    if (!this.#mayRead(target, topic)) {
+      return partOf(target, null, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    }
     // The topic was deleted during the fetch. Kafka uses this code in all versions.
     if (topic === null) return partOf(target, null, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     const refuse = (code: number): PartitionFetch =>
