@@ -23,8 +23,9 @@ import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
 import { isWildcard } from './peer/internal-listener.ts'
 import { Rounds } from './log/retention/rounds.ts'
-import { PeerLog } from './peer/peer-log.ts'
-import type { Network } from './ports/network.ts'
+import { tlsPlan } from './config/security/tls.ts'
+import type { BrokerTls } from './platform/tls/networks.ts'
+import { RejectionLog } from './security/tls/rejection-log.ts'
 import type { ObjectStore } from './ports/object-store.ts'
 import type { Telemetry } from './ports/telemetry.ts'
 import type { NamedStore } from './tier/tier-store.ts'
@@ -44,7 +45,7 @@ import { openDisk } from './platform/disk.ts'
 import { createMemoryDisk } from './platform/memory-disk.ts'
 import { createNetwork } from './platform/network.ts'
 import { readBootId } from './platform/process/boot-id.ts'
-import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
+import { readClusterKey } from './platform/process/secret-files.ts'
 import { createTelemetry } from './platform/telemetry.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
@@ -116,7 +117,8 @@ async function assemble(
   cleanups.push(() => telemetry.close())
   for (const about of warnings) telemetry.log('warn', 'configuration warning', { about })
   const clusterKey = values.clusterKeyFile === null ? null : readClusterKey(values.clusterKeyFile)
-  const internalNetwork = await openInternalTls(values, telemetry)
+  const tls = await openTls(settings, telemetry)
+  cleanups.push(() => tls?.close())
   const keyring = await openKeyring(settings, options, telemetry)
   void keyring
   const dataDirectory = options.memory === true ? 'memory:' : path.resolve(values.dataDir)
@@ -125,7 +127,7 @@ async function assemble(
       ? createMemoryDisk(4 * GiB)
       : await openDisk(dataDirectory, { written: true })
   const failure = Promise.withResolvers<Error>()
-  const descriptors = options.memory === true ? null : divideDescriptors(values, telemetry)
+  const descriptors = options.memory === true ? null : divideDescriptors(values, tls, telemetry)
   const thread = new StoreThread()
   const ports = {
     clock: createClock(),
@@ -141,9 +143,10 @@ async function assemble(
   const deps = httpDeps(values, telemetry)
   let app = startingApp(deps)
   const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
-  const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax, connectionsMax }
+  const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax, connectionsMax, ...tls?.httpLimits }
+  const served = { ...values.httpListen, limits, tls: tls?.http }
   const listen = (): Promise<HttpServer> =>
-    serve({ fetch: (request, peer) => app.fetch(request, peer) }, { ...values.httpListen, limits })
+    serve({ fetch: (request, peer) => app.fetch(request, peer) }, served)
   // The broker registers its HTTP port, so a free one must be chosen first. Otherwise a lone broker
   // binds last, and scripts can take an open port as a sign of readiness.
   let http = isClustered || values.httpListen.port === 0 ? await listen() : null
@@ -153,7 +156,7 @@ async function assemble(
       ...ports,
       disk,
       network: createNetwork(),
-      ...(internalNetwork && { internalNetwork }),
+      ...tls?.ports,
       telemetry,
       openStores: values.usesStore ? open : null,
     },
@@ -262,21 +265,20 @@ function advertisedHttp(values: BrokerSettings, { port }: HostPort): HostPort {
   return { host: named.find(({ host }) => !isWildcard(host))?.host ?? os.hostname(), port }
 }
 
-/** Returns the network for other brokers if mutual TLS is configured, otherwise null. */
-async function openInternalTls(
-  values: BrokerSettings,
+/** Loads the certificates. Returns null if no listener uses TLS. */
+async function openTls(
+  { broker, read }: Settings,
   telemetry: Telemetry,
-): Promise<Network | null> {
-  const { cert, key, ca } = values.internalTls
-  if (cert === null || key === null || ca === null) return null
-  const { createTlsNetwork } = await import('./platform/sockets/tls-network.ts')
-  const log = new PeerLog(telemetry, createClock())
-  const credentials = {
-    cert: readSecretFile('internal.tls.cert.file', cert),
-    key: readSecretFile('internal.tls.key.file', key),
-    ca: readSecretFile('internal.tls.ca.file', ca),
-  }
-  return createTlsNetwork(credentials, (from, reason) => log.rejected(from, reason))
+): Promise<BrokerTls | null> {
+  const plan = tlsPlan(read)
+  if (plan === null) return null
+  const { openBrokerTls } = await import('./platform/tls/networks.ts')
+  const clock = createClock()
+  return openBrokerTls(plan, {
+    ...{ telemetry, clock, reporter: new RejectionLog(telemetry, clock) },
+    hasClusterKey: broker.clusterKeyFile !== null,
+    advertised: broker.advertisedListeners,
+  })
 }
 
 /** Loads the master keys. Returns null if none are configured. */
@@ -295,11 +297,15 @@ async function openKeyring(
 }
 
 /** Divides the file descriptor limit among its users. Warns if the limit is low. */
-function divideDescriptors(values: BrokerSettings, telemetry: Telemetry): DescriptorShares {
+function divideDescriptors(
+  values: BrokerSettings,
+  tls: BrokerTls | null,
+  telemetry: Telemetry,
+): DescriptorShares {
   const limit = descriptorLimit()
   const { connectionsMax, journalFilesMax } = values
   const requested = { connectionsMax, journalFilesMax, httpMax: HTTP_LIMITS.connectionsMax }
-  const shares = shareDescriptors(limit, requested)
+  const shares = shareDescriptors(limit - (tls?.descriptors ?? 0), requested)
   const advice = smallLimitWarning(limit, shares, requested)
   if (advice !== null) telemetry.log('warn', 'few file descriptors', { advice })
   return shares

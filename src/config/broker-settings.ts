@@ -412,3 +412,11 @@ export function brokerSetting(name: string): Setting | undefined {
   const base = overriddenSetting(name)
   return base === undefined ? byName.get(name) : { ...base, name, default: null, dynamic: false }
 }
+
+/** Returns all broker settings and the listeners' overrides among `names`, sorted by name. */
+export function settingsWithOverrides(names: Iterable<string>): readonly Setting[] {
+  const overrides = [...names].flatMap((name) =>
+    byName.has(name) ? [] : (brokerSetting(name) ?? []),
+  )
+  return [...BROKER_SETTINGS, ...overrides].sort((a, b) => (a.name < b.name ? -1 : 1))
+}

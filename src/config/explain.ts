@@ -1,6 +1,6 @@
 // Builds the rows for `config explain`: every broker setting with its value, source and
 // description.
-import { BROKER_SETTINGS } from './broker-settings.ts'
+import { settingsWithOverrides } from './broker-settings.ts'
 import type { LoadedSettings } from './load.ts'
 import { environmentName } from './load.ts'
 
@@ -23,7 +23,7 @@ export interface ExplainedSetting {
 
 /** Returns one row for each broker setting, sorted by name. */
 export const explainSettings = (loaded: LoadedSettings): readonly ExplainedSetting[] =>
-  BROKER_SETTINGS.map((setting) => {
+  settingsWithOverrides(loaded.values.keys()).map((setting) => {
     const { name, type, doc } = setting
     const configured = loaded.values.get(name)
     const value = configured ?? setting.default

@@ -40,9 +40,19 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      max.connection.creation.rate max.connections.per.ip.overrides`,
   ],
   [
-    'listeners support neither TLS nor authentication; see network.unauthenticated.allow',
-    `inter.broker.listener.name security.inter.broker.protocol
-     early.start.listeners security.providers connections.max.reauth.ms
+    'brokers use the internal listener; secure it with internal.tls.* or cluster.key.file',
+    `inter.broker.listener.name security.inter.broker.protocol early.start.listeners
+     ssl.endpoint.identification.algorithm`,
+  ],
+  [
+    'the runtime provides TLS; see ssl.enabled.protocols and ssl.cipher.suites',
+    `ssl.protocol ssl.provider ssl.keymanager.algorithm ssl.trustmanager.algorithm
+     ssl.secure.random.implementation ssl.engine.factory.class ssl.allow.dn.changes
+     ssl.allow.san.changes`,
+  ],
+  [
+    'docs/security lists the supported security settings',
+    `security.providers connections.max.reauth.ms
      connection.failed.authentication.delay.ms principal.builder.class
      delegation.token.expiry.check.interval.ms
      delegation.token.expiry.time.ms delegation.token.master.key delegation.token.max.lifetime.ms

@@ -11,8 +11,12 @@ import { isLoopback, isWildcard } from '../peer/internal-listener.ts'
 import { IGNORED_NAMES } from './kafka-names.ts'
 import { nearest } from './nearest.ts'
 import { noEffectWarning } from './no-effect.ts'
-import { settingReader } from './security/table.ts'
+import { exposureWarnings, hasSecuredListener, misspelledSetting } from './security/checks.ts'
+import { listenerSecurity } from './security/listeners.ts'
+import type { SettingReader } from './security/table.ts'
+import { LISTENER_PREFIX, settingReader } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
+import { authenticates } from './security/tls.ts'
 import { canonical, settingFault } from './setting.ts'
 
 /** The prefix of environment variables that hold settings. */
@@ -23,6 +27,9 @@ const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP', 'PROFILE'])
 
 /** Matches the variables that Kubernetes injects for a service named `stratalog`. */
 const KUBERNETES = /(^|_)(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP)(_\w+)?)?)$/
+
+const SECURITY_OVERRIDDEN =
+  'A flag or variable such as --kafka replaces the secured listeners with plaintext: remove it'
 
 /** The source of a value. `place` describes the exact location for messages. */
 export interface Origin {
@@ -65,6 +72,19 @@ const NAMES: readonly string[] = [
 ]
 
 const environmentNames = new Map(NAMES.map((name) => [environmentName(name), name]))
+
+/** Maps the variable of a listener's override, without the prefix, to its setting. */
+function overrideNamed(variable: string): string | undefined {
+  const [, rest] = /^listener_name_(.+)$/.exec(variable.toLowerCase()) ?? []
+  const row = BROKER_SETTINGS.find(
+    ({ name, perListener }) => perListener && rest?.endsWith(`_${name.replaceAll('.', '_')}`),
+  )
+  if (rest === undefined || row === undefined) return undefined
+  const owner = rest.slice(0, -row.name.length - 1)
+  const dotted = (_: string, mechanism: string): string => `.${mechanism.replaceAll('_', '-')}`
+  const split = owner.replace(/_(plain|oauthbearer|scram_sha_\d+)$/, dotted)
+  return `${LISTENER_PREFIX}${row.name.startsWith('ssl.') ? owner : split}.${row.name}`
+}
 
 const unknownSettingError = (place: string, name: string, names: readonly string[]): UsageError => {
   const suggestion = nearest(name, names)
@@ -129,7 +149,7 @@ const findClusterConflict = (settings: BrokerSettings): string | null => {
 }
 
 /** Returns the first conflict between individually valid settings, or null. */
-const findConflict = (settings: BrokerSettings): string | null => {
+const findConflict = (settings: BrokerSettings, read: SettingReader): string | null => {
   const { listeners, advertisedListeners, allowsUnauthenticated } = settings
   if (settings.groupSessionMinMs > settings.groupSessionMaxMs) {
     return 'Setting group.min.session.timeout.ms is larger than group.max.session.timeout.ms'
@@ -140,15 +160,18 @@ const findConflict = (settings: BrokerSettings): string | null => {
     return `Setting advertised.listeners names ${unmatched.listener}, which is not among listeners`
   }
   if (allowsUnauthenticated) return null
+  const open = listenerSecurity(read).filter((listener) => !authenticates(read, listener))
   const exposed = [
-    ...listeners.map(({ listener, host }) => ({ what: `listener ${listener}`, host })),
+    ...listeners
+      .filter(({ listener }) => open.some(({ name }) => name === listener))
+      .map(({ listener, host }) => ({ what: `listener ${listener}`, host })),
     { what: 'http.listen', host: settings.httpListen.host },
   ].find(({ host }) => !isLoopback(host))
   if (exposed === undefined) return null
   const where = exposed.host === '' ? 'all interfaces' : exposed.host
   return (
     `The ${exposed.what} would serve ${where} without authentication: ` +
-    'set network.unauthenticated.allow=true to allow this'
+    'run "stratalog secure init", or set network.unauthenticated.allow=true to allow this'
   )
 }
 
@@ -189,7 +212,7 @@ const fromEnvironment = function* (
   for (const [variable, value] of Object.entries(environment)) {
     if (!variable.startsWith(ENVIRONMENT_PREFIX) || value === undefined) continue
     const rest = variable.slice(ENVIRONMENT_PREFIX.length)
-    const name = environmentNames.get(variable)
+    const name = environmentNames.get(variable) ?? overrideNamed(rest)
     if (name === undefined) {
       if (NOT_SETTINGS.has(rest) || KUBERNETES.test(rest)) continue
       throw unknownSettingError('in the environment', variable, [...environmentNames.keys()])
@@ -226,13 +249,23 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     values.set(name, accepted)
     origins.set(name, origin)
   }
+  const text = (name: string): string | null => {
+    const setting = brokerSetting(name)
+    const value = values.get(name) ?? setting?.default ?? null
+    return setting === undefined || value === null ? null : canonical(setting, value)
+  }
+  const read = settingReader(text)
+  const given: string[] = []
   for (const source of [
     sources.file === undefined ? [] : fromFile(sources.file),
     fromEnvironment(sources.environment ?? {}),
     fromFlags(sources.flags ?? []),
   ]) {
     const translated = fromKafka([...source])
+    const wasSecured = hasSecuredListener(read)
+    given.push(...[...translated.settings, ...translated.notes].map(({ name }) => name))
     for (const entry of translated.settings) set(entry)
+    if (wasSecured && !hasSecuredListener(read)) warnings.push(SECURITY_OVERRIDDEN)
     for (const { note, origin } of translated.notes) warnings.push(`${note} (${origin.place})`)
   }
   for (const [file, origin] of [...origins]) {
@@ -246,17 +279,11 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     const setting = brokerSetting(name)
     if (setting?.noEffect !== undefined) warnings.push(noEffectWarning(setting, place))
   }
-  const text = (name: string): string | null => {
-    const setting = brokerSetting(name)
-    const value = values.get(name) ?? setting?.default ?? null
-    return setting === undefined || value === null ? null : canonical(setting, value)
-  }
   const settings = brokerValues(text)
-  const fault = findConflict(settings) ?? findClusterConflict(settings)
+  let fault = misspelledSetting(read, given)
+  for (const table of SECURITY_TABLES) fault ??= table.conflict?.(read) ?? null
+  fault ??= findConflict(settings, read) ?? findClusterConflict(settings)
   if (fault !== null) throw new UsageError(fault)
-  for (const table of SECURITY_TABLES) {
-    const conflict = table.conflict?.(settingReader(text)) ?? null
-    if (conflict !== null) throw new UsageError(conflict)
-  }
-  return { values, origins, warnings: [...warnings, ...combinationWarnings(settings, text)] }
+  warnings.push(...combinationWarnings(settings, text), ...exposureWarnings(settings, read))
+  return { values, origins, warnings }
 }

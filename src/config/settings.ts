@@ -3,7 +3,7 @@
 // DescribeConfigs (KIP-226) and the typed values use the same resolution, so the broker applies
 // exactly the values that it reports.
 import { must } from '../base/assert.ts'
-import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
+import { BROKER_SETTINGS, brokerSetting, settingsWithOverrides } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
 import { MAIN_STORE, brokerValues } from './broker-values.ts'
 import type { Setting } from './setting.ts'
@@ -233,7 +233,8 @@ export class Settings {
 
   /** Resolves every broker setting, sorted by name. */
   describeBroker(dynamic: DynamicSettings = this.#dynamic): readonly ResolvedSetting[] {
-    return BROKER_SETTINGS.map((setting) => this.resolveBroker(setting, dynamic))
+    const settings = settingsWithOverrides(this.#statics.keys())
+    return settings.map((setting) => this.resolveBroker(setting, dynamic))
   }
 
   /** Write and seal quorum of a topic. */

@@ -1,6 +1,6 @@
 // Serves a fetch handler on the runtime's native HTTP server: node:http through @hono/node-server,
 // Bun.serve or Deno.serve. http/guard.ts enforces the size and time limits that a runtime lacks.
-// The server speaks plain HTTP/1.1 and leaves TLS to a proxy.
+// The server speaks HTTP/1.1. With TLS, every runtime uses http/https.ts.
 //
 //   serving ──close()──▶ draining ──no request in flight, or graceMs──▶ closed
 //
@@ -14,6 +14,7 @@ import { guard } from './http/guard.ts'
 import type { Fetch, HttpLimits, HttpServer } from './http/limits.ts'
 import { HTTP_LIMITS } from './http/limits.ts'
 import { serveOnNode } from './http/node.ts'
+import type { TlsEndpoint } from './tls/certificates.ts'
 
 export type { Fetch, HttpLimits, HttpPeer, HttpServer } from './http/limits.ts'
 
@@ -23,6 +24,8 @@ export interface HttpServeOptions {
   /** Port 0 selects a free port. */
   readonly port: number
   readonly limits?: Partial<HttpLimits>
+  /** Serves HTTPS with these certificates. */
+  readonly tls?: TlsEndpoint | undefined
   /** Releases the app's resources after the server has closed or failed to start. */
   readonly release?: () => Promise<void>
 }
@@ -37,14 +40,17 @@ export async function serve(
 ): Promise<HttpServer> {
   const limits = { ...HTTP_LIMITS, ...options.limits }
   assert(limits.headersMs <= limits.requestMs, 'headersMs must not exceed requestMs')
-  const { host, port, release = () => Promise.resolve() } = options
+  const { host, port, tls, release = () => Promise.resolve() } = options
   // Only Node enforces the body timeout itself.
   const isDeno = 'Deno' in globalThis
   const isBun = 'Bun' in globalThis
   const guarded = guard(app.fetch, limits, isDeno || isBun)
   const start = isDeno ? serveOnDeno : isBun ? serveOnBun : serveOnNode
   try {
-    const server = await start(guarded, { host, port }, limits)
+    const address = { host, port }
+    const server = await (tls === undefined
+      ? start(guarded, address, limits)
+      : (await import('./http/https.ts')).serveHttps(guarded, address, limits, tls))
     let closed: Promise<void> | null = null
     return { ...server, close: () => (closed ??= server.close().finally(release)) }
   } catch (error) {

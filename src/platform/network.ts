@@ -17,13 +17,18 @@ export const createNetwork = (tls?: ClientTls): Network => {
   const listen: Listen = isDeno ? denoListen : nodeListen
   const connect: Network['connect'] = isDeno ? denoConnect : nodeConnect
   return {
-    listen: (address, accept) =>
-      address.host === 'localhost'
-        ? listenLocalhost(listen, address, accept)
-        : listen(address, accept),
+    listen: onBothLoopbacks(listen),
     connect: tls === undefined ? connect : lazyTlsConnect(tls),
   }
 }
+
+/** Makes `listen` bind both loopback addresses for `localhost`. */
+export const onBothLoopbacks =
+  (listen: Listen): Listen =>
+  (address, accept) =>
+    address.host === 'localhost'
+      ? listenLocalhost(listen, address, accept)
+      : listen(address, accept)
 
 const lazyTlsConnect = (tls: ClientTls): Network['connect'] => {
   let connect: Network['connect'] | undefined

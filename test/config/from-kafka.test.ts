@@ -35,6 +35,7 @@ describe("Kafka's server.properties", () => {
     expect(Object.fromEntries(values)).toEqual({
       'advertised.listeners': 'PLAINTEXT://localhost:9092',
       'data.dir': 'kraft-combined-logs',
+      'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL',
       listeners: 'PLAINTEXT://127.0.0.1:9092',
       'log.retention.hours': '168',
       'node.id': '1',
@@ -45,7 +46,7 @@ describe("Kafka's server.properties", () => {
     expect(about('num.network.threads')).toMatch('one process is one thread')
     expect(about('transaction.state.log.min.isr')).toMatch('transactions are not served')
     expect(about('process.roles')).toMatch('(in server.properties)')
-    expect(warnings).toHaveLength(9)
+    expect(warnings).toHaveLength(8)
   })
 
   test.each([
@@ -56,10 +57,8 @@ describe("Kafka's server.properties", () => {
     ['log.dir=a\nlog.dirs=b', { 'data.dir': 'b' }, 1],
     ['log.dirs=a,b,c', { 'data.dir': 'a' }, 1],
     ['zookeeper.connect=zk:2181/kafka', {}, 1],
-    ['listeners=SSL://127.0.0.1:9093', { listeners: 'SSL://127.0.0.1:9093' }, 1],
-    ['listeners=A://[::1]:1,SASL_SSL://[::1]:2', { listeners: 'A://[::1]:1' }, 1],
     ['listeners=A://[::1]:1,B://[::1]:2', { listeners: 'A://[::1]:1,B://[::1]:2' }, 0],
-    ['listener.name.internal.ssl.keystore.location=k', {}, 1],
+    ['listener.name.internal.ssl.provider=k', {}, 1],
   ])('%s', (text, values, warnings) => {
     const loaded = read('server.properties', text)
     expect(Object.fromEntries(loaded.values)).toEqual(values)

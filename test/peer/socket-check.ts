@@ -8,8 +8,10 @@ import { PeerNetwork } from '../../src/peer/peer-network.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { createNetwork } from '../../src/platform/network.ts'
-import { createTlsNetwork } from '../../src/platform/sockets/tls-network.ts'
+import { ServerCertificates } from '../../src/platform/tls/certificates.ts'
+import { internalNetwork } from '../../src/platform/tls/networks.ts'
 import type { Address, Network } from '../../src/ports/network.ts'
+import type { TlsSource } from '../../src/ports/tls.ts'
 import { ECHO, loggingTo } from './rig.ts'
 
 const clock = createClock()
@@ -18,11 +20,18 @@ const started: PeerNetwork[] = []
 const rejections: string[] = []
 const read = (file: string): string => readFileSync(`${process.argv[2]}/${file}`, 'utf8')
 
-const secured = (name: string): Network =>
-  createTlsNetwork(
-    { cert: read(`${name}.crt`), key: read(`${name}.key`), ca: read('ca.crt') },
-    (_, reason) => rejections.push(reason),
-  )
+const certificates = new ServerCertificates(loggingTo([]), clock)
+const file = (name: string): TlsSource => ({ setting: name, path: `${process.argv[2]}/${name}` })
+
+async function secured(name: string): Promise<Network> {
+  const options = {
+    ...{ listener: 'internal', keystore: file(`${name}.crt`), key: file(`${name}.key`) },
+    clients: { truststore: file('ca.crt'), isRequired: true },
+    handshakeMs: 3000,
+  }
+  const rejected = (_: unknown, reason: string): void => void rejections.push(reason)
+  return internalNetwork(await certificates.open(options, { rejected }))
+}
 
 async function start(network: Network): Promise<PeerNetwork> {
   const peers = new PeerNetwork({
@@ -46,7 +55,7 @@ async function echo(from: PeerNetwork, to: PeerNetwork, size = 1): Promise<void>
 const closed = (socket: net.Socket): Promise<unknown> =>
   new Promise((resolve) => socket.on('error', resolve).on('close', resolve).resume())
 
-for (const network of [createNetwork(), secured('broker')]) {
+for (const network of [createNetwork(), await secured('broker')]) {
   const [one, two] = [await start(network), await start(network)]
   await echo(one, two)
   await Promise.all([3_000_000, 10, 1_000_000, 70_000, 1].map((size) => echo(one, two, size)))
@@ -63,21 +72,24 @@ for (let round = 0; round < 3; round++) {
   await listener.close()
 }
 
-const good = await start(secured('broker'))
-const foreign = await start(secured('foreign'))
+const good = await start(await secured('broker'))
+const foreign = await start(await secured('foreign'))
 const plain = await start(createNetwork())
 await assert.rejects(echo(foreign, good), /internal\.tls/)
 await assert.rejects(echo(plain, good), /internal\.tls/)
 await assert.rejects(echo(good, plain))
 await assert.rejects(echo(good, foreign), { kind: 'refused' })
-await assert.rejects(echo(good, await start(secured('misnamed'))), { kind: 'refused' })
+await assert.rejects(echo(good, await start(await secured('misnamed'))), { kind: 'refused' })
 assert.match(rejections.join(), /same CA/)
 
 // A client without a certificate never reaches the handler, and an idle one is dropped.
-const bare = await secured('broker').listen({ host: '127.0.0.1', port: 0 }, () => assert.fail())
+const bare = await (
+  await secured('broker')
+).listen({ host: '127.0.0.1', port: 0 }, () => assert.fail())
 const address = { host: bare.host, port: bare.port }
 await closed(tls.connect({ ...address, ca: read('ca.crt') }))
 await closed(net.connect(address))
 
 await Promise.all([bare, ...started].map((each) => each.close()))
+certificates.close()
 process.stdout.write('ok\n')

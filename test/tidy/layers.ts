@@ -76,7 +76,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   hono: ['src/broker', 'edge', 'edge/entry', 'src/main.ts'],
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],
-  pkijs: ['src/cli'],
+  pkijs: ['src/cli', 'src/platform'],
   ws: ['src/platform'],
   yaml: ['src/config', 'src/cli'],
   zod: ['src/config', 'edge'],

@@ -53,6 +53,7 @@ export interface ListenerPolicy {
   readonly transport: Pick<Network, 'listen'>
   /** Returns null to reject the connection. */
   admit(connection: Connection): Admission | null
+  rejected(from: Identity, why: Rejection): void
 }
 
 /** Why a connection was closed before its first authenticated request. */

@@ -1,6 +1,7 @@
 // The Kafka listener. It accepts connections up to its limits and closes those that are idle or
 // stall while holding contended memory. If file descriptors run out before `max.connections` is
 // reached, a new connection evicts the longest-idle one. That client reconnects on demand.
+// At either limit, the oldest connection that has not completed SASL is evicted first.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
@@ -57,6 +58,9 @@ export class KafkaListener implements ConnectionHost {
   readonly #listeners: Listener[] = []
   /** Connections that are paused until `serve`, by id. Null afterwards. */
   #early: Map<number, Connection> | null = new Map()
+  #policies: ReadonlyMap<string, ListenerPolicy> = new Map()
+  /** Connections of SASL listeners, oldest first. Authenticated ones are removed lazily. */
+  readonly #awaitingSasl = new Map<number, KafkaConnection>()
   #nextId = 1
   #cancelSweep: Cancel = () => undefined
   #closing = false
@@ -115,6 +119,7 @@ export class KafkaListener implements ConnectionHost {
     settings: Pick<BrokerSettings, 'listeners' | 'advertisedListeners'>,
     hostName: string,
   ): Promise<{ readonly address: Address; readonly endpoints: readonly NamedAddress[] }> {
+    this.#policies = policies
     const endpoints: NamedAddress[] = []
     for (const entry of settings.listeners) {
       const { listener, host, port } =
@@ -150,9 +155,7 @@ export class KafkaListener implements ConnectionHost {
   #accept(connection: Connection, advertised: Address, policy: ListenerPolicy): ConnectionHandler {
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const fromIp = this.#perIp.get(ip) ?? 0
-    const full = this.#connections.size >= this.#acceptLimits.connectionsMax
-    const tooMany = full || fromIp >= this.#acceptLimits.connectionsPerIpMax
-    if (this.#closing || tooMany || !this.#ensureDescriptor()) {
+    if (this.#closing || fromIp >= this.#acceptLimits.connectionsPerIpMax || !this.#makeRoom()) {
       this.#refusals.value++
       connection.destroy()
       return refused
@@ -172,36 +175,54 @@ export class KafkaListener implements ConnectionHost {
       connection.pause()
     }
     this.#connections.set(accepted.id, accepted)
+    if (accepted.awaitsSasl) this.#awaitingSasl.set(accepted.id, accepted)
     return accepted
   }
 
-  /** Returns true if a descriptor is free or an idle connection was evicted to free one. */
-  #ensureDescriptor(): boolean {
-    if (this.#connections.size - this.#evicted.size < this.#acceptLimits.descriptorsMax) return true
+  /** Returns true if another connection fits, possibly after an eviction. */
+  #makeRoom(): boolean {
+    const { connectionsMax, descriptorsMax } = this.#acceptLimits
+    const open = this.#connections.size - this.#evicted.size
+    if (open < Math.min(connectionsMax, descriptorsMax)) return true
+    const victim =
+      this.#oldestAwaitingSasl() ?? (open < connectionsMax ? this.#longestIdle() : null)
+    if (victim === null) return false
+    this.#evicted.add(victim.id)
+    victim.destroy()
+    return true
+  }
+
+  #oldestAwaitingSasl(): KafkaConnection | null {
+    for (const connection of this.#awaitingSasl.values()) {
+      this.#awaitingSasl.delete(connection.id)
+      if (connection.awaitsSasl) return connection
+    }
+    return null
+  }
+
+  #longestIdle(): KafkaConnection | null {
     let oldest: KafkaConnection | null = null
     for (const connection of this.#connections.values()) {
       if (!connection.idle || this.#evicted.has(connection.id)) continue
       if (oldest === null || connection.lastRequestMs < oldest.lastRequestMs) oldest = connection
     }
     const idleMs = oldest === null ? 0 : this.coarseNowMs - oldest.lastRequestMs
-    if (oldest === null || idleMs < EVICTION_IDLE_MS) return false
-    this.#evicted.add(oldest.id)
-    oldest.destroy()
-    return true
+    return idleMs < EVICTION_IDLE_MS ? null : oldest
   }
 
   closed(connection: RequestSource & { readonly peer: string }): void {
     this.#connections.delete(connection.id)
     this.#early?.delete(connection.id)
     this.#evicted.delete(connection.id)
+    this.#awaitingSasl.delete(connection.id)
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const left = (this.#perIp.get(ip) ?? 1) - 1
     if (left > 0) this.#perIp.set(ip, left)
     else this.#perIp.delete(ip)
   }
 
-  rejected({ listener, host }: Identity, why: Rejection): void {
-    this.#telemetry.log('debug', 'connection rejected', { listener, host, why })
+  rejected(from: Identity, why: Rejection): void {
+    this.#policies.get(from.listener)?.rejected(from, why)
   }
 
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void {
@@ -218,7 +239,8 @@ export class KafkaListener implements ConnectionHost {
     this.coarseNowMs = this.clock.monotonicMs()
     const { idleMaxMs } = this.#acceptLimits
     for (const connection of this.#connections.values()) {
-      if (connection.overdue(this.coarseNowMs, idleMaxMs)) connection.destroy()
+      if (this.#early === null && connection.overdue(this.coarseNowMs, idleMaxMs))
+        connection.destroy()
     }
     this.#cancelSweep = this.clock.after(SWEEP_MS, () => this.#sweep())
   }

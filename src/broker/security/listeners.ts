@@ -2,11 +2,16 @@
 // its identity, or the SASL session that will establish one.
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import type { SecurityProtocol } from '../../config/security/listeners.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import type { Identity } from '../../security/identity.ts'
 import { anonymousIdentity } from '../../security/identity.ts'
-import type { ListenerPolicy, SaslExchange } from '../kafka/connection-host.ts'
+import { certificateIdentity } from '../../security/tls/certificate-identity.ts'
+import type { PrincipalMapper } from '../../security/tls/principal-rules.ts'
+import { principalMapper } from '../../security/tls/principal-rules.ts'
+import { RejectionLog } from '../../security/tls/rejection-log.ts'
+import type { ListenerPolicy, Rejection, SaslExchange } from '../kafka/connection-host.ts'
 import { FrameMemory } from '../kafka/frame-memory.ts'
 import type { BrokerPorts } from '../options.ts'
 
@@ -25,13 +30,26 @@ const hostOf = (peer: string): string =>
     .replace(/^\[(.*)\]$/, '$1')
     .replace(/^::ffff:(?=\d+\.)/i, '')
 
+function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
+  const remedy = `set its security.protocol to ${protocol}`
+  switch (why) {
+    case 'unexpected-tls':
+      return `The client began a TLS handshake: ${remedy}, or use a port with TLS`
+    case 'sasl-timeout':
+      return `The client did not authenticate in time: ${remedy}, or check its network`
+    case 'sasl-oversized':
+      return `The client exceeded sasl.server.max.receive.size before authenticating: ${remedy}`
+  }
+}
+
 /** Returns each listener's policy by name. Throws `refused` if a protocol is unavailable. */
 export function listenerPolicies(
-  ports: Pick<BrokerPorts, 'network' | 'tlsListeners'>,
+  ports: Pick<BrokerPorts, 'network' | 'tlsListeners' | 'telemetry' | 'clock'>,
   settings: SettingReader,
   sessions: SaslSessions | null,
 ): ReadonlyMap<string, ListenerPolicy> {
   const frames = new FrameMemory(UNAUTHENTICATED_BYTES)
+  const log = new RejectionLog(ports.telemetry, ports.clock)
   const policies = new Map<string, ListenerPolicy>()
   for (const { name, protocol, usesTls, usesSasl } of listenerSecurity(settings)) {
     const read = settings.forListener(name)
@@ -44,15 +62,25 @@ export function listenerPolicies(
       requestBytesMax: read.number('sasl.server.max.receive.size'),
       timeoutMs: read.number('connection.authentication.timeout.ms'),
     }
+    let mapper: PrincipalMapper | undefined
     policies.set(name, {
       protocol,
       transport,
-      admit: ({ peer }) => {
+      admit: ({ peer, peerCertificate }) => {
         const from = { listener: name, host: hostOf(peer) }
         const identity = anonymousIdentity(from)
-        if (!usesSasl || sessions === null) return { identity, sasl: null }
-        return { identity, sasl: { session: sessions.session(from), limits } }
+        // SASL decides the principal even if the client also has a certificate (KIP-684).
+        if (usesSasl && sessions !== null) {
+          return { identity, sasl: { session: sessions.session(from), limits } }
+        }
+        if (peerCertificate === undefined) return { identity, sasl: null }
+        mapper ??= principalMapper(read.text('ssl.principal.mapping.rules') ?? '')
+        const proven = certificateIdentity(peerCertificate, mapper, from)
+        if (typeof proven !== 'string') return { identity: proven, sasl: null }
+        log.rejected(from, proven)
+        return null
       },
+      rejected: (from, why) => log.rejected(from, reasonOf(why, protocol)),
     })
   }
   return policies

@@ -38,6 +38,10 @@ function protocolOf(read: SettingReader, name: string): SecurityProtocol | undef
   return protocolNamed(entry?.[1] ?? name)
 }
 
+/** Returns the names in the protocol map. Some may belong to Kafka's controllers. */
+export const mappedListeners = (read: SettingReader): string[] =>
+  mapEntries(read.text(MAP) ?? '').map(([name = '']) => name)
+
 /** Returns the security of each entry of `listeners`, in order. */
 export function listenerSecurity(read: SettingReader): ListenerSecurity[] {
   return read.list('listeners').map((item) => {

@@ -5,11 +5,13 @@ import { ENCRYPTION_TABLE } from './encryption-settings.ts'
 import { LISTENER_TABLE } from './listeners.ts'
 import { QUOTA_TABLE } from './quotas.ts'
 import type { SettingTable } from './table.ts'
+import { TLS_TABLE } from './tls.ts'
 
 /** One table for each security feature. */
 export const SECURITY_TABLES: readonly SettingTable[] = [
   ENCRYPTION_TABLE,
   LISTENER_TABLE,
+  TLS_TABLE,
   AUTHORIZATION_TABLE,
   QUOTA_TABLE,
 ]

@@ -16,6 +16,8 @@ const JOURNAL_EXTRA = 4
 const SEGMENTS_MIN = 16
 /** Below this, a broker with many partitions constantly reopens segment files. */
 const SEGMENTS_RECOMMENDED = 256
+/** The limit on pending TLS handshakes of all client listeners. It also bounds their memory. */
+const HANDSHAKES_MAX = 1024
 /** A cap for systems that report "unlimited". */
 const LIMIT_MAX = 1_048_576
 
@@ -97,6 +99,10 @@ export function shareDescriptors(limit: number, demand: DescriptorDemand): Descr
   const segments = Math.max(SEGMENTS_MIN, rest - connections - http)
   return { connections, http, segments, reserved: RESERVED }
 }
+
+/** Returns the limit on pending TLS handshakes for each of `listeners`. */
+export const handshakeShare = (limit: number, listeners: number): number =>
+  listeners === 0 ? 0 : Math.ceil(Math.min(HANDSHAKES_MAX, limit / 16) / listeners)
 
 /** Returns a warning for the operator if `limit` is too low, otherwise null. */
 export function smallLimitWarning(

@@ -6,6 +6,8 @@ import type { ServerHooks } from '../../ports/web-socket.ts'
 export interface HttpPeer extends ServerHooks {
   /** Returns the address of the client or its proxy, or null if unknown. */
   remoteAddress(): string | null
+  /** The verified certificate of a TLS client, in DER. */
+  readonly peerCertificate?: Uint8Array | undefined
 }
 
 /** Handles one request. An exception becomes a 500 response with no body. */
@@ -33,6 +35,8 @@ export interface HttpLimits {
   readonly requestsMax: number
   /** The maximum number of connections. Node only. */
   readonly connectionsMax: number
+  /** The maximum number of pending TLS handshakes. */
+  readonly handshakesMax: number
   /** The timeout from a request's first byte to the end of its headers. Node only. */
   readonly headersMs: number
   /** The timeout from a request's first byte to the end of its body. */
@@ -54,6 +58,7 @@ export const HTTP_LIMITS: HttpLimits = {
   bodyBytesMax: 16 * 1024 * 1024,
   requestsMax: 4096,
   connectionsMax: 8192,
+  handshakesMax: 512,
   headersMs: 10_000,
   requestMs: 60_000,
   keepAliveMs: 15_000,

@@ -22,6 +22,23 @@ export async function serveOnNode(
   address: Address,
   limits: HttpLimits,
 ): Promise<HttpServer> {
+  const http = createNodeServer(fetch, limits)
+  return { host: address.host, port: await listen(http.server, address), close: http.close }
+}
+
+/** A server that does not listen yet. */
+export interface NodeServer {
+  readonly server: Server
+  readonly connections: ReadonlySet<Socket>
+  readonly close: () => Promise<void>
+}
+
+/** Creates the server. `certificateOf` returns a connection's verified client certificate. */
+export function createNodeServer(
+  fetch: Fetch,
+  limits: HttpLimits,
+  certificateOf?: (socket: Socket) => Uint8Array | undefined,
+): NodeServer {
   const listener = (hooks: ServerHooks): ReturnType<typeof getRequestListener> =>
     getRequestListener(
       (request, env) => {
@@ -33,7 +50,9 @@ export async function serveOnNode(
         const stream = (headers: Headers, handler: SocketHandler): Response =>
           startStreaming(outgoing, headers, handler)
         const whenSent = (done: () => void): void => void outgoing.once('close', done)
-        return fetch(request, { ...hooks, startStream: stream, whenSent, remoteAddress })
+        const peerCertificate = certificateOf?.(incoming.socket)
+        const peer = { ...hooks, startStream: stream, whenSent, remoteAddress, peerCertificate }
+        return fetch(request, peer)
       },
       { overrideGlobalObjects: false, errorHandler: () => new Response(null, { status: 500 }) },
     )
@@ -59,10 +78,9 @@ export async function serveOnNode(
     connections.add(connection)
     connection.on('close', () => connections.delete(connection))
   })
-  const port = await listen(server, address)
   let closing: Promise<void> | null = null
   const end = (): Promise<void> => close(server, connections, sockets, limits)
-  return { host: address.host, port, close: () => (closing ??= end()) }
+  return { server, connections, close: () => (closing ??= end()) }
 }
 
 function listen(server: Server, { host, port }: Address): Promise<number> {
@@ -98,10 +116,12 @@ function close(
     // Node closes idle connections only once, but busy connections become idle later.
     const idleCheck = setInterval(closeDone, IDLE_CHECK_MS)
     const timer = setTimeout(() => {
-      server.closeAllConnections()
+      for (const connection of connections) connection.destroy()
       sockets.destroy()
     }, graceMs)
-    server.close(() => {
+    // A server that is fed by the TLS acceptor does not wait for its connections.
+    const closed = [...connections].map((each) => new Promise((done) => each.once('close', done)))
+    void Promise.all([new Promise((done) => server.close(done)), ...closed]).then(() => {
       clearInterval(idleCheck)
       clearTimeout(timer)
       resolve()

@@ -112,10 +112,14 @@ export const whenConnected = (
     })
   })
 
-/** Wraps an established socket that emits 'data' events, such as a TLS socket. */
-export const openStream = (socket: net.Socket, accept: Accept): Connection => {
+/** Wraps a TLS socket whose handshake has just completed. */
+export const openTls = (
+  socket: net.Socket,
+  accept: Accept,
+  peerCertificate?: Uint8Array,
+): Connection => {
   socket.setNoDelay(true)
-  const connection = new SocketConnection({ socket, receiver: null })
+  const connection = new SocketConnection({ socket, receiver: null }, peerCertificate)
   connection.open(accept)
   return connection
 }
@@ -165,6 +169,7 @@ const adopt = (accepted: net.Socket): PreparedSocket => {
 
 class SocketConnection implements Connection {
   readonly peer: string
+  readonly peerCertificate: Uint8Array | undefined
   readonly #socket: net.Socket
   readonly #receiver: Receiver | null
   #handler: ConnectionHandler | null = null
@@ -176,7 +181,8 @@ class SocketConnection implements Connection {
   /** True if 'drain' may not fire, so each write callback must check for an empty queue. */
   readonly #needsDrainCheck: boolean
 
-  constructor(prepared: PreparedSocket) {
+  constructor(prepared: PreparedSocket, peerCertificate?: Uint8Array) {
+    this.peerCertificate = peerCertificate
     this.#socket = prepared.socket
     this.#receiver = prepared.receiver
     this.#needsDrainCheck = this.#socket.writableHighWaterMark > 1

@@ -6,7 +6,8 @@ import { OperatingError, UsageError } from '../../base/errors.ts'
 import type { ClientTls, Network } from '../../ports/network.ts'
 import { errnoOf } from '../disk-error.ts'
 import { connectError } from '../network-error.ts'
-import { openStream, whenConnected } from '../sockets/node-socket.ts'
+import { openTls, whenConnected } from '../sockets/node-socket.ts'
+import { clientFault } from './faults.ts'
 
 /** Returns a `connect` that uses TLS. Throws UsageError if the credentials are unusable. */
 export function tlsConnector(credentials: ClientTls): Network['connect'] {
@@ -15,17 +16,26 @@ export function tlsConnector(credentials: ClientTls): Network['connect'] {
   } catch (cause) {
     throw new UsageError(`Cannot use the client certificate and its key: ${errnoOf(cause)}`)
   }
-  return ({ host, port }, open, signal) => {
+  return connectorOf(() => ({ ...credentials, minVersion: 'TLSv1.2' }))
+}
+
+/** Returns a `connect` that calls `context` for each connection. `advice` replaces all remedies. */
+export function connectorOf(
+  context: () => tls.SecureContextOptions,
+  advice?: string,
+): Network['connect'] {
+  return async ({ host, port }, open, signal) => {
     const socket = tls.connect({
-      ...{ ...credentials, host, port, minVersion: 'TLSv1.2', rejectUnauthorized: true },
+      ...{ ...context(), host, port, rejectUnauthorized: true },
       ...(isIP(host) === 0 && { servername: host }),
     })
     const failure = (error: unknown): OperatingError => {
       const plain = connectError(host, port, error)
-      if (!/CERT|SSL|TLS|SIGNATURE|ISSUER/.test(errnoOf(error))) return plain
-      return new OperatingError('refused', plain.message, error)
+      const fault = clientFault(error)
+      if (fault === undefined) return plain
+      return new OperatingError('refused', `${plain.message}; ${advice ?? fault}`, error)
     }
     const wait = { event: 'secureConnect', signal, failure }
-    return whenConnected(socket, wait, () => openStream(socket, open))
+    return whenConnected(socket, wait, () => openTls(socket, open))
   }
 }

@@ -1,0 +1,171 @@
+// Performs the server's TLS handshakes, for Kafka, HTTP and internal listeners alike. A socket reaches
+// its protocol only after the handshake has succeeded and the client's certificate is verified.
+//
+//   accepted ──first bytes are TLS──▶ handshaking ──verified──▶ handed over
+//
+// The first two states share a deadline and a limit. At the limit, the address with the most pending
+// handshakes loses its oldest, so one address cannot lock out the others.
+import * as net from 'node:net'
+import * as tls from 'node:tls'
+import type { Address, Listener } from '../../ports/network.ts'
+import { bindServer } from '../sockets/node-socket.ts'
+import type { TlsEndpoint } from './certificates.ts'
+import { serverFault } from './faults.ts'
+
+const HANDSHAKE_MS = 10_000
+/** The first byte of a TLS handshake record. */
+const HANDSHAKE_RECORD = 0x16
+
+/** The protocol above TLS. */
+export interface TlsService {
+  readonly handshakesMax: number
+  /** The remedy to log for a client that does not use TLS. */
+  readonly plaintextAdvice: string
+  /** The text that such a client receives. */
+  readonly plaintextResponse?: string
+  /** Takes over a socket. `certificate` is the client's verified certificate in DER. */
+  secured(socket: tls.TLSSocket, certificate: Uint8Array | undefined): void
+}
+
+interface Pending {
+  readonly socket: net.Socket
+  readonly name: string
+  readonly host: string
+  readonly timer: ReturnType<typeof setTimeout>
+}
+
+const nameOf = (socket: net.Socket): string =>
+  `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`
+
+const ignore = (): void => undefined
+
+/** Listens for TLS clients. Closing drops pending handshakes. Throws like `Network.listen`. */
+export async function listenTls(
+  address: Address,
+  endpoint: TlsEndpoint,
+  service: TlsService,
+): Promise<Listener> {
+  const acceptor = new Acceptor(endpoint, service)
+  const server = net.createServer({ noDelay: true }, (socket) => acceptor.accept(socket))
+  const listener = await bindServer(server, address)
+  return { ...listener, close: () => listener.close().finally(() => acceptor.close()) }
+}
+
+class Acceptor {
+  readonly #endpoint: TlsEndpoint
+  readonly #service: TlsService
+  /** By addresses, because a TLS socket has no public reference to its TCP socket. */
+  readonly #pending = new Map<string, Pending>()
+  readonly #bySocket = new WeakMap<net.Socket, Pending>()
+  readonly #byHost = new Map<string, Set<Pending>>()
+  readonly #servers = new WeakMap<TlsEndpoint['current'], tls.Server>()
+
+  constructor(endpoint: TlsEndpoint, service: TlsService) {
+    this.#endpoint = endpoint
+    this.#service = service
+  }
+
+  accept(socket: net.Socket): void {
+    socket.on('error', ignore)
+    const host = socket.remoteAddress
+    const name = nameOf(socket)
+    if (host === undefined || this.#pending.has(name)) return void socket.destroy()
+    if (this.#pending.size >= this.#service.handshakesMax) this.#evict()
+    const late = 'The client did not complete the TLS handshake in time: check its network'
+    const { handshakeMs = HANDSHAKE_MS } = this.#endpoint.options
+    const timer = setTimeout(() => this.#reject(pending, late), handshakeMs)
+    const pending: Pending = { socket, name, host, timer }
+    this.#pending.set(name, pending)
+    this.#bySocket.set(socket, pending)
+    this.#byHost.set(host, (this.#byHost.get(host) ?? new Set<Pending>()).add(pending))
+    socket.once('close', () => this.#forget(pending))
+    socket.once('data', (bytes: Uint8Array) => this.#begin(pending, bytes))
+  }
+
+  close(): void {
+    for (const pending of this.#pending.values()) this.#reject(pending, null)
+  }
+
+  #begin(pending: Pending, bytes: Uint8Array): void {
+    const { socket } = pending
+    if (bytes[0] !== HANDSHAKE_RECORD) {
+      const { plaintextAdvice, plaintextResponse } = this.#service
+      if (plaintextResponse !== undefined) socket.write(plaintextResponse)
+      return this.#reject(pending, `The client does not use TLS: ${plaintextAdvice}`)
+    }
+    socket.pause()
+    socket.unshift(bytes)
+    this.#server().emit('connection', socket)
+  }
+
+  /** Returns the server for the current certificates. It only performs handshakes. */
+  #server(): tls.Server {
+    const { current, options } = this.#endpoint
+    const cached = this.#servers.get(current)
+    if (cached !== undefined) return cached
+    const server = tls.createServer({
+      ...current.context,
+      requestCert: options.clients !== undefined,
+      rejectUnauthorized: options.clients?.isRequired === true,
+    })
+    server.on('secureConnection', (socket) => this.#verify(socket.on('error', ignore)))
+    server.on('tlsClientError', (error, socket) => {
+      const unverified: unknown = socket.authorizationError
+      this.#fail(socket, unverified ?? error)
+    })
+    this.#servers.set(current, server)
+    return server
+  }
+
+  /** Does not rely on the runtime to enforce `requestCert` and `rejectUnauthorized`. */
+  #verify(socket: tls.TLSSocket): void {
+    const { clients } = this.#endpoint.options
+    const peer = clients && (socket.getPeerCertificate() as { readonly raw?: Uint8Array } | null)
+    const certificate = peer?.raw
+    if (certificate === undefined && clients?.isRequired === true) {
+      return this.#fail(socket, 'NO_CERTIFICATE')
+    }
+    if (certificate !== undefined && !socket.authorized) {
+      return this.#fail(socket, socket.authorizationError)
+    }
+    const pending = this.#pending.get(nameOf(socket))
+    if (pending === undefined) return void socket.destroy()
+    this.#forget(pending)
+    this.#bySocket.delete(pending.socket)
+    this.#service.secured(socket, certificate)
+  }
+
+  #fail(socket: tls.TLSSocket & { readonly _parent?: net.Socket }, error: unknown): void {
+    // A closed socket has lost its addresses. The undocumented parent still leads to them.
+    const pending =
+      this.#pending.get(nameOf(socket)) ?? this.#bySocket.get(socket._parent ?? socket)
+    socket.on('error', ignore).destroy()
+    if (pending !== undefined) this.#reject(pending, serverFault(error))
+  }
+
+  #evict(): void {
+    let most = new Set<Pending>()
+    for (const group of this.#byHost.values()) if (group.size > most.size) most = group
+    const [oldest] = most
+    const reason = 'Too many TLS handshakes are pending: limit the connection rate of this address'
+    if (oldest !== undefined) this.#reject(oldest, reason)
+  }
+
+  /** Closes the connection, and reports it at most once. */
+  #reject(pending: Pending, reason: string | null): void {
+    const { options, reporter } = this.#endpoint
+    this.#forget(pending)
+    if (this.#bySocket.delete(pending.socket) && reason !== null) {
+      reporter.rejected({ listener: options.listener, host: pending.host }, reason)
+    }
+    pending.socket.destroy()
+  }
+
+  #forget(pending: Pending): void {
+    const group = this.#byHost.get(pending.host)
+    if (group?.delete(pending) !== true) return
+    if (group.size === 0) this.#byHost.delete(pending.host)
+    this.#pending.delete(pending.name)
+    clearTimeout(pending.timer)
+  }
+}

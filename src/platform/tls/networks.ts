@@ -1,0 +1,116 @@
+// Implements the Network port over TLS for a broker's Kafka listeners and its internal listener. On
+// the internal listener both sides present a certificate, and the dialer also checks the host name.
+import { isIP } from 'node:net'
+import { UsageError } from '../../base/errors.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Network } from '../../ports/network.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { RejectionReporter, TlsPlan } from '../../ports/tls.ts'
+import { descriptorLimit, handshakeShare } from '../descriptors/limit.ts'
+import { onBothLoopbacks } from '../network.ts'
+import { openTls } from '../sockets/node-socket.ts'
+import type { TlsService } from './acceptor.ts'
+import { listenTls } from './acceptor.ts'
+import type { TlsEndpoint } from './certificates.ts'
+import { ServerCertificates } from './certificates.ts'
+import { connectorOf } from './client.ts'
+
+const INTERNAL_HANDSHAKES_MAX = 256
+const INTERNAL_ADVICE =
+  'give every broker internal.tls files from the same CA, with its internal host in the certificate'
+const KAFKA_ADVICE = "set its security.protocol to the listener's, SSL or SASL_SSL"
+
+/** The TLS transports of one broker. */
+export interface BrokerTls {
+  readonly ports: {
+    readonly tlsListeners: ReadonlyMap<string, Pick<Network, 'listen'>>
+    readonly internalNetwork?: Network
+  }
+  readonly http: TlsEndpoint | undefined
+  readonly httpLimits: { readonly handshakesMax: number }
+  /** The file descriptors that the pending handshakes of clients can hold. */
+  readonly descriptors: number
+  close(): void
+}
+
+/** The inputs of `openBrokerTls`. */
+export interface BrokerTlsDeps {
+  readonly telemetry: Telemetry
+  readonly clock: Clock
+  readonly reporter: RejectionReporter
+  readonly hasClusterKey: boolean
+  readonly advertised: readonly { readonly listener: string; readonly host: string }[]
+}
+
+const listenOf = (endpoint: TlsEndpoint, service: Omit<TlsService, 'secured'>): Network['listen'] =>
+  onBothLoopbacks((address, accept) =>
+    listenTls(address, endpoint, {
+      ...service,
+      secured: (socket, certificate) => openTls(socket, accept, certificate),
+    }),
+  )
+
+/** Creates the network between brokers. */
+export const internalNetwork = (endpoint: TlsEndpoint): Network => ({
+  listen: listenOf(endpoint, {
+    handshakesMax: INTERNAL_HANDSHAKES_MAX,
+    plaintextAdvice: INTERNAL_ADVICE,
+  }),
+  connect: connectorOf(() => endpoint.current.context, INTERNAL_ADVICE),
+})
+
+/** Refuses a CA whose client certificates would also pass as brokers. */
+function checkSeparateAuthorities(internal: TlsEndpoint, { current, options }: TlsEndpoint): void {
+  const isShared = internal.current.trusted.some(({ subject }) =>
+    current.trusted.some((ca) => ca.subject === subject || ca.issuer === subject),
+  )
+  if (!isShared) return
+  throw new UsageError(
+    `The clients of listener ${options.listener} could act as brokers, because ` +
+      'internal.tls.ca.file trusts their CA: set cluster.key.file too, or use a separate CA',
+  )
+}
+
+function warnOfUnnamedHost({ options, current }: TlsEndpoint, deps: BrokerTlsDeps): void {
+  const { listener } = options
+  const host = deps.advertised.find((each) => each.listener === listener)?.host ?? ''
+  if (host === '') return
+  const match = isIP(host) === 0 ? current.leaf.checkHost(host) : current.leaf.checkIP(host)
+  if (match !== undefined) return
+  const about =
+    `Listener ${listener} advertises ${host}, which its certificate does not name: ` +
+    'correct advertised.listeners, or reissue the certificate'
+  deps.telemetry.log('warn', 'configuration warning', { about })
+}
+
+/** Loads and watches the certificates of all listeners. Throws UsageError. */
+export async function openBrokerTls(plan: TlsPlan, deps: BrokerTlsDeps): Promise<BrokerTls> {
+  const { reporter } = deps
+  const listeners = plan.kafka.length + (plan.http === null ? 0 : 1)
+  const handshakesMax = handshakeShare(descriptorLimit(), listeners)
+  const certificates = new ServerCertificates(deps.telemetry, deps.clock)
+  try {
+    const kafka: TlsEndpoint[] = []
+    for (const options of plan.kafka) kafka.push(await certificates.open(options, reporter))
+    const http = plan.http ? await certificates.open(plan.http, reporter) : undefined
+    const internal = plan.internal && (await certificates.open(plan.internal, reporter))
+    if (internal !== null && !deps.hasClusterKey) {
+      for (const other of [...kafka, http]) if (other) checkSeparateAuthorities(internal, other)
+    }
+    for (const endpoint of kafka) warnOfUnnamedHost(endpoint, deps)
+    const service = { handshakesMax, plaintextAdvice: KAFKA_ADVICE }
+    const tlsListeners = new Map(
+      kafka.map((each) => [each.options.listener, { listen: listenOf(each, service) }]),
+    )
+    return {
+      ports: { tlsListeners, ...(internal && { internalNetwork: internalNetwork(internal) }) },
+      http,
+      httpLimits: { handshakesMax },
+      descriptors: handshakesMax * listeners,
+      close: () => certificates.close(),
+    }
+  } catch (error) {
+    certificates.close()
+    throw error
+  }
+}

@@ -1,0 +1,32 @@
+// Extracts the certificates and keys of a PKCS #12 file. The runtimes' own `pfx` option does not fit:
+// it cannot read a truststore, and on Node and Bun it trusts the keystore's CAs for clients too.
+import * as pki from 'pkijs'
+
+/** One PEM block. */
+export interface PemBlock {
+  readonly label: string
+  readonly der: Uint8Array
+}
+
+/** Returns the file's entries. Keys stay encrypted. Throws if it cannot be decrypted. */
+export async function readPkcs12(bytes: Uint8Array, passphrase: string): Promise<PemBlock[]> {
+  const password = new TextEncoder().encode(passphrase).buffer
+  const pfx = pki.PFX.fromBER(Uint8Array.from(bytes))
+  await pfx.parseInternalValues({ password, checkIntegrity: pfx.macData !== undefined })
+  const safe = pfx.parsedValue?.authenticatedSafe
+  if (safe === undefined) return []
+  await safe.parseInternalValues({ safeContents: safe.safeContents.map(() => ({ password })) })
+  const { safeContents } = safe.parsedValue as { safeContents: { value: pki.SafeContents }[] }
+  return safeContents.flatMap(({ value }) => value.safeBags).flatMap(blocksOf)
+}
+
+function blocksOf({ bagValue }: pki.SafeBag): PemBlock[] {
+  const block = (label: string, value: pki.PkiObject): PemBlock[] => {
+    const schema = value.toSchema() as { toBER(): ArrayBuffer }
+    return [{ label, der: new Uint8Array(schema.toBER()) }]
+  }
+  if (bagValue instanceof pki.PKCS8ShroudedKeyBag) return block('ENCRYPTED PRIVATE KEY', bagValue)
+  if (bagValue instanceof pki.PrivateKeyInfo) return block('PRIVATE KEY', bagValue)
+  const parsed: unknown = bagValue instanceof pki.CertBag ? bagValue.parsedValue : null
+  return parsed instanceof pki.Certificate ? block('CERTIFICATE', parsed) : []
+}
