@@ -51,7 +51,8 @@ import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts
 import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve, type HttpServer } from './platform/http-server.ts'
 import { openKms } from '../adapters/kms/open.ts'
-import { configuredKeys } from './config/security/encryption-settings.ts'
+import { encryptsDisk, configuredKeys } from './config/security/encryption-settings.ts'
+import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import { loadKeyring } from './encryption/key-list.ts'
 import type { Keyring } from './encryption/keyring.ts'
 import { createCipher } from './platform/cipher.ts'
@@ -120,7 +121,6 @@ async function assemble(
   const tls = await openTls(settings, telemetry)
   cleanups.push(() => tls?.close())
   const keyring = await openKeyring(settings, options, telemetry)
-  void keyring
   const dataDirectory = options.memory === true ? 'memory:' : path.resolve(values.dataDir)
   const disk =
     options.memory === true
@@ -155,6 +155,7 @@ async function assemble(
     {
       ...ports,
       disk,
+      diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
       network: createNetwork(),
       ...tls?.ports,
       telemetry,
@@ -294,6 +295,16 @@ async function openKeyring(
   const keyring = await loadKeyring(keys, ports, openKms(environment))
   telemetry.log('info', 'loaded master keys', { active: keyring.activeId, ids: keyring.ids })
   return keyring
+}
+
+function diskEncryption(
+  keyring: Keyring | null,
+  { read }: Settings,
+  telemetry: Telemetry,
+  signal?: AbortSignal,
+): DiskEncryption | undefined {
+  if (keyring === null) return undefined
+  return { keyring, cipher: createCipher(), isEnabled: encryptsDisk(read), telemetry, signal }
 }
 
 /** Divides the file descriptor limit among its users. Warns if the limit is low. */

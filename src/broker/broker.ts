@@ -48,7 +48,7 @@ export type { BrokerOptions, BrokerPorts }
 
 /** A running broker. */
 export class Broker {
-  readonly #ports: BrokerPorts
+  #ports: BrokerPorts
   readonly #options: BrokerOptions
   #directory: DataDirectory | null = null
   #member: ClusterMember | null = null
@@ -137,16 +137,19 @@ export class Broker {
   }
 
   async #open(): Promise<void> {
-    const { disk, clock, crypto, compression, telemetry } = this.#ports
+    const { clock, crypto, compression, telemetry } = this.#ports
     const { settings } = this.#options
     const { nodeId, clusterId } = settings.broker
-    const directory = await DataDirectory.open(disk, {
+    const directory = await DataDirectory.open(this.#ports.disk, {
       nodeId,
       clusterId,
       newClusterId: () => newClusterId(crypto),
       isJoining: hasPeers(settings.broker),
+      encryption: this.#ports.diskEncryption,
     })
     this.#directory = directory
+    const { disk } = directory
+    this.#ports = { ...this.#ports, disk }
     const member = await this.#openMember(directory)
     // Recovery deletes what this image lacks, so it must have caught up and must not change.
     const image = member.image()

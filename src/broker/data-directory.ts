@@ -1,6 +1,7 @@
 // Locks the data directory and maintains meta.json, which records the owner, the format and whether
 // the last shutdown was clean. The broker opens it before anything else. A directory from another
-// node, another cluster or a newer version is rejected without being modified.
+// node, another cluster or a newer version is rejected without being modified. So is an encrypted
+// directory whose key is missing.
 import { OperatingError } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
 import type { MemberState, MemberStore } from '../cluster/member/member-state.ts'
@@ -9,6 +10,13 @@ import { reclaimJournalSpace } from '../log/journal/reclaim-space.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
 import { replaceFile } from '../flow/whole-file.ts'
+import type { DiskEncryption } from './security/disk-encryption.ts'
+import {
+  activateKeys,
+  checkKeys,
+  decryptedView,
+  encryptExistingFiles,
+} from './security/disk-encryption.ts'
 
 const NAME = 'meta.json'
 /** This file identifies an Apache Kafka log directory. */
@@ -18,6 +26,8 @@ const FORMAT = 1
 const FORMAT_STOP_FILE = 2
 /** The directory belongs to a cluster of several brokers. Older versions would run it alone. */
 const FORMAT_CLUSTER = 3
+/** The files are encrypted. Older versions would truncate them as torn writes. */
+const FORMAT_ENCRYPTED = 4
 const META_BYTES_MAX = MiB
 /** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
@@ -29,9 +39,9 @@ export interface DirectoryMeta {
   readonly nodeId: number
   /** The last run flushed and closed everything. */
   readonly clean: boolean
-  /** In format 3, whether the stop file is valid. */
+  /** From format 3 on, whether the stop file is valid. */
   readonly stopFile?: boolean
-  /** In format 3, what the broker knows about its cluster. */
+  /** From format 3 on, what the broker knows about its cluster. */
   readonly member?: MemberState
 }
 
@@ -44,12 +54,15 @@ export interface DirectoryOwner {
   newClusterId(): string
   /** A new directory gets its cluster id and its meta.json only from `saveMember`. */
   readonly isJoining?: boolean
+  /** Present if the broker has a master key. */
+  readonly encryption?: DiskEncryption | undefined
 }
 
 /** A data directory in use by this process. */
 export class DataDirectory implements MemberStore {
   readonly #disk: Disk
   readonly #release: () => Promise<void>
+  #decrypted: Disk | null = null
   #hasStopFile: boolean
   #clusterId: string
   #member: MemberState | null
@@ -74,6 +87,7 @@ export class DataDirectory implements MemberStore {
     // authoritative one.
     const existing = await readMeta(disk)
     if (existing !== null) check(existing, owner)
+    await checkKeys(disk, owner.encryption, existing?.format === FORMAT_ENCRYPTED)
     const release = await disk.lock('lock')
     try {
       const found = await readMeta(disk)
@@ -85,7 +99,7 @@ export class DataDirectory implements MemberStore {
       }
       if (found !== null) check(found, owner)
       const directory = new DataDirectory(disk, release, meta)
-      if (found !== null) await reclaimJournalSpace(disk, found.clean, START_BYTES)
+      await directory.#prepareFiles(found, owner.encryption)
       // An unlisted stop file is left over from an interrupted shutdown, and the journal has the
       // same frames. It may be stale if an older version has run since.
       if (!directory.#hasStopFile) await disk.remove(STOP_FILE_PATH)
@@ -95,6 +109,29 @@ export class DataDirectory implements MemberStore {
       await release()
       throw error
     }
+  }
+
+  /** Frees the space that a start needs, and encrypts the directory if `encryption` asks for it. */
+  async #prepareFiles(meta: DirectoryMeta | null, encryption?: DiskEncryption): Promise<void> {
+    const disk = this.#disk
+    const found = await checkKeys(disk, encryption, meta?.format === FORMAT_ENCRYPTED)
+    // During a conversion, either view would mistake some live journal files for unused ones.
+    if (meta !== null && found?.state !== 'converting') {
+      const view = found !== null && encryption ? decryptedView(disk, encryption, found) : disk
+      await reclaimJournalSpace(view, meta.clean, START_BYTES)
+    }
+    if (encryption?.isEnabled !== true) return
+    const keys = await activateKeys(disk, encryption, found)
+    this.#decrypted = decryptedView(disk, encryption, keys)
+    if (keys.state === 'encrypted') return
+    // The format must keep older versions out before the first file changes.
+    await this.#writeMeta(this.wasClean)
+    await encryptExistingFiles(disk, encryption, keys)
+  }
+
+  /** The disk for all other access to the directory. It encrypts if the directory is encrypted. */
+  get disk(): Disk {
+    return this.#decrypted ?? this.#disk
   }
 
   get clusterId(): string {
@@ -130,10 +167,11 @@ export class DataDirectory implements MemberStore {
     const { clusterId, nodeId, member } = this
     if (clusterId === '') return
     const stopFile = this.#hasStopFile
-    const meta: DirectoryMeta =
+    const plain: DirectoryMeta =
       member === null
         ? { format: stopFile ? FORMAT_STOP_FILE : FORMAT, clusterId, nodeId, clean }
         : { format: FORMAT_CLUSTER, clusterId, nodeId, clean, stopFile, member }
+    const meta = this.#decrypted === null ? plain : { ...plain, format: FORMAT_ENCRYPTED, stopFile }
     const bytes = new TextEncoder().encode(`${JSON.stringify(meta, null, 2)}\n`)
     const write = this.#writing.then(() => replaceFile(this.#disk, NAME, bytes, { durable: true }))
     this.#writing = write.catch(() => undefined)
@@ -182,15 +220,17 @@ export function parseMeta(text: string): DirectoryMeta {
     throw new OperatingError('corrupt', `Cannot read ${NAME}: a field is missing`)
   }
   const meta = { format, clusterId, nodeId, clean: clean === true }
-  if (format !== FORMAT_CLUSTER) return meta
+  if (format !== FORMAT_CLUSTER && format !== FORMAT_ENCRYPTED) return meta
+  const isAlone = format === FORMAT_ENCRYPTED && member === undefined
+  if (isAlone) return { ...meta, stopFile: stopFile === true }
   return { ...meta, stopFile: stopFile === true, member: parseMemberState(member, NAME) }
 }
 
 function check(meta: DirectoryMeta, owner: DirectoryOwner): void {
-  if (meta.format > FORMAT_CLUSTER) {
+  if (meta.format > FORMAT_ENCRYPTED) {
     throw new OperatingError(
       'refused',
-      `The data directory has format ${meta.format}, newer than the ${FORMAT_CLUSTER} that ` +
+      `The data directory has format ${meta.format}, newer than the ${FORMAT_ENCRYPTED} that ` +
         'this version writes: start it with the newer version',
     )
   }

@@ -7,10 +7,13 @@ import type { Disk } from '../ports/disk.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
+import type { DiskEncryption } from './security/disk-encryption.ts'
 
 /** The platform services that a broker needs. */
 export interface BrokerPorts {
   readonly disk: Disk
+  /** Present if there is a master key. */
+  readonly diskEncryption?: DiskEncryption | undefined
   readonly network: Network
   /** The network for other brokers, if it differs, as it does with TLS. */
   readonly internalNetwork?: Network

@@ -8,7 +8,7 @@
 //   absent   The path does not exist.
 //   full     The file system has no space (ENOSPC, EDQUOT).
 //   retry    A temporary shortage, for example of file descriptors.
-//   corrupt  A read failed with EIO. Only the requested bytes are affected.
+//   corrupt  A read failed with EIO or failed authentication. Only the requested bytes are affected.
 //   broken   Any other EIO, a failed sync, or a write that makes no progress.
 //   refused  Permission is denied, the file already exists, or the lock is held.
 //
@@ -66,6 +66,15 @@ export function pageAlignedPiece(size: number): Uint8Array {
   return piece
 }
 
+/** The bytes [from, to) of a file. */
+export interface FileRange {
+  readonly from: number
+  readonly to: number
+}
+
+/** Receives a range of an encrypted file that is torn or corrupt. */
+export type DamageHandler = (range: FileRange) => void
+
 /** An open file. The caller must not close it while an operation is in flight. */
 export interface DiskFile {
   readonly path: string
@@ -88,9 +97,10 @@ export interface DiskFile {
   writeThrough(at: number, bytes: Uint8Array): Promise<void>
   /**
    * Fills `into` from position `at` and returns the number of bytes read. The read is short only at
-   * the end of the file.
+   * the end of the file. Encrypted bytes that fail authentication throw `corrupt`. Recovery expects
+   * torn writes and passes `onDamage`, which makes such bytes read as zeros instead.
    */
-  read(at: number, into: Uint8Array): Promise<number>
+  read(at: number, into: Uint8Array, onDamage?: DamageHandler): Promise<number>
   /** Makes every completed write and the file's size durable (fdatasync). */
   sync(): Promise<void>
   /** Sets the file's size, padding with zeros if it grows. The change is durable after `sync`. */
@@ -103,6 +113,11 @@ export interface DiskFile {
 
 /** The files and directories under one root directory. */
 export interface Disk {
+  /**
+   * True if segments and logs cannot be changed in place, as on an encrypted disk. They are never
+   * direct, and writes must leave no gap. A write that changes a byte discards all bytes after it.
+   */
+  readonly appendOnly?: boolean
   open(path: string, options: OpenOptions): Promise<DiskFile>
   /** Renames a file, replacing `to` if it exists. Durable after both parents are synced. */
   rename(from: string, to: string): Promise<void>

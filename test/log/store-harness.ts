@@ -16,6 +16,7 @@ import { SimDisk } from '../sim/disk.ts'
 import type { SimDiskOptions } from '../sim/disk.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { crypto as real, joined, makeBatch } from './batches.ts'
+import { encrypted, encryptsHarnesses } from './encrypted/support.ts'
 
 /** Telemetry that records only log events. */
 export class QuietTelemetry implements Telemetry {
@@ -175,8 +176,9 @@ export class Harness {
     const clock = new SimClock(scheduler)
     const telemetry = new QuietTelemetry()
     const failures: Error[] = []
+    const view = encryptsHarnesses() ? encrypted(disk, entropyOf(scheduler)) : disk
     const opening = LogStore.open(
-      { disk, clock, crypto: simCrypto(entropyOf(at.scheduler), real), telemetry },
+      { disk: view, clock, crypto: simCrypto(entropyOf(at.scheduler), real), telemetry },
       options,
       {
         clean,

@@ -9,6 +9,7 @@ import type { Prng } from '../../src/base/prng.ts'
 import { Broker } from '../../src/broker/broker.ts'
 import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
+import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
 import { SimClock } from '../sim/clock.ts'
 import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
 import { simCrypto } from '../sim/crypto.ts'
@@ -196,6 +197,7 @@ export class Machine {
     const stores = store === null ? null : [{ name: 'main', store: this.#guard(process, store) }]
     return {
       disk: this.#guard(process, this.disk),
+      ...(encryptsHarnesses() && { diskEncryption: diskEncryption(this.#world.prng, telemetry) }),
       network: this.#guard(process, this.#world.network.host(this.host)),
       clock,
       crypto: simCrypto(this.#world.prng.fork(), TOOLS.crypto),

@@ -37,6 +37,7 @@ import {
 import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
 import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
 import { DataDirectory } from '../data-directory.ts'
+import type { DiskEncryption } from '../security/disk-encryption.ts'
 import { groupLimits } from '../groups/group-limits.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { saveIncarnation } from './bucket-claims.ts'
@@ -45,6 +46,8 @@ import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
 /** The ports that a restore needs. */
 export interface RestorePorts {
   readonly disk: Disk
+  /** Present if there is a master key. */
+  readonly diskEncryption?: DiskEncryption | undefined
   readonly clock: Clock
   readonly crypto: Crypto
   readonly compression: RecordTools['compression']
@@ -81,22 +84,22 @@ const REPLICA_COUNTS: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Restores into `ports.disk`, which must be empty. Calls `warn` for each damaged snapshot and each
+ * Restores into `given.disk`, which must be empty. Calls `warn` for each damaged snapshot and each
  * setting that it removes.
  */
 export async function restoreCluster(
-  ports: RestorePorts,
+  given: RestorePorts,
   settings: Settings,
   warn: (message: string) => void,
 ): Promise<Restored> {
-  const { disk, store, crypto } = ports
+  const { disk, store, crypto } = given
   if ((await disk.list('')).length > 0) {
     throw new OperatingError(
       'refused',
       'Cannot restore: the data directory is not empty; give a new one',
     )
   }
-  const snapshot = await readSnapshot(ports, warn)
+  const snapshot = await readSnapshot(given, warn)
   const { clusterId } = snapshot
   const image = decodeSnapshot(snapshot.metadata)
   const { life, generation } = await takeOver(store, crypto)
@@ -105,7 +108,9 @@ export async function restoreCluster(
     nodeId,
     clusterId,
     newClusterId: () => clusterId,
+    encryption: given.diskEncryption,
   })
+  const ports = { ...given, disk: directory.disk }
   let isComplete = false
   try {
     await saveIncarnation(disk, { life, generation })

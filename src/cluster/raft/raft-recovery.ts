@@ -133,7 +133,8 @@ async function readBoundedFile(
     const size = await file.size()
     if (size > bytesMax) throw corrupt(path, `its ${size} bytes are more than ${bytesMax}`)
     const bytes = new Uint8Array(size)
-    const read = await file.read(0, bytes)
+    // A log may end in a torn write. Its checksums tell that from corruption.
+    const read = await file.read(0, bytes, name.endsWith('.wal') ? () => undefined : undefined)
     if (read !== size) throw corrupt(path, 'it is shorter than its size')
     return bytes
   } finally {
@@ -341,7 +342,7 @@ async function rewrite(
 ): Promise<void> {
   const file = await options.disk.open(path, { mode: 'write' })
   try {
-    file.writeNow(at, [batch])
+    await file.writeBehind(at, batch)
     await file.sync()
   } catch (error) {
     // A full copy-on-write file system rejects overwrites. That must not prevent the start.

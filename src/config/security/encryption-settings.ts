@@ -15,13 +15,20 @@ export function configuredKeys(read: SettingReader): KeyList | null {
 export const encryptsBucket = (read: SettingReader): boolean =>
   read.text('encryption.bucket.enable') !== 'false'
 
+/** Whether a broker with master keys encrypts its data directory. */
+export const encryptsDisk = (read: SettingReader): boolean =>
+  read.text('encryption.disk.enable') !== 'false'
+
+const SWITCHES = ['encryption.bucket.enable', 'encryption.disk.enable']
+
 /** The settings of encryption at rest. */
 export const ENCRYPTION_TABLE: SettingTable = {
-  conflict: (read) =>
-    read.boolean('encryption.bucket.enable') && configuredKeys(read) === null
-      ? 'encryption.bucket.enable needs a master key: run "stratalog key generate" and set ' +
-        'encryption.key.file'
-      : null,
+  conflict: (read) => {
+    const enabled = SWITCHES.find((name) => read.boolean(name))
+    return enabled !== undefined && configuredKeys(read) === null
+      ? `${enabled} needs a master key: run "stratalog key generate" and set encryption.key.file`
+      : null
+  },
   settings: [
     ...secretRows(
       'encryption.key',
@@ -32,6 +39,12 @@ export const ENCRYPTION_TABLE: SettingTable = {
       'encryption.bucket.enable',
       null,
       'Whether new objects in the bucket are encrypted. Defaults to true if there is a master key.',
+    ),
+    rowsOf('boolean')(
+      'encryption.disk.enable',
+      null,
+      'Whether the data directory is encrypted. This includes existing files and cannot be ' +
+        'undone. Defaults to true if there is a master key.',
     ),
   ],
 }

@@ -3,7 +3,8 @@
 //
 // Appends are copied into chunks. After the acknowledgement, each full chunk is flushed in one
 // direct write. Chunks then serve tail reads until the arena evicts them. A partial last block is
-// written from a zero-padded copy and rewritten later.
+// written from a zero-padded copy and rewritten later. An append-only disk instead gets exactly the
+// new bytes, one write at a time.
 //
 // Writes never pass `#flushableTo`, which a journaled log advances only over journaled data. A hole
 // in the file is therefore either recoverable from the journal or real corruption.
@@ -50,6 +51,7 @@ export class SegmentBytes implements ChunkOwner {
   /** The file holds no batches at or after this position, and none are being written there. */
   issuedTo: number
   readonly #file: SegmentFile
+  readonly #appendOnly: boolean
   #inFlight = 0
   #flushableTo = Infinity
   /** How many of the oldest chunks the arena may evict. */
@@ -79,6 +81,7 @@ export class SegmentBytes implements ChunkOwner {
     this.synced = state.synced
     this.issuedTo = state.length
     this.#file = new SegmentFile(host, location, state.exists, (error) => this.#fail(error))
+    this.#appendOnly = host.disk.appendOnly === true
     this.#partialBlock = state.stub
   }
 
@@ -199,9 +202,11 @@ export class SegmentBytes implements ChunkOwner {
     this.#issueWrites()
   }
 
-  /** Reads from the file and returns the byte count. Throws `closed` if the segment is closed. */
+  /** Reads batches from the file and returns the byte count. Throws `closed` after `close`. */
   read(at: number, into: Uint8Array): Promise<number> {
-    return this.#file.read(at, into)
+    // A torn write may follow the flushed bytes, and would fail the whole read.
+    const wanted = this.#appendOnly ? into.subarray(0, Math.max(0, this.flushed - at)) : into
+    return this.#file.read(at, wanted)
   }
 
   /** Keeps the file open until the returned function is called. */
@@ -219,7 +224,7 @@ export class SegmentBytes implements ChunkOwner {
     return {
       path: this.path,
       direct: true,
-      read: (at, into) => this.read(at, into),
+      read: (at, into) => this.#file.read(at, into),
       size: () => Promise.resolve(size),
     }
   }
@@ -382,7 +387,7 @@ export class SegmentBytes implements ChunkOwner {
   #issueWrites(): void {
     if (this.#failure !== undefined || this.#closed) return
     for (const chunk of this.chunks) {
-      if (this.#inFlight >= WRITES_IN_FLIGHT_MAX) return
+      if (this.#inFlight >= (this.#appendOnly ? 1 : WRITES_IN_FLIGHT_MAX)) return
       const forced = Math.min(this.#forcedTo - chunk.position, chunk.fill)
       const needed = chunk.retired ? chunk.fill : forced
       const allowed = this.#flushableTo - chunk.position
@@ -392,7 +397,7 @@ export class SegmentBytes implements ChunkOwner {
   }
 
   #write(chunk: Chunk, target: number): void {
-    const from = alignDown(chunk.issued, DIRECT_ALIGNMENT)
+    const from = this.#appendOnly ? chunk.issued : alignDown(chunk.issued, DIRECT_ALIGNMENT)
     chunk.issued = target
     this.issuedTo = Math.max(this.issuedTo, chunk.position + target)
     this.#inFlight++
@@ -405,7 +410,7 @@ export class SegmentBytes implements ChunkOwner {
     // If the segment was closed while this write was queued, the memory may have been reused.
     if (this.#closed) return
     const { arena } = this.host
-    const alignedEnd = alignDown(target, DIRECT_ALIGNMENT)
+    const alignedEnd = this.#appendOnly ? target : alignDown(target, DIRECT_ALIGNMENT)
     const work: Promise<void>[] = []
     if (alignedEnd > from) {
       work.push(this.#file.write(chunk.position + from, chunk.bytes.subarray(from, alignedEnd)))

@@ -144,6 +144,17 @@ export class PartitionOpening {
     return this.#segments.at(-1)?.end ?? this.#starts.local
   }
 
+  /** Whether replayed batches stay in memory until the hole is known to be harmless. */
+  get #defersWrites(): boolean {
+    return this.#hole !== null && this.#host.disk.appendOnly === true
+  }
+
+  /** Records that the bytes after the last segment's hole are not needed. */
+  #dismissHole(): void {
+    if (this.#defersWrites) this.#segments.at(-1)?.bytes.allow(Infinity)
+    this.#hole = null
+  }
+
   async #removeSegment(base: Offset): Promise<void> {
     const path = segmentPath(this.identity, base)
     await this.#host.disk.remove(path)
@@ -171,6 +182,8 @@ export class PartitionOpening {
       this.#segments.push(segment)
       this.#hasExcess = hasExcess
       this.#hole = hole
+      // Filling the hole would discard the batches after it, which may be acknowledged.
+      if (this.#defersWrites) segment.bytes.restrict(0)
     }
   }
 
@@ -197,7 +210,7 @@ export class PartitionOpening {
 
   async #applyJournaled(frame: Frame, payload: Uint8Array): Promise<void> {
     // Data after this frame is in the journal or was never acknowledged, so a hole is harmless.
-    if (await this.#apply(frame, payload)) this.#hole = null
+    if (await this.#apply(frame, payload)) this.#dismissHole()
   }
 
   /** Returns whether the last segment has all of the frame's batches now. */
@@ -289,11 +302,11 @@ export class PartitionOpening {
       await file.sync()
     })
     this.#hasExcess = false
-    this.#hole = null
   }
 
   /** Flushes a segment and releases its unevictable cache memory. */
   async #releaseCache(segment: Segment): Promise<void> {
+    if (this.#defersWrites) return
     await segment.bytes.flush()
     segment.bytes.shrink()
   }
@@ -320,6 +333,7 @@ export class PartitionOpening {
 
   async #finishSegment(segment: Segment): Promise<void> {
     if (segment.sealed !== null) return
+    this.#dismissHole()
     if (!segment.finished) segment.finish(this.#state)
     await segment.seal()
   }
@@ -358,6 +372,7 @@ export class PartitionOpening {
       const path = must(this.#segments.at(-1), 'A hole is in a segment').path
       throw this.#corruptionError(path, hole.from, hole.to)
     }
+    this.#dismissHole()
     await this.#truncateExcess()
     await this.#dropUnreachable()
     for (const segment of this.#segments.slice(0, -1)) await this.#finishSegment(segment)

@@ -179,7 +179,9 @@ export class SegmentOpener {
     const checkpointed = builder.dataLength
     let hole: Hole | null = null
     let hasExcess = false
-    const open = (): Promise<DiskFile> => disk.open(path, { mode: 'write', direct: true })
+    // An encrypted disk changes an empty file when it opens it for writing.
+    const mode = size === 0 ? 'read' : 'write'
+    const open = (): Promise<DiskFile> => disk.open(path, { mode, direct: true })
     const stub = await openFiles.withFile(open, async (file) => {
       // Scan even after a clean-close checkpoint, because the segment may have grown since.
       const range = {

@@ -10,7 +10,12 @@ import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { alignDown, alignUp, leaderEpoch, type LeaderEpoch, type Offset } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import { DIRECT_ALIGNMENT, pageAlignedPiece, type DiskFile } from '../../ports/disk.ts'
+import {
+  DIRECT_ALIGNMENT,
+  pageAlignedPiece,
+  type DiskFile,
+  type FileRange,
+} from '../../ports/disk.ts'
 import {
   BATCH_BYTES_MAX,
   BatchFault,
@@ -93,7 +98,7 @@ export function scanBytes(
 ): ScanResult {
   const to = Math.max(Math.min(range.to, bytes.length), range.from)
   const scan = new Scan(crypto, { ...range, to }, visit)
-  const request = scan.run(bytes, 0, bytes.length)
+  const request = scan.run(bytes, 0, bytes.length, [])
   assert(request === null, 'A scan requests no bytes beyond its range')
   return scan.result()
 }
@@ -119,11 +124,12 @@ export async function scanFile(
     const start = alignDown(request.from, DIRECT_ALIGNMENT)
     const room = alignUp(request.from - start + request.least, DIRECT_ALIGNMENT)
     if (room > window.length) window = memory(room)
-    const filled = start < limit ? await file.read(start, window) : 0
+    const damaged: FileRange[] = []
+    const filled = start < limit ? await file.read(start, window, (at) => damaged.push(at)) : 0
     if (filled < Math.min(window.length, limit - start)) {
       throw new OperatingError('retry', `Cannot scan ${file.path}: it shrank to ${start + filled}`)
     }
-    request = scan.run(window, start, filled)
+    request = scan.run(window, start, filled, damaged)
   }
   return scan.result()
 }
@@ -161,6 +167,8 @@ class Scan {
   #fault: BatchFault | null = null
   /** Whether all bytes seen since the fault are zero. */
   #zeros = true
+  /** The ranges of the current window that failed authentication, relative to its start. */
+  #damaged: readonly FileRange[] = []
 
   constructor(crypto: Crypto, range: ScanRange, visit: BatchVisitor) {
     this.#crypto = crypto
@@ -177,7 +185,13 @@ class Scan {
   }
 
   /** Processes `bytes[0, filled)`, read at file position `start`. Returns null when done. */
-  run(bytes: Uint8Array, start: number, filled: number): ReadRequest | null {
+  run(
+    bytes: Uint8Array,
+    start: number,
+    filled: number,
+    damaged: readonly FileRange[],
+  ): ReadRequest | null {
+    this.#damaged = damaged.map(({ from, to }) => ({ from: from - start, to: to - start }))
     const end = Math.min(filled, this.#limit - start)
     for (;;) {
       const step = this.#step(bytes, start, end)
@@ -209,7 +223,7 @@ class Scan {
   #walk(bytes: Uint8Array, start: number, end: number): ReadRequest | null | 'continue' {
     while (this.#position < this.#limit) {
       const at = this.#position - start
-      const outcome = checkBatch(this.#crypto, bytes, at, end, this.#expect, this.#bytesMax)
+      const outcome = this.#check(bytes, at, end, this.#expect)
       if (outcome > 0) {
         this.#accept(bytes, at, outcome)
         continue
@@ -226,6 +240,16 @@ class Scan {
       return 'continue'
     }
     return null
+  }
+
+  /** Returns a batch's length or fault. Its CRC misses damage to bytes that were zeros anyway. */
+  #check(bytes: Uint8Array, at: number, end: number, expect: Continuity): number {
+    const length = checkBatch(this.#crypto, bytes, at, end, expect, this.#bytesMax)
+    if (length < 0) return length
+    for (const { from, to } of this.#damaged) {
+      if (from < at + length && to > at) return BatchFault.crc
+    }
+    return length
   }
 
   #accept(bytes: Uint8Array, at: number, length: number): void {
@@ -313,7 +337,7 @@ class Scan {
     const ahead = header.uncheckedBaseOffset(bytes, at) - this.#expect.nextOffset
     if (ahead > RESYNC_OFFSETS_MAX) return BatchFault.offset
     this.#searchedBytes += header.batchLength(bytes, at)
-    return checkBatch(this.#crypto, bytes, at, end, this.#afterFault, this.#bytesMax)
+    return this.#check(bytes, at, end, this.#afterFault)
   }
 
   /** Records the gap and resumes at the valid batch after it. */

@@ -34,13 +34,16 @@ export function tryDecodeFooter(
   }
 }
 
-/** Reads the last 4 KiB of a file, or the whole file if it is smaller. */
+/** Reads the last 4 KiB of a file, or fewer if it is smaller or they include damage. */
 export async function readEnd(file: DiskFile, size: number): Promise<Uint8Array> {
   const from = alignDown(Math.max(0, size - DIRECT_ALIGNMENT), DIRECT_ALIGNMENT)
   const memory = pageAlignedPiece(2 * DIRECT_ALIGNMENT)
-  const bytesRead = await file.read(from, memory)
+  let intactFrom = 0
+  const bytesRead = await file.read(from, memory, ({ to }) => {
+    intactFrom = to - from
+  })
   const length = Math.min(bytesRead, size - from)
-  return memory.subarray(Math.max(0, length - DIRECT_ALIGNMENT), length)
+  return memory.subarray(Math.max(intactFrom, length - DIRECT_ALIGNMENT), length)
 }
 
 /** Reads the last partial block of `length` bytes of data. Returns null if `length` is aligned. */
@@ -48,7 +51,7 @@ export async function readPartialBlock(file: DiskFile, length: number): Promise<
   const from = alignDown(length, DIRECT_ALIGNMENT)
   if (from === length) return null
   const memory = pageAlignedPiece(DIRECT_ALIGNMENT)
-  const bytesRead = await file.read(from, memory)
+  const bytesRead = await file.read(from, file.direct ? memory : memory.subarray(0, length - from))
   assert(bytesRead >= length - from, 'A partial block is in the file')
   return Uint8Array.from(memory.subarray(0, length - from))
 }
