@@ -4,6 +4,7 @@ import type { Restored } from '../broker/tier/restore.ts'
 import type { ExplainedSetting } from '../config/explain.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
+import type { DiskFile } from '../ports/disk.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { HostPort } from './values.ts'
@@ -55,6 +56,8 @@ export type DumpRow = Readonly<Record<string, string | number | boolean | null |
 export interface DumpOptions {
   /** Include the contents of indexes, producer snapshots and similar sections. */
   readonly verbose: boolean
+  /** Opens the plaintext of an encrypted file. */
+  readonly openPlaintext?: (() => Promise<DiskFile>) | undefined
 }
 
 /** Decodes one file format for `dump`. */

@@ -4,10 +4,17 @@ import { open } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../base/errors.ts'
+import { hasKeyHeader } from '../../log/encrypted/file-keys.ts'
 import type { Io } from '../io.ts'
-import type { DumpRow, FileDecoder, Services } from '../services.ts'
+import type { DumpOptions, DumpRow, FileDecoder, Services } from '../services.ts'
 
 const HEAD_BYTES = 4096
+
+interface Flags {
+  readonly json?: true
+  readonly verbose?: true
+  readonly keyFile?: string
+}
 
 /** The `dump` command over the given decoders. */
 export function dumpCommand(io: Io, decoders: NonNullable<Services['decoders']>): Command {
@@ -16,12 +23,15 @@ export function dumpCommand(io: Io, decoders: NonNullable<Services['decoders']>)
     .argument('<file>', 'journal, segment, snapshot or other Stratalog file')
     .option('--json', 'print one JSON object per line')
     .option('--verbose', 'include the contents of embedded indexes and snapshots')
-    .action(async (file: string, flags: { readonly json?: true; readonly verbose?: true }) => {
-      const decoder = await detectFormat(file, await decoders())
+    .option('--key-file <path>', 'master keys, for an encrypted file')
+    .action(async (file: string, flags: Flags) => {
+      const { head, openPlaintext } = await inspect(file, flags.keyFile)
+      const decoder = detectFormat(file, head, await decoders())
+      const options = { verbose: flags.verbose === true, openPlaintext }
       const json = flags.json === true
       if (!json) await io.out.write(`${file}: ${decoder.name}\n`)
       let damages = 0
-      for await (const row of decoder.dump(file, { verbose: flags.verbose === true })) {
+      for await (const row of decoder.dump(file, options)) {
         if (io.stopped.aborted) return
         if (row['what'] === 'damage') damages++
         await io.out.write(`${json ? JSON.stringify(row) : formatRow(row)}\n`)
@@ -41,8 +51,28 @@ function formatRow(row: DumpRow): string {
   return words.join(' ')
 }
 
-async function detectFormat(file: string, decoders: readonly FileDecoder[]): Promise<FileDecoder> {
+/** Returns the first bytes of a file's plaintext. */
+async function inspect(
+  file: string,
+  keyFile: string | undefined,
+): Promise<{ readonly head: Uint8Array } & Pick<DumpOptions, 'openPlaintext'>> {
   const head = await readHead(file)
+  if (!hasKeyHeader(head)) return { head }
+  const { decryptingOpener } = await import('../dump/encrypted-file.ts')
+  const openPlaintext = await decryptingOpener(file, keyFile)
+  const plain = await openPlaintext()
+  try {
+    return { head: head.subarray(0, await plain.read(0, head, () => undefined)), openPlaintext }
+  } finally {
+    await plain.close()
+  }
+}
+
+function detectFormat(
+  file: string,
+  head: Uint8Array,
+  decoders: readonly FileDecoder[],
+): FileDecoder {
   const found = decoders.find((decoder) => decoder.matches(basename(file), head))
   if (found === undefined) {
     const names = decoders.map((decoder) => decoder.name).join(', ')

@@ -15,7 +15,7 @@ import {
 import type { FileHeader, Frame } from '../../log/journal/journal-format.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { Field, HEADER_BYTES, batchLength, crc, int32At } from '../../record/header.ts'
-import type { DumpRow, FileDecoder } from '../services.ts'
+import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
 import { FileWindow, WINDOW_BYTES, tryDecode, isDamage } from './window.ts'
 
@@ -34,11 +34,15 @@ export const journalDecoder = (crypto: Crypto): FileDecoder => ({
     if (/^\d{8}\.wal$/.test(name)) return true
     return head.length >= 8 && int32At(head, 4) === 0x534c4a31
   },
-  dump: (path) => dumpJournal(crypto, path),
+  dump: (path, options) => dumpJournal(crypto, path, options),
 })
 
-async function* dumpJournal(crypto: Crypto, path: string): AsyncGenerator<DumpRow> {
-  const window = await FileWindow.open(path)
+async function* dumpJournal(
+  crypto: Crypto,
+  path: string,
+  options: DumpOptions,
+): AsyncGenerator<DumpRow> {
+  const window = await FileWindow.open(path, options)
   try {
     const head = await window.view(0, FILE_HEADER_BYTES)
     const header = await tryDecode(() => decodeFileHeader(head))

@@ -15,7 +15,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import { decodeMembership } from '../../raft/membership.ts'
 import type { Entry } from '../../raft/messages.ts'
 import { int32At } from '../../record/header.ts'
-import type { DumpRow, FileDecoder } from '../services.ts'
+import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
 import { FileWindow, WINDOW_BYTES, tryDecode, isDamage } from './window.ts'
 
@@ -26,11 +26,15 @@ export const raftLogDecoder = ({ crc32c }: Crypto): FileDecoder => ({
     if (/^log-\d{16}\.wal$/.test(name)) return true
     return head.length >= LOG_HEADER_BYTES && int32At(head, 0) === 0x53524c47
   },
-  dump: (path) => dumpLog(crc32c, path),
+  dump: (path, options) => dumpLog(crc32c, path, options),
 })
 
-async function* dumpLog(crc: Crypto['crc32c'], path: string): AsyncGenerator<DumpRow> {
-  const window = await FileWindow.open(path)
+async function* dumpLog(
+  crc: Crypto['crc32c'],
+  path: string,
+  options: DumpOptions,
+): AsyncGenerator<DumpRow> {
+  const window = await FileWindow.open(path, options)
   try {
     const head = await window.view(0, LOG_HEADER_BYTES)
     const header = await tryDecode(() => decodeLogHeader(crc, path, head))

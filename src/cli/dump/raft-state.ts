@@ -12,7 +12,7 @@ import {
 } from '../../cluster/raft/raft-format.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { int32At } from '../../record/header.ts'
-import type { DumpRow, FileDecoder } from '../services.ts'
+import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
 import { damageRow } from './rows.ts'
 import { FileWindow, tryDecode, isDamage } from './window.ts'
 
@@ -50,11 +50,15 @@ export const raftSnapshotDecoder = ({ crc32c }: Crypto): FileDecoder => ({
   name: 'raft snapshot',
   matches: (name, head) =>
     name.endsWith('.snap') || (head.length >= 44 && int32At(head, 0) === 0x5352534e),
-  dump: (path) => dumpSnapshot(crc32c, path),
+  dump: (path, options) => dumpSnapshot(crc32c, path, options),
 })
 
-async function* dumpSnapshot(crc: Crypto['crc32c'], path: string): AsyncGenerator<DumpRow> {
-  const window = await FileWindow.open(path)
+async function* dumpSnapshot(
+  crc: Crypto['crc32c'],
+  path: string,
+  options: DumpOptions,
+): AsyncGenerator<DumpRow> {
+  const window = await FileWindow.open(path, options)
   try {
     if (window.size > SNAPSHOT_BYTES_MAX) {
       yield damageRow(0, window.size, `the snapshot exceeds ${SNAPSHOT_BYTES_MAX} bytes`)

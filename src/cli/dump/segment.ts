@@ -50,7 +50,7 @@ async function* dumpSegment(
   path: string,
   options: DumpOptions,
 ): AsyncGenerator<DumpRow> {
-  const window = await FileWindow.open(path)
+  const window = await FileWindow.open(path, options)
   try {
     const hasFooter = looksSealed(await window.view(window.size - TAIL_BYTES, TAIL_BYTES))
     const read = hasFooter ? await tryDecode(() => readFooter(crypto, window.file)) : null

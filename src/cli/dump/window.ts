@@ -4,6 +4,7 @@ import { basename, dirname } from 'node:path'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { openDisk } from '../../platform/disk.ts'
 import type { DiskFile } from '../../ports/disk.ts'
+import type { DumpOptions } from '../services.ts'
 
 /** The minimum size of a read. */
 export const WINDOW_BYTES = 1 << 20
@@ -23,9 +24,9 @@ export class FileWindow {
   }
 
   /** Opens the file at `path` for reading. Throws OperatingError when it cannot. */
-  static async open(path: string): Promise<FileWindow> {
+  static async open(path: string, options?: DumpOptions): Promise<FileWindow> {
     const disk = await openDisk(dirname(path))
-    const file = await disk.open(basename(path), { mode: 'read' })
+    const file = await (options?.openPlaintext?.() ?? disk.open(basename(path), { mode: 'read' }))
     return new FileWindow(file, await file.size())
   }
 
@@ -40,7 +41,8 @@ export class FileWindow {
       const capacity = Math.max(end - at, WINDOW_BYTES)
       if (capacity !== this.#buffer.length) this.#buffer = new Uint8Array(capacity)
       this.#start = at
-      this.#filled = await this.file.read(at, this.#buffer)
+      // Damaged ciphertext reads as zeros, which the decoders report in place.
+      this.#filled = await this.file.read(at, this.#buffer, () => undefined)
     }
     return this.#buffer.subarray(at - this.#start, Math.min(end - this.#start, this.#filled))
   }
