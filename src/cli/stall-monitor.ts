@@ -4,7 +4,8 @@
 import type { Client } from './client/client.ts'
 import { listOffsets } from './client/apis.ts'
 import type { Io } from './io.ts'
-import { hostPortText, type HostPort } from './values.ts'
+import type { Target } from './profile.ts'
+import { hostPortText } from './values.ts'
 
 /** Time without records before the cause is probed. */
 const STALL_MS = 800
@@ -19,8 +20,7 @@ const LATEST = -1
 const EARLIEST_LOCAL = -4
 
 /** The consumer to monitor. */
-export interface MonitoredConsumer {
-  readonly bootstrap: HostPort
+export interface MonitoredConsumer extends Target {
   readonly topic: string
   /** The next offset of each partition. Empty until the start offsets are resolved. */
   positions(): ReadonlyMap<number, number>
@@ -86,11 +86,11 @@ async function findStallCause(
   consumer: MonitoredConsumer,
   stopped: AbortSignal,
 ): Promise<string | null | undefined> {
-  const { bootstrap, topic } = consumer
-  let target = `the broker at ${hostPortText(bootstrap)}`
+  const { bootstrap, security, topic } = consumer
+  let target = `the broker at ${bootstrap.map(hostPortText).join(' or ')}`
   const beganMs = performance.now()
   const { Client } = await import('./client/client.ts')
-  const opening = Client.connect(bootstrap, stopped)
+  const opening = Client.connect(bootstrap, stopped, security)
   const probe = async (): Promise<string | null> => {
     const client = await opening
     for (const [partition, next] of consumer.positions()) {

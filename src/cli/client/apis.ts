@@ -64,7 +64,8 @@ export interface Operation<Request, Response> {
   readonly versionMax: number
 }
 
-function operation<Request, Response>(
+/** Pairs the schemas of an API. */
+export function operation<Request, Response>(
   request: Schema<Request>,
   response: Schema<Response>,
   versionMax: number = request.max,
@@ -74,7 +75,8 @@ function operation<Request, Response>(
 }
 
 type Body<S> = S extends Schema<infer T> ? T : never
-type OperationOf<A, B> = Operation<Body<A>, Body<B>>
+/** The operation for two schema types. */
+export type OperationOf<A, B> = Operation<Body<A>, Body<B>>
 
 /** Produce, up to the last version that names topics by name. */
 export const produce: OperationOf<typeof produceRequest, typeof produceResponse> = operation(

@@ -4,6 +4,7 @@
 //
 // A hung broker closes no connection. If a response is late, the client asks another broker whether
 // the cluster has dropped this one, and then fails its requests so that callers retry.
+import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, UsageError } from '../../base/errors.ts'
 import type { MetadataResponse, MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
@@ -13,6 +14,7 @@ import { hostPortText } from '../values.ts'
 import { findCoordinator, metadata } from './apis.ts'
 import type { Operation } from './apis.ts'
 import { BrokerConnection } from './connection.ts'
+import type { ClientSecurity } from './connection.ts'
 import { commandLine } from '../shell.ts'
 import { check, retrying } from './retry.ts'
 
@@ -35,8 +37,10 @@ export interface TopicLayout {
 export class Client {
   /** Aborted when the user interrupts the command. Cancels long waits. */
   readonly stopped: AbortSignal
-  /** The address that last responded to `callAny`, at first the bootstrap address. */
+  /** The address that last responded to `callAny`, at first a bootstrap address. */
   #preferred: HostPort
+  readonly #bootstrap: readonly HostPort[]
+  readonly #security: ClientSecurity
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
   /** The latest established connection to each address. */
   readonly #established = new Map<string, BrokerConnection>()
@@ -48,14 +52,24 @@ export class Client {
   readonly #opening = new Set<AbortController>()
   #watchdog: NodeJS.Timeout | undefined
 
-  private constructor(bootstrap: HostPort, stopped: AbortSignal) {
-    this.#preferred = bootstrap
+  private constructor(
+    bootstrap: readonly HostPort[],
+    stopped: AbortSignal,
+    security: ClientSecurity,
+  ) {
+    this.#preferred = must(bootstrap[0], 'A client needs a bootstrap address')
+    this.#bootstrap = bootstrap
+    this.#security = security
     this.stopped = stopped
   }
 
-  /** Connects to one broker and discovers the others. Throws OperatingError `retry`. */
-  static async connect(bootstrap: HostPort, stopped: AbortSignal): Promise<Client> {
-    const client = new Client(bootstrap, stopped)
+  /** Connects to the first reachable address and discovers the other brokers. */
+  static async connect(
+    bootstrap: HostPort | readonly HostPort[],
+    stopped: AbortSignal,
+    security: ClientSecurity = {},
+  ): Promise<Client> {
+    const client = new Client([bootstrap].flat(), stopped, security)
     await client.metadata([])
     client.#watchdog = setInterval(() => client.#checkLate(), LATE_MS).unref()
     return client
@@ -178,7 +192,7 @@ export class Client {
     body: Input<Request>,
   ): Promise<Response> {
     let failure: OperatingError | undefined
-    for (const address of [this.#preferred, ...this.#brokers.values()]) {
+    for (const address of new Set([this.#preferred, ...this.brokers, ...this.#bootstrap])) {
       try {
         const connection = await this.#connection(address)
         const response = await connection.call(operation, body)
@@ -186,7 +200,8 @@ export class Client {
         return response
       } catch (error) {
         if (!(error instanceof OperatingError) || error.kind !== 'retry') throw error
-        failure ??= error
+        // A broker that is down says less than one that rejects the client.
+        if (failure === undefined || (isDown(failure) && !isDown(error))) failure = error
       }
     }
     throw failure ?? new OperatingError('retry', 'No broker is available')
@@ -226,7 +241,7 @@ export class Client {
     }
     const attempt = new AbortController()
     this.#opening.add(attempt)
-    const opening = BrokerConnection.open(address, attempt.signal)
+    const opening = BrokerConnection.open(address, this.#security, attempt.signal)
     this.#connections.set(key, opening)
     try {
       const connection = await opening
@@ -240,6 +255,9 @@ export class Client {
     }
   }
 }
+
+const isDown = ({ cause }: Error): boolean =>
+  (cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
 
 /** Throws KafkaError if the topic is missing or its metadata has an error code. */
 export function checkTopic(

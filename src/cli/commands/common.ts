@@ -3,28 +3,43 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import type { Client } from '../client/client.ts'
 import type { Io } from '../io.ts'
-import { hostPort } from '../values.ts'
+import type { ClientFlags, Target } from '../profile.ts'
 
-/** Flags of every client command. */
-export interface ClientFlags {
-  readonly bootstrap: string
-}
+export type { ClientFlags }
 
 /** Flags of every listing. */
 export interface ListingFlags extends ClientFlags {
   readonly json?: true
 }
 
-/** Adds `--bootstrap`. */
-export function withBootstrap(command: Command): Command {
-  return command.addOption(
-    new Option('--bootstrap <host:port>', 'address of any broker in the cluster')
-      .default('127.0.0.1:9092')
-      .env('STRATALOG_BOOTSTRAP'),
+/** Adds `--bootstrap` and the other connection flags. */
+export function withBootstrap(
+  command: Command,
+  { readsEnvironment }: { readonly readsEnvironment: boolean } = { readsEnvironment: true },
+): Command {
+  const bootstrap = new Option(
+    '--bootstrap <host:port,...>',
+    'any brokers of the cluster (default: 127.0.0.1:9092)',
   )
+  const profile = new Option('--profile <file>', 'YAML file with these options')
+  const options = [
+    readsEnvironment ? bootstrap.env('STRATALOG_BOOTSTRAP') : bootstrap,
+    readsEnvironment ? profile.env('STRATALOG_PROFILE') : profile,
+    new Option('--tls', 'use TLS and trust the public CAs'),
+    new Option('--tls-ca <file>', 'use TLS and trust this CA'),
+    new Option('--tls-cert <file>', 'client certificate for mutual TLS'),
+    new Option('--tls-key <file>', 'its key, unless the same file holds it'),
+    new Option('--user <name>', 'log in as this user'),
+    new Option('--password-file <file>', "the user's password"),
+    new Option('--mechanism <name>', 'SCRAM-SHA-256 (default), SCRAM-SHA-512 or PLAIN'),
+    new Option('--token-id <id>', 'log in with this delegation token'),
+    new Option('--token-file <file>', 'its HMAC, or without an id an OAuth token'),
+  ]
+  for (const option of options) command.addOption(option.helpGroup('Connection:'))
+  return command
 }
 
-/** Adds `--bootstrap` and `--json`. */
+/** Adds the connection flags and `--json`. */
 export function withListing(command: Command): Command {
   return withBootstrap(command).option('--json', 'print JSON')
 }
@@ -39,14 +54,20 @@ export function collect(value: string, previous: readonly string[]): string[] {
  * which makes `work` fail. With `handlesStop`, the client stays open so that `work` can finish.
  */
 export async function withClient<Result>(
-  flags: ClientFlags,
+  flags: ClientFlags | Target,
   io: Io,
   work: (client: Client) => Promise<Result>,
   options: { readonly handlesStop: boolean } = { handlesStop: false },
 ): Promise<Result> {
-  const bootstrap = hostPort(flags.bootstrap, '--bootstrap')
+  const { resolveTarget } = await import('../profile.ts')
+  const { bootstrap, security } = 'security' in flags ? flags : await resolveTarget(flags)
   const { Client } = await import('../client/client.ts')
-  const client = await Client.connect(bootstrap, io.stopped)
+  let wasThrottled = false
+  const onThrottle = (): void => {
+    if (!wasThrottled) void io.err.write('note: a quota is slowing this client down\n')
+    wasThrottled = true
+  }
+  const client = await Client.connect(bootstrap, io.stopped, { ...security, onThrottle })
   const close = (): void => client.close()
   if (!options.handlesStop) io.stopped.addEventListener('abort', close, { once: true })
   try {

@@ -11,8 +11,9 @@ import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
 import { FORMATS, RecordPrinter } from '../record-printer.ts'
 import type { Services } from '../services.ts'
-import { hostPort, oneOf, position, wholeNumber } from '../values.ts'
+import { oneOf, position, wholeNumber } from '../values.ts'
 import type { Position } from '../values.ts'
+import { resolveTarget } from '../profile.ts'
 import { StallMonitor } from '../stall-monitor.ts'
 import { withBootstrap, withClient } from './common.ts'
 import type { ClientFlags } from './common.ts'
@@ -62,10 +63,10 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
       })
       const services = await recordTools()
       const positions = new Map<number, number>()
-      const bootstrap = hostPort(flags.bootstrap, '--bootstrap')
-      const notice = new StallMonitor(io, { bootstrap, topic, positions: () => positions })
+      const target = await resolveTarget(flags)
+      const notice = new StallMonitor(io, { ...target, topic, positions: () => positions })
       const reading = withClient(
-        flags,
+        target,
         io,
         async (client) => {
           const starts = await startOffsets(client, plan)

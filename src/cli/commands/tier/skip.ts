@@ -19,29 +19,33 @@ import { wholeNumber } from '../../values.ts'
 import { localStart, resolvePosition } from '../../client/offsets.ts'
 import { archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
 import { runAllInOrder } from '../../../tier/failure-backoff.ts'
-import { collect, withClient } from '../common.ts'
+import { connectionArguments } from '../../profile.ts'
+import type { ClientFlags } from '../../profile.ts'
+import { collect, withBootstrap, withClient } from '../common.ts'
 import { manifestsOf, withTier, type StoreFlags } from './archives.ts'
 
-interface SkipFlags extends StoreFlags {
+interface SkipFlags extends StoreFlags, ClientFlags {
   readonly partition: string
   readonly offsets: readonly string[]
   readonly dryRun?: true
-  readonly bootstrap?: string
 }
 
 const ALL = { from: offset(0), to: offset(Number.MAX_SAFE_INTEGER) }
 
 /** The `tier skip` command. */
 export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Command {
-  return new Command('skip')
+  return withBootstrap(new Command('skip'), { readsEnvironment: false })
     .description('let consumers skip lost archived records; safe while a broker runs')
     .argument('<topic>')
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
     .requiredOption('--partition <n>', 'the partition with the lost records')
     .option('--offsets <first-last>', 'lost offsets to skip, inclusive; repeatable', collect, [])
-    .option('--bootstrap <host:port>', 'broker to check for a gap between archive and local log')
     .option('--dry-run', 'list the lost offsets without changing anything')
     .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nWith --bootstrap or --profile, it also finds a gap before the local log.',
+    )
     .action(async (topic: string, flags: SkipFlags) => {
       const index = wholeNumber(flags.partition, '--partition', { min: 0, max: 0x7fffffff })
       const requested = flags.offsets.map(parseRange)
@@ -107,12 +111,12 @@ async function findDamaged(
 /** Returns the gap, if any, between the end of the archive and the leader's local start offset. */
 async function gapAfterArchive(
   io: Io,
-  { bootstrap }: SkipFlags,
+  flags: SkipFlags,
   manifest: Manifest,
 ): Promise<readonly OffsetRange[]> {
-  if (bootstrap === undefined) return []
+  if ((flags.bootstrap ?? flags.profile) === undefined) return []
   const place = { topic: manifest.topicName, partition: manifest.partition }
-  const [start, local] = await withClient({ bootstrap }, io, (client) =>
+  const [start, local] = await withClient(flags, io, (client) =>
     Promise.all([resolvePosition(client, place, { kind: 'start' }), localStart(client, place)]),
   )
   const from = archiveEnd(manifest)
@@ -134,5 +138,5 @@ const suggestedCommand = (topic: string, flags: SkipFlags, lost: readonly Offset
     ...['stratalog', 'tier', 'skip', topic, '--partition', flags.partition],
     ...lost.flatMap((range) => ['--offsets', rangeText(range)]),
     ...['--store', flags.store],
-    ...(flags.bootstrap === undefined ? [] : ['--bootstrap', flags.bootstrap]),
+    ...connectionArguments(flags),
   )

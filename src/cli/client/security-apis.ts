@@ -1,0 +1,117 @@
+// The APIs for authentication, ACLs, roles, quotas and delegation tokens. They are separate from
+// apis.ts so that other commands do not load their schemas.
+import {
+  saslHandshakeRequest,
+  saslHandshakeResponse,
+} from '../../wire/messages/17-sasl-handshake.ts'
+import { describeAclsRequest, describeAclsResponse } from '../../wire/messages/29-describe-acls.ts'
+import { createAclsRequest, createAclsResponse } from '../../wire/messages/30-create-acls.ts'
+import { deleteAclsRequest, deleteAclsResponse } from '../../wire/messages/31-delete-acls.ts'
+import {
+  saslAuthenticateRequest,
+  saslAuthenticateResponse,
+} from '../../wire/messages/36-sasl-authenticate.ts'
+import {
+  createDelegationTokenRequest,
+  createDelegationTokenResponse,
+} from '../../wire/messages/38-create-delegation-token.ts'
+import {
+  renewDelegationTokenRequest,
+  renewDelegationTokenResponse,
+} from '../../wire/messages/39-renew-delegation-token.ts'
+import {
+  expireDelegationTokenRequest,
+  expireDelegationTokenResponse,
+} from '../../wire/messages/40-expire-delegation-token.ts'
+import {
+  describeDelegationTokenRequest,
+  describeDelegationTokenResponse,
+} from '../../wire/messages/41-describe-delegation-token.ts'
+import {
+  describeClientQuotasRequest,
+  describeClientQuotasResponse,
+} from '../../wire/messages/48-describe-client-quotas.ts'
+import {
+  alterClientQuotasRequest,
+  alterClientQuotasResponse,
+} from '../../wire/messages/49-alter-client-quotas.ts'
+import {
+  describeUserScramCredentialsRequest,
+  describeUserScramCredentialsResponse,
+} from '../../wire/messages/50-describe-user-scram-credentials.ts'
+import {
+  alterUserScramCredentialsRequest,
+  alterUserScramCredentialsResponse,
+} from '../../wire/messages/51-alter-user-scram-credentials.ts'
+import {
+  alterRolesRequest,
+  alterRolesResponse,
+  describeRolesRequest,
+  describeRolesResponse,
+} from '../../wire/roles.ts'
+import { operation } from './apis.ts'
+import type { OperationOf } from './apis.ts'
+
+/** SaslHandshake. */
+export const saslHandshake: OperationOf<typeof saslHandshakeRequest, typeof saslHandshakeResponse> =
+  operation(saslHandshakeRequest, saslHandshakeResponse)
+/** DescribeAcls. */
+export const describeAcls: OperationOf<typeof describeAclsRequest, typeof describeAclsResponse> =
+  operation(describeAclsRequest, describeAclsResponse)
+/** CreateAcls. */
+export const createAcls: OperationOf<typeof createAclsRequest, typeof createAclsResponse> =
+  operation(createAclsRequest, createAclsResponse)
+/** DeleteAcls. */
+export const deleteAcls: OperationOf<typeof deleteAclsRequest, typeof deleteAclsResponse> =
+  operation(deleteAclsRequest, deleteAclsResponse)
+/** SaslAuthenticate. */
+export const saslAuthenticate: OperationOf<
+  typeof saslAuthenticateRequest,
+  typeof saslAuthenticateResponse
+> = operation(saslAuthenticateRequest, saslAuthenticateResponse)
+/** CreateDelegationToken. */
+export const createDelegationToken: OperationOf<
+  typeof createDelegationTokenRequest,
+  typeof createDelegationTokenResponse
+> = operation(createDelegationTokenRequest, createDelegationTokenResponse)
+/** RenewDelegationToken. */
+export const renewDelegationToken: OperationOf<
+  typeof renewDelegationTokenRequest,
+  typeof renewDelegationTokenResponse
+> = operation(renewDelegationTokenRequest, renewDelegationTokenResponse)
+/** ExpireDelegationToken. */
+export const expireDelegationToken: OperationOf<
+  typeof expireDelegationTokenRequest,
+  typeof expireDelegationTokenResponse
+> = operation(expireDelegationTokenRequest, expireDelegationTokenResponse)
+/** DescribeDelegationToken. */
+export const describeDelegationToken: OperationOf<
+  typeof describeDelegationTokenRequest,
+  typeof describeDelegationTokenResponse
+> = operation(describeDelegationTokenRequest, describeDelegationTokenResponse)
+/** DescribeClientQuotas. */
+export const describeClientQuotas: OperationOf<
+  typeof describeClientQuotasRequest,
+  typeof describeClientQuotasResponse
+> = operation(describeClientQuotasRequest, describeClientQuotasResponse)
+/** AlterClientQuotas. */
+export const alterClientQuotas: OperationOf<
+  typeof alterClientQuotasRequest,
+  typeof alterClientQuotasResponse
+> = operation(alterClientQuotasRequest, alterClientQuotasResponse)
+/** DescribeUserScramCredentials. */
+export const describeUserScramCredentials: OperationOf<
+  typeof describeUserScramCredentialsRequest,
+  typeof describeUserScramCredentialsResponse
+> = operation(describeUserScramCredentialsRequest, describeUserScramCredentialsResponse)
+/** AlterUserScramCredentials. */
+export const alterUserScramCredentials: OperationOf<
+  typeof alterUserScramCredentialsRequest,
+  typeof alterUserScramCredentialsResponse
+> = operation(alterUserScramCredentialsRequest, alterUserScramCredentialsResponse)
+/** DescribeRoles, which only Stratalog serves. */
+export const describeRoles: OperationOf<typeof describeRolesRequest, typeof describeRolesResponse> =
+  operation(describeRolesRequest, describeRolesResponse)
+/** AlterRoles, which only Stratalog serves. */
+export const alterRoles: OperationOf<typeof alterRolesRequest, typeof alterRolesResponse> =
+  operation(alterRolesRequest, alterRolesResponse)
