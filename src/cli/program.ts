@@ -56,6 +56,12 @@ const loaders: Readonly<Record<string, Loader>> = {
     const { limitsCommand } = await import('./commands/limits.ts')
     return new Command('bench').addCommand(limitsCommand(io))
   },
+  secure: async (io) => (await import('./commands/security/secure.ts')).secureCommand(io),
+  user: async (io) => (await import('./commands/security/user.ts')).userCommand(io),
+  acl: async (io) => (await import('./commands/security/acl.ts')).aclCommand(io),
+  role: async (io) => (await import('./commands/security/role.ts')).roleCommand(io),
+  quota: async (io) => (await import('./commands/security/quota.ts')).quotaCommand(io),
+  token: async (io) => (await import('./commands/security/token.ts')).tokenCommand(io),
   dump: async (io, { decoders }) => {
     if (decoders === undefined) return null
     return (await import('./commands/dump.ts')).dumpCommand(io, decoders)
@@ -136,7 +142,11 @@ function commandPath(command: Command, [word, ...rest]: readonly string[]): stri
 
 /** Formats an error and its cause as one line. */
 function formatError(error: unknown): string {
-  if (error instanceof KafkaError) return `${error.message} (${errorName(error.code)})`
+  if (error instanceof KafkaError) {
+    const name = errorName(error.code)
+    const isDenial = name.endsWith('_AUTHORIZATION_FAILED')
+    return `${error.message} (${name})${isDenial ? "; the broker's log names the ACL to add" : ''}`
+  }
   if (!(error instanceof Error)) return String(error)
   // Stratalog's errors already include the cause in their message.
   const includesCause = error instanceof OperatingError || error instanceof FormatError

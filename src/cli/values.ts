@@ -42,10 +42,13 @@ export function wholeNumber(
 }
 
 /** Parses `name=value`. The value may be empty or contain `=`. */
-export function keyValue(text: string, name: string): readonly [string, string] {
+export function keyValue(
+  text: string,
+  name: string,
+  example = 'retention.ms=60000',
+): readonly [string, string] {
   const at = text.indexOf('=')
-  if (at < 1)
-    throw new UsageError(`${name} takes key=value such as retention.ms=60000, not '${text}'`)
+  if (at < 1) throw new UsageError(`${name} takes key=value such as ${example}, not '${text}'`)
   return [text.slice(0, at), text.slice(at + 1)]
 }
 

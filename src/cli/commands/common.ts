@@ -1,5 +1,5 @@
 // Flags and helpers that several commands share, including the lifecycle of the Kafka client.
-import { Option } from 'commander'
+import { Help, Option } from 'commander'
 import type { Command } from 'commander'
 import type { Client } from '../client/client.ts'
 import type { Io } from '../io.ts'
@@ -36,7 +36,10 @@ export function withBootstrap(
     new Option('--token-file <file>', 'its HMAC, or without an id an OAuth token'),
   ]
   for (const option of options) command.addOption(option.helpGroup('Connection:'))
-  return command
+  // List the command's own options first, although they are added later.
+  return command.configureHelp({
+    groupItems: (...items) => new Map([...new Help().groupItems(...items)].reverse()),
+  })
 }
 
 /** Adds the connection flags and `--json`. */

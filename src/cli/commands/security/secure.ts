@@ -1,0 +1,203 @@
+// `secure init | add-broker | client | renew | credential` create and maintain the folder that
+// holds a cluster's certificates, keys and settings. They work offline. This file parses flags and
+// prints results, and src/cli/secure does the work.
+import { join } from 'node:path'
+import { Command, Option } from 'commander'
+import type { Io } from '../../io.ts'
+import { printRows } from '../../output.ts'
+import { clientSettings } from '../../secure/client-settings.ts'
+import type { ClientAccess } from '../../secure/client-settings.ts'
+import {
+  addressOf,
+  bootstrapOf,
+  brokerFolder,
+  planBrokers,
+  SETTINGS_FILE,
+} from '../../secure/plan.ts'
+import type { PlannedBroker } from '../../secure/plan.ts'
+import { commandLine } from '../../shell.ts'
+import { readSecret } from '../../text-files.ts'
+import { wholeNumber } from '../../values.ts'
+import { collect } from '../common.ts'
+
+interface FolderFlags {
+  readonly dir: string
+  readonly days: number
+}
+
+interface BrokerFlags extends FolderFlags {
+  readonly san: readonly string[]
+}
+
+interface InitFlags extends BrokerFlags {
+  readonly broker: readonly string[]
+  readonly brokers?: string
+  readonly admin: string
+  readonly store?: string
+  readonly encrypt?: true
+}
+
+const DAYS = { min: 1, max: 3650 }
+const SAN_HELP = "another name for the certificates, such as a load balancer's; repeatable"
+
+/** The `secure` command with its subcommands. */
+export function secureCommand(io: Io): Command {
+  return new Command('secure')
+    .description('create the certificates, keys and settings of a secure cluster')
+    .addCommand(initCommand(io))
+    .addCommand(addBrokerCommand(io))
+    .addCommand(clientCommand(io))
+    .addCommand(renewCommand(io))
+    .addCommand(credentialCommand(io))
+}
+
+const folderCommand = (name: string): Command =>
+  new Command(name)
+    .option('--dir <folder>', "the cluster's folder", 'secure')
+    .option(
+      '--days <n>',
+      'lifetime of certificates',
+      (text) => wholeNumber(text, '--days', DAYS),
+      365,
+    )
+
+function initCommand(io: Io): Command {
+  const count = new Option('--brokers <n>', 'or this many brokers on loopback (default: 1)')
+  return folderCommand('init')
+    .description('create a new folder with TLS, an admin user, ACLs and the audit log set up')
+    .option(
+      '--broker <host[:port],...>',
+      'the address at which clients reach each broker',
+      collect,
+      [],
+    )
+    .addOption(count.conflicts('broker'))
+    .option('--san <host>', SAN_HELP, collect, [])
+    .option('--admin <name>', 'name of the super user', 'admin')
+    .option('--store <url>', 'object store that the brokers share')
+    .option('--encrypt', 'also encrypt the data directories and the bucket')
+    .action(async (flags: InitFlags) => {
+      const { dir, admin } = flags
+      const length = wholeNumber(flags.brokers ?? '1', '--brokers', { min: 1, max: 100 })
+      const listed = flags.broker.flatMap((list) => list.split(','))
+      const addresses = listed.length > 0 ? listed : Array.from({ length }, () => '127.0.0.1')
+      const brokers = planBrokers([], addresses, flags.san)
+      const { createFolder } = await import('../../secure/folder.ts')
+      const expires = await createFolder({ ...flags, brokers })
+      await printLines(io, [
+        `Created ${dir}. Keep it private: it holds every key of the cluster.`,
+        `The certificates expire on ${expires}; 'stratalog secure renew' replaces them.`,
+        ...(flags.encrypt ? ['Back up encryption.key. The data is unreadable without it.'] : []),
+        ...(brokers.length > 1 && flags.store === undefined
+          ? ['Tiered topics need the same store.url in the settings of all brokers.']
+          : []),
+        '',
+      ])
+      await printStart(io, dir, brokers)
+      await printLines(io, ['', `The password of ${admin} is in ${join(dir, 'admin/password')}.`])
+      const access = {
+        bootstrap: bootstrapOf(brokers, 'sasl'),
+        ca: join(dir, 'ca.crt'),
+        user: admin,
+      }
+      await printClients(io, join(dir, 'admin'), access)
+    })
+}
+
+function addBrokerCommand(io: Io): Command {
+  return folderCommand('add-broker')
+    .description('create the folder of a broker that joins the cluster')
+    .argument('<host[:port]>')
+    .option('--san <host>', SAN_HELP, collect, [])
+    .action(async (address: string, flags: BrokerFlags) => {
+      const { addBroker } = await import('../../secure/folder.ts')
+      await printStart(io, flags.dir, [await addBroker(flags, address, flags.san)])
+    })
+}
+
+function clientCommand(io: Io): Command {
+  return folderCommand('client')
+    .description('issue a client certificate for the principal User:NAME')
+    .argument('<name>')
+    .action(async (name: string, flags: FolderFlags) => {
+      const { addClient } = await import('../../secure/folder.ts')
+      const { folder, bootstrap, expires } = await addClient(flags, name)
+      await printLines(io, [`Created ${folder} for User:${name}. It expires on ${expires}.`])
+      const files = { ca: join(folder, 'ca.crt'), pem: join(folder, 'client.pem') }
+      await printClients(io, folder, { bootstrap, ...files })
+    })
+}
+
+function renewCommand(io: Io): Command {
+  return folderCommand('renew')
+    .description("replace the brokers' certificates and their keys")
+    .option('--client <name>', "replace this client's instead")
+    .action(async (flags: FolderFlags & { readonly client?: string }) => {
+      const { renewBrokers, renewClient } = await import('../../secure/folder.ts')
+      const { client } = flags
+      const renewed =
+        client === undefined ? await renewBrokers(flags) : [await renewClient(flags, client)]
+      await printLines(io, [
+        ...renewed.map(({ path, expires }) => `renewed ${path} until ${expires}`),
+        client === undefined
+          ? 'Copy each file to its broker, which loads it without a restart.'
+          : 'Copy the folder to the client. The old certificate is valid until it expires.',
+      ])
+    })
+}
+
+function credentialCommand(io: Io): Command {
+  return new Command('credential')
+    .description('print lines for sasl.initial.credentials.file, to reset a lost password')
+    .argument('<user>')
+    .requiredOption('--password-file <file>', 'the new password')
+    .action(async (user: string, flags: { readonly passwordFile: string }) => {
+      const { credentialsFile } = await import('../../secure/folder.ts')
+      await io.out.write(
+        await credentialsFile(user, await readSecret(flags.passwordFile, '--password-file')),
+      )
+    })
+}
+
+const printLines = (io: Io, lines: readonly string[]): Promise<void> =>
+  io.out.write(`${lines.join('\n')}\n`)
+
+async function printStart(io: Io, dir: string, brokers: readonly PlannedBroker[]): Promise<void> {
+  const rows = brokers.map((broker) => ({
+    broker: broker.id,
+    sasl_ssl: addressOf(broker, 'sasl'),
+    internal: addressOf(broker, 'internal'),
+    mtls: addressOf(broker, 'mtls'),
+    https: addressOf(broker, 'https'),
+  }))
+  await printRows(io, rows, { json: false, empty: '' })
+  const paths = brokers.map((broker) => join(dir, brokerFolder(broker), SETTINGS_FILE))
+  await printLines(io, [
+    '',
+    "Copy each broker's folder to its machine, and start it there:",
+    ...paths.map((path) => `  ${commandLine('stratalog', 'start', '--config', path)}`),
+  ])
+}
+
+function printClients(io: Io, folder: string, access: ClientAccess): Promise<void> {
+  const settings = {
+    stratalog: [`export STRATALOG_PROFILE=${commandLine(join(folder, 'profile.yaml'))}`],
+    "Kafka's tools": [
+      commandLine(
+        '--bootstrap-server',
+        access.bootstrap.join(','),
+        '--command-config',
+        join(folder, 'java.properties'),
+      ),
+    ],
+    ...clientSettings(access),
+  }
+  return printLines(
+    io,
+    Object.entries(settings).flatMap(([name, lines]) => [
+      '',
+      `${name}:`,
+      ...lines.map((line) => `  ${line}`),
+    ]),
+  )
+}

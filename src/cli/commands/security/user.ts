@@ -1,0 +1,143 @@
+// `user create | update | list | delete` manage SCRAM users. The client salts each password, so the
+// broker never receives it. A user gets both mechanisms, and an update replaces both.
+import { randomBytes } from 'node:crypto'
+import { Command, Option } from 'commander'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { OperatingError, UsageError } from '../../../base/errors.ts'
+import { createHashing } from '../../../platform/hashing.ts'
+import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
+import { SCRAM_MECHANISMS, scramMechanism } from '../../../security/sasl/scram.ts'
+import { userNameProblem } from '../../../security/sasl/user-name.ts'
+import type { Client } from '../../client/client.ts'
+import { check, retrying } from '../../client/retry.ts'
+import {
+  alterUserScramCredentials,
+  describeUserScramCredentials,
+} from '../../client/security-apis.ts'
+import type { Io } from '../../io.ts'
+import { printRows, printStatus } from '../../output.ts'
+import { resolveTarget } from '../../profile.ts'
+import { randomSecret, writeSecret } from '../../secure/private-files.ts'
+import { commandLine } from '../../shell.ts'
+import { readSecret } from '../../text-files.ts'
+import { withBootstrap, withClient, withListing } from '../common.ts'
+import type { ClientFlags, ListingFlags } from '../common.ts'
+
+interface PasswordFlags extends ClientFlags {
+  readonly newPasswordFile?: string
+  readonly savePassword?: string
+}
+
+/** The `user` command with its subcommands. */
+export function userCommand(io: Io): Command {
+  return new Command('user')
+    .description('create, update, list and delete users')
+    .addCommand(passwordCommand(io, 'create').description('create a user with a random password'))
+    .addCommand(passwordCommand(io, 'update').description("replace a user's password"))
+    .addCommand(listCommand(io))
+    .addCommand(deleteCommand(io))
+}
+
+function passwordCommand(io: Io, verb: 'create' | 'update'): Command {
+  const save = new Option('--save-password <file>', 'write the password to this new file')
+  return withBootstrap(new Command(verb))
+    .argument('<name>')
+    .option('--new-password-file <file>', 'read the password instead of generating one')
+    .addOption(save.conflicts('newPasswordFile'))
+    .action(async (name: string, flags: PasswordFlags) => {
+      const problem = userNameProblem(name)
+      if (problem !== null) throw new UsageError(problem)
+      if (verb === 'create' && name.startsWith('User:')) {
+        throw new UsageError("Give the user's name without the prefix User:")
+      }
+      const { newPasswordFile: file, savePassword } = flags
+      const password =
+        file === undefined ? randomSecret() : await readSecret(file, '--new-password-file')
+      await withClient(flags, io, async (client) => {
+        const exists = (await mechanismsOf(client, name)).length > 0
+        if (verb === 'update' && !exists) throw noSuchUser(name)
+        if (verb === 'create' && exists) {
+          const update = commandLine('stratalog', 'user', 'update', name)
+          throw new OperatingError(
+            'refused',
+            `User ${name} exists; change the password with: ${update}`,
+          )
+        }
+        // Deliver the password first, because a request that fails may still take effect.
+        if (savePassword !== undefined) await writeSecret(savePassword, password)
+        else if (file === undefined) await io.out.write(`password: ${password}\n`)
+        await setPassword(client, name, password)
+      })
+      await printStatus(io, false, `${verb}d user ${name}`)
+    })
+}
+
+/** A request may name a user only once. The default mechanism changes last. */
+async function setPassword(client: Client, name: string, password: string): Promise<void> {
+  for (const mechanism of SCRAM_MECHANISMS.toReversed()) {
+    const salting = { salt: randomBytes(SALT_BYTES), iterations: ITERATIONS_MIN }
+    const saltedPassword = await saltPassword(createHashing(), mechanism, password, salting)
+    const upsertions = [{ name, mechanism: mechanism.code, saltedPassword, ...salting }]
+    await retrying(client.stopped, async () => {
+      const { results } = await client.callAny(alterUserScramCredentials, { upsertions })
+      for (const { errorCode, errorMessage } of results) {
+        check(errorCode, `Cannot set the ${mechanism.name} password of ${name}`, errorMessage)
+      }
+    })
+  }
+}
+
+async function mechanismsOf(client: Client, name: string): Promise<number[]> {
+  const response = await client.callAny(describeUserScramCredentials, { users: [{ name }] })
+  for (const { errorCode, errorMessage } of [response, ...response.results]) {
+    if (errorCode === ErrorCode.RESOURCE_NOT_FOUND) return []
+    check(errorCode, `Cannot look up user ${name}`, errorMessage)
+  }
+  return response.results.flatMap((user) => user.credentialInfos.map((info) => info.mechanism))
+}
+
+const noSuchUser = (name: string): OperatingError =>
+  new OperatingError('absent', `There is no user ${name}; see 'stratalog user list'`)
+
+function listCommand(io: Io): Command {
+  return withListing(new Command('list'))
+    .description('list the users that have a password')
+    .action(async (flags: ListingFlags) => {
+      const response = await withClient(flags, io, (client) =>
+        client.callAny(describeUserScramCredentials, { users: null }),
+      )
+      check(response.errorCode, 'Cannot list users', response.errorMessage)
+      const rows = response.results.map(({ user, credentialInfos }) => ({
+        user,
+        mechanisms: credentialInfos
+          .map((info) => scramMechanism(info.mechanism)?.name ?? 'unknown')
+          .sort(),
+      }))
+      rows.sort((a, b) => a.user.localeCompare(b.user))
+      await printRows(io, rows, { json: flags.json === true, empty: 'there are no users' })
+    })
+}
+
+function deleteCommand(io: Io): Command {
+  return withBootstrap(new Command('delete'))
+    .description("delete a user's password; ACLs, roles and certificates remain")
+    .argument('<name>')
+    .action(async (name: string, flags: ClientFlags) => {
+      const target = await resolveTarget(flags)
+      const login = await target.security.login?.()
+      if (login !== undefined && 'user' in login && login.user === name) {
+        throw new UsageError(`Deleting ${name} would lock you out; log in as another administrator`)
+      }
+      await withClient(target, io, async (client) => {
+        const mechanisms = await mechanismsOf(client, name)
+        if (mechanisms.length === 0) throw noSuchUser(name)
+        // The broker keeps the last credential of the last super user. Make that the default one.
+        for (const mechanism of mechanisms.sort((a, b) => b - a)) {
+          const deletions = [{ name, mechanism }]
+          const { results } = await client.callAny(alterUserScramCredentials, { deletions })
+          for (const one of results) check(one.errorCode, `Cannot delete ${name}`, one.errorMessage)
+        }
+      })
+      await printStatus(io, false, `deleted user ${name}`)
+    })
+}

@@ -1,0 +1,269 @@
+// Creates and extends the folder of a secure cluster. Each broker and client gets a subfolder that
+// works on its own, and only `authority` holds the keys of the CAs. Brokers and clients have
+// separate CAs, so a client's certificate never passes for a broker's. A key shares one file with
+// its certificate, so that a renewal replaces both at once.
+import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { parse, parseDocument, stringify } from 'yaml'
+import { must } from '../../base/assert.ts'
+import { UsageError } from '../../base/errors.ts'
+import { loadSettings } from '../../config/load.ts'
+import { parseSettings } from '../../config/settings-file.ts'
+import { createCrypto } from '../../platform/crypto.ts'
+import { createHashing } from '../../platform/hashing.ts'
+import { initialCredentialLines } from '../../security/sasl/initial-credentials.ts'
+import { userNameProblem } from '../../security/sasl/user-name.ts'
+import { readText } from '../text-files.ts'
+import { issueCertificate } from './certificates.ts'
+import type { CertificateRequest, KeyedCertificate } from './certificates.ts'
+import { javaProperties } from './client-settings.ts'
+import {
+  bootstrapOf,
+  brokerFolder,
+  ownSettings,
+  parseHost,
+  planBrokers,
+  SETTINGS_FILE,
+  settingsFile,
+} from './plan.ts'
+import type { ClusterPlan, PlannedBroker } from './plan.ts'
+import { createTree, randomSecret, replaceFile } from './private-files.ts'
+import type { Tree } from './private-files.ts'
+
+/** The folder, and the lifetime of the certificates to issue. */
+export interface FolderOptions {
+  readonly dir: string
+  readonly days: number
+}
+
+/** A replaced file and the day on which its certificate expires. */
+export interface Renewal {
+  readonly path: string
+  readonly expires: string
+}
+
+interface Authority {
+  readonly brokers: readonly PlannedBroker[]
+  readonly brokerCa: KeyedCertificate
+  readonly clientCa: KeyedCertificate
+}
+
+const DAY_MS = 86_400_000
+const CA_DAYS = 3650
+/** Certificates are backdated, so that a machine with a slow clock accepts them. */
+const BACKDATE_MS = DAY_MS
+const BROKERS_FILE = 'brokers.json'
+/** Such a name needs no escaping in a path, a certificate or a settings file. */
+const PLAIN_NAME = /^\w[\w.@-]{0,63}$/
+
+/** Creates the folder. Returns the day on which the brokers' certificates expire. */
+export async function createFolder(plan: ClusterPlan & FolderOptions): Promise<string> {
+  const { brokers, admin: user } = plan
+  checkName(user)
+  const [brokerCa, clientCa] = await Promise.all([createCa('broker'), createCa('client')])
+  const password = randomSecret()
+  const shared = {
+    'ca.crt': brokerCa.cert,
+    'client-ca.crt': clientCa.cert,
+    credentials: await credentialsFile(user, password),
+    'cluster.key': `${randomSecret()}\n`,
+    'token.key': `${randomSecret()}\n`,
+    'audit.key': `${randomSecret()}\n`,
+    ...(plan.encrypt === true && { 'encryption.key': `${randomSecret()}\n` }),
+  }
+  const folders: Record<string, Tree> = {}
+  let expires = ''
+  for (const broker of brokers) {
+    const text = settingsFile(broker, plan)
+    // Reject an invalid store URL now instead of at the first start.
+    loadSettings({ file: { path: SETTINGS_FILE, content: parse(text) } })
+    const issued = await issueForBroker(broker, brokerCa, plan.days)
+    folders[brokerFolder(broker)] = { ...shared, [SETTINGS_FILE]: text, 'broker.pem': pem(issued) }
+    expires = expiryOf(issued)
+  }
+  await createTree(plan.dir, {
+    ...folders,
+    '.gitignore': '*\n',
+    'ca.crt': brokerCa.cert,
+    authority: {
+      [BROKERS_FILE]: brokersFile(brokers),
+      'broker-ca.crt': brokerCa.cert,
+      'broker-ca.key': brokerCa.key,
+      'client-ca.crt': clientCa.cert,
+      'client-ca.key': clientCa.key,
+    },
+    admin: {
+      'ca.crt': brokerCa.cert,
+      password: `${password}\n`,
+      'profile.yaml': profile(bootstrapOf(brokers, 'sasl'), { user, 'password-file': 'password' }),
+      'java.properties': javaProperties(brokerCa.cert, { user, password }),
+    },
+  })
+  return expires
+}
+
+/** Returns the text of `sasl.initial.credentials.file` for one user. */
+export async function credentialsFile(user: string, password: string): Promise<string> {
+  const lines = await initialCredentialLines(createHashing(), createCrypto(), user, password)
+  return `${lines.join('\n')}\n`
+}
+
+/** Creates a broker's folder from another's, so that it has the operator's later changes too. */
+export async function addBroker(
+  { dir, days }: FolderOptions,
+  address: string,
+  otherHosts: readonly string[],
+): Promise<PlannedBroker> {
+  const { brokers, brokerCa } = await readAuthority(dir)
+  const broker = must(planBrokers(brokers, [address], otherHosts).at(-1), 'A broker was added')
+  const model = brokers
+    .map((other) => join(dir, brokerFolder(other)))
+    .find((folder) => existsSync(join(folder, SETTINGS_FILE)))
+  if (model === undefined) {
+    throw new UsageError(`A new broker needs the keys of another; copy one's folder into ${dir}`)
+  }
+  const files: Record<string, Uint8Array> = {}
+  for (const name of await readdir(model)) {
+    if ((await stat(join(model, name))).isFile()) files[name] = await readFile(join(model, name))
+  }
+  const path = join(model, SETTINGS_FILE)
+  const text = await readText(path, 'the settings')
+  parseSettings({ path, text, allowsProperties: false }) // reports syntax errors
+  const settings = parseDocument(text, { intAsBigInt: true })
+  for (const name of ['cluster.peers', 'broker.rack', 'host.label']) settings.delete(name)
+  for (const [name, value] of Object.entries(ownSettings(broker))) settings.set(name, value)
+  settings.set('cluster.join', bootstrapOf(brokers, 'internal').join(','))
+  await createTree(join(dir, brokerFolder(broker)), {
+    ...files,
+    [SETTINGS_FILE]: settings.toString({ lineWidth: 0 }),
+    'broker.pem': pem(await issueForBroker(broker, brokerCa, days)),
+  })
+  await replaceFile(join(dir, 'authority', BROKERS_FILE), brokersFile([...brokers, broker]))
+  return broker
+}
+
+/** Creates the folder of a client that authenticates with a certificate. */
+export async function addClient(
+  { dir, days }: FolderOptions,
+  name: string,
+): Promise<{ readonly folder: string; readonly bootstrap: string[]; readonly expires: string }> {
+  const folder = clientFolder(dir, name)
+  if (existsSync(folder)) {
+    throw new UsageError(`${folder} exists; renew it with: stratalog secure renew --client ${name}`)
+  }
+  const { brokers, brokerCa, clientCa } = await readAuthority(dir)
+  const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
+  const bootstrap = bootstrapOf(brokers, 'mtls')
+  await createTree(folder, {
+    'ca.crt': brokerCa.cert,
+    'client.pem': pem(issued),
+    'profile.yaml': profile(bootstrap, { 'tls-cert': 'client.pem' }),
+    'java.properties': javaProperties(brokerCa.cert, issued),
+  })
+  return { folder, bootstrap, expires: expiryOf(issued) }
+}
+
+/** Replaces the key and the certificate of every broker. */
+export async function renewBrokers({ dir, days }: FolderOptions): Promise<Renewal[]> {
+  const { brokers, brokerCa } = await readAuthority(dir)
+  const renewals = []
+  for (const broker of brokers) {
+    const path = join(dir, brokerFolder(broker), 'broker.pem')
+    const issued = await issueForBroker(broker, brokerCa, days)
+    await replaceFile(path, pem(issued))
+    renewals.push({ path, expires: expiryOf(issued) })
+  }
+  return renewals
+}
+
+/** Replaces the key and the certificate of a client. */
+export async function renewClient({ dir, days }: FolderOptions, name: string): Promise<Renewal> {
+  const path = clientFolder(dir, name)
+  const { brokerCa, clientCa } = await readAuthority(dir)
+  if (!existsSync(path)) {
+    throw new UsageError(`There is no ${path}; create it with: stratalog secure client ${name}`)
+  }
+  const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
+  await replaceFile(join(path, 'client.pem'), pem(issued))
+  await replaceFile(join(path, 'java.properties'), javaProperties(brokerCa.cert, issued))
+  return { path, expires: expiryOf(issued) }
+}
+
+async function readAuthority(dir: string): Promise<Authority> {
+  const folder = join(dir, 'authority')
+  if (!existsSync(folder)) {
+    throw new UsageError(
+      `There is no ${folder}; set --dir to the folder of 'stratalog secure init'`,
+    )
+  }
+  const read = (name: string): Promise<string> => readText(join(folder, name), 'the file')
+  const readCa = async (name: string): Promise<KeyedCertificate> => {
+    const ca = { cert: await read(`${name}.crt`), key: await read(`${name}.key`) }
+    if (new X509Certificate(ca.cert).checkPrivateKey(createPrivateKey(ca.key))) return ca
+    throw new UsageError(`${name}.key in ${folder} is not the key of ${name}.crt; restore both`)
+  }
+  try {
+    const brokers = JSON.parse(await read(BROKERS_FILE)) as PlannedBroker[]
+    for (const { hosts } of brokers) hosts.forEach(parseHost)
+    return { brokers, brokerCa: await readCa('broker-ca'), clientCa: await readCa('client-ca') }
+  } catch (cause) {
+    if (cause instanceof UsageError) throw cause
+    throw new UsageError(`A file in ${folder} is damaged; restore it from a backup`, { cause })
+  }
+}
+
+/** The random suffix lets a client trust the CAs of several clusters. */
+function createCa(kind: string): Promise<KeyedCertificate> {
+  const commonName = `Stratalog ${kind} CA ${randomBytes(4).toString('hex')}`
+  return issue({ commonName, hosts: [] }, null, CA_DAYS)
+}
+
+const issueForBroker = (
+  broker: PlannedBroker,
+  ca: KeyedCertificate,
+  days: number,
+): Promise<KeyedCertificate> =>
+  issue({ commonName: brokerFolder(broker), hosts: broker.hosts }, ca, days)
+
+/** A certificate expires no later than its CA. */
+function issue(
+  subject: Pick<CertificateRequest, 'commonName' | 'hosts'>,
+  ca: KeyedCertificate | null,
+  days: number,
+): Promise<KeyedCertificate> {
+  const now = Date.now()
+  const notAfterMs = Math.min(now + days * DAY_MS, ca === null ? Infinity : expiryMs(ca))
+  if (notAfterMs <= now) {
+    throw new UsageError("The CA has expired; replace it, or correct this machine's clock")
+  }
+  return issueCertificate({ ...subject, notBeforeMs: now - BACKDATE_MS, notAfterMs }, ca)
+}
+
+function checkName(name: string): void {
+  const problem = userNameProblem(name)
+  if (problem !== null) throw new UsageError(problem)
+  if (!PLAIN_NAME.test(name)) {
+    throw new UsageError(`Use a name of up to 64 ASCII letters, digits and _.@-, not '${name}'`)
+  }
+}
+
+function clientFolder(dir: string, name: string): string {
+  checkName(name)
+  return join(dir, 'clients', name)
+}
+
+const expiryMs = ({ cert }: KeyedCertificate): number =>
+  Date.parse(new X509Certificate(cert).validTo)
+
+const expiryOf = (issued: KeyedCertificate): string =>
+  new Date(expiryMs(issued)).toISOString().slice(0, 10)
+
+const pem = ({ cert, key }: KeyedCertificate): string => cert + key
+
+const brokersFile = (brokers: readonly PlannedBroker[]): string =>
+  `${JSON.stringify(brokers, null, 2)}\n`
+
+const profile = (bootstrap: readonly string[], login: Readonly<Record<string, string>>): string =>
+  stringify({ bootstrap, 'tls-ca': 'ca.crt', ...login })
