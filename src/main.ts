@@ -42,10 +42,14 @@ import {
 } from './platform/descriptors/limit.ts'
 import { reserveDescriptors } from './platform/descriptors/reserve.ts'
 import { openDisk } from './platform/disk.ts'
+import { createHashing } from './platform/hashing.ts'
+import { readUrl } from './platform/read-url.ts'
+import type { InitialCredential } from './security/sasl/initial-credentials.ts'
+import { parseInitialCredentials } from './security/sasl/initial-credentials.ts'
 import { createMemoryDisk } from './platform/memory-disk.ts'
 import { createNetwork } from './platform/network.ts'
 import { readBootId } from './platform/process/boot-id.ts'
-import { readClusterKey } from './platform/process/secret-files.ts'
+import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
 import { createTelemetry } from './platform/telemetry.ts'
 import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
@@ -156,6 +160,8 @@ async function assemble(
       ...ports,
       disk,
       diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
+      hashing: createHashing(),
+      readUrl,
       network: createNetwork(),
       ...tls?.ports,
       telemetry,
@@ -165,6 +171,7 @@ async function assemble(
       settings,
       dataDirectory,
       clusterKey,
+      initialCredentials: readInitialCredentials(settings),
       hostName: os.hostname(),
       bootId: await readBootId(),
       http: advertisedHttp(values, http ?? values.httpListen),
@@ -305,6 +312,13 @@ function diskEncryption(
 ): DiskEncryption | undefined {
   if (keyring === null) return undefined
   return { keyring, cipher: createCipher(), isEnabled: encryptsDisk(read), telemetry, signal }
+}
+
+function readInitialCredentials({ read }: Settings): InitialCredential[] {
+  const setting = 'sasl.initial.credentials.file'
+  const file = read.text(setting) ?? ''
+  const text = file === '' ? '' : Buffer.from(readSecretFile(setting, file), 'latin1').toString()
+  return parseInitialCredentials(createHashing(), text)
 }
 
 /** Divides the file descriptor limit among its users. Warns if the limit is low. */

@@ -6,13 +6,15 @@ import {
   createRemoteJWKSet,
   customFetch,
   decodeJwt,
-  jwtVerify,
   type FetchImplementation,
   type JSONWebKeySet,
   type JWTPayload,
   type JWTVerifyGetKey,
 } from 'jose'
 import { OperatingError } from '../../src/base/errors.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import { verifyJwt } from '../../src/security/jwt/verifier.ts'
+import { userNameProblem } from '../../src/security/sasl/user-name.ts'
 import { parseGrant, type Grant, type Principal } from './permissions.ts'
 
 /** Public-key algorithms only. A shared secret would have to be stored on every gateway. */
@@ -40,9 +42,17 @@ interface TrustedIssuer extends JwtIssuer {
 /** The issuers of one gateway. */
 export class JwtIssuers {
   readonly #issuers: ReadonlyMap<string, TrustedIssuer>
+  readonly #clock: Pick<Clock, 'wallMs'>
 
   /** `fetch` loads remote key sets. They are cached, and reloaded for an unknown key. */
-  constructor(issuers: readonly JwtIssuer[], fetch: FetchImplementation) {
+  constructor(
+    issuers: readonly JwtIssuer[],
+    {
+      fetch,
+      clock,
+    }: { readonly fetch: FetchImplementation; readonly clock: Pick<Clock, 'wallMs'> },
+  ) {
+    this.#clock = clock
     this.#issuers = new Map(
       issuers.map((entry) => [entry.issuer, { ...entry, find: keysOf(entry.keys, fetch) }]),
     )
@@ -57,18 +67,20 @@ export class JwtIssuers {
     try {
       const issuer = this.#issuers.get(decodeJwt(token).iss ?? '')
       if (issuer === undefined) return null
-      const { payload } = await jwtVerify(token, issuer.find, {
+      const rules = {
         issuer: issuer.issuer,
-        audience: issuer.audience,
+        audiences: [issuer.audience],
         algorithms: [issuer.algorithm],
-        clockTolerance: TOLERANCE_S,
-        maxTokenAge: AGE_S_MAX,
-        requiredClaims: ['exp', 'iat', 'sub'],
-      })
-      return principalOf(issuer.issuer, payload)
+        keys: issuer.find,
+        clockSkewSeconds: TOLERANCE_S,
+        ageSecondsMax: AGE_S_MAX,
+      }
+      const result = await verifyJwt(token, rules, this.#clock.wallMs())
+      if ('problem' in result) return null
+      return principalOf(issuer.issuer, result.claims)
     } catch (error) {
       if (error instanceof OperatingError) throw error
-      // jose throws for every kind of invalid token.
+      // decodeJwt throws for a malformed token.
       return null
     }
   }
@@ -97,7 +109,7 @@ const keysUnavailable = (cause?: unknown): OperatingError =>
 
 function principalOf(issuer: string, payload: JWTPayload): Principal | null {
   const { sub, scope } = payload
-  if (typeof sub !== 'string' || sub === '') return null
+  if (typeof sub !== 'string' || userNameProblem(sub) !== null) return null
   return { name: `${sub} of ${issuer}`, grants: grantsOf(scope) }
 }
 

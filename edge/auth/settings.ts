@@ -160,7 +160,7 @@ export function guardOf(
   const { keys, issuers, streamSecret, quotas } = settings
   const auth = new Auth({
     keys: new ApiKeys(ports.crypto, keys),
-    issuers: new JwtIssuers(issuers, ports.fetch),
+    issuers: new JwtIssuers(issuers, ports),
     signers: streamSecret && {
       tokens: new StreamTokens(streamSecret),
       links: new Links(streamSecret, ports.clock),

@@ -10,6 +10,9 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { format, resolveConfig } from 'prettier'
 
+/** Fields in which Java clients send Long.MAX_VALUE for "as long as possible". */
+const UNLIMITED_PERIODS = ['MaxLifetimeMs', 'RenewPeriodMs', 'ExpiryTimePeriodMs']
+
 interface JsonField {
   name: string
   type: string
@@ -211,7 +214,7 @@ export const ${lowerFirst(message.name)}: Schema<${message.name}> = {
       options.push(`fields: ${this.#tables.get(base)}`)
     }
     let kind = isStruct(base) ? 'struct' : base
-    if (value === 'NO_LIMIT') kind = 'int64max'
+    if (value === 'NO_LIMIT' || UNLIMITED_PERIODS.includes(field.name)) kind = 'int64max'
     const tail = options.length === 0 ? '' : `, { ${options.join(', ')} }`
     return `['${lowerFirst(field.name)}', '${list}${kind}'${tail}]`
   }

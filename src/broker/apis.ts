@@ -15,6 +15,7 @@ import { leaveGroupApi } from './handlers/13-leave-group.ts'
 import { syncGroupApi } from './handlers/14-sync-group.ts'
 import { describeGroupsApi } from './handlers/15-describe-groups.ts'
 import { listGroupsApi } from './handlers/16-list-groups.ts'
+import { saslHandshakeApi } from './handlers/17-sasl-handshake.ts'
 import { apiVersionsApi } from './handlers/18-api-versions.ts'
 import { createTopicsApi } from './handlers/19-create-topics.ts'
 import { deleteTopicsApi } from './handlers/20-delete-topics.ts'
@@ -28,6 +29,7 @@ import { describeConfigsApi } from './handlers/32-describe-configs.ts'
 import { alterConfigsApi } from './handlers/33-alter-configs.ts'
 import { alterReplicaLogDirsApi } from './handlers/34-alter-replica-log-dirs.ts'
 import { describeLogDirsApi } from './handlers/35-describe-log-dirs.ts'
+import { saslAuthenticateApi } from './handlers/36-sasl-authenticate.ts'
 import { createPartitionsApi } from './handlers/37-create-partitions.ts'
 import { createDelegationTokenApi } from './handlers/38-create-delegation-token.ts'
 import { renewDelegationTokenApi } from './handlers/39-renew-delegation-token.ts'
@@ -42,6 +44,7 @@ import { offsetDeleteApi } from './handlers/47-offset-delete.ts'
 import { describeClientQuotasApi } from './handlers/48-describe-client-quotas.ts'
 import { alterClientQuotasApi } from './handlers/49-alter-client-quotas.ts'
 import { describeUserScramCredentialsApi } from './handlers/50-describe-user-scram-credentials.ts'
+import { alterUserScramCredentialsApi } from './handlers/51-alter-user-scram-credentials.ts'
 import { describeQuorumApi } from './handlers/55-describe-quorum.ts'
 import { updateFeaturesApi } from './handlers/57-update-features.ts'
 import { describeClusterApi } from './handlers/60-describe-cluster.ts'
@@ -74,6 +77,7 @@ const APIS: readonly (Api | ApiRange)[] = [
   syncGroupApi,
   describeGroupsApi,
   listGroupsApi,
+  saslHandshakeApi,
   apiVersionsApi,
   createTopicsApi,
   deleteTopicsApi,
@@ -87,6 +91,7 @@ const APIS: readonly (Api | ApiRange)[] = [
   alterConfigsApi,
   alterReplicaLogDirsApi,
   describeLogDirsApi,
+  saslAuthenticateApi,
   createPartitionsApi,
   createDelegationTokenApi,
   renewDelegationTokenApi,
@@ -101,6 +106,7 @@ const APIS: readonly (Api | ApiRange)[] = [
   describeClientQuotasApi,
   alterClientQuotasApi,
   describeUserScramCredentialsApi,
+  alterUserScramCredentialsApi,
   describeQuorumApi,
   updateFeaturesApi,
   describeClusterApi,

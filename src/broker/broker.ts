@@ -37,6 +37,7 @@ import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { listenerPolicies } from './security/listeners.ts'
+import { Authentication } from './security/authentication.ts'
 import { brokerGuard } from './security/authorization.ts'
 import { brokerQuotas } from './security/quotas.ts'
 import { Tiering } from './tier/tiering.ts'
@@ -55,6 +56,7 @@ export class Broker {
   #store: LogStore | null = null
   #groups: GroupCoordinator | null = null
   #coordinators: Coordinators | null = null
+  #authentication: Authentication | null = null
   #listener: KafkaListener | null = null
   #upstream: ClusterUpstream | null = null
   #partitions: Partitions | null = null
@@ -136,6 +138,11 @@ export class Broker {
     return must(this.#upstream, 'A broker that serves has an upstream')
   }
 
+  /** Checks passwords and bearer tokens for a gateway in the same process. */
+  get authentication(): Authentication {
+    return must(this.#authentication, 'A broker that serves has authentication')
+  }
+
   async #open(): Promise<void> {
     const { clock, crypto, compression, telemetry } = this.#ports
     const { settings } = this.#options
@@ -213,14 +220,23 @@ export class Broker {
     const { clock, crypto, compression, telemetry, disk } = this.#ports
     const { settings, hostName, dataDirectory } = this.#options
     const { nodeId } = settings.broker
+    const audit = NO_AUDIT
     const guard = brokerGuard({
       settings,
       clock,
       telemetry,
-      audit: NO_AUDIT,
+      audit,
       image: () => member.image(),
     })
     const quotas = brokerQuotas(this.#ports, settings.read, () => member.image())
+    const authentication = new Authentication({
+      ...this.#ports,
+      member,
+      settings: settings.read,
+      audit,
+      background: (name, work) => this.#background(name, work),
+    })
+    this.#authentication = authentication
     const groups = new GroupCoordinator(groupLimits(settings), {
       clock,
       crypto,
@@ -275,6 +291,7 @@ export class Broker {
           coordinators,
           guard,
           telemetry,
+          authentication,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
           creator,
           failovers: watchFailovers(clock, member),
@@ -291,7 +308,7 @@ export class Broker {
       ),
     })
     this.#listener = listener
-    const policies = listenerPolicies(this.#ports, settings.read, null)
+    const policies = listenerPolicies(this.#ports, settings.read, authentication)
     const { address, endpoints } = await listener.open(policies, settings.broker, hostName)
     this.#address = address
     const { rack, hostLabel } = settings.broker
@@ -311,6 +328,7 @@ export class Broker {
     this.#background('upkeep', this.#maintenance.start(settings))
     this.#tiering?.start(partitions, { coordinators, upstream: this.#upstream.local })
     this.#upstream.start()
+    await authentication.start(this.#options.initialCredentials ?? [])
     listener.serve()
     this.#ready = true
   }
@@ -370,6 +388,7 @@ export class Broker {
     if (failure === null) await attempt(() => this.#partitions?.handOver())
     await attempt(() => this.#member?.leave())
     await attempt(() => this.#upstream?.close())
+    await attempt(() => this.#authentication?.close())
     await attempt(() => this.#listener?.close())
     await attempt(() => this.#tiering?.closeSnapshots(failure === null))
     this.#groups?.close()

@@ -4,6 +4,8 @@ import type { Clock } from '../ports/clock.ts'
 import type { Compression } from '../ports/compression.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Disk } from '../ports/disk.ts'
+import type { Hashing } from '../ports/hashing.ts'
+import type { InitialCredential } from '../security/sasl/initial-credentials.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
@@ -21,6 +23,9 @@ export interface BrokerPorts {
   readonly tlsListeners?: ReadonlyMap<string, Pick<Network, 'listen'>>
   readonly clock: Clock
   readonly crypto: Crypto
+  readonly hashing: Hashing
+  /** Reads the keys of a token issuer. Without it, all bearer tokens are rejected. */
+  readonly readUrl?: (url: string, signal: AbortSignal) => Promise<string>
   readonly compression: Compression
   readonly telemetry: Telemetry
   /**
@@ -40,6 +45,8 @@ export interface BrokerOptions {
   readonly bootId?: string | null
   /** The secret with which brokers authenticate each other. */
   readonly clusterKey?: Uint8Array | null
+  /** The lines of `sasl.initial.credentials.file`. */
+  readonly initialCredentials?: readonly InitialCredential[]
   /** The advertised address of the HTTP listener. */
   readonly http?: Address
   /** Aborts a start that waits for other brokers. */

@@ -13,6 +13,8 @@ import type { BrokerDetails } from './records.ts'
 import type { Acl, AclFilter, RoleChange } from '../security/acl/acl.ts'
 import type { DeletedAcls } from './security/acls.ts'
 import type { QuotaChange } from './security/quotas.ts'
+import type { CredentialRules, SeedCredential } from './security/credentials.ts'
+import type { ExpiryChange, TokenOutcome } from './security/tokens.ts'
 import type { CredentialChange, StoredToken } from './security/security-records.ts'
 
 /** Changes to the cluster metadata. Each method resolves once its change is committed. */
@@ -50,9 +52,14 @@ export interface ControllerApi {
   deleteAcls(filters: readonly AclFilter[]): Promise<readonly DeletedAcls[]>
   alterRoles(changes: readonly RoleChange[]): Promise<readonly Outcome[]>
   alterQuotas(changes: readonly QuotaChange[], validateOnly: boolean): Promise<readonly Outcome[]>
-  alterCredentials(changes: readonly CredentialChange[]): Promise<readonly Outcome[]>
-  putToken(token: StoredToken): Promise<Outcome>
-  removeTokens(tokenIds: readonly string[]): Promise<null>
+  alterCredentials(
+    changes: readonly CredentialChange[],
+    rules: CredentialRules,
+  ): Promise<readonly Outcome[]>
+  seedCredentials(seeds: readonly SeedCredential[], decoyKey: string): Promise<readonly string[]>
+  createToken(token: StoredToken): Promise<TokenOutcome>
+  setTokenExpiry(change: ExpiryChange): Promise<TokenOutcome>
+  removeExpiredTokens(nowMs: number): Promise<null>
 }
 
 const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
@@ -82,8 +89,10 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   alterRoles: true,
   alterQuotas: true,
   alterCredentials: true,
-  putToken: true,
-  removeTokens: true,
+  seedCredentials: true,
+  createToken: true,
+  setTokenExpiry: true,
+  removeExpiredTokens: true,
 }
 
 /** The names of all methods of ControllerApi. */

@@ -44,7 +44,10 @@ import type { DeletedAcls } from './security/acls.ts'
 import { alterRoles, createAcls, deleteAcls } from './security/acls.ts'
 import type { QuotaChange } from './security/quotas.ts'
 import { alterQuotas } from './security/quotas.ts'
-import { alterCredentials, putToken, removeTokens } from './security/credentials.ts'
+import type { CredentialRules, SeedCredential } from './security/credentials.ts'
+import type { ExpiryChange, TokenOutcome } from './security/tokens.ts'
+import { alterCredentials, seedCredentials } from './security/credentials.ts'
+import { createToken, removeExpiredTokens, setTokenExpiry } from './security/tokens.ts'
 import type { CredentialChange, StoredToken } from './security/security-records.ts'
 
 /** The controller's interface to the replicated metadata log. */
@@ -286,16 +289,27 @@ export class Controller implements ControllerApi {
     return this.#decideSecurity((image) => alterQuotas(image, changes, validateOnly))
   }
 
-  alterCredentials(changes: readonly CredentialChange[]): Promise<readonly Outcome[]> {
-    return this.#decideSecurity((image) => alterCredentials(image, changes))
+  alterCredentials(
+    changes: readonly CredentialChange[],
+    rules: CredentialRules,
+  ): Promise<readonly Outcome[]> {
+    return this.#decideSecurity((image) => alterCredentials(image, changes, rules))
   }
 
-  putToken(token: StoredToken): Promise<Outcome> {
-    return this.#decideSecurity((image) => putToken(image, token))
+  seedCredentials(seeds: readonly SeedCredential[], decoyKey: string): Promise<readonly string[]> {
+    return this.#decideSecurity((image) => seedCredentials(image, seeds, decoyKey))
   }
 
-  removeTokens(tokenIds: readonly string[]): Promise<null> {
-    return this.#decideSecurity((image) => removeTokens(image, tokenIds))
+  createToken(token: StoredToken): Promise<TokenOutcome> {
+    return this.#decideSecurity((image) => createToken(image, token))
+  }
+
+  setTokenExpiry(change: ExpiryChange): Promise<TokenOutcome> {
+    return this.#decideSecurity((image) => setTokenExpiry(image, change))
+  }
+
+  removeExpiredTokens(nowMs: number): Promise<null> {
+    return this.#decideSecurity((image) => removeExpiredTokens(image, nowMs))
   }
 
   #decideSecurity<Result>(decide: (image: ClusterImage) => Decision<Result>): Promise<Result> {

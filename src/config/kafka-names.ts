@@ -52,11 +52,8 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
   ],
   [
     'docs/security lists the supported security settings',
-    `security.providers connections.max.reauth.ms
-     connection.failed.authentication.delay.ms principal.builder.class
-     delegation.token.expiry.check.interval.ms
-     delegation.token.expiry.time.ms delegation.token.master.key delegation.token.max.lifetime.ms
-     delegation.token.secret.key password.encoder.* listener.name.* ssl.* sasl.*`,
+    `security.providers principal.builder.class delegation.token.master.key
+     password.encoder.* listener.name.* ssl.* sasl.*`,
   ],
   [
     'all data is stored in data.dir; use ack.after to control when it is flushed',

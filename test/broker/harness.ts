@@ -15,6 +15,7 @@ import type { RunningBroker, StartBrokerOptions } from '../../src/main.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
+import { createHashing } from '../../src/platform/hashing.ts'
 import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import { createNetwork } from '../../src/platform/network.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
@@ -47,6 +48,7 @@ export const openBroker = (
       network: createNetwork(),
       clock: createClock(),
       crypto: createCrypto(),
+      hashing: createHashing(),
       compression: createCompression(),
       telemetry: createTelemetry({ level: 'error', processMetrics: false }),
       openStores: store === undefined ? null : () => Promise.resolve(namedStores(store, mirrors)),

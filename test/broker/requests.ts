@@ -14,6 +14,7 @@ import * as m13 from '../../src/wire/messages/13-leave-group.ts'
 import * as m14 from '../../src/wire/messages/14-sync-group.ts'
 import * as m15 from '../../src/wire/messages/15-describe-groups.ts'
 import * as m16 from '../../src/wire/messages/16-list-groups.ts'
+import * as m17 from '../../src/wire/messages/17-sasl-handshake.ts'
 import * as m18 from '../../src/wire/messages/18-api-versions.ts'
 import * as m19 from '../../src/wire/messages/19-create-topics.ts'
 import * as m20 from '../../src/wire/messages/20-delete-topics.ts'
@@ -27,6 +28,7 @@ import * as m32 from '../../src/wire/messages/32-describe-configs.ts'
 import * as m33 from '../../src/wire/messages/33-alter-configs.ts'
 import * as m34 from '../../src/wire/messages/34-alter-replica-log-dirs.ts'
 import * as m35 from '../../src/wire/messages/35-describe-log-dirs.ts'
+import * as m36 from '../../src/wire/messages/36-sasl-authenticate.ts'
 import * as m37 from '../../src/wire/messages/37-create-partitions.ts'
 import * as m38 from '../../src/wire/messages/38-create-delegation-token.ts'
 import * as m39 from '../../src/wire/messages/39-renew-delegation-token.ts'
@@ -41,6 +43,7 @@ import * as m47 from '../../src/wire/messages/47-offset-delete.ts'
 import * as m48 from '../../src/wire/messages/48-describe-client-quotas.ts'
 import * as m49 from '../../src/wire/messages/49-alter-client-quotas.ts'
 import * as m50 from '../../src/wire/messages/50-describe-user-scram-credentials.ts'
+import * as m51 from '../../src/wire/messages/51-alter-user-scram-credentials.ts'
 import * as m55 from '../../src/wire/messages/55-describe-quorum.ts'
 import * as m57 from '../../src/wire/messages/57-update-features.ts'
 import * as m60 from '../../src/wire/messages/60-describe-cluster.ts'
@@ -72,6 +75,7 @@ export const Api = {
   syncGroup: pair(m14.syncGroupRequest, m14.syncGroupResponse),
   describeGroups: pair(m15.describeGroupsRequest, m15.describeGroupsResponse),
   listGroups: pair(m16.listGroupsRequest, m16.listGroupsResponse),
+  saslHandshake: pair(m17.saslHandshakeRequest, m17.saslHandshakeResponse),
   apiVersions: pair(m18.apiVersionsRequest, m18.apiVersionsResponse),
   createTopics: pair(m19.createTopicsRequest, m19.createTopicsResponse),
   deleteTopics: pair(m20.deleteTopicsRequest, m20.deleteTopicsResponse),
@@ -85,6 +89,7 @@ export const Api = {
   alterConfigs: pair(m33.alterConfigsRequest, m33.alterConfigsResponse),
   alterReplicaLogDirs: pair(m34.alterReplicaLogDirsRequest, m34.alterReplicaLogDirsResponse),
   describeLogDirs: pair(m35.describeLogDirsRequest, m35.describeLogDirsResponse),
+  saslAuthenticate: pair(m36.saslAuthenticateRequest, m36.saslAuthenticateResponse),
   createPartitions: pair(m37.createPartitionsRequest, m37.createPartitionsResponse),
   createDelegationToken: pair(m38.createDelegationTokenRequest, m38.createDelegationTokenResponse),
   renewDelegationToken: pair(m39.renewDelegationTokenRequest, m39.renewDelegationTokenResponse),
@@ -110,6 +115,10 @@ export const Api = {
   offsetDelete: pair(m47.offsetDeleteRequest, m47.offsetDeleteResponse),
   describeClientQuotas: pair(m48.describeClientQuotasRequest, m48.describeClientQuotasResponse),
   alterClientQuotas: pair(m49.alterClientQuotasRequest, m49.alterClientQuotasResponse),
+  alterUserScramCredentials: pair(
+    m51.alterUserScramCredentialsRequest,
+    m51.alterUserScramCredentialsResponse,
+  ),
   describeUserScramCredentials: pair(
     m50.describeUserScramCredentialsRequest,
     m50.describeUserScramCredentialsResponse,

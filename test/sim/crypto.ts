@@ -1,6 +1,18 @@
 // A deterministic Crypto port, with real checksums and hashes and seeded randomness.
+import { pbkdf2Sync } from 'node:crypto'
 import type { Prng } from '../../src/base/prng.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
+import type { Hashing } from '../../src/ports/hashing.ts'
+import { createHashing } from '../../src/platform/hashing.ts'
+
+/** Real hashing without the thread pool, whose timing is not deterministic. */
+export const SIM_HASHING: Hashing = {
+  ...createHashing(),
+  pbkdf2: (name, password, { salt, iterations }) => {
+    const { length } = SIM_HASHING.hash(name, salt)
+    return Promise.resolve(new Uint8Array(pbkdf2Sync(password, salt, iterations, length, name)))
+  },
+}
 
 /** Hashes by `real`, randomness from `prng`. */
 export const simCrypto = (prng: Prng, real: Pick<Crypto, 'crc32c' | 'sha256'>): Crypto => ({

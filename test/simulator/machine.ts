@@ -12,7 +12,7 @@ import { Settings } from '../../src/config/settings.ts'
 import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
 import { SimClock } from '../sim/clock.ts'
 import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
-import { simCrypto } from '../sim/crypto.ts'
+import { SIM_HASHING, simCrypto } from '../sim/crypto.ts'
 import { SimDisk } from '../sim/disk.ts'
 import type { SimDiskOptions } from '../sim/disk.ts'
 import type { SimNetwork } from '../sim/network.ts'
@@ -201,6 +201,7 @@ export class Machine {
       network: this.#guard(process, this.#world.network.host(this.host)),
       clock,
       crypto: simCrypto(this.#world.prng.fork(), TOOLS.crypto),
+      hashing: SIM_HASHING,
       compression: TOOLS.compression,
       telemetry,
       openStores: stores === null ? null : () => Promise.resolve(stores),

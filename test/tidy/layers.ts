@@ -72,7 +72,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'cloudflare:workers': ['edge/entry'],
   commander: ['src/cli'],
   ioredis: ['adapters'],
-  jose: ['edge'],
+  jose: ['edge', 'src/security'],
   hono: ['src/broker', 'edge', 'edge/entry', 'src/main.ts'],
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],

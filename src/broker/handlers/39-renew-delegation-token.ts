@@ -1,27 +1,12 @@
-// RenewDelegationToken always fails because the Kafka listener has no authentication.
+// RenewDelegationToken (KIP-48) extends a token, up to its maximum lifetime.
 // v2 flexible.
-import { ErrorCode } from '../../base/error-codes.ts'
-import type {
-  RenewDelegationTokenRequest,
-  RenewDelegationTokenResponse,
-} from '../../wire/messages/39-renew-delegation-token.ts'
 import {
   renewDelegationTokenRequest,
   renewDelegationTokenResponse,
 } from '../../wire/messages/39-renew-delegation-token.ts'
-import type { Input } from '../../wire/schema.ts'
-import type { Handler } from './shared/handler.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
-
-/** Handles RenewDelegationToken. */
-const renewDelegationToken: Handler<
-  RenewDelegationTokenRequest,
-  Input<RenewDelegationTokenResponse>
-> = () => ({
-  errorCode: ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
-  expiryTimestampMs: -1,
-})
 
 /** The RenewDelegationToken API. */
 export const renewDelegationTokenApi: Api = defineApi({
@@ -30,5 +15,11 @@ export const renewDelegationTokenApi: Api = defineApi({
   maxVersion: 2,
   request: renewDelegationTokenRequest,
   response: renewDelegationTokenResponse,
-  handler: () => renewDelegationToken,
+  access: perResource('The client must be the owner, the requester or a renewer of the token.'),
+  handler:
+    ({ authentication: { tokens } }) =>
+    async ({ hmac, renewPeriodMs }, { identity }) => {
+      const { code, expiryMs } = await tokens.renew(identity, hmac, renewPeriodMs)
+      return { errorCode: code, expiryTimestampMs: expiryMs }
+    },
 })

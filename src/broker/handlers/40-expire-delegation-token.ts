@@ -1,27 +1,12 @@
-// ExpireDelegationToken always fails because the Kafka listener has no authentication.
+// ExpireDelegationToken (KIP-48) sets a token's expiry. A negative period removes the token.
 // v2 flexible.
-import { ErrorCode } from '../../base/error-codes.ts'
-import type {
-  ExpireDelegationTokenRequest,
-  ExpireDelegationTokenResponse,
-} from '../../wire/messages/40-expire-delegation-token.ts'
 import {
   expireDelegationTokenRequest,
   expireDelegationTokenResponse,
 } from '../../wire/messages/40-expire-delegation-token.ts'
-import type { Input } from '../../wire/schema.ts'
-import type { Handler } from './shared/handler.ts'
+import { perResource } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
-
-/** Handles ExpireDelegationToken. */
-const expireDelegationToken: Handler<
-  ExpireDelegationTokenRequest,
-  Input<ExpireDelegationTokenResponse>
-> = () => ({
-  errorCode: ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
-  expiryTimestampMs: -1,
-})
 
 /** The ExpireDelegationToken API. */
 export const expireDelegationTokenApi: Api = defineApi({
@@ -30,5 +15,11 @@ export const expireDelegationTokenApi: Api = defineApi({
   maxVersion: 2,
   request: expireDelegationTokenRequest,
   response: expireDelegationTokenResponse,
-  handler: () => expireDelegationToken,
+  access: perResource('The client must be the owner, the requester or a renewer of the token.'),
+  handler:
+    ({ authentication: { tokens } }) =>
+    async ({ hmac, expiryTimePeriodMs }, { identity }) => {
+      const { code, expiryMs } = await tokens.expire(identity, hmac, expiryTimePeriodMs)
+      return { errorCode: code, expiryTimestampMs: expiryMs }
+    },
 })

@@ -1,28 +1,96 @@
-// Decides changes to SCRAM credentials and delegation tokens.
+// Decides changes to SCRAM credentials. The calling broker validates and hashes them, so a salted
+// password never leaves it. The first credential also stores the key from which brokers derive the
+// salts of unknown users.
+import { ErrorCode } from '../../base/error-codes.ts'
 import type { Decision, Outcome } from '../decision.ts'
-import { OK, atomic, chunked } from '../decision.ts'
+import { OK, atomic, errorOutcome } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import type { CredentialChange, StoredToken } from './security-records.ts'
+import type { SecurityImage } from './security-image.ts'
+import { applySecurity } from './security-image.ts'
+import type { CredentialChange, SecurityRecord } from './security-records.ts'
 
-/** Sets and removes credentials in one atomic entry. */
+/** The name of the decoy key among the cluster's secrets. */
+export const DECOY_KEY = 'scram/decoy-key'
+const USERS_MAX = 100_000
+
+/** The calling broker's inputs to a credential change. */
+export interface CredentialRules {
+  /** A random key, used if the cluster has none. */
+  readonly decoyKey: string
+  /** User names, without the principal type. */
+  readonly superUsers: readonly string[]
+  /** The SCRAM mechanisms whose credentials a listener accepts. */
+  readonly mechanisms: readonly string[]
+}
+
+/** A credential that the cluster applies once for each `id`. */
+export interface SeedCredential extends CredentialChange {
+  readonly id: string
+}
+
+const markerOf = ({ id }: SeedCredential): string => `scram/seeded/${id}`
+
+/** Whether the cluster has ever applied this credential. */
+export const isSeeded = (image: ClusterImage, seed: SeedCredential): boolean =>
+  image.security.secrets.has(markerOf(seed))
+
+const withDecoyKey = (
+  image: ClusterImage,
+  records: SecurityRecord[],
+  value: string,
+): SecurityRecord[] =>
+  records.length === 0 || image.security.secrets.has(DECOY_KEY)
+    ? records
+    : [{ kind: 'secret', name: DECOY_KEY, value }, ...records]
+
+const admitsSuperUser = ({ credentials }: SecurityImage, rules: CredentialRules): boolean =>
+  rules.superUsers.some((user) => rules.mechanisms.some((name) => credentials.get(user)?.has(name)))
+
+/** Applies the valid changes in order, in one atomic entry. Returns one outcome per change. */
 export function alterCredentials(
-  _image: ClusterImage,
+  image: ClusterImage,
   changes: readonly CredentialChange[],
+  rules: CredentialRules,
 ): Decision<readonly Outcome[]> {
-  const entries = atomic(changes.map((change) => ({ kind: 'credential', ...change })))
-  return { entries, result: changes.map(() => OK) }
+  let { security } = image
+  const records: SecurityRecord[] = []
+  const result = changes.map(({ user, mechanism, credential }) => {
+    if (credential === null && security.credentials.get(user)?.has(mechanism) !== true) {
+      return errorOutcome(
+        ErrorCode.RESOURCE_NOT_FOUND,
+        `User ${user} has no ${mechanism} credential.`,
+      )
+    }
+    if (!security.credentials.has(user) && security.credentials.size >= USERS_MAX) {
+      const text = `A cluster holds at most ${USERS_MAX} users; delete some or use OAUTHBEARER.`
+      return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
+    }
+    const record = { kind: 'credential', user, mechanism, credential } as const
+    const after = applySecurity(security, record)
+    if (admitsSuperUser(security, rules) && !admitsSuperUser(after, rules)) {
+      const text =
+        `Cannot delete the last credential of ${user}: no super user could log in with a ` +
+        'password. Create a credential for another member of super.users first.'
+      return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
+    }
+    security = after
+    records.push(record)
+    return OK
+  })
+  return { entries: atomic(withDecoyKey(image, records, rules.decoyKey)), result }
 }
 
-/** Creates or replaces a token. */
-export function putToken(_image: ClusterImage, token: StoredToken): Decision<Outcome> {
-  return { entries: [[{ kind: 'token', token }]], result: OK }
-}
-
-/** Removes tokens. Unknown ids are ignored. */
-export function removeTokens(image: ClusterImage, tokenIds: readonly string[]): Decision<null> {
-  const known = tokenIds.filter((tokenId) => image.security.tokens.has(tokenId))
-  return {
-    entries: chunked(known.map((tokenId) => ({ kind: 'removeToken', tokenId }))),
-    result: null,
-  }
+/** Applies the credentials that the cluster has never seen, and returns their users. */
+export function seedCredentials(
+  image: ClusterImage,
+  seeds: readonly SeedCredential[],
+  decoyKey: string,
+): Decision<readonly string[]> {
+  const fresh = seeds.filter((seed) => !isSeeded(image, seed))
+  const records = fresh.flatMap((seed): SecurityRecord[] => [
+    { kind: 'credential', user: seed.user, mechanism: seed.mechanism, credential: seed.credential },
+    { kind: 'secret', name: markerOf(seed), value: '' },
+  ])
+  const result = [...new Set(fresh.map(({ user }) => user))]
+  return { entries: atomic(withDecoyKey(image, records, decoyKey)), result }
 }

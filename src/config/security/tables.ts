@@ -4,6 +4,7 @@ import { AUTHORIZATION_TABLE } from './authorization.ts'
 import { ENCRYPTION_TABLE } from './encryption-settings.ts'
 import { LISTENER_TABLE } from './listeners.ts'
 import { QUOTA_TABLE } from './quotas.ts'
+import { SASL_TABLE } from './sasl.ts'
 import type { SettingTable } from './table.ts'
 import { TLS_TABLE } from './tls.ts'
 
@@ -12,6 +13,7 @@ export const SECURITY_TABLES: readonly SettingTable[] = [
   ENCRYPTION_TABLE,
   LISTENER_TABLE,
   TLS_TABLE,
+  SASL_TABLE,
   AUTHORIZATION_TABLE,
   QUOTA_TABLE,
 ]

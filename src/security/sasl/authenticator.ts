@@ -5,12 +5,17 @@ import type { Identity } from '../identity.ts'
 /** The address and listener of a client. */
 export type Origin = Pick<Identity, 'host' | 'listener'>
 
+/** An identity with the wall-clock time at which its credentials expire, or Infinity. */
+export interface ExpiringIdentity extends Identity {
+  readonly expiresAtMs: number
+}
+
 /** Checks credentials outside SASL. Both methods throw `retry` if they cannot decide now. */
 export interface Authenticator {
   /** Returns the user's identity, or null if the user is unknown or the password is wrong. */
-  password(user: string, password: string, from: Origin): Promise<Identity | null>
+  password(user: string, password: string, from: Origin): Promise<ExpiringIdentity | null>
   /** Returns the identity of an OAuth bearer token, or null if the token is invalid. */
-  bearer(token: string, from: Origin): Promise<Identity | null>
+  bearer(token: string, from: Origin): Promise<ExpiringIdentity | null>
 }
 
 /** The credentials are valid. */

@@ -16,7 +16,7 @@ export interface InitialCredential {
   /** A hash of the line. The cluster remembers it, so that the line is applied only once. */
   readonly id: string
   readonly user: string
-  readonly mechanism: number
+  readonly mechanism: string
   readonly credential: ScramCredential
 }
 
@@ -68,5 +68,5 @@ function parseLine(line: string): Omit<InitialCredential, 'id'> | string {
   if ([storedKey, serverKey].some(({ length }) => length !== mechanism.keyBytes)) return MALFORMED
   const credential = { salt, iterations: Number(count), storedKey, serverKey }
   const problem = userNameProblem(user) ?? saltingProblem(credential)
-  return problem ?? { user, mechanism: mechanism.code, credential }
+  return problem ?? { user, mechanism: name, credential }
 }

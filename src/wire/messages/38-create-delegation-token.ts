@@ -33,7 +33,7 @@ export const createDelegationTokenRequest: Schema<CreateDelegationTokenRequest> 
     ['ownerPrincipalType', 'string', { from: 3, nullFrom: 3 }],
     ['ownerPrincipalName', 'string', { from: 3, nullFrom: 3 }],
     ['renewers', '[]struct', { fields: creatableRenewersFields }],
-    ['maxLifetimeMs', 'int64'],
+    ['maxLifetimeMs', 'int64max'],
   ],
 }
 

@@ -18,7 +18,7 @@ export const renewDelegationTokenRequest: Schema<RenewDelegationTokenRequest> = 
   flexibleFrom: 2,
   fields: [
     ['hmac', 'bytes'],
-    ['renewPeriodMs', 'int64'],
+    ['renewPeriodMs', 'int64max'],
   ],
 }
 

@@ -18,7 +18,7 @@ export const expireDelegationTokenRequest: Schema<ExpireDelegationTokenRequest> 
   flexibleFrom: 2,
   fields: [
     ['hmac', 'bytes'],
-    ['expiryTimePeriodMs', 'int64'],
+    ['expiryTimePeriodMs', 'int64max'],
   ],
 }
 

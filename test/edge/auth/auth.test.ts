@@ -107,9 +107,12 @@ beforeAll(async () => {
           keys: 'https://remote.example/jwks',
         },
       ],
-      (url) => {
-        asked.push(url)
-        return Promise.resolve(Response.json({ keys: [jwk] }))
+      {
+        clock: createClock(),
+        fetch: (url) => {
+          asked.push(url)
+          return Promise.resolve(Response.json({ keys: [jwk] }))
+        },
       },
     ),
     signers: { tokens: streams, links: new Links(secret, createClock()) },
@@ -358,7 +361,7 @@ it('reports an unreachable issuer instead of an invalid token', async () => {
     () => Promise.reject(new TypeError('fetch failed')),
     async () => new Response(new ReadableStream({ cancel: closed }), { status: 502 }),
   ]) {
-    const issuers = new JwtIssuers([{ ...issuer, keys }], fetch)
+    const issuers = new JwtIssuers([{ ...issuer, keys }], { fetch, clock: createClock() })
     const auth = new Auth({ keys: new ApiKeys(crypto, []), issuers, signers: null })
     expect(await refusal(auth.authenticate(bearer(token)))).toBe(503)
     expect(await refusal(auth.authenticate(bearer(`${token.slice(0, -9)}`)))).toBe(503)

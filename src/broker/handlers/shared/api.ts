@@ -17,6 +17,7 @@ import type { LeaderLookup } from '../../partitions/leader-lookup.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'
+import type { Authentication } from '../../security/authentication.ts'
 import type { AccessRule } from './access-rule.ts'
 import type { Handler } from './handler.ts'
 
@@ -29,6 +30,7 @@ export interface ApiDeps {
   readonly settings: Settings
   readonly controller: ControllerApi
   readonly guard: Guard
+  readonly authentication: Authentication
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
   readonly groups: GroupCoordinator

@@ -24,6 +24,12 @@ type Corrections = {
 }
 
 const CORRECTIONS: Corrections = {
+  alterCredentials: (results, [changes], { before }) =>
+    results.map((result, at) => {
+      const { user = '', mechanism = '' } = changes[at] ?? {}
+      const existed = before.security.credentials.get(user)?.has(mechanism) === true
+      return existed && result.code === ErrorCode.RESOURCE_NOT_FOUND ? OK : result
+    }),
   createTopics: (results, [topics, validateOnly], { before, after }) =>
     results.map((result) => {
       const { name, code } = result

@@ -1,0 +1,235 @@
+// Assembles a broker's authentication from its settings: the SASL sessions of each listener, and
+// the same checks for the HTTP gateway. It also runs the background work for initial credentials
+// and expired tokens. A broker without security settings starts no timer here.
+import { must } from '../../base/assert.ts'
+import { hex } from '../../base/bytes.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
+import type { CredentialRules } from '../../cluster/security/credentials.ts'
+import { accessPolicy } from '../../config/security/authorization.ts'
+import { listenerSecurity } from '../../config/security/listeners.ts'
+import { JWKS_URL, hasBearerIssuer } from '../../config/security/sasl.ts'
+import type { SettingReader } from '../../config/security/table.ts'
+import { sleep } from '../../flow/backoff.ts'
+import { Rounds } from '../../log/retention/rounds.ts'
+import type { Cancel } from '../../ports/clock.ts'
+import type { Hashing } from '../../ports/hashing.ts'
+import type { Audit } from '../../security/audit/audit-event.ts'
+import { principalName } from '../../security/identity.ts'
+import type {
+  Authenticator,
+  Exchange,
+  ExpiringIdentity,
+  Origin,
+  Rejected,
+  Verdict,
+} from '../../security/sasl/authenticator.ts'
+import { rejected } from '../../security/sasl/authenticator.ts'
+import type { BearerTokens } from '../../security/sasl/bearer-tokens.ts'
+import { DerivationQueue } from '../../security/sasl/derivation-queue.ts'
+import type { InitialCredential } from '../../security/sasl/initial-credentials.ts'
+import { LoginLog } from '../../security/sasl/login-log.ts'
+import { bearerExchange, plainExchange, scramExchange } from '../../security/sasl/mechanisms.ts'
+import { SCRAM_MECHANISMS, scramMechanism } from '../../security/sasl/scram.ts'
+import type { SessionHost } from '../../security/sasl/session.ts'
+import { SaslSession } from '../../security/sasl/session.ts'
+import type { BrokerPorts } from '../options.ts'
+import { DelegationTokens } from './delegation-tokens.ts'
+import { applyInitialCredentials, newDecoyKey } from './initial-users.ts'
+import { Users } from './users.ts'
+
+const NONCE_BYTES = 18
+const SEED_RETRY_MS = 500
+
+/** The dependencies of Authentication. */
+export interface AuthenticationDeps extends Pick<
+  BrokerPorts,
+  'clock' | 'crypto' | 'hashing' | 'telemetry' | 'readUrl'
+> {
+  readonly member: Pick<ClusterMember, 'image' | 'controller' | 'isController'>
+  readonly settings: SettingReader
+  readonly audit: Audit
+  readonly background: (name: string, work: Promise<void>) => void
+}
+
+/** Authenticates the clients of one broker. */
+export class Authentication implements Authenticator {
+  readonly hashing: Hashing
+  readonly tokens: DelegationTokens
+  readonly #deps: AuthenticationDeps
+  readonly #users: Users
+  readonly #log: LoginLog
+  readonly #queue = new DerivationQueue()
+  readonly #abort = new AbortController()
+  /** Both maps are keyed by listener name. */
+  readonly #hosts = new Map<string, SessionHost>()
+  readonly #issuers = new Map<string, Promise<BearerTokens | null>>()
+  #sweeper: Rounds | null = null
+  #cancelSeeding: Cancel = () => undefined
+
+  constructor(deps: AuthenticationDeps) {
+    const { member } = deps
+    const shared = { ...deps, queue: this.#queue, security: () => member.image().security }
+    this.#deps = deps
+    this.hashing = deps.hashing
+    this.#users = new Users(shared)
+    this.tokens = new DelegationTokens({ ...shared, controller: member.controller })
+    this.#log = new LoginLog(deps)
+    for (const { name, usesSasl } of listenerSecurity(deps.settings)) {
+      if (usesSasl) this.#hosts.set(name, this.#sessionHost(name))
+    }
+  }
+
+  /** Applies the initial credentials and starts the background work. Call it once registered. */
+  async start(initial: readonly InitialCredential[]): Promise<void> {
+    const { clock, settings, member, background } = this.#deps
+    await this.#seed(initial, null)
+    for (const [listener, { mechanisms }] of this.#hosts) {
+      const issuer = mechanisms.has('OAUTHBEARER') ? await this.#issuer(listener) : null
+      if (issuer !== null) background('load JWKS', issuer.keys.load())
+    }
+    if (!this.tokens.isEnabled) return
+    const everyMs = settings.number('delegation.token.expiry.check.interval.ms')
+    const schedule = { name: 'sweep tokens', everyMs, pauseMs: 0, background }
+    this.#sweeper = new Rounds(clock, schedule, async () => {
+      if (member.isController) await this.tokens.sweep()
+      return false
+    })
+    this.#sweeper.start()
+  }
+
+  async close(): Promise<void> {
+    this.#abort.abort()
+    this.#cancelSeeding()
+    this.#queue.close()
+    await this.#sweeper?.close()
+  }
+
+  /** Creates the session of a new connection. */
+  session(from: Origin): SaslSession {
+    return new SaslSession(must(this.#hosts.get(from.listener), 'The listener uses SASL'), from)
+  }
+
+  password(user: string, password: string, from: Origin): Promise<ExpiringIdentity | null> {
+    return this.#identify(from, 'PLAIN', () => this.#users.checkPassword(user, password, from.host))
+  }
+
+  bearer(token: string, from: Origin): Promise<ExpiringIdentity | null> {
+    return this.#identify(from, 'OAUTHBEARER', () => this.#checkBearer(token, from))
+  }
+
+  /** Returns the inputs that the controller needs to decide a credential change. */
+  credentialRules(): CredentialRules {
+    const { crypto, settings } = this.#deps
+    const enabled = [...this.#hosts.values()].flatMap(({ mechanisms }) => [...mechanisms.keys()])
+    const acceptsAll = enabled.length === 0 || enabled.includes('PLAIN')
+    return {
+      decoyKey: newDecoyKey(crypto),
+      superUsers: accessPolicy(settings).superUsers.map(principalName),
+      mechanisms: acceptsAll ? SCRAM_MECHANISMS.map(({ name }) => name) : enabled,
+    }
+  }
+
+  /** Retries in the background, because the controller refuses until all brokers are upgraded. */
+  async #seed(initial: readonly InitialCredential[], lastReason: string | null): Promise<void> {
+    const { clock, telemetry, background } = this.#deps
+    const reason = await applyInitialCredentials(this.#deps, initial)
+    if (reason === null || this.#abort.signal.aborted) return
+    if (reason !== lastReason) telemetry.log('warn', 'cannot apply initial credentials', { reason })
+    this.#cancelSeeding = clock.after(SEED_RETRY_MS, () =>
+      background('apply initial credentials', this.#seed(initial, reason)),
+    )
+  }
+
+  #sessionHost(listener: string): SessionHost {
+    const { clock, settings } = this.#deps
+    const enabled = settings.forListener(listener).list('sasl.enabled.mechanisms')
+    return {
+      clock,
+      mechanisms: new Map(enabled.map((name) => [name, (from) => this.#exchange(name, from)])),
+      lifetimeMsMax: (mechanism) =>
+        settings.forListener(listener, mechanism).number('connections.max.reauth.ms') || Infinity,
+      accepted: (...event) => this.#log.accepted(...event),
+      rejected: (...event) => this.#reject(...event),
+    }
+  }
+
+  #exchange(name: string, from: Origin): Exchange {
+    const { hashing, crypto } = this.#deps
+    if (name === 'OAUTHBEARER') return bearerExchange((token) => this.#checkBearer(token, from))
+    if (name === 'PLAIN') {
+      return plainExchange((user, password) => this.#users.checkPassword(user, password, from.host))
+    }
+    const mechanism = must(scramMechanism(name), 'The settings list only known mechanisms')
+    return scramExchange({
+      hashing,
+      mechanism,
+      nonce: () => hex(crypto.randomBytes(NONCE_BYTES)),
+      account: (user, isToken) =>
+        isToken
+          ? this.tokens.account(user, mechanism, from.host)
+          : this.#users.account(user, mechanism),
+    })
+  }
+
+  /** Reports only failures, because HTTP clients authenticate with every request. */
+  async #identify(
+    from: Origin,
+    mechanism: string,
+    check: () => Promise<Verdict>,
+  ): Promise<ExpiringIdentity | null> {
+    const startMs = this.#deps.clock.monotonicMs()
+    const verdict = await check()
+    if (verdict.kind === 'rejected') {
+      await this.#reject(from, mechanism, verdict, startMs)
+      return null
+    }
+    const { principal, tokenId, expiresAtMs } = verdict
+    return { host: from.host, listener: from.listener, principal, mechanism, tokenId, expiresAtMs }
+  }
+
+  /** The delay includes the check and its logging, so it also hides their duration. */
+  async #reject(
+    from: Origin,
+    mechanism: string,
+    failure: Rejected,
+    startMs: number,
+  ): Promise<void> {
+    const { clock, settings } = this.#deps
+    const endMs = startMs + settings.number('connection.failed.authentication.delay.ms')
+    const leftMs = endMs - clock.monotonicMs()
+    const delay = leftMs > 0 ? sleep(clock, leftMs) : null
+    this.#log.rejected(from, mechanism, failure)
+    await delay
+  }
+
+  async #checkBearer(token: string, { listener }: Origin): Promise<Verdict> {
+    const issuer = await this.#issuer(listener)
+    const remedy = `set ${JWKS_URL} and the expected issuer and audience`
+    return issuer?.check(token) ?? rejected(`no token issuer is trusted; ${remedy}`)
+  }
+
+  #issuer(listener: string): Promise<BearerTokens | null> {
+    const issuer = this.#issuers.get(listener) ?? this.#createIssuer(listener)
+    this.#issuers.set(listener, issuer)
+    return issuer
+  }
+
+  async #createIssuer(listener: string): Promise<BearerTokens | null> {
+    const { clock, telemetry, readUrl } = this.#deps
+    const settings = this.#deps.settings.forListener(listener, 'OAUTHBEARER')
+    if (readUrl === undefined || !hasBearerIssuer(settings)) return null
+    const { BearerTokens } = await import('../../security/sasl/bearer-tokens.ts')
+    const rules = {
+      issuer: settings.text('sasl.oauthbearer.expected.issuer') ?? '',
+      audiences: settings.list('sasl.oauthbearer.expected.audience'),
+      clockSkewSeconds: settings.number('sasl.oauthbearer.clock.skew.seconds'),
+      subjectClaim: settings.text('sasl.oauthbearer.sub.claim.name') ?? '',
+    }
+    return new BearerTokens(rules, {
+      clock,
+      telemetry,
+      read: () => readUrl(settings.text(JWKS_URL) ?? '', this.#abort.signal),
+      refreshMs: settings.number('sasl.oauthbearer.jwks.endpoint.refresh.ms'),
+    })
+  }
+}

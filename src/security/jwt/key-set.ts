@@ -1,0 +1,76 @@
+// A broker's cache of an issuer's public keys (JWKS, RFC 7517). It reloads when the keys are stale
+// or a token names an unknown key. Loads are rate-limited, so clients cannot flood the issuer. The
+// last good keys stay in use while the issuer is unavailable.
+import { createLocalJWKSet, errors, type CompactVerifyGetKey, type JSONWebKeySet } from 'jose'
+import { OperatingError } from '../../base/errors.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+
+const LOAD_INTERVAL_MS_MIN = 5000
+
+/** The dependencies of a key set. */
+export interface KeySetDeps {
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly telemetry: Pick<Telemetry, 'log'>
+  /** Returns the document in bounded time. Throws an OperatingError that holds no secret. */
+  readonly read: () => Promise<string>
+  readonly refreshMs: number
+}
+
+/** Finds the verification keys of tokens. */
+export class KeySet {
+  readonly #deps: KeySetDeps
+  #keys: CompactVerifyGetKey | null = null
+  #loading: Promise<void> | null = null
+  #attemptedAtMs = -Infinity
+  #loadedAtMs = -Infinity
+  #problem: string | null = null
+
+  constructor(deps: KeySetDeps) {
+    this.#deps = deps
+  }
+
+  /** Returns a token's key. Throws `retry` if the key is not cached and the last load failed. */
+  readonly find: CompactVerifyGetKey = async (header, token) => {
+    const { clock, refreshMs } = this.#deps
+    if (clock.monotonicMs() - this.#loadedAtMs >= refreshMs) {
+      const loading = this.load()
+      // During an outage, clients with cached keys must not wait for each timeout.
+      if (this.#problem === null) await loading
+    }
+    try {
+      if (this.#keys !== null) return await this.#keys(header, token)
+    } catch (error) {
+      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error
+    }
+    await this.load()
+    if (this.#keys !== null && this.#problem === null) return this.#keys(header, token)
+    throw new OperatingError(
+      'retry',
+      "Cannot fetch the keys of the token's issuer: try again later",
+    )
+  }
+
+  /** Loads the keys unless the last attempt was recent. It logs a failure and never rejects. */
+  load(): Promise<void> {
+    if (this.#deps.clock.monotonicMs() - this.#attemptedAtMs >= LOAD_INTERVAL_MS_MIN) {
+      this.#loading ??= this.#load().finally(() => (this.#loading = null))
+    }
+    return this.#loading ?? Promise.resolve()
+  }
+
+  async #load(): Promise<void> {
+    const { clock, telemetry, read } = this.#deps
+    try {
+      this.#keys = createLocalJWKSet(JSON.parse(await read()) as JSONWebKeySet)
+      this.#loadedAtMs = clock.monotonicMs()
+      this.#problem = null
+    } catch (error) {
+      const reason = error instanceof OperatingError ? error.message : 'The document is not a JWKS'
+      const advice = 'check sasl.oauthbearer.jwks.endpoint.url'
+      if (reason !== this.#problem) telemetry.log('warn', 'cannot load JWKS', { reason, advice })
+      this.#problem = reason
+    }
+    this.#attemptedAtMs = clock.monotonicMs()
+  }
+}

@@ -1,0 +1,64 @@
+// Reports authentication attempts as metrics, audit events and log lines. Unauthenticated clients
+// control the number of failures, so the log gets each distinct failure once a minute, up to a limit.
+import type { Clock } from '../../ports/clock.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import type { Audit } from '../audit/audit-event.ts'
+import type { Identity } from '../identity.ts'
+import { anonymousIdentity } from '../identity.ts'
+import type { Origin, Rejected } from './authenticator.ts'
+
+const WINDOW_MS = 60_000
+const LINES_PER_WINDOW_MAX = 60
+const ACTION = 'Authenticate'
+
+/** The dependencies of a LoginLog. */
+export interface LoginLogDeps {
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly telemetry: Pick<Telemetry, 'log' | 'counter'>
+  readonly audit: Audit
+}
+
+/** Records the attempts on all listeners. */
+export class LoginLog {
+  readonly #deps: LoginLogDeps
+  readonly #logged = new Set<string>()
+  #windowStartMs = -Infinity
+
+  constructor(deps: LoginLogDeps) {
+    this.#deps = deps
+  }
+
+  accepted(identity: Identity, isReauthentication: boolean): void {
+    this.#count(identity, isReauthentication ? 'reauthenticated' : 'authenticated')
+    this.#deps.audit.record({ identity, action: ACTION, resource: null, outcome: 'allowed' })
+  }
+
+  /** `mechanism` becomes a metric label, so it must not be a client's text. */
+  rejected(from: Origin, mechanism: string, { reason, principal }: Rejected): void {
+    const { clock, telemetry, audit } = this.#deps
+    const identity = { ...anonymousIdentity(from), mechanism }
+    this.#count(identity, 'failed')
+    audit.record({
+      identity,
+      action: ACTION,
+      resource: principal,
+      outcome: 'refused',
+      detail: reason,
+    })
+    if (clock.monotonicMs() - this.#windowStartMs >= WINDOW_MS) {
+      this.#windowStartMs = clock.monotonicMs()
+      this.#logged.clear()
+    }
+    const fields = { listener: from.listener, host: from.host, mechanism, principal }
+    const key = JSON.stringify([fields, reason.replace(/\d+/g, '')])
+    if (this.#logged.has(key) || this.#logged.size >= LINES_PER_WINDOW_MAX) return
+    this.#logged.add(key)
+    telemetry.log('warn', 'authentication failed', { ...fields, reason })
+  }
+
+  #count({ listener, mechanism }: Identity, outcome: string): void {
+    const help = 'Authentication attempts by outcome.'
+    const labels = { listener, mechanism, outcome }
+    this.#deps.telemetry.counter('stratalog_authentications_total', help, labels).value++
+  }
+}
