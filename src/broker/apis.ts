@@ -2,7 +2,7 @@
 // so a handler must fully implement every version that it declares. To add an API, export a
 // `defineApi` result from handlers/NN-name.ts and list it here.
 //
-// Admin APIs for absent features (ACLs, quotas, transactions) have handlers too. An unlisted API
+// Admin APIs for absent features, such as transactions, have handlers too. An unlisted API
 // closes the connection, which looks like a broker failure to tools that skip ApiVersions.
 import { listOffsetsApi } from './handlers/02-list-offsets.ts'
 import { metadataApi } from './handlers/03-metadata.ts'
@@ -60,10 +60,11 @@ import { describeRolesApi } from './handlers/1002-describe-roles.ts'
 import { alterRolesApi } from './handlers/1003-alter-roles.ts'
 import { produceApi } from './kafka/produce-path.ts'
 import { fetchApi } from './kafka/fetch/fetch-path.ts'
+import type { DeclaredApi } from './handlers/shared/access-rule.ts'
 import type { Api, ApiDeps } from './handlers/shared/api.ts'
-import type { ApiRange, ServedApi } from './kafka/dispatch.ts'
+import type { ServedApi } from './kafka/dispatch.ts'
 
-const APIS: readonly (Api | ApiRange)[] = [
+const APIS: readonly (Api | DeclaredApi)[] = [
   produceApi,
   fetchApi,
   listOffsetsApi,

@@ -42,6 +42,7 @@ import { encodeEntry } from './records.ts'
 import type { Acl, AclFilter, RoleChange } from '../security/acl/acl.ts'
 import type { DeletedAcls } from './security/acls.ts'
 import { alterRoles, createAcls, deleteAcls } from './security/acls.ts'
+import { withoutLockout } from './security/lockout.ts'
 import type { QuotaChange } from './security/quotas.ts'
 import { alterQuotas } from './security/quotas.ts'
 import type { CredentialRules, SeedCredential } from './security/credentials.ts'
@@ -313,9 +314,10 @@ export class Controller implements ControllerApi {
   }
 
   #decideSecurity<Result>(decide: (image: ClusterImage) => Decision<Result>): Promise<Result> {
-    return this.#decide((image) =>
-      withSecurityLevel(image, decide(image), this.#policy.cluster().finalizesFeatures),
-    )
+    return this.#decide((image) => {
+      const decision = withoutLockout(image.security, decide(image), this.#policy.administration())
+      return withSecurityLevel(image, decision, this.#policy.cluster().finalizesFeatures)
+    })
   }
 
   async #decide<Result>(decide: (image: ClusterImage) => Decision<Result>): Promise<Result> {

@@ -1,6 +1,7 @@
 // Types and helpers shared by the controller's decisions. A decision is a pure function from a
 // request and an image to log entries and a result. A ControllerPolicy interprets settings, so the
 // metadata code does not depend on any setting name.
+import type { AccessPolicy } from '../security/acl/authorizer.ts'
 import { applyEntry } from './image-apply.ts'
 import type { ClusterImage, ConfigMap } from './image.ts'
 import type { MetadataRecord, Quorum } from './records.ts'
@@ -29,6 +30,7 @@ export interface ControllerPolicy {
   newTopicId(): string
   /** The current cluster-wide settings. */
   cluster(): ClusterRules
+  administration(): AdministrationRules
   /** Whether a topic takes the durability of its acknowledgements from this broker setting. */
   inheritsAckFrom(configs: ConfigMap, brokerSetting: string): boolean
   /**
@@ -56,6 +58,17 @@ export interface ClusterRules {
   readonly balancesLeaders: boolean
   readonly leaderCheckIntervalMs: number
   readonly finalizesFeatures: boolean
+}
+
+/** The broker settings that decide who can log in and administer the cluster. */
+export interface AdministrationRules {
+  readonly policy: AccessPolicy
+  /** A listener accepts clients without authentication. */
+  readonly admitsAnonymous: boolean
+  /** A listener accepts certificates or OAuth tokens, whose users the cluster does not store. */
+  readonly admitsExternal: boolean
+  /** The SCRAM mechanisms whose stored credentials a listener accepts. */
+  readonly mechanisms: readonly string[]
 }
 
 /** The topic settings that govern epochs and copysets. */

@@ -8,6 +8,7 @@ import { ClusterImage } from '../../src/cluster/image.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
 import { decodeEntry } from '../../src/cluster/records.ts'
 import { setFenced, registerBroker } from '../../src/cluster/decide/brokers.ts'
+import { NO_POLICY } from '../../src/security/acl/authorizer.ts'
 
 /** A deterministic UUID derived from `n`. */
 export const uuid = (n: number): string =>
@@ -26,6 +27,12 @@ export const testPolicy = (defaults = { partitions: 3, replicas: 1 }): Controlle
       balancesLeaders: true,
       leaderCheckIntervalMs: 300_000,
       finalizesFeatures: true,
+    }),
+    administration: () => ({
+      policy: NO_POLICY,
+      admitsAnonymous: true,
+      admitsExternal: false,
+      mechanisms: [],
     }),
     inheritsAckFrom: () => false,
     validateTopicConfig: (configs) => {

@@ -19,6 +19,7 @@ import { writeResponseFrame } from '../../wire/frame.ts'
 import { serve } from '../kafka/dispatch.ts'
 import type { RequestContext } from './shared/handler.ts'
 import type { Api } from './shared/api.ts'
+import { unrestricted } from './shared/access-rule.ts'
 
 const RANGE = { key: 18, minVersion: 0, maxVersion: 4 }
 
@@ -73,6 +74,7 @@ export const apiVersions = (
 /** The ApiVersions API. Unlike other APIs, it also responds to newer versions [V1]. */
 export const apiVersionsApi: Api = {
   ...RANGE,
+  access: unrestricted('Clients need it before they authenticate'),
   bind({ image }, apis) {
     const served = apis.map(({ key, minVersion, maxVersion }) => ({
       apiKey: key,

@@ -1,8 +1,6 @@
 // The Produce request path. It parses a request in place and appends every batch before the next
 // request is read. The response is sent once all partitions satisfy `acks`. Single-partition
 // requests, the common case, use a pooled response slot and build no result lists.
-//
-// A request needs Write on each topic, and on its transactional id if it has one.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -18,7 +16,7 @@ import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/prod
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
-import type { ApiRange } from './dispatch.ts'
+import { perResource, type DeclaredApi } from '../handlers/shared/access-rule.ts'
 import { FirstBatches } from './first-batches.ts'
 import { leaderEndpoints, type Reach } from './leader-endpoints.ts'
 
@@ -26,7 +24,12 @@ import { leaderEndpoints, type Reach } from './leader-endpoints.ts'
  * The Produce API. It is advertised from version 0 because older librdkafka otherwise disables
  * compression (KAFKA-18659).
  */
-export const produceApi: ApiRange = { key: 0, minVersion: 0, maxVersion: 13 }
+export const produceApi: DeclaredApi = {
+  key: 0,
+  minVersion: 0,
+  maxVersion: 13,
+  access: perResource('Write on each topic, and on the transactional id'),
+}
 /** Oldest Produce version that the broker accepts. */
 export const FIRST_PRODUCE_VERSION = 3
 

@@ -5,6 +5,7 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import type { ResolvedSetting, Settings } from '../../config/settings.ts'
 import { brokerConfigFault, listDefault } from '../../config/settings.ts'
 import { storedNoEffectWarnings } from '../../config/no-effect.ts'
+import { administrationRules } from '../../config/security/authorization.ts'
 import { SettingTypeCode } from '../../config/setting.ts'
 import { topicSetting } from '../../config/topic-settings.ts'
 import { quorumFault } from '../../config/topic-values.ts'
@@ -86,6 +87,7 @@ export const controllerPolicy = (
     leaderCheckIntervalMs: settings.broker.leaderCheckIntervalMs,
     finalizesFeatures: settings.broker.finalizesFeatures,
   }),
+  administration: () => administrationRules(settings.read),
   inheritsAckFrom: (configs, brokerSetting) =>
     !configs.has('ack.after') &&
     (topicSetting('ack.after')?.synonyms ?? []).some(({ name }) => name === brokerSetting),

@@ -69,7 +69,9 @@ async function orUnreachable<Result>(work: Promise<Result>): Promise<Result | nu
 
 /** Reads the metadata from the first reachable broker. */
 export async function clusterMetadata(client: Client): Promise<ClusterMetadata> {
-  const { metadata, topics } = await client.callAny(describeReplicas, { includeMetadata: true })
+  const response = await client.callAny(describeReplicas, { includeMetadata: true })
+  check(response.errorCode, 'Cannot describe the cluster', response.errorMessage)
+  const { metadata, topics } = response
   return {
     image: imageOf(decodeEntry(metadata), { index: 0, term: 0 }),
     topics: new Map(topics.map((topic) => [topic.topicId, topic])),
@@ -84,6 +86,7 @@ async function reportsOf(client: Client, ids: readonly number[]): Promise<Report
         client.node(id).then((broker) => broker.call(describeReplicas, {})),
       )
       if (response === null) return
+      check(response.errorCode, `Cannot describe broker ${id}`, response.errorMessage)
       reports.set(
         id,
         new Map(response.replicas.map((one) => [replicaKey(one.topicId, one.index), one])),

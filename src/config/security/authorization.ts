@@ -1,8 +1,11 @@
 // The settings of authorization. They are static, so the right to alter settings cannot be used to
 // gain other rights. All brokers of a cluster need the same values.
+import type { AdministrationRules } from '../../cluster/decision.ts'
 import type { AccessPolicy } from '../../security/acl/authorizer.ts'
 import { rowsOf } from '../setting.ts'
+import { listenerSecurity } from './listeners.ts'
 import type { SettingReader, SettingTable } from './table.ts'
+import { clientAuthOf } from './tls.ts'
 
 const AUTHORIZER = 'authorizer.class.name'
 const SUPER_USERS = 'super.users'
@@ -27,11 +30,13 @@ const principalsOf = (text: string): string[] =>
     .map((item) => item.trim())
     .filter((item) => item !== '')
 
-function checkSuperUsers(text: string): string | null {
+/** Earlier versions ignored `super.users`, so it is validated only if it takes effect. */
+function conflict(read: SettingReader): string | null {
+  const { isEnabled, superUsers } = accessPolicy(read)
   const isUser = (item: string): boolean => /^User:(?!\*$)./.test(item) && !/[,\s]User:/.test(item)
-  return principalsOf(text).every(isUser)
+  return !isEnabled || superUsers.every(isUser)
     ? null
-    : 'it must list single users separated by semicolons, such as User:alice;User:bob'
+    : `${SUPER_USERS} must list single users separated by semicolons, such as User:alice;User:bob`
 }
 
 /** Returns the authorization settings. */
@@ -41,15 +46,34 @@ export const accessPolicy = (read: SettingReader): AccessPolicy => ({
   allowsIfNoAcl: read.boolean(ALLOW_EVERYONE),
 })
 
+/** Returns the policy, and the ways in which the Kafka listeners let clients log in. */
+export function administrationRules(read: SettingReader): AdministrationRules {
+  const listeners = listenerSecurity(read)
+  const sasl = listeners
+    .filter(({ usesSasl }) => usesSasl)
+    .flatMap(({ name }) => read.forListener(name).list('sasl.enabled.mechanisms'))
+  const clientAuth = listeners
+    .filter(({ usesSasl }) => !usesSasl)
+    .map(({ name, usesTls }) => (usesTls ? clientAuthOf(read.forListener(name), true) : 'none'))
+  return {
+    policy: accessPolicy(read),
+    admitsAnonymous: clientAuth.some((mode) => mode !== 'required'),
+    admitsExternal: clientAuth.some((mode) => mode !== 'none') || sasl.includes('OAUTHBEARER'),
+    // PLAIN verifies a password against either credential.
+    mechanisms: ['SCRAM-SHA-256', 'SCRAM-SHA-512'].filter(
+      (name) => sasl.includes(name) || sasl.includes('PLAIN'),
+    ),
+  }
+}
+
 /** The settings of authorization. */
 export const AUTHORIZATION_TABLE: SettingTable = {
+  conflict,
   settings: [
     rowsOf('string')(AUTHORIZER, '', 'StandardAuthorizer enforces ACLs. Empty allows everything.', {
       check: checkClass,
     }),
-    rowsOf('string')(SUPER_USERS, '', 'Principals that bypass all ACLs, separated by semicolons.', {
-      check: checkSuperUsers,
-    }),
+    rowsOf('string')(SUPER_USERS, '', 'Principals that bypass all ACLs, separated by semicolons.'),
     rowsOf('boolean')(
       ALLOW_EVERYONE,
       'false',

@@ -39,7 +39,7 @@ function storeOf(read: SettingReader, store: string, inline: string): TlsStore |
 }
 
 /** Only SSL listeners inherit the unprefixed setting (KIP-684). */
-function clientAuthOf(read: SettingReader, inherits: boolean): string {
+export function clientAuthOf(read: SettingReader, inherits: boolean): string {
   const name = read.nameOf(CLIENT_AUTH)
   if (!inherits && name === CLIENT_AUTH) return 'none'
   const value = (read.text(CLIENT_AUTH) ?? '').trim().toLowerCase()

@@ -82,7 +82,7 @@ export class DenialLog {
     const fix =
       deny === null
         ? grantCommand(principal, attempt)
-        : `a grant cannot override the ACL "${aclText(deny)}"; remove it with stratalog acl revoke`
+        : `a grant cannot override the ACL "${aclText(deny)}"; remove it with stratalog acl delete`
     telemetry.log('warn', 'access denied', { principal, host, action, operation, resource, fix })
   }
 

@@ -2,11 +2,17 @@
 // sees a refused request. An API with a result per resource checks `context.access` in its handler.
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'
 import type { Access, Denial } from '../../../security/acl/guard.ts'
+import type { ApiRange } from '../../kafka/dispatch.ts'
 
 /** The rights that an API requires. */
 export interface AccessRule<Request, Response> {
   /** Returns the response to a refused request, or null to run the handler. */
   readonly refuse: (request: Request, access: Access) => Response | null
+}
+
+/** An API with its rule. The list of served APIs accepts nothing less. */
+export interface DeclaredApi extends ApiRange {
+  readonly access: AccessRule<never, unknown>
 }
 
 /** A rule that refuses no request as a whole. */

@@ -18,7 +18,7 @@ import type { Partitions } from '../../partitions/partitions.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'
 import type { Authentication } from '../../security/authentication.ts'
-import type { AccessRule } from './access-rule.ts'
+import type { AccessRule, DeclaredApi } from './access-rule.ts'
 import type { Handler } from './handler.ts'
 
 /** The broker components available to handlers. */
@@ -50,7 +50,7 @@ export interface ApiDeps {
 }
 
 /** A Kafka API that is not yet bound to a broker. */
-export interface Api extends ApiRange {
+export interface Api extends DeclaredApi {
   /** Creates the handler for one broker. `apis` lists every advertised API. */
   bind(deps: ApiDeps, apis: readonly ApiRange[]): ServedApi
 }
@@ -58,7 +58,7 @@ export interface Api extends ApiRange {
 interface ApiDefinition<Request, Response> extends ApiRange {
   readonly request: Schema<Request>
   readonly response: Schema<Response>
-  readonly access?: NoInfer<AccessRule<Request, Input<Response>>>
+  readonly access: NoInfer<AccessRule<Request, Input<Response>>>
   /** Creates the handler. Called once per broker. */
   readonly handler: (deps: ApiDeps) => Handler<Request, Input<Response>>
 }
@@ -71,8 +71,8 @@ export function defineApi<Request, Response>(definition: ApiDefinition<Request, 
     const handle = handler(deps)
     return serve(range, request, response, (body, context) => {
       const access = deps.guard.access(context.identity, action)
-      return rule?.refuse(body, access) ?? handle(body, { ...context, access })
+      return rule.refuse(body, access) ?? handle(body, { ...context, access })
     })
   }
-  return { ...range, bind }
+  return { ...range, access: rule, bind }
 }

@@ -17,10 +17,15 @@ import { FIRST_TOPIC_ID, FetchTask, type FetchTaskDeps } from './fetch-task.ts'
 import type { PartitionFetch } from './fetch-part.ts'
 import { leaderEndpoints, type Reach } from '../leader-endpoints.ts'
 import type { ResponseSlot } from '../response-queue.ts'
-import type { ApiRange } from '../dispatch.ts'
+import { perResource, type DeclaredApi } from '../../handlers/shared/access-rule.ts'
 
 /** The Fetch API. */
-export const fetchApi: ApiRange = { key: 1, minVersion: 4, maxVersion: 18 }
+export const fetchApi: DeclaredApi = {
+  key: 1,
+  minVersion: 4,
+  maxVersion: 18,
+  access: perResource('Read on each topic; with a replica id, ClusterAction on the cluster'),
+}
 
 /** Last version whose clients do not understand KAFKA_STORAGE_ERROR [F20]. */
 const LAST_WITHOUT_STORAGE_ERROR = 5
