@@ -55,7 +55,8 @@ async function echo(from: PeerNetwork, to: PeerNetwork, size = 1): Promise<void>
 const closed = (socket: net.Socket): Promise<unknown> =>
   new Promise((resolve) => socket.on('error', resolve).on('close', resolve).resume())
 
-for (const network of [createNetwork(), await secured('broker')]) {
+const isDeno = 'Deno' in globalThis
+for (const network of [createNetwork(), ...(isDeno ? [] : [await secured('broker')])]) {
   const [one, two] = [await start(network), await start(network)]
   await echo(one, two)
   await Promise.all([3_000_000, 10, 1_000_000, 70_000, 1].map((size) => echo(one, two, size)))
@@ -72,24 +73,28 @@ for (let round = 0; round < 3; round++) {
   await listener.close()
 }
 
-const good = await start(await secured('broker'))
-const foreign = await start(await secured('foreign'))
-const plain = await start(createNetwork())
-await assert.rejects(echo(foreign, good), /internal\.tls/)
-await assert.rejects(echo(plain, good), /internal\.tls/)
-await assert.rejects(echo(good, plain))
-await assert.rejects(echo(good, foreign), { kind: 'refused' })
-await assert.rejects(echo(good, await start(await secured('misnamed'))), { kind: 'refused' })
-assert.match(rejections.join(), /same CA/)
+async function checkRejections(): Promise<void> {
+  const good = await start(await secured('broker'))
+  const foreign = await start(await secured('foreign'))
+  const plain = await start(createNetwork())
+  await assert.rejects(echo(foreign, good), /internal\.tls/)
+  await assert.rejects(echo(plain, good), /internal\.tls/)
+  await assert.rejects(echo(good, plain))
+  await assert.rejects(echo(good, foreign), { kind: 'refused' })
+  await assert.rejects(echo(good, await start(await secured('misnamed'))), { kind: 'refused' })
+  assert.match(rejections.join(), /same CA/)
 
-// A client without a certificate never reaches the handler, and an idle one is dropped.
-const bare = await (
-  await secured('broker')
-).listen({ host: '127.0.0.1', port: 0 }, () => assert.fail())
-const address = { host: bare.host, port: bare.port }
-await closed(tls.connect({ ...address, ca: read('ca.crt') }))
-await closed(net.connect(address))
+  // A client without a certificate never reaches the handler, and an idle one is dropped.
+  const bare = await (
+    await secured('broker')
+  ).listen({ host: '127.0.0.1', port: 0 }, () => assert.fail())
+  const address = { host: bare.host, port: bare.port }
+  await closed(tls.connect({ ...address, ca: read('ca.crt') }))
+  await closed(net.connect(address))
+  await bare.close()
+}
 
-await Promise.all([bare, ...started].map((each) => each.close()))
+await (isDeno ? assert.rejects(secured('broker'), /Deno cannot verify/) : checkRejections())
+await Promise.all(started.map((each) => each.close()))
 certificates.close()
 process.stdout.write('ok\n')

@@ -27,6 +27,8 @@ export async function serveHttps(
     plaintextResponse: PLAINTEXT_RESPONSE,
     secured: (socket, certificate) => {
       certificates.set(socket, certificate)
+      // Bun's node:http has no timeouts for a connection that it did not accept.
+      if ('Bun' in globalThis) socket.setTimeout(limits.idleMs, () => socket.destroy())
       if (http.connections.size < limits.connectionsMax) http.server.emit('connection', socket)
       else socket.destroy()
     },

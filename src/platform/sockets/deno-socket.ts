@@ -29,8 +29,9 @@ interface TcpConn {
   write(bytes: Uint8Array): Promise<number>
   close(): void
   closeWrite(): Promise<void>
-  setNoDelay(on: boolean): void
-  setKeepAlive(on: boolean): void
+  /** TLS connections lack these two. */
+  setNoDelay?(on: boolean): void
+  setKeepAlive?(on: boolean): void
 }
 
 /** The subset of Deno.Listener used here. */
@@ -40,7 +41,17 @@ interface TcpListener {
   close(): void
 }
 
+/** PEM texts. Deno trusts `caCerts` in addition to its own CAs. */
+interface TlsOptions {
+  readonly caCerts: readonly string[]
+  readonly cert?: string
+  readonly key?: string
+}
+
 interface DenoNet {
+  connectTls(
+    options: TlsOptions & { readonly hostname: string; readonly port: number },
+  ): Promise<TcpConn & { handshake(): Promise<unknown> }>
   listen(options: { readonly hostname: string; readonly port: number }): TcpListener
   connect(options: { readonly hostname: string; readonly port: number }): Promise<TcpConn>
 }
@@ -94,6 +105,31 @@ export const denoConnect = async (address: Address, open: Accept): Promise<Conne
   return connection
 }
 
+/** Opens a TLS connection. Throws the runtime's error. */
+export const denoConnectTls = async (
+  { host, ...options }: Address & TlsOptions,
+  open: Accept,
+  signal?: AbortSignal,
+): Promise<Connection> => {
+  const conn = await deno().connectTls({ hostname: host, ...options })
+  const { promise, resolve, reject } = Promise.withResolvers()
+  const onAbort = (): void => reject(signal?.reason)
+  signal?.addEventListener('abort', onAbort)
+  try {
+    signal?.throwIfAborted()
+    conn.handshake().then(resolve, reject)
+    await promise
+  } catch (error) {
+    conn.close()
+    throw error
+  } finally {
+    signal?.removeEventListener('abort', onAbort)
+  }
+  const connection = new DenoConnection(conn)
+  connection.open(open)
+  return connection
+}
+
 interface Queued {
   readonly bytes: Uint8Array
   readonly written: (() => void) | undefined
@@ -124,8 +160,8 @@ class DenoConnection implements Connection {
 
   /** Obtains the handler from `accept` and starts reading. */
   open(accept: Accept): void {
-    this.#conn.setNoDelay(true)
-    this.#conn.setKeepAlive(true)
+    this.#conn.setNoDelay?.(true)
+    this.#conn.setKeepAlive?.(true)
     this.#handler = accept(this)
     void this.#readLoop()
   }

@@ -1,22 +1,51 @@
 // The client side of TLS. It always verifies the server's certificate and host name. A failure that
 // a retry cannot fix is `refused`, and its message names the remedy.
+import { X509Certificate, createPrivateKey } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as tls from 'node:tls'
 import { OperatingError, UsageError } from '../../base/errors.ts'
-import type { ClientTls, Network } from '../../ports/network.ts'
-import { errnoOf } from '../disk-error.ts'
+import type { Address, ClientTls, Network } from '../../ports/network.ts'
 import { connectError } from '../network-error.ts'
+import { denoConnectTls } from '../sockets/deno-socket.ts'
 import { openTls, whenConnected } from '../sockets/node-socket.ts'
 import { clientFault } from './faults.ts'
 
+function failureOf({ host, port }: Address, error: unknown, advice?: string): OperatingError {
+  const plain = connectError(host, port, error)
+  const fault = clientFault(error)
+  if (fault === undefined) return plain
+  return new OperatingError('refused', `${plain.message}; ${advice ?? fault}`, error)
+}
+
+/** Returns the client's certificate with its decrypted key. Throws UsageError. */
+function ownCertificate({ cert, key, passphrase }: ClientTls): Pick<ClientTls, 'cert' | 'key'> {
+  if (cert === undefined && key === undefined) return {}
+  try {
+    const parsed = createPrivateKey({ key: key ?? '', ...(passphrase && { passphrase }) })
+    if (cert !== undefined && new X509Certificate(cert).checkPrivateKey(parsed)) {
+      return { cert, key: String(parsed.export({ type: 'pkcs8', format: 'pem' })) }
+    }
+  } catch {
+    // The runtimes' messages do not say which file is wrong.
+  }
+  throw new UsageError('Cannot use the client certificate: it needs its own key, both in PEM')
+}
+
 /** Returns a `connect` that uses TLS. Throws UsageError if the credentials are unusable. */
 export function tlsConnector(credentials: ClientTls): Network['connect'] {
-  try {
-    tls.createSecureContext(credentials)
-  } catch (cause) {
-    throw new UsageError(`Cannot use the client certificate and its key: ${errnoOf(cause)}`)
+  const { ca } = credentials
+  const own = ownCertificate(credentials)
+  // Runtimes fall back to their own CAs if the text is empty.
+  if (ca?.includes('-----BEGIN CERTIFICATE-----') === false) {
+    throw new UsageError('The CA file must hold a PEM certificate')
   }
-  return connectorOf(() => ({ ...credentials, minVersion: 'TLSv1.2' }))
+  if (!('Deno' in globalThis)) return connectorOf(() => ({ ...own, ca, minVersion: 'TLSv1.2' }))
+  // Deno's node:tls does not check the signature of an X.509 version 1 certificate.
+  const options = { ...own, caCerts: ca === undefined ? [] : [ca] }
+  return (address, open, signal) =>
+    denoConnectTls({ ...address, ...options }, open, signal).catch((error: unknown) => {
+      throw failureOf(address, error)
+    })
 }
 
 /** Returns a `connect` that calls `context` for each connection. `advice` replaces all remedies. */
@@ -29,12 +58,7 @@ export function connectorOf(
       ...{ ...context(), host, port, rejectUnauthorized: true },
       ...(isIP(host) === 0 && { servername: host }),
     })
-    const failure = (error: unknown): OperatingError => {
-      const plain = connectError(host, port, error)
-      const fault = clientFault(error)
-      if (fault === undefined) return plain
-      return new OperatingError('refused', `${plain.message}; ${advice ?? fault}`, error)
-    }
+    const failure = (error: unknown): Error => failureOf({ host, port }, error, advice)
     const wait = { event: 'secureConnect', signal, failure }
     return whenConnected(socket, wait, () => openTls(socket, open))
   }

@@ -47,6 +47,13 @@ export function contextOptions(
   options: ServerTls,
   { chain, key, trusted }: Credentials,
 ): tls.SecureContextOptions {
+  // Deno resumes sessions across all listeners and reports each as verified, even a rejected one.
+  if (options.clients !== undefined && 'Deno' in globalThis) {
+    throw new UsageError(
+      `Deno cannot verify client certificates, as listener ${options.listener} requires: use ` +
+        'Node or Bun, or authenticate clients with SASL and brokers with cluster.key.file',
+    )
+  }
   const context = {
     ...protocolOptions(options),
     cert: chain.map(String).join('\n'),

@@ -5,18 +5,21 @@ import { errnoOf } from '../disk-error.ts'
 
 type Explanations = readonly (readonly [RegExp, string])[]
 
-const UNTRUSTED = /UNABLE_TO_|SELF_SIGNED|CERT_|INVALID_CA|UnknownIssuer/
+const UNTRUSTED = /UNABLE_TO_|SELF_SIGNED|CERT_|INVALID_CA|UNSPECIFIED|invalid peer certificate/
 
 const ON_SERVER: Explanations = [
   [
-    /DID_NOT_RETURN_A_CERT|NO_CERTIFICATE|no certificates/,
+    /DID_NOT_RETURN_A_CERT|NO_CERTIFICATE/,
     'The client sent no certificate: give it one from a CA in the truststore',
   ],
   [
     /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/,
     "The client's certificate has expired or is not valid yet: renew it, or correct the clock",
   ],
-  [/INVALID_PURPOSE/, "The client's certificate is not for clients: reissue it with clientAuth"],
+  [
+    /INVALID_PURPOSE|KEY_USAGE/,
+    "The client's certificate is not for clients: reissue it with clientAuth",
+  ],
   [UNTRUSTED, "The client's certificate is not trusted: add its CA to the truststore"],
   [
     /UNSUPPORTED_PROTOCOL|NO_SHARED|VERSION_TOO_LOW|incompatible/,
@@ -31,14 +34,17 @@ const ON_SERVER: Explanations = [
 ]
 
 const ON_CLIENT: Explanations = [
-  [/ALTNAME/, "the server's certificate does not name this host; dial a name that it lists"],
   [
-    /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/,
+    /ALTNAME|not valid for name/,
+    "the server's certificate does not name this host; dial a name that it lists",
+  ],
+  [
+    /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID|certificate expired|not valid yet/,
     "the server's certificate has expired or is not valid yet; renew it, or correct the clock",
   ],
   [UNTRUSTED, "the server's certificate is not trusted; give the client its CA"],
-  [/WRONG_VERSION_NUMBER|PACKET_LENGTH/, 'this port does not use TLS'],
-  [/ERR_SSL|ERR_TLS/, 'the server refused the TLS handshake; its log has the reason'],
+  [/WRONG_VERSION_NUMBER|PACKET_LENGTH|corrupt message/, 'this port does not use TLS'],
+  [/ERR_SSL|ERR_TLS|fatal alert/, 'the server refused the TLS handshake; its log has the reason'],
 ]
 
 function explain(explanations: Explanations, error: unknown): string | undefined {

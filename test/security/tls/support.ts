@@ -1,0 +1,75 @@
+// Issues test certificates into a temporary folder, and talks to TLS listeners on loopback.
+import { X509Certificate, createPrivateKey } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Certificate } from 'pkijs'
+import type { CertificateRequest, KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
+import { issueCertificate } from '../../../src/cli/secure/certificates.ts'
+
+export const HOST = '127.0.0.1'
+export const DAY_MS = 86_400_000
+
+/** Issues a certificate for loopback that is valid now. Without an issuer, it is a CA. */
+export function issue(
+  commonName: string,
+  issuer: KeyedCertificate | null,
+  overrides: Partial<CertificateRequest> = {},
+): Promise<KeyedCertificate> {
+  const validity = { notBeforeMs: Date.now() - 2 * DAY_MS, notAfterMs: Date.now() + 365 * DAY_MS }
+  return issueCertificate(
+    { commonName, hosts: [HOST, 'localhost'], ...validity, ...overrides },
+    issuer,
+  )
+}
+
+/** Returns an X.509 version 1 certificate for localhost that names `ca` but is self-signed. */
+export async function forgedVersion1(ca: KeyedCertificate): Promise<KeyedCertificate> {
+  const { cert, key } = await issue('localhost', ca)
+  const forged = Certificate.fromBER(Uint8Array.from(new X509Certificate(cert).raw))
+  forged.version = 0
+  delete forged.extensions
+  const der = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' })
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256' }
+  await forged.sign(
+    await crypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign']),
+    'SHA-256',
+  )
+  return { key, cert: String(new X509Certificate(new Uint8Array(forged.toSchema().toBER()))) }
+}
+
+/** A temporary folder. */
+export class Folder {
+  readonly path: string = mkdtempSync(join(tmpdir(), 'stratalog-tls-'))
+
+  /** Writes a file and returns its path. */
+  write(name: string, content: string | Uint8Array): string {
+    writeFileSync(join(this.path, name), content)
+    return join(this.path, name)
+  }
+
+  remove(): void {
+    rmSync(this.path, { recursive: true, force: true })
+  }
+}
+
+/** Sends `request` and returns the bytes received until `length` is reached or the socket closes. */
+export function exchange(
+  socket: Socket,
+  request: string | Uint8Array,
+  length = Infinity,
+): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let left = length
+  return new Promise((resolve) => {
+    socket.on('data', (chunk: Buffer) => {
+      chunks.push(chunk)
+      left -= chunk.length
+      if (left <= 0) socket.destroy()
+    })
+    socket.on('error', () => undefined)
+    socket.on('close', () => resolve(Buffer.concat(chunks)))
+    socket.write(request)
+  })
+}
