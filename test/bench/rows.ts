@@ -12,6 +12,7 @@ import { deliveryRow, fetchFromCache, fetchFromDisk, randomReads } from './measu
 import { scaleRows } from './measures/scale.ts'
 import { startRows } from './measures/start.ts'
 import { tierInterference, tierHighLatency, tierThroughput } from './measures/tier.ts'
+import { withTls } from './measures/tls.ts'
 import { consumerTool, producerTool } from './measures/tools.ts'
 import { partitionsRow } from './measures/partitions.ts'
 import { produceRow } from './measures/produce.ts'
@@ -78,6 +79,7 @@ const PACED: readonly ProduceRow[] = [
 /** All rows. */
 export const ROWS: readonly Row[] = [
   ...CORE.map(produceRow),
+  ...CORE.slice(0, 2).map(withTls),
   partitionsRow,
   ...SIZES.map(produceRow),
   ...PACED.map(produceRow),

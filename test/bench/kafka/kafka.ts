@@ -28,6 +28,8 @@ interface Node {
   /** The controller's `host:port`. */
   readonly controller: string
   readonly directoryId: string
+  /** An additional SSL listener and its PEM file. */
+  readonly tls: { readonly port: number; readonly keystore: string } | undefined
 }
 
 /** Returns a Kafka UUID that cannot be mistaken for a flag. */
@@ -64,16 +66,16 @@ export class KafkaHome {
   }
 
   /** Starts a single broker. */
-  async start(parent: string): Promise<Target> {
-    return must((await this.startCluster(parent, 1))[0], 'broker')
+  async start(parent: string, tls?: Node['tls']): Promise<Target> {
+    return must((await this.startCluster(parent, 1, tls))[0], 'broker')
   }
 
   /** Starts brokers with the ids 1 to `count`. Each is also a voter. */
-  async startCluster(parent: string, count: number): Promise<Target[]> {
+  async startCluster(parent: string, count: number, tls?: Node['tls']): Promise<Target[]> {
     const ports = await freePorts(2 * count)
     const nodes = ports.slice(0, count).map((port, at) => {
       const controller = `127.0.0.1:${String(ports[count + at])}`
-      return { id: at + 1, port, controller, directoryId: newId() }
+      return { id: at + 1, port, controller, directoryId: newId(), tls }
     })
     const clusterId = newId()
     return Promise.all(nodes.map((node) => this.#startNode(parent, clusterId, node, nodes)))
@@ -130,18 +132,24 @@ export class KafkaHome {
 
 function propertiesOf(
   directory: string,
-  { id, port, controller }: Node,
+  { id, port, controller, tls }: Node,
   nodes: readonly Node[],
 ): Record<string, string> {
   const plain = `PLAINTEXT://127.0.0.1:${String(port)}`
+  const clients = tls === undefined ? plain : `${plain},SSL://127.0.0.1:${String(tls.port)}`
   return {
+    ...(tls && {
+      'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT',
+      'ssl.keystore.type': 'PEM',
+      'ssl.keystore.location': tls.keystore,
+    }),
     'process.roles': 'broker,controller',
     'node.id': String(id),
     'controller.quorum.bootstrap.servers': nodes.map((node) => node.controller).join(),
     'controller.listener.names': 'CONTROLLER',
     'inter.broker.listener.name': 'PLAINTEXT',
-    listeners: `${plain},CONTROLLER://${controller}`,
-    'advertised.listeners': `${plain},CONTROLLER://${controller}`,
+    listeners: `${clients},CONTROLLER://${controller}`,
+    'advertised.listeners': `${clients},CONTROLLER://${controller}`,
     'log.dirs': join(directory, 'data'),
     // Deleted topics leave the disk at once, so that runs do not add up.
     'log.segment.delete.delay.ms': '1000',

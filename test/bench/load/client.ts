@@ -9,6 +9,7 @@ import type { LoadMode, LoadOptions, LoadResult } from './options.ts'
 /** A generator that is ready to run. */
 export interface LoadClient {
   readonly kind: 'native' | 'node'
+  readonly hasTls: boolean
   run(mode: LoadMode, options: Partial<LoadOptions>): Promise<LoadResult>
 }
 
@@ -23,19 +24,22 @@ const here = (name: string): string => fileURLToPath(new URL(name, import.meta.u
 export async function openLoadClient(wanted?: 'native' | 'node'): Promise<LoadClient> {
   if (wanted !== 'node') {
     const compiled = await compile()
-    if (compiled !== null) return clientOf('native', [compiled])
+    if (compiled !== null) return compiled
     if (wanted === 'native') throw new Error('--load native requires a C compiler called cc')
   }
   const quiet = '--disable-warning=ExperimentalWarning'
   return clientOf('node', [process.execPath, quiet, here('generator.ts')])
 }
 
-async function compile(): Promise<string | null> {
+async function compile(): Promise<LoadClient | null> {
   if (!(await exists('cc', '--version'))) return null
   const program = join(makeProgramDirectory(), 'load')
   try {
-    await run(['cc', '-O2', '-o', program, here('load.c')])
-    return program
+    const command = ['cc', '-O2', '-o', program, here('load.c')]
+    const withTls = run([...command, '-DWITH_TLS', '-lssl', '-lcrypto'])
+    const hasTls = (await withTls.catch(() => null)) !== null
+    if (!hasTls) await run(command)
+    return { ...clientOf('native', [program]), hasTls }
   } catch (error) {
     // The native generator needs epoll, so it compiles only on Linux.
     console.error(`The native generator does not compile here: ${String(error).split('\n')[0]}`)
@@ -46,6 +50,7 @@ async function compile(): Promise<string | null> {
 function clientOf(kind: LoadClient['kind'], words: readonly string[]): LoadClient {
   return {
     kind,
+    hasTls: false,
     run: async (mode, options) => {
       for (let tries = 1; ; tries++) {
         try {

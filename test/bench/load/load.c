@@ -41,7 +41,7 @@ static struct {
   int port, partitions, connections, depth, records, bytes, acks;
   double seconds, warmup, rate;
   int64_t max_bytes, from, to;
-  bool loop;
+  bool loop, tls;
 } opt = {
     .host = "127.0.0.1", .topic = "bench", .partitions = 1, .connections = 1, .depth = 8,
     .records = 158, .bytes = 100, .acks = -1, .seconds = 5, .warmup = 1, .max_bytes = 8 << 20,
@@ -66,6 +66,7 @@ static void usage(void) {
           "  --acks -1|0|1 (-1)          --seconds S (5)      after --warmup S (1)\n"
           "  --rate N (0: unlimited)     requests a second in all; latency counts from when one\n"
           "                              was due, so that a stall is not hidden\n"
+          "  --tls                       produce over TLS 1.3; see tls.h\n"
           "  --max-bytes N (8388608)     --from OFFSET (0)    --to OFFSET    --loop\n");
   exit(2);
 }
@@ -266,8 +267,11 @@ static void forget_latencies(void) {
 
 // ---- connections -----------------------------------------------------------------------------
 
+#include "tls.h"
+
 typedef struct {
   int fd, index;
+  Tls *tls;
   // produce: requests [done, issued) wait for a response; below `sent` they are wholly written, and
   // `sent_bytes` of the next one.
   uint32_t done, sent, issued;
@@ -300,6 +304,7 @@ static void open_connections(void) {
     int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
     if (connect(fd, (void *)&to, sizeof to)) die("cannot connect: %s", strerror(errno));
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (opt.tls) all[i].tls = tls_open(fd);
     fcntl(fd, F_SETFL, O_NONBLOCK);
     all[i].fd = fd;
     all[i].index = i;
@@ -316,7 +321,7 @@ static int wait_for_events(struct epoll_event *events, int most, uint64_t ns) {
 
 // Reads at most `room` bytes. Returns 0 if none are available.
 static size_t receive(Connection *c, uint8_t *into, size_t room) {
-  ssize_t count = read(c->fd, into, room);
+  ssize_t count = opt.tls ? tls_read(c->tls, into, room) : read(c->fd, into, room);
   if (count > 0) return (size_t)count;
   if (count < 0 && (errno == EAGAIN || errno == EINTR)) return 0;
   die("the broker closed the connection");
@@ -381,7 +386,8 @@ static void flush(Connection *c) {
       wanted += frame - skip;
       skip = 0;
     }
-    ssize_t written = writev(c->fd, parts, count);
+    ssize_t written =
+        opt.tls ? tls_writev(c->tls, c->fd, parts, count) : writev(c->fd, parts, count);
     if (written < 0 && errno != EAGAIN) die("the broker closed the connection");
     if (written > 0) {
       size_t total = c->sent_bytes + (size_t)written;
@@ -703,7 +709,7 @@ static void parse(int argc, char **argv) {
       {"records", 1, 0, 'r'},  {"bytes", 1, 0, 'b'},       {"acks", 1, 0, 'a'},
       {"seconds", 1, 0, 's'},  {"warmup", 1, 0, 'w'},      {"rate", 1, 0, 'R'},
       {"max-bytes", 1, 0, 'm'}, {"from", 1, 0, 'f'},       {"to", 1, 0, 'T'},
-      {"loop", 0, 0, 'l'},     {0}};
+      {"loop", 0, 0, 'l'},     {"tls", 0, 0, 'S'},         {0}};
   if (argc < 2) usage();
   opt.mode = argv[1];
   optind = 2;
@@ -725,10 +731,12 @@ static void parse(int argc, char **argv) {
     case 'f': opt.from = atoll(optarg); break;
     case 'T': opt.to = atoll(optarg); break;
     case 'l': opt.loop = true; break;
+    case 'S': opt.tls = true; break;
     default: usage();
     }
   }
   if (opt.port <= 0 || opt.partitions < 1 || opt.connections < 1 || opt.depth < 1) usage();
+  if (opt.tls && strcmp(opt.mode, "produce") != 0) usage();
   if (opt.records < 1 || opt.bytes < 0 || opt.seconds <= 0) usage();
 }
 

@@ -25,6 +25,8 @@ export interface LoadOptions {
   readonly from: number
   readonly to: number
   readonly loop: boolean
+  /** Only for `produce` with the native generator. */
+  readonly tls: boolean
 }
 
 /** Defaults of both generators. */
@@ -45,6 +47,7 @@ export const LOAD_DEFAULTS: LoadOptions = {
   from: 0,
   to: 0,
   loop: false,
+  tls: false,
 }
 
 /** The JSON output of a generator. Fields that do not apply to the mode are omitted. */
@@ -91,7 +94,7 @@ export function parseLoadArgs(words: readonly string[]): LoadOptions {
   const { values } = parseArgs({
     args: [...words],
     options: Object.fromEntries(
-      NAMES.map((name) => [
+      NAMES.filter((name) => name !== 'tls').map((name) => [
         flagOf(name),
         { type: name === 'loop' ? 'boolean' : 'string' } as const,
       ]),

@@ -14,7 +14,7 @@ const KAFKA_WARMUPS_MIN = 2
 const KAFKA_WARMUPS_MAX = 6
 const KAFKA_GAIN = 1.1
 /** Pause between runs, so that one system's writeback does not slow the next. */
-const SETTLE_MS = 500
+export const SETTLE_MS = 500
 
 /** Performance targets of a row. Every target that is set must hold. */
 export interface ProduceTargets {
