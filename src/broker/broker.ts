@@ -17,6 +17,7 @@ import type { Upstream } from '../ports/upstream.ts'
 import { readUnsynced } from '../replication/incomplete.ts'
 import { NO_AUDIT } from '../security/audit/audit-event.ts'
 import { servedApis } from './apis.ts'
+import { openAudit, type BrokerAudit } from './audit/broker-audit.ts'
 import { warnInvalidSettings } from './metadata/config-view.ts'
 import { kafkaListener, logStoreOptions } from './components.ts'
 import { DataDirectory } from './data-directory.ts'
@@ -62,6 +63,7 @@ export class Broker {
   #partitions: Partitions | null = null
   #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
+  #audit: BrokerAudit | null = null
   #address = { host: '', port: 0 }
   /** The start ended before log recovery, so the last shutdown is as clean as it was. */
   #isLogUntouched = false
@@ -180,6 +182,7 @@ export class Broker {
     )
     this.#store = store
     const background = (name: string, work: Promise<void>): void => this.#background(name, work)
+    this.#audit = await openAudit(this.#ports, settings)
     const stores = (await this.#ports.openStores?.()) ?? []
     const ports = { ...this.#ports, stores, member }
     this.#tiering = await Tiering.open(ports, settings, directory.clusterId, background)
@@ -220,7 +223,7 @@ export class Broker {
     const { clock, crypto, compression, telemetry, disk } = this.#ports
     const { settings, hostName, dataDirectory } = this.#options
     const { nodeId } = settings.broker
-    const audit = NO_AUDIT
+    const audit = this.#audit?.log ?? NO_AUDIT
     const guard = brokerGuard({
       settings,
       clock,
@@ -290,6 +293,7 @@ export class Broker {
           groups,
           coordinators,
           guard,
+          audit,
           telemetry,
           authentication,
           producerIds: new ProducerIds(() => controller.allocateProducerIds(identity)),
@@ -329,6 +333,7 @@ export class Broker {
     this.#tiering?.start(partitions, { coordinators, upstream: this.#upstream.local })
     this.#upstream.start()
     await authentication.start(this.#options.initialCredentials ?? [])
+    this.#audit?.startShipping(controller, this.#upstream)
     listener.serve()
     this.#ready = true
   }
@@ -384,6 +389,7 @@ export class Broker {
         failure ??= asError(error)
       }
     }
+    if (failure === null) await attempt(() => this.#audit?.stopShipping())
     await attempt(() => this.#tiering?.prepareToLeave(failure === null))
     if (failure === null) await attempt(() => this.#partitions?.handOver())
     await attempt(() => this.#member?.leave())
@@ -397,6 +403,7 @@ export class Broker {
     await attempt(() => this.#partitions?.close())
     await attempt(() => this.#store?.close())
     await attempt(() => this.#member?.close())
+    await attempt(() => this.#audit?.close())
     await attempt(() =>
       this.#isLogUntouched
         ? this.#directory?.closeUnused()

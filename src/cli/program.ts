@@ -49,6 +49,10 @@ const loaders: Readonly<Record<string, Loader>> = {
     if (recordTools === undefined) return null
     return (await import('./commands/consume.ts')).consumeCommand(io, recordTools)
   },
+  audit: async (io, { recordTools }) => {
+    if (recordTools === undefined) return null
+    return (await import('./commands/security/audit.ts')).auditCommand(io, recordTools)
+  },
   bench: async (io, { recordTools }) => {
     if (recordTools !== undefined) {
       return (await import('./commands/bench.ts')).benchCommand(io, recordTools)

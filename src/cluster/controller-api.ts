@@ -51,6 +51,7 @@ export interface ControllerApi {
   createAcls(acls: readonly Acl[]): Promise<readonly Outcome[]>
   deleteAcls(filters: readonly AclFilter[]): Promise<readonly DeletedAcls[]>
   alterRoles(changes: readonly RoleChange[]): Promise<readonly Outcome[]>
+  ensureAuditTopic(retentionMs: number): Promise<Outcome>
   alterQuotas(changes: readonly QuotaChange[], validateOnly: boolean): Promise<readonly Outcome[]>
   alterCredentials(
     changes: readonly CredentialChange[],
@@ -87,6 +88,7 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   createAcls: true,
   deleteAcls: true,
   alterRoles: true,
+  ensureAuditTopic: true,
   alterQuotas: true,
   alterCredentials: true,
   seedCredentials: true,

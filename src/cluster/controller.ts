@@ -43,6 +43,7 @@ import type { Acl, AclFilter, RoleChange } from '../security/acl/acl.ts'
 import type { DeletedAcls } from './security/acls.ts'
 import { alterRoles, createAcls, deleteAcls } from './security/acls.ts'
 import { withoutLockout } from './security/lockout.ts'
+import { ensureAuditTopic } from './security/audit-topic.ts'
 import type { QuotaChange } from './security/quotas.ts'
 import { alterQuotas } from './security/quotas.ts'
 import type { CredentialRules, SeedCredential } from './security/credentials.ts'
@@ -284,6 +285,11 @@ export class Controller implements ControllerApi {
 
   alterRoles(changes: readonly RoleChange[]): Promise<readonly Outcome[]> {
     return this.#decideSecurity((image) => alterRoles(image, changes))
+  }
+
+  /** The topic needs the security level, because older brokers would let clients write to it. */
+  ensureAuditTopic(retentionMs: number): Promise<Outcome> {
+    return this.#decideSecurity((image) => ensureAuditTopic(image, this.#policy, retentionMs))
   }
 
   alterQuotas(changes: readonly QuotaChange[], validateOnly: boolean): Promise<readonly Outcome[]> {

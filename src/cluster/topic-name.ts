@@ -1,5 +1,7 @@
 // Topic name rules, the same as Kafka's. Metric systems replace '.' with '_', so two names that
 // differ only in those characters would collide. The controller rejects the second such name.
+import { ErrorCode } from '../base/error-codes.ts'
+import { AUDIT_TOPIC } from '../security/audit/audit-event.ts'
 
 /** Maximum length of a topic name. */
 export const TOPIC_NAME_LENGTH_MAX = 249
@@ -35,3 +37,13 @@ export const collisionKey = (name: string): string | null =>
 
 /** The topic that holds the offsets of groups. */
 export const OFFSETS_TOPIC = '__consumer_offsets'
+
+/** Whether Kafka clients see a topic as internal. Pattern subscriptions then skip it. */
+export const isInternalTopic = (name: string): boolean =>
+  INTERNAL_TOPICS.has(name) || name === AUDIT_TOPIC
+
+/** The outcome of a client's attempt to create, write, change or delete the audit topic. */
+export const AUDIT_READ_ONLY: { readonly code: number; readonly message: string } = {
+  code: ErrorCode.INVALID_TOPIC_EXCEPTION,
+  message: `Clients can only read ${AUDIT_TOPIC}; the brokers' audit.* settings control it.`,
+}

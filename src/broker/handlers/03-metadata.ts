@@ -4,7 +4,7 @@
 // · v11 no cluster operations · v12 lookup by id · v13 top-level error.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
+import { isInternalTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   MetadataRequest,
@@ -82,7 +82,7 @@ const describeTopic = (
     errorCode: ErrorCode.NONE,
     name: topic.name,
     topicId: topic.id,
-    isInternal: INTERNAL_TOPICS.has(topic.name),
+    isInternal: isInternalTopic(topic.name),
     partitions,
     topicAuthorizedOperations: operations,
   }
@@ -92,7 +92,7 @@ const topicError = (errorCode: number, name: string | null, topicId = ZERO_UUID)
   errorCode,
   name,
   topicId,
-  isInternal: name !== null && INTERNAL_TOPICS.has(name),
+  isInternal: name !== null && isInternalTopic(name),
 })
 
 /** Removes duplicate topics. An id takes precedence over a name. */

@@ -2,6 +2,7 @@
 // response is sent. Compact-only topics reject the request.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { offset } from '../../base/units.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type {
   DeleteRecordsPartitionResult,
@@ -42,6 +43,7 @@ const deleteRecords =
           errorCode,
         })
         if (!isAllowed) return result(ErrorCode.TOPIC_AUTHORIZATION_FAILED, -1)
+        if (name === AUDIT_TOPIC) return result(ErrorCode.INVALID_TOPIC_EXCEPTION, -1)
         const leader = await deps.leaders.byName(name, index)
         if (typeof leader === 'number') return result(leader, -1)
         if (!leader.log.settings.deletes) return result(ErrorCode.POLICY_VIOLATION, -1)

@@ -4,7 +4,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { firstAtLeast } from '../../base/sorted.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
+import { isInternalTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Access } from '../../security/acl/guard.ts'
 import type {
@@ -66,7 +66,7 @@ const topicError = (name: string, access: Access): Input<DescribeTopicPartitions
       ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       : ErrorCode.INVALID_TOPIC_EXCEPTION,
   name,
-  isInternal: INTERNAL_TOPICS.has(name),
+  isInternal: isInternalTopic(name),
   topicAuthorizedOperations: access.operations(ResourceType.TOPIC, name),
 })
 
@@ -114,7 +114,7 @@ export const describeTopicPartitions =
         errorCode: ErrorCode.NONE,
         name,
         topicId: topic.id,
-        isInternal: INTERNAL_TOPICS.has(name),
+        isInternal: isInternalTopic(name),
         partitions: partitionsOf(view, topic, from, to),
         topicAuthorizedOperations: access.operations(ResourceType.TOPIC, name),
       })

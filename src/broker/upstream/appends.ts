@@ -39,6 +39,8 @@ export interface AppendsDeps {
 export interface AppendOptions extends Call {
   /** Set by the intake drain, which already delivers batches in order. */
   readonly isFromIntake?: boolean
+  /** Set if the originating broker has checked that the topic may be written. */
+  readonly isChecked?: boolean
 }
 
 /** Fallback messages for errors that the leader does not explain. */

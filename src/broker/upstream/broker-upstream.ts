@@ -7,7 +7,7 @@ import { KafkaError, OperatingError, isClosed } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
+import { AUDIT_READ_ONLY, INTERNAL_TOPICS, validateTopicName } from '../../cluster/topic-name.ts'
 import type { BrokerSettings } from '../../config/broker-values.ts'
 import type {
   Appended,
@@ -21,6 +21,7 @@ import type {
   TopicInfo,
   Upstream,
 } from '../../ports/upstream.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { TopicCreator } from '../metadata/topic-creator.ts'
 import { Appends } from './appends.ts'
 import type { AppendOptions, AppendsDeps } from './appends.ts'
@@ -133,7 +134,7 @@ export class BrokerUpstream implements Omit<Upstream, 'groupOffsets' | 'commitOf
 
   async append(to: Place, batch: Uint8Array, options: AppendOptions = {}): Promise<Appended> {
     this.#waits.check(options.signal)
-    rejectInternal(to.topic)
+    if (options.isChecked !== true) rejectInternal(to.topic)
     const topic = topicNamed(this.#deps.partitions, to.topic)
     return this.#appends.append(topic, to.partition, batch, options)
   }
@@ -200,6 +201,7 @@ const placementOf = (image: ClusterImage, { id, partitions }: TopicInfo): Placem
 
 /** Throws INVALID_TOPIC_EXCEPTION for the name of an internal topic. */
 export function rejectInternal(name: string): void {
+  if (name === AUDIT_TOPIC) throw new KafkaError(AUDIT_READ_ONLY.code, AUDIT_READ_ONLY.message)
   if (!INTERNAL_TOPICS.has(name)) return
   const text = 'This name is reserved for an internal topic: choose another name'
   throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)

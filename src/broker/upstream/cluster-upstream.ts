@@ -23,8 +23,9 @@ import type {
   Upstream,
 } from '../../ports/upstream.ts'
 import { isIdempotent } from '../../record/header.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { OFFSETS_TOPIC } from '../metadata/topic-creator.ts'
-import { APPEND_MAX_MS } from './appends.ts'
+import { APPEND_MAX_MS, type AppendOptions } from './appends.ts'
 import { BrokerUpstream, rejectInternal, type BrokerUpstreamDeps } from './broker-upstream.ts'
 import { serveForwarded } from './forwarded-handlers.ts'
 import * as methods from './forwarded-methods.ts'
@@ -104,6 +105,15 @@ export class ClusterUpstream implements Upstream {
 
   async append(to: Place, batch: Uint8Array, call: Call = {}): Promise<Appended> {
     rejectInternal(to.topic)
+    return this.#append(to, batch, call)
+  }
+
+  /** Appends this broker's audit entries. It is not part of the port, so no gateway can call it. */
+  appendAudit(batch: Uint8Array): Promise<Appended> {
+    return this.#append({ topic: AUDIT_TOPIC, partition: 0 }, batch, { isChecked: true })
+  }
+
+  async #append(to: Place, batch: Uint8Array, call: AppendOptions): Promise<Appended> {
     const target = this.#known(to) ?? (await this.#find(to))
     return this.#router.run(target, {
       kind: isIdempotent(batch) ? 'idempotent write' : 'write',

@@ -31,7 +31,7 @@ export function serveForwarded({ peers, local, fresh, clock, image }: ForwardedD
     throw new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, text)
   }
   peers.handle(methods.APPEND, (request, _, signal) =>
-    local.append(placeOf(request), request.batch, { signal }),
+    local.append(placeOf(request), request.batch, { signal, isChecked: true }),
   )
   peers.handle(methods.READ, async (request, _, signal) => {
     const call = { signal, deadlineMs: clock.monotonicMs() + request.leftMs }

@@ -3,6 +3,7 @@
 // with the new copyset. The old replicas keep their data until that epoch is settled.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, chunked, errorOutcome } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
@@ -212,7 +213,10 @@ export const setReplicationFactor = (
   if (conflict !== null) throw invalid(conflict)
   const { scatterWidth, offsetsReplicas } = policy.cluster()
   const eligible = image.brokers().filter(isEligible).length
-  if (name === OFFSETS_TOPIC && factor < Math.min(offsetsReplicas, eligible)) {
+  if (
+    (name === OFFSETS_TOPIC || name === AUDIT_TOPIC) &&
+    factor < Math.min(offsetsReplicas, eligible)
+  ) {
     throw invalid('the controller would add them again; lower offsets.topic.replication.factor')
   }
   const placer = new Placer(image, scatterWidth)

@@ -2,13 +2,14 @@
 // per resource, so one invalid setting rejects all changes to that resource. Changing a topic's
 // quorums or durability opens a new leader epoch, because both are fixed within an epoch.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, errorOutcome, findDuplicates, imageWith } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
-import { validateTopicName } from '../topic-name.ts'
+import { AUDIT_READ_ONLY, validateTopicName } from '../topic-name.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -234,6 +235,7 @@ export const alterConfigs = (
   policy: ControllerPolicy,
   changes: readonly ConfigChange[],
   validateOnly: boolean,
+  { isFromBroker }: { readonly isFromBroker: boolean } = { isFromBroker: false },
 ): Decision<readonly ChangedConfigs[]> => {
   const entries: MetadataRecord[][] = []
   const duplicates = findDuplicates(changes.map(keyOf))
@@ -244,6 +246,7 @@ export const alterConfigs = (
     if (uniqueness.code !== 0) return uniqueness
     const target = resolveTarget(image, change)
     if ('code' in target) return target
+    if (change.resourceName === AUDIT_TOPIC && !isFromBroker) return AUDIT_READ_ONLY
     const next =
       change.replace !== undefined
         ? toConfigMap(change.replace)

@@ -4,6 +4,7 @@
 //
 // A pass visits every partition. It is skipped while its inputs equal those of the last pass that
 // found nothing to do. The state here is only a cache and timers, so a new controller needs none.
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ControllerPolicy, Decision } from '../decision.ts'
 import { chunked, imageWith } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
@@ -61,7 +62,8 @@ const repairAssignments = (
     // A partition without a leader cannot be copied, so it waits for its absent replicas.
     const isLed = hasLiveLeader(image, partition)
     const isLeaving = isLed ? isGone : isDraining
-    const isShort = isLed && topic.name === OFFSETS_TOPIC && partition.replicas.length < offsetsSize
+    const isOwn = topic.name === OFFSETS_TOPIC || topic.name === AUDIT_TOPIC
+    const isShort = isLed && isOwn && partition.replicas.length < offsetsSize
     const plan = { topic, partition, replicas: partition.replicas }
     if (isShort || plan.replicas.some(isLeaving)) {
       placer ??= new Placer(image, scatterWidth)

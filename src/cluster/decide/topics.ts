@@ -2,13 +2,20 @@
 // Kafka's ReplicationControlManager, because clients depend on its behaviour. An invalid topic does
 // not fail the others. The topics of one request are also checked against each other.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { OK, errorOutcome, findDuplicates } from '../decision.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { Placer } from '../placement/placer.ts'
 import type { EpochMembers, MetadataRecord } from '../records.ts'
 import { settledOn } from '../records.ts'
-import { collisionKey, METADATA_TOPIC, OFFSETS_TOPIC, validateTopicName } from '../topic-name.ts'
+import {
+  AUDIT_READ_ONLY,
+  collisionKey,
+  METADATA_TOPIC,
+  OFFSETS_TOPIC,
+  validateTopicName,
+} from '../topic-name.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -65,8 +72,10 @@ const DEFAULT_REPLICAS = 3
 const validateName = (
   image: ClusterImage,
   name: string,
-  pending: ReadonlyMap<string, string>,
+  { pending, isFromBroker }: CreationRequest,
 ): Outcome => {
+  // A colliding name would block the creation of the audit topic.
+  if (collisionKey(name) === AUDIT_TOPIC && !isFromBroker) return AUDIT_READ_ONLY
   if (name === METADATA_TOPIC) {
     return errorOutcome(
       ErrorCode.INVALID_REQUEST,
@@ -239,6 +248,8 @@ export interface CreationRequest {
   placer: Placer | null
   /** Number of partitions that the request may still create. */
   partitionsLeft: number
+  /** Allows the creation of the audit topic. */
+  readonly isFromBroker: boolean
 }
 
 /** The state of a request before its first topic is decided. */
@@ -246,6 +257,7 @@ export const creationRequest = (topics: readonly NewTopic[]): CreationRequest =>
   duplicates: findDuplicates(topics.map(({ name }) => name)),
   pending: new Map(),
   placer: null,
+  isFromBroker: false,
   partitionsLeft: PARTITIONS_PER_REQUEST_MAX,
 })
 
@@ -272,7 +284,7 @@ export const createTopics = (
       fail(errorOutcome(ErrorCode.INVALID_REQUEST, 'Duplicate topic name.'))
       continue
     }
-    const nameCheck = validateName(image, name, request.pending)
+    const nameCheck = validateName(image, name, request)
     if (nameCheck.code !== 0) {
       fail(nameCheck)
       continue
@@ -386,6 +398,7 @@ export const deleteTopics = (
     }
     // The result for the topic's name already reports the error.
     if (topicId !== null && names.has(topic.name)) return []
+    if (topic.name === AUDIT_TOPIC) return [{ ...AUDIT_READ_ONLY, ...known }]
     entries.push([{ kind: 'removeTopic', topicId: topic.id }])
     return [{ ...OK, ...known }]
   })
@@ -403,6 +416,7 @@ const validateNewPartitions = (
       `The topic '${request.name}' does not exist.`,
     )
   }
+  if (topic.name === AUDIT_TOPIC) return AUDIT_READ_ONLY
   const currentCount = topic.partitions.size
   if (request.count <= currentCount) {
     const message =

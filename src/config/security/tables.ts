@@ -1,5 +1,6 @@
 // Lists the tables of security settings. broker-settings.ts adds their rows to the broker's, and
 // load.ts runs their conflict checks.
+import { AUDIT_TABLE } from './audit.ts'
 import { AUTHORIZATION_TABLE } from './authorization.ts'
 import { ENCRYPTION_TABLE } from './encryption-settings.ts'
 import { LISTENER_TABLE } from './listeners.ts'
@@ -16,4 +17,5 @@ export const SECURITY_TABLES: readonly SettingTable[] = [
   SASL_TABLE,
   AUTHORIZATION_TABLE,
   QUOTA_TABLE,
+  AUDIT_TABLE,
 ]

@@ -12,7 +12,9 @@ export interface AuditEvent {
   readonly outcome: 'allowed' | 'refused'
   /** The checked operation, the reason for a refusal, or the content of a change. */
   readonly detail?: string
-  /** Marks a change to the cluster. Changes have their own queue and are never aggregated. */
+  /** The number of equal decisions that the event stands for. The default is 1. */
+  readonly count?: number
+  /** Marks a change to the cluster. Changes have their own budget and are never aggregated. */
   readonly isChange?: boolean
 }
 
@@ -20,6 +22,8 @@ export interface AuditEvent {
 export interface Audit {
   /** Queues an event and returns at once. Repeated events are counted, so hot paths may call it. */
   record(event: AuditEvent): void
+  /** Resolves once the queued events are durable, or after a second. */
+  flush?(): Promise<void>
 }
 
 /** Discards all events. Hot paths compare with it to avoid building an event. */

@@ -8,7 +8,9 @@ import type { GroupCoordinator } from '../../../group/coordinator.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Telemetry } from '../../../ports/telemetry.ts'
 import type { Guard } from '../../../security/acl/guard.ts'
+import type { Audit } from '../../../security/audit/audit-event.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
+import { audited } from '../../audit/audited-handler.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
 import type { Failovers } from '../../metadata/failovers.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
@@ -30,6 +32,7 @@ export interface ApiDeps {
   readonly settings: Settings
   readonly controller: ControllerApi
   readonly guard: Guard
+  readonly audit: Audit
   readonly authentication: Authentication
   readonly partitions: Partitions
   readonly leaders: LeaderLookup
@@ -68,7 +71,7 @@ export function defineApi<Request, Response>(definition: ApiDefinition<Request, 
   const { request, response, access: rule, handler, ...range } = definition
   const action = request.name.replace(/Request$/, '')
   const bind = (deps: ApiDeps): ServedApi => {
-    const handle = handler(deps)
+    const handle = audited(deps.audit, { key: range.key, action }, handler(deps))
     return serve(range, request, response, (body, context) => {
       const access = deps.guard.access(context.identity, action)
       return rule.refuse(body, access) ?? handle(body, { ...context, access })

@@ -1,0 +1,72 @@
+// Assembles a broker's audit log: the files, the chain writer and the shipper for the topic.
+import { KafkaError } from '../../base/errors.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
+import type { Settings } from '../../config/settings.ts'
+import { AuditFiles } from '../../security/audit/audit-files.ts'
+import { AuditLog } from '../../security/audit/audit-log.ts'
+import { keyOf } from '../../security/audit/chain.ts'
+import type { BrokerPorts } from '../options.ts'
+import type { ClusterUpstream } from '../upstream/cluster-upstream.ts'
+import { Shipper } from './shipper.ts'
+
+/** The audit log of a running broker. */
+export interface BrokerAudit {
+  readonly log: AuditLog
+  /** Starts copying to the topic. The broker must be registered. */
+  startShipping(
+    controller: Pick<ControllerApi, 'ensureAuditTopic'>,
+    upstream: Pick<ClusterUpstream, 'appendAudit'>,
+  ): void
+  /** Call this while the broker can still reach the topic. */
+  stopShipping(): Promise<void>
+  /** Call this after the upstream and the member have closed, which ends the calls in flight. */
+  close(): Promise<void>
+}
+
+/** Opens the audit log, or returns null if it is disabled. Throws if its files are unreadable. */
+export async function openAudit(
+  ports: BrokerPorts,
+  { read, broker }: Settings,
+): Promise<BrokerAudit | null> {
+  if (!read.boolean('audit.log.enable')) return null
+  const files = new AuditFiles(ports.disk)
+  const recovered = await files.recover()
+  const shipper = new Shipper(ports, files, recovered.shipped)
+  const key = read.text('audit.log.key')
+  const log = AuditLog.start(
+    {
+      ...ports,
+      files,
+      broker: broker.nodeId,
+      key: key === null ? null : keyOf(key),
+      retentionBytes: read.number('audit.log.retention.bytes'),
+      onWritten: () => shipper.wake(),
+    },
+    recovered,
+  )
+  return {
+    log,
+    startShipping(controller, upstream) {
+      if (!read.boolean('audit.topic.enable')) return
+      ports.telemetry.gauge(
+        'stratalog_audit_topic_lag_entries',
+        'Audit entries that the topic does not have yet.',
+        () => log.head.seq - shipper.shippedSeq,
+      )
+      const retentionMs = Math.min(read.number('audit.topic.retention.ms'), Number.MAX_SAFE_INTEGER)
+      let hasTopic = false
+      shipper.start(async (batch) => {
+        if (!hasTopic) {
+          const { code, message } = await controller.ensureAuditTopic(retentionMs)
+          if (code !== 0) throw new KafkaError(code, `Cannot create the topic: ${message ?? ''}`)
+          hasTopic = true
+        }
+        await upstream.appendAudit(batch)
+      })
+    },
+    stopShipping: () => log.flush().then(() => shipper.stop()),
+    async close() {
+      await Promise.all([shipper.close(), log.close()])
+    },
+  }
+}
