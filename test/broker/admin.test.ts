@@ -204,7 +204,7 @@ describe('client quotas', () => {
   const unset = { ...set, remove: true }
   const changes: [string, readonly Input<m49.AlterClientQuotasRequestEntryData>[], number[]][] = [
     ['removes what is not there', [{ entity: [user], ops: [unset] }], [0]],
-    ['takes none that it would not keep', [{ entity: [user], ops: [set] }], [35]],
+    ['refuses a key that is not enforced', [{ entity: [user], ops: [{ ...set, key: 'x' }] }], [42]],
     ['refuses a type that is not known', [{ entity: [{ ...user, entityType: 'x' }] }], [42]],
     ['refuses an entity without parts', [{ entity: [], ops: [unset] }], [42]],
     ['refuses an empty name', [{ entity: [{ ...user, entityName: '' }] }], [42]],

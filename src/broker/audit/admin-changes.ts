@@ -6,7 +6,7 @@ import { brokerSetting } from '../../config/broker-settings.ts'
 import { topicSetting } from '../../config/topic-settings.ts'
 import type { Acl } from '../../security/acl/acl.ts'
 import { CLUSTER_NAME } from '../../security/acl/acl.ts'
-import { aclText, nameOf, resourceText } from '../../security/acl/names.ts'
+import { aclText, resourceText } from '../../security/acl/names.ts'
 import { ClusterAction } from '../../wire/cluster-admin.ts'
 import type * as api1001 from '../../wire/cluster-admin.ts'
 import type * as api19 from '../../wire/messages/19-create-topics.ts'
@@ -96,7 +96,7 @@ const configChanges: Describe<api33.AlterConfigsRequest, api33.AlterConfigsRespo
   const asked = groupBy(resources, (item) => `${item.resourceType}/${item.resourceName}`)
   return each(responses, ({ resourceType, resourceName, errorCode }) => {
     const configs = asked(`${resourceType}/${resourceName}`)[0]?.configs
-    const type = nameOf(ResourceType, resourceType ?? 0)
+    const type = resourceType === ResourceType.TOPIC ? 'Topic' : 'Broker'
     return change(`${type}:${resourceName}`, errorCode, shownConfigs(configs, errorCode))
   })
 }
@@ -235,7 +235,7 @@ export const ADMIN_CHANGES: Readonly<Record<number, Describe<unknown, unknown>>>
     (request, { errorCode, outcomes }) => [
       change(CLUSTER, errorCode, {
         ...request,
-        action: nameOf(ClusterAction, request.action),
+        action: Object.entries(ClusterAction).find(([, code]) => code === request.action)?.[0],
         errorCodes: outcomes?.map(({ code }) => code),
       }),
     ],
