@@ -292,6 +292,17 @@ export const PLAN: Schema = object(
             items: { type: 'string' },
             description: 'First 16 bytes of the SHA-256 of each MiB returned, in hex.',
           },
+          encryption: {
+            ...object(
+              {
+                key: { type: 'string', description: 'AES-256-GCM key of this object, in base64.' },
+                plainBytes: unsigned('Number of decrypted bytes to use.'),
+              },
+              ['key', 'plainBytes'],
+            ),
+            description:
+              'Present if the object is encrypted. Positions and hashes then refer to plaintext.',
+          },
         },
         ['url', 'range', 'bytes', 'fromOffset', 'toOffset', 'batchesFrom', 'batchesTo', 'sha256'],
       ),

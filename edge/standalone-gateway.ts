@@ -2,9 +2,11 @@
 // or both. The entry points share this code and supply only the runtime's adapters.
 import { OperatingError } from '../src/base/errors.ts'
 import { MiB } from '../src/base/units.ts'
+import type { Keyring } from '../src/encryption/keyring.ts'
 import type { ObjectStore } from '../src/ports/object-store.ts'
 import type { SharedBlocks, SharedQuotas } from '../src/ports/shared-cache.ts'
 import { QUERY_TIMEOUT_MS, type Upstream } from '../src/ports/upstream.ts'
+import { encryptedStore } from '../src/tier/encryption/encrypted-store.ts'
 import { Inbox } from '../src/tier/intake/inbox.ts'
 import { ReadMemory } from '../src/tier/read/read-memory.ts'
 import { withDeadlines } from '../src/tier/store/deadlines.ts'
@@ -13,6 +15,7 @@ import { blockMemory } from './bucket/block-memory.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
 import { guardOf, type AuthSettings } from './auth/settings.ts'
+import { bucketKeyCheck, encryptedBlocks } from './bucket/encryption.ts'
 import type { GatewayDeps } from './deps.ts'
 import { Brokers } from './upstream/brokers.ts'
 import type { Fetch } from './upstream/discovery.ts'
@@ -27,6 +30,8 @@ export interface StandaloneOptions extends Omit<
 > {
   /** The bucket that brokers archive to, or null to use only the brokers. */
   readonly store: ObjectStore | null
+  /** The master keys of an encrypted bucket. */
+  readonly keyring?: Keyring | null
   /** URLs of the brokers' HTTP ports. If empty, the gateway reads only the archive. */
   readonly brokers: readonly string[]
   readonly fetch: Fetch
@@ -58,7 +63,8 @@ const SERVER_LIMITS = { ...ARCHIVE_UPSTREAM_LIMITS, readBytesMax: 6 * MiB }
  * neither a store nor a broker.
  */
 export function standaloneDeps({ auth, ...options }: StandaloneOptions): StandaloneDeps {
-  const { store, brokers: urls, clock, crypto, compression, sharedBlocks } = options
+  const { brokers: urls, clock, crypto, compression, keyring = null, sharedBlocks } = options
+  const store = options.store && encryptedStore(options.store, keyring)
   const hasFallback = store !== null
   const client = urls.length === 0 ? null : new Brokers({ ...options, urls, hasFallback })
   const deps = {
@@ -72,7 +78,8 @@ export function standaloneDeps({ auth, ...options }: StandaloneOptions): Standal
     isolated && client !== null ? { relay: new Relay(client, archived) } : {}
   if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? throwNoUpstream() }
   const memory = blockMemory(deps.cacheBytes)
-  const cache = sharedBlocks ? withSharedCache(memory, sharedBlocks, store.traits.url) : memory
+  const shared = sharedBlocks && keyring ? encryptedBlocks(sharedBlocks, keyring) : sharedBlocks
+  const cache = shared ? withSharedCache(memory, shared, store.traits.url) : memory
   const ports = { store, clock, crypto, compression, cache }
   const archived = isolated
     ? new ArchiveUpstream(ports)
@@ -84,7 +91,8 @@ export function standaloneDeps({ auth, ...options }: StandaloneOptions): Standal
     clock,
     () => clock.monotonicMs() + QUERY_TIMEOUT_MS,
   )
-  const inbox = new Inbox({ store: storeWithDeadline, clock, crypto, isolated })
+  const beforeWrite = bucketKeyCheck(storeWithDeadline, clock)
+  const inbox = new Inbox({ store: storeWithDeadline, beforeWrite, clock, crypto, isolated })
   return { ...deps, ...relayOver(archived), upstream, archive, inbox }
 }
 

@@ -55,11 +55,16 @@ import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts
 import { HTTP_LIMITS } from './platform/http/limits.ts'
 import { serve, type HttpServer } from './platform/http-server.ts'
 import { openKms } from '../adapters/kms/open.ts'
-import { encryptsDisk, configuredKeys } from './config/security/encryption-settings.ts'
+import {
+  configuredKeys,
+  encryptsBucket,
+  encryptsDisk,
+} from './config/security/encryption-settings.ts'
 import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import { loadKeyring } from './encryption/key-list.ts'
 import type { Keyring } from './encryption/keyring.ts'
-import { createCipher } from './platform/cipher.ts'
+import { createCipher, yieldingCipher } from './platform/cipher.ts'
+import { encryptedStore } from './tier/encryption/encrypted-store.ts'
 
 export { VERSION }
 export type { HostPort, StartBrokerOptions }
@@ -140,7 +145,11 @@ async function assemble(
   }
   const stores: NamedStore[] = []
   const open = async (): Promise<NamedStore[]> => {
-    stores.push(...(await openStores(values, options, thread)))
+    const encrypts = encryptsBucket(settings.read)
+    const keys = keyring?.withCipher(yieldingCipher(createCipher())) ?? null
+    for (const { name, store } of await openStores(values, options, thread)) {
+      stores.push({ name, store: encryptedStore(store, keys, { encrypts }) })
+    }
     return stores
   }
   cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
@@ -356,7 +365,7 @@ async function openStores(
 /** Builds a broker's data directory from a bucket. See broker/tier/restore.ts. */
 export async function restoreInto(
   store: ObjectStore,
-  options: { readonly dataDir: string; readonly nodeId: number },
+  options: { readonly dataDir: string; readonly nodeId: number; readonly keyring?: Keyring | null },
   onWarning: (message: string) => void,
 ): Promise<Restored> {
   const { restoreCluster } = await import('./broker/tier/restore.ts')
@@ -365,7 +374,12 @@ export async function restoreInto(
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const telemetry = createTelemetry({ level: 'warn', processMetrics: false })
   try {
-    return await restoreCluster({ ...ports, telemetry, disk, store }, settings, onWarning)
+    const storage = {
+      disk,
+      store,
+      diskEncryption: diskEncryption(options.keyring ?? null, settings, telemetry),
+    }
+    return await restoreCluster({ ...ports, ...storage, telemetry }, settings, onWarning)
   } finally {
     telemetry.close()
   }

@@ -1,7 +1,8 @@
 // Read plans. A plan lists the byte ranges in the bucket that hold a range of records, with signed
 // URLs. Bulk readers then download directly from the bucket instead of through the gateway. Each
 // part can be parsed and verified independently. Long plans are paginated, and `next` holds the
-// request body for the following page.
+// request body for the following page. An encrypted part comes with the data key of its object,
+// which opens no other object.
 import type { Context } from 'hono'
 import { hex } from '../../src/base/bytes.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
@@ -17,11 +18,15 @@ import { ProblemError, badRequest } from '../problems.ts'
 import { PARTITION_MAX, parseTime, parseUnsigned } from '../query.ts'
 import type { TopicCache } from '../topic-cache.ts'
 import { parseRange, resolveRange } from './range.ts'
+import { toBase64 } from '../../src/base/base64.ts'
+import { encryptedSize } from '../../src/tier/encryption/chunks.ts'
 
 /** Maximum size of a plan request. */
 const BODY_BYTES_MAX = 4096
 /** Maximum parts per page. */
 const PARTS_MAX = 64
+/** Each encrypted part costs a request for its key, and a Worker may send only 50. */
+const ENCRYPTED_PARTS_MAX = 16
 /** Maximum 1 MiB blocks per page. A single segment may exceed it. */
 const BLOCKS_MAX = 8192
 const TTL_SECONDS = 3600
@@ -78,6 +83,7 @@ export async function handlePlan(
   const urls = await Promise.all(
     parts.map(({ entry }) => archive.urlOf(identity, entry, ttlSeconds * 1000)),
   )
+  const keys = await Promise.all(parts.map(({ entry }) => archive.dataKeyOf(identity, entry)))
   const { from: fromOffset, to: toOffset, isCut } = range
   const plan = {
     ...{ topic: name, partition, fromOffset, toOffset, isCut },
@@ -85,7 +91,10 @@ export async function handlePlan(
       requestedExpiryMs,
       ...urls.map((url) => expiryOf(url) ?? requestedExpiryMs),
     ),
-    parts: parts.map((part, index) => ({ url: urls[index], ...partToJson(part) })),
+    parts: parts.map((part, index) => ({
+      url: urls[index],
+      ...partToJson(part, keys[index] ?? null),
+    })),
     next:
       next < toOffset ? { topic: name, partition, fromOffset: next, toOffset, ttlSeconds } : null,
   }
@@ -138,6 +147,7 @@ async function partsOf(
   for (let blocks = 0; at < to && parts.length < PARTS_MAX;) {
     const entry = await archive.segmentAt(identity, at)
     if (entry === null) break
+    if (entry.isEncrypted === true && parts.length >= ENCRYPTED_PARTS_MAX) break
     const part = entry.dataLength === 0 ? null : partOf(entry, at, Math.min(to, entry.end))
     if (part !== null) {
       blocks += part.end - part.first
@@ -159,12 +169,27 @@ function partOf(entry: SegmentEntry, fromOffset: number, toOffset: number): Part
   }
 }
 
-function partToJson({ entry, first, end, batchesFrom, batchesTo, ...offsets }: Part): object {
+function partToJson(
+  { entry, first, end, batchesFrom, batchesTo, ...offsets }: Part,
+  dataKey: Uint8Array | null,
+): object {
   const from = first * BLOCK_BYTES
   const to = Math.min(end * BLOCK_BYTES, entry.dataLength)
+  const stored =
+    dataKey === null
+      ? { from, to }
+      : {
+          from: encryptedSize(from),
+          to: encryptedSize(Math.min(end * BLOCK_BYTES, entry.objectBytes)),
+        }
   const hashes = Array.from({ length: end - first }, (_, i) => hex(entry.blocks.hashAt(first + i)))
   return {
-    ...{ range: `bytes=${from}-${to - 1}`, bytes: to - from, ...offsets },
+    ...{
+      range: `bytes=${stored.from}-${stored.to - 1}`,
+      bytes: stored.to - stored.from,
+      ...offsets,
+    },
+    ...(dataKey && { encryption: { key: toBase64(dataKey), plainBytes: to - from } }),
     ...{ batchesFrom: batchesFrom - from, batchesTo: batchesTo - from, sha256: hashes },
   }
 }

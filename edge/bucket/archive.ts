@@ -181,6 +181,15 @@ export class Archive {
     return must(await signing.sign?.(entryKey(identity, entry), ttlMs), 'The store can sign URLs')
   }
 
+  /** Returns the data key of a segment's object, or null if it is not encrypted. */
+  async dataKeyOf(identity: ArchiveIdentity, entry: SegmentEntry): Promise<Uint8Array | null> {
+    if (entry.isEncrypted !== true) return null
+    const { store, clock } = this.#ports
+    const { deadlineMs } = this.#withDeadline({})
+    const timed = withDeadlines(store, clock, () => deadlineMs)
+    return must(await timed.dataKey?.(entryKey(identity, entry)), 'The store decrypts')
+  }
+
   #withDeadline(call: ArchiveCall): ArchiveCall & CallWithDeadline {
     return withDefaultDeadline(call, this.#ports.clock.monotonicMs())
   }

@@ -2,6 +2,7 @@
 // a Worker.
 import type { R2Binding } from '../../adapters/object-store/r2.ts'
 import type { StoreSecrets } from '../../adapters/object-store/open-web.ts'
+import type { Keyring } from '../../src/encryption/keyring.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import type { AuthSettings } from '../auth/settings.ts'
 import type { GatewayDeps } from '../gateway.ts'
@@ -11,6 +12,8 @@ export interface GatewayOptions {
   readonly http: { readonly host: string; readonly port: number }
   /** URL of the bucket. Null disables direct archive reads and the intake. */
   readonly store: string | null
+  /** The master keys of an encrypted bucket. */
+  readonly keyring?: Keyring | null
   /** URLs of the brokers' HTTP ports. May be empty. */
   readonly brokers: readonly string[]
   /** Whether to also use the addresses that the brokers advertise. Defaults to true. */
@@ -34,5 +37,7 @@ export interface Environment extends StoreSecrets {
   readonly BROKERS?: string
   /** `off` restricts the Worker to the URLs in BROKERS. */
   readonly DISCOVERY?: string
+  /** The content of the key file, if the bucket is encrypted. */
+  readonly STRATALOG_ENCRYPTION_KEY?: string
   readonly AUTH?: unknown
 }

@@ -25,6 +25,7 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
     ...{ ...ports, store, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
     ...{ cacheBytes: 64 * MiB, isLocal: auth === null && open !== true },
     ...(options.discovery !== false && { discovery: { probesMax: 16, background } }),
+    keyring: options.keyring ?? null,
     sharedBlocks: shared?.blocks ?? null,
     sharedQuotas: auth?.quotas && shared ? shared.quotas(realm) : null,
   })

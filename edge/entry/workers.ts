@@ -10,21 +10,24 @@ import { openR2Store } from '../../adapters/object-store/r2.ts'
 import { createWebCrypto } from '../../adapters/worker/crypto.ts'
 import { upgradeInWorker } from '../../adapters/worker/socket.ts'
 import { MiB } from '../../src/base/units.ts'
+import type { Keyring } from '../../src/encryption/keyring.ts'
 import { createWebClock } from '../../src/platform/web-clock.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { parseAuthVariable } from '../auth/settings.ts'
 import { GATEWAY_LIMITS, createGateway, type GatewayDeps } from '../gateway.ts'
 import type { Environment } from './options.ts'
+import { openWebKeyring } from './web-keyring.ts'
 
 const LIMITS = { ...GATEWAY_LIMITS, readBytesMax: 4 * MiB, decompressedBytesMax: 16 * MiB }
 
-function createDeps(environment: Environment, url: string): GatewayDeps {
+function createDeps(environment: Environment, url: string, keyring: Keyring | null): GatewayDeps {
   const { BUCKET, STORE, BROKERS = '', DISCOVERY, AUTH } = environment
   const bucket = STORE === undefined ? null : openWebStore(STORE, environment)
   return standaloneDeps({
     ...{ clock: createWebClock(), crypto: createWebCrypto(), fetch: fetch.bind(globalThis) },
     ...{ compression: createScriptCompression(), limits: LIMITS, cacheBytes: 16 * MiB },
     store: BUCKET === undefined ? bucket : openR2Store(BUCKET, 'BUCKET'),
+    keyring,
     sharedBlocks: openDataCentreBlocks(url, waitUntil),
     ...{ brokers: BROKERS.split(',').filter(Boolean), auth: parseAuthVariable(AUTH) },
     ...(DISCOVERY !== 'off' && { discovery: { probesMax: 4, background: waitUntil } }),
@@ -33,9 +36,10 @@ function createDeps(environment: Environment, url: string): GatewayDeps {
 }
 
 let app: Hono | null = null
-const handle = (request: Request, environment: Environment): Response | Promise<Response> =>
-  (app ??= createGateway(createDeps(environment, request.url))).fetch(request, {
-    upgrade: upgradeInWorker,
-  })
+async function handle(request: Request, environment: Environment): Promise<Response> {
+  const keyring = app === null ? await openWebKeyring(environment) : null
+  app ??= createGateway(createDeps(environment, request.url, keyring))
+  return app.fetch(request, { upgrade: upgradeInWorker })
+}
 const worker = { fetch: handle }
 export { worker as default }

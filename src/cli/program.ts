@@ -74,6 +74,10 @@ const loaders: Readonly<Record<string, Loader>> = {
     if (tier === undefined) return null
     return (await import('./commands/tier/tier.ts')).tierCommand(io, tier)
   },
+  key: async (io, { tier }) => {
+    if (tier === undefined) return null
+    return (await import('./commands/security/keys/key.ts')).keyCommand(io, tier)
+  },
   config: async (io, { explainConfig }) => {
     if (explainConfig === undefined) return null
     return (await import('./commands/config.ts')).configCommand(io, explainConfig)

@@ -2,6 +2,7 @@
 // tests supply fakes. A command whose service is absent is omitted from the help.
 import type { Restored } from '../broker/tier/restore.ts'
 import type { ExplainedSetting } from '../config/explain.ts'
+import type { Keyring } from '../encryption/keyring.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { DiskFile } from '../ports/disk.ts'
@@ -57,8 +58,11 @@ export interface DumpOptions {
   /** Include the contents of indexes, producer snapshots and similar sections. */
   readonly verbose: boolean
   /** Opens the plaintext of an encrypted file. */
-  readonly openPlaintext?: (() => Promise<DiskFile>) | undefined
+  readonly openPlaintext?: (() => Promise<DumpedFile>) | undefined
 }
+
+/** A file as `dump` reads it. */
+export type DumpedFile = Pick<DiskFile, 'path' | 'direct' | 'read' | 'size' | 'close'>
 
 /** Decodes one file format for `dump`. */
 export interface FileDecoder {
@@ -83,7 +87,7 @@ export interface TierTools {
   /** Builds a data directory from a bucket. Calls `onWarning` for each item that it skips. */
   restore(
     store: ObjectStore,
-    into: { readonly dataDir: string; readonly nodeId: number },
+    into: { readonly dataDir: string; readonly nodeId: number; readonly keyring?: Keyring | null },
     onWarning: (message: string) => void,
   ): Promise<Restored>
 }
@@ -94,6 +98,7 @@ export interface GatewayStart {
   readonly store: string | null
   readonly brokers: readonly string[]
   readonly discovery?: boolean
+  readonly keyFile?: string
   readonly authFile: string | null
   readonly open: boolean
   readonly cache: string | null

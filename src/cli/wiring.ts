@@ -33,14 +33,16 @@ export const services: Services = {
     const { createCrypto } = await import('../platform/crypto.ts')
     const { createLogger } = await import('../platform/logger.ts')
     const { parseAuthSettings } = await import('../../edge/auth/settings.ts')
+    const { openKeyring } = await import('./master-keys.ts')
     const { parseGrant } = await import('../../edge/auth/permissions.ts')
     return {
-      startGateway: async ({ authFile, ...rest }) => {
+      startGateway: async ({ authFile, keyFile, ...rest }) => {
         if (rest.store !== null) await checkStoreExists(rest.store)
         const file = authFile === null ? null : await readSettings(authFile, 'access')
         const logger = createLogger({ level: 'info' })
         return startGateway({
           ...rest,
+          keyring: await openKeyring(keyFile),
           environment: process.env,
           auth: file && parseAuthSettings(file.path, file.content),
           log: (...line) => logger.log(...line),

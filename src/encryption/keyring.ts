@@ -80,6 +80,11 @@ export class Keyring {
     return [...this.#masters.keys()]
   }
 
+  /** Returns the same keys with another implementation of the cipher. */
+  withCipher(cipher: Cipher): Keyring {
+    return new Keyring({ ...this.ports, cipher }, [...this.#masters.values()])
+  }
+
   /** Creates a random data key. It unwraps only with the same `context`. */
   async newDataKey(context: string): Promise<DataKey> {
     const key = this.ports.crypto.randomBytes(KEY_BYTES)

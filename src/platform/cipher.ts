@@ -1,6 +1,6 @@
 // Implements the Cipher port with node:crypto. It is deterministic, so the simulator uses it too.
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
-import { TAG_BYTES, type SyncCipher } from '../ports/cipher.ts'
+import { TAG_BYTES, type Cipher, type SyncCipher } from '../ports/cipher.ts'
 
 const ALGORITHM = 'aes-256-gcm'
 const OPTIONS = { authTagLength: TAG_BYTES }
@@ -34,3 +34,21 @@ export const createCipher = (): SyncCipher => ({
   },
   derive: (key, info) => new Uint8Array(createHmac('sha256', key).update(info).digest()),
 })
+
+/** Smaller messages take too little time to delay other work. */
+const YIELD_BYTES_MIN = 64 * 1024
+
+/** Wraps `cipher` so that it processes one large message per event-loop turn. */
+export function yieldingCipher(cipher: SyncCipher): Cipher {
+  let last: Promise<unknown> = Promise.resolve()
+  const inTurn = <T>({ length }: Uint8Array, work: () => T): T | Promise<T> => {
+    if (length < YIELD_BYTES_MIN) return work()
+    last = last.then(() => new Promise((resolve) => setImmediate(resolve)))
+    return last.then(work)
+  }
+  return {
+    ...cipher,
+    encrypt: (params, plain, into) => inTurn(plain, () => cipher.encrypt(params, plain, into)),
+    decrypt: (params, sealed, into) => inTurn(sealed, () => cipher.decrypt(params, sealed, into)),
+  }
+}

@@ -76,6 +76,8 @@ export interface ObjectBytes {
   /** The requested range, truncated at the end of the object. The caller owns the bytes. */
   readonly bytes: Uint8Array
   readonly token: ObjectToken
+  /** Decryption has proved that these bytes were written at this key and position. */
+  readonly isAuthentic?: boolean
 }
 
 /** A pool of reusable buffers for downloads. */
@@ -135,6 +137,8 @@ export interface StoreTraits {
    * downloads. Defaults to false.
    */
   readonly wantsShared?: boolean
+  /** The master keys of an encrypting store. `activeKeyId` is null if it only decrypts. */
+  readonly encryption?: { readonly activeKeyId: string | null; readonly keyIds: readonly string[] }
 }
 
 /**
@@ -159,6 +163,8 @@ export interface ObjectStore {
   dropUploads?(prefix: string, beforeMs: number, call?: StoreCall): Promise<number>
   /** Returns a presigned URL for reading `key`, valid for `ttlMs`. Omitted if unsupported. */
   sign?(key: string, ttlMs: number): Promise<string>
+  /** Returns the data key of an encrypted object. Only an encrypting store has this method. */
+  dataKey?(key: string, call?: StoreCall): Promise<Uint8Array>
   /** Aborts operations in flight and closes connections. */
   close(): Promise<void>
 }

@@ -4,8 +4,8 @@
 // from the bucket or enforces the quota locally.
 import { MiB } from '../base/units.ts'
 
-/** The maximum size of a cached block. */
-export const SHARED_BLOCK_BYTES_MAX: number = MiB
+/** The maximum size of a cached block, including the overhead of encryption. */
+export const SHARED_BLOCK_BYTES_MAX: number = MiB + 128
 
 /** A cache of immutable blocks. Keys are ASCII, and a key is never reused for other content. */
 export interface SharedBlocks {

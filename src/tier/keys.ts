@@ -9,10 +9,13 @@
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
-//   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg
+//   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
 //
 // Offsets are padded to 20 digits so that keys sort in offset order.
+import { hex } from '../base/bytes.ts'
 import { offset, type Offset } from '../base/units.ts'
+import type { Crypto } from '../ports/crypto.ts'
+import type { ObjectStore } from '../ports/object-store.ts'
 
 /** Key of the object that identifies the bucket's owner. */
 export const CLUSTER_KEY = 'cluster.json'
@@ -70,11 +73,28 @@ export interface SegmentName {
   readonly epoch: number
   /** 16 random hex digits, unique per object. */
   readonly nonce: string
+  readonly isEncrypted?: true
 }
+
+/** The key fields that each new segment object draws. */
+export type ObjectId = Pick<SegmentName, 'nonce' | 'isEncrypted'>
+
+/** Draws the id of a new segment object in `store`. */
+export const newObjectId = (
+  crypto: Pick<Crypto, 'randomBytes'>,
+  { traits }: ObjectStore,
+): ObjectId => ({
+  nonce: hex(crypto.randomBytes(8)),
+  ...(typeof traits.encryption?.activeKeyId === 'string' && { isEncrypted: true }),
+})
+
+/** Whether `key` names an encrypted segment. */
+export const isEncryptedSegment = (key: string): boolean => key.endsWith('.enc')
 
 /** Key of a segment object. */
 export const segmentKey = (identity: ArchiveIdentity, name: SegmentName): string =>
-  `${partitionPrefix(identity)}seg/${padded(name.base)}-${name.epoch}-${name.nonce}.seg`
+  `${partitionPrefix(identity)}seg/${padded(name.base)}-${name.epoch}-${name.nonce}` +
+  (name.isEncrypted === true ? '.enc' : '.seg')
 
 /** The parsed key of a partition's object. */
 export type ParsedKey =
@@ -84,7 +104,7 @@ export type ParsedKey =
 
 const UUID = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}'
 const KEY = new RegExp(`^[0-9a-f]{2}/(${UUID})/(\\d{1,10})/(head|page/.+|seg/.+)$`)
-const SEGMENT = /^seg\/(\d{20})-(\d{1,10})-([0-9a-f]{16})\.seg$/
+const SEGMENT = /^seg\/(\d{20})-(\d{1,10})-([0-9a-f]{16})\.(?:seg|enc)$/
 
 /** Parses the key of a head, page or segment. Returns null for any other key. */
 export function parseKey(key: string): ParsedKey | null {
@@ -99,5 +119,9 @@ export function parseKey(key: string): ParsedKey | null {
   if (segment === null) return null
   const [, base = '', epoch = '', nonce = ''] = segment
   const name = { base: offset(Number(base)), epoch: Number(epoch), nonce }
-  return { kind: 'segment', identity, name }
+  return {
+    kind: 'segment',
+    identity,
+    name: isEncryptedSegment(key) ? { ...name, isEncrypted: true } : name,
+  }
 }

@@ -11,7 +11,12 @@ import { peakMemoryRow } from './measures/memory.ts'
 import { deliveryRow, fetchFromCache, fetchFromDisk, randomReads } from './measures/read.ts'
 import { scaleRows } from './measures/scale.ts'
 import { startRows } from './measures/start.ts'
-import { tierInterference, tierHighLatency, tierThroughput } from './measures/tier.ts'
+import {
+  tierEncrypted,
+  tierInterference,
+  tierHighLatency,
+  tierThroughput,
+} from './measures/tier.ts'
 import { withTls } from './measures/tls.ts'
 import { consumerTool, producerTool } from './measures/tools.ts'
 import { partitionsRow } from './measures/partitions.ts'
@@ -94,6 +99,7 @@ export const ROWS: readonly Row[] = [
   peakMemoryRow,
   ...scaleRows,
   tierThroughput,
+  tierEncrypted,
   tierHighLatency,
   tierInterference,
   ...gatewayRows,

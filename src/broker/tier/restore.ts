@@ -31,6 +31,7 @@ import type { RecordTools } from '../../record/section.ts'
 import { checkOwner, readOwner, takeOver } from '../../tier/bucket/claim.ts'
 import {
   beginPartition,
+  checkRestorable,
   restorePartition,
   type RestoredPartition,
 } from '../../tier/bucket/restore-partition.ts'
@@ -102,6 +103,7 @@ export async function restoreCluster(
   const snapshot = await readSnapshot(given, warn)
   const { clusterId } = snapshot
   const image = decodeSnapshot(snapshot.metadata)
+  await checkKeys({ store, crypto }, image)
   const { life, generation } = await takeOver(store, crypto)
   const { nodeId } = settings.broker
   const directory = await DataDirectory.open(disk, {
@@ -167,6 +169,20 @@ async function readSnapshot(
   }
   checkOwner(url, owner, { clusterId: snapshot.clusterId, life: null, generation: 0 })
   return snapshot
+}
+
+/** Fails before the old cluster is fenced if the restore needs a master key that it lacks. */
+async function checkKeys(
+  ports: Pick<RestorePorts, 'store' | 'crypto'>,
+  image: ClusterImage,
+): Promise<void> {
+  if ((await readOwner(ports.store))?.keyId === undefined) return
+  const partitions = [...image.allTopics()].flatMap((topic) =>
+    [...topic.partitions.values()].map(({ index }) => ({ topicId: topic.id, partition: index })),
+  )
+  await forEachConcurrent(partitions, RESTORE_CONCURRENCY, (identity) =>
+    checkRestorable(ports, identity),
+  )
 }
 
 const keyOf = (topicId: string, index: number): string => `${topicId}/${index}`

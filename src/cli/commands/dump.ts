@@ -5,6 +5,7 @@ import { basename } from 'node:path'
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import { hasKeyHeader } from '../../log/encrypted/file-keys.ts'
+import { isChunk } from '../../tier/encryption/chunks.ts'
 import type { Io } from '../io.ts'
 import type { DumpOptions, DumpRow, FileDecoder, Services } from '../services.ts'
 
@@ -57,8 +58,10 @@ async function inspect(
   keyFile: string | undefined,
 ): Promise<{ readonly head: Uint8Array } & Pick<DumpOptions, 'openPlaintext'>> {
   const head = await readHead(file)
-  if (!hasKeyHeader(head)) return { head }
-  const { decryptingOpener } = await import('../dump/encrypted-file.ts')
+  if (!hasKeyHeader(head) && !isChunk(head)) return { head }
+  const { decryptingOpener } = isChunk(head)
+    ? await import('../dump/encrypted-object.ts')
+    : await import('../dump/encrypted-file.ts')
   const openPlaintext = await decryptingOpener(file, keyFile)
   const plain = await openPlaintext()
   try {

@@ -12,6 +12,7 @@ interface Flags {
   readonly store?: string
   readonly brokers?: string
   readonly auth?: string
+  readonly keyFile?: string
   readonly cache?: string
   readonly discovery: boolean
   readonly open: boolean
@@ -26,6 +27,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
     .option('--brokers <urls>', 'HTTP addresses of brokers, such as http://broker-1:8080,…')
     .option('--no-discovery', 'use only --brokers, not the addresses that the brokers advertise')
     .option('--auth <file>', 'authentication and permissions file (YAML)')
+    .option('--key-file <file>', 'master keys of an encrypted bucket')
     .addOption(
       new Option('--cache <url>', 'shared Redis cache, such as redis://host:6379/0').env(
         'STRATALOG_CACHE',
@@ -54,6 +56,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         brokers,
         ...(!flags.discovery && { discovery: false }),
         authFile: flags.auth ?? null,
+        ...(flags.keyFile !== undefined && { keyFile: flags.keyFile }),
         open: flags.open,
         cache: flags.cache ?? null,
       })

@@ -12,7 +12,7 @@ import { decodeIndex, type SlotEntry } from '../../tier/cache/slot-index.ts'
 import type { SegmentEntry } from '../../tier/manifest/entry.ts'
 import { decodeHead } from '../../tier/manifest/head.ts'
 import { Page } from '../../tier/manifest/page.ts'
-import type { DumpRow, FileDecoder } from '../services.ts'
+import type { DumpOptions, DumpRow, FileDecoder } from '../services.ts'
 import { damageRow, timeOf } from './rows.ts'
 import { FileWindow, tryDecode, isDamage } from './window.ts'
 
@@ -30,48 +30,49 @@ export const archiveDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   {
     name: 'manifest',
     matches: (_, head) => hasMagic(head, MAGIC_HEAD),
-    dump: (path) => dumpFile(path, (bytes) => headRows(crypto, bytes)),
+    dump: (path, options) => dumpFile({ path, options }, (bytes) => headRows(crypto, bytes)),
   },
   {
     name: 'manifest page',
     matches: (_, head) => hasMagic(head, MAGIC_PAGE),
-    dump: (path) => dumpFile(path, (bytes) => Page.open(crypto, bytes).entries().map(segmentRow)),
+    dump: (path, options) =>
+      dumpFile({ path, options }, (bytes) => Page.open(crypto, bytes).entries().map(segmentRow)),
   },
   {
     name: 'cluster snapshot',
     matches: (_, head) => hasMagic(head, MAGIC_SNAPSHOT),
-    dump: (path) => dumpFile(path, (bytes) => snapshotRows(crypto, bytes)),
+    dump: (path, options) => dumpFile({ path, options }, (bytes) => snapshotRows(crypto, bytes)),
   },
   {
     name: 'cluster.json',
     matches: (name) => name === 'cluster.json',
-    dump: (path) => dumpFile(path, (bytes) => [{ what: 'owner', ...decodeOwner(path, bytes) }]),
+    dump: (path) => dumpFile({ path }, (bytes) => [{ what: 'owner', ...decodeOwner(path, bytes) }]),
   },
   {
     name: 'store life',
     matches: (name) => name === 'store-life',
     dump: (path) =>
-      dumpFile(path, (bytes) => [{ what: 'life', life: new TextDecoder().decode(bytes) }]),
+      dumpFile({ path }, (bytes) => [{ what: 'life', life: new TextDecoder().decode(bytes) }]),
   },
   {
     name: 'block cache index',
     matches: (name, head) => name === 'index' && hasMagic(head, MAGIC_SLOTS),
-    dump: (path) => dumpFile(path, (bytes) => slotRows(decodeIndex(bytes, Infinity, crypto))),
+    dump: (path) => dumpFile({ path }, (bytes) => slotRows(decodeIndex(bytes, Infinity, crypto))),
   },
   {
     // Cache slots have no headers. The index file describes them.
     name: 'block cache',
     matches: (name) => name === 'blocks',
-    dump: (path) => dumpFile(path, (_, size) => [{ what: 'slots', bytes: size }], 0),
+    dump: (path) => dumpFile({ path }, (_, size) => [{ what: 'slots', bytes: size }], 0),
   },
 ]
 
 async function* dumpFile(
-  path: string,
+  { path, options }: { readonly path: string; readonly options?: DumpOptions },
   decode: (bytes: Uint8Array, size: number) => readonly DumpRow[],
   bytesMax = FILE_BYTES_MAX,
 ): AsyncGenerator<DumpRow> {
-  const window = await FileWindow.open(path)
+  const window = await FileWindow.open(path, options)
   try {
     const bytes =
       bytesMax === 0

@@ -3,22 +3,21 @@
 import { basename, dirname } from 'node:path'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { openDisk } from '../../platform/disk.ts'
-import type { DiskFile } from '../../ports/disk.ts'
-import type { DumpOptions } from '../services.ts'
+import type { DumpedFile, DumpOptions } from '../services.ts'
 
 /** The minimum size of a read. */
 export const WINDOW_BYTES = 1 << 20
 
 /** An open file with its most recently read range. */
 export class FileWindow {
-  readonly file: DiskFile
+  readonly file: DumpedFile
   /** The file size at open. Bytes appended later are ignored. */
   readonly size: number
   #buffer = new Uint8Array(WINDOW_BYTES)
   #start = 0
   #filled = 0
 
-  private constructor(file: DiskFile, size: number) {
+  private constructor(file: DumpedFile, size: number) {
     this.file = file
     this.size = size
   }

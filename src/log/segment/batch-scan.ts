@@ -109,7 +109,7 @@ export function scanBytes(
  */
 export async function scanFile(
   crypto: Crypto,
-  file: DiskFile,
+  file: Pick<DiskFile, 'path' | 'direct' | 'read' | 'size'>,
   range: ScanRange,
   visit: BatchVisitor,
 ): Promise<ScanResult> {

@@ -11,13 +11,12 @@ import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch } from '../../base/units.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import type { DiskFile } from '../../ports/disk.ts'
 import { AbortedList } from '../state/aborted.ts'
 import { BatchFault, batchFaultName } from './batch-check.ts'
 import { scanFile, type ScanResult } from './batch-scan.ts'
 import { Lineage } from '../state/lineage.ts'
 import { UNLIMITED_PRODUCERS, decodeProducers } from '../state/producer-snapshot.ts'
-import { FOOTER_READ_BYTES, readFooter, readRange } from './sealed-segment.ts'
+import { FOOTER_READ_BYTES, readFooter, readRange, type SegmentSource } from './sealed-segment.ts'
 import { SegmentBuilder } from './segment-builder.ts'
 import {
   FOOTER_BYTES,
@@ -39,7 +38,10 @@ export interface SegmentFinding {
 }
 
 /** Returns all defects of a sealed segment file. The list is empty if the file is intact. */
-export async function verifySegment(crypto: Crypto, file: DiskFile): Promise<SegmentFinding[]> {
+export async function verifySegment(
+  crypto: Crypto,
+  file: SegmentSource,
+): Promise<SegmentFinding[]> {
   const size = await file.size()
   const footer = await catchFormatError(() => readFooter(crypto, file))
   if (footer instanceof FormatError) {
@@ -76,7 +78,7 @@ export async function verifySegment(crypto: Crypto, file: DiskFile): Promise<Seg
 /** Verifies the batches against the footer and the index. */
 async function verifyData(
   crypto: Crypto,
-  file: DiskFile,
+  file: SegmentSource,
   footer: SegmentFooter,
   index: SparseIndex | null,
 ): Promise<SegmentFinding[]> {
@@ -177,7 +179,7 @@ function indexFindings(
 /** Verifies the block hashes, if the segment has them. */
 async function verifyHashes(
   crypto: Crypto,
-  file: DiskFile,
+  file: SegmentSource,
   footer: SegmentFooter,
   trailer: Uint8Array,
 ): Promise<SegmentFinding[]> {

@@ -4,10 +4,14 @@
 // The object is written create-only, so two clusters cannot share a prefix. Creating it a second
 // time tests whether the store honours conditional writes before any data depends on them.
 //
+// It also names the master key of an encrypted bucket. A process without that key stops here, before
+// it can write plaintext or delete objects.
+//
 //   absent ──create──▶ claimed       another cluster or incarnation ──▶ refused
 import { crc32c } from '../../base/crc32c.ts'
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
+import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { CLUSTER_KEY } from '../keys.ts'
@@ -19,6 +23,8 @@ export interface BucketOwner {
   readonly life: string
   /** The number of times the cluster has been restored. It orders incarnations. */
   readonly generation: number
+  /** The master key of new objects. Null if encryption was turned off, absent if never on. */
+  readonly keyId?: string | null
 }
 
 /** The local cluster's identity. `life` is null until the incarnation id is created or read. */
@@ -28,21 +34,30 @@ export interface LocalIncarnation {
   readonly generation: number
 }
 
-const FORMAT = 1
+/** Format 2 adds `keyId`. A bucket that was never encrypted keeps format 1. */
+const FORMAT = 2
 
 /** Generates an incarnation id. */
 export const newIncarnationId = (crypto: Crypto): string => hex(crypto.randomBytes(16))
 
 /** Encodes `cluster.json`. */
-export function encodeOwner({ clusterId, life, generation }: BucketOwner): Uint8Array {
-  const check = checksumOf({ clusterId, life, generation })
-  const fields = { format: FORMAT, clusterId, life, generation, check }
+export function encodeOwner(owner: BucketOwner): Uint8Array {
+  const { clusterId, life, generation, keyId } = owner
+  const check = checksumOf(owner)
+  const fields = {
+    format: keyId === undefined ? 1 : FORMAT,
+    clusterId,
+    life,
+    generation,
+    keyId,
+    check,
+  }
   return new TextEncoder().encode(`${JSON.stringify(fields, null, 2)}\n`)
 }
 
 /** CRC-32C of the owner's fields, in hex. It detects bit flips that leave the JSON valid. */
-function checksumOf({ clusterId, life, generation }: BucketOwner): string {
-  const text = `${clusterId} ${life} ${generation}`
+function checksumOf({ clusterId, life, generation, keyId }: BucketOwner): string {
+  const text = `${clusterId} ${life} ${generation}${keyId === undefined ? '' : ` ${String(keyId)}`}`
   return crc32c(new TextEncoder().encode(text)).toString(16).padStart(8, '0')
 }
 
@@ -54,7 +69,7 @@ export function decodeOwner(url: string, bytes: Uint8Array): BucketOwner {
   } catch (cause) {
     throw new OperatingError('corrupt', `Cannot use ${url}: its ${CLUSTER_KEY} is not JSON`, cause)
   }
-  const { format, clusterId, life, generation, check } = value as Record<string, unknown>
+  const { format, clusterId, life, generation, keyId, check } = value as Record<string, unknown>
   if (typeof format === 'number' && format > FORMAT) {
     throw new OperatingError(
       'refused',
@@ -67,16 +82,35 @@ export function decodeOwner(url: string, bytes: Uint8Array): BucketOwner {
   if (!hasAllFields) {
     throw new OperatingError('corrupt', `Cannot use ${url}: its ${CLUSTER_KEY} lacks a field`)
   }
-  if (check !== checksumOf({ clusterId, life, generation })) {
+  const hasKeyId = keyId === null || typeof keyId === 'string'
+  const owner = { clusterId, life, generation, ...(hasKeyId && { keyId }) }
+  if (check !== checksumOf(owner)) {
     throw new OperatingError('corrupt', `Cannot use ${url}: its ${CLUSTER_KEY} fails its check`)
   }
-  return { clusterId, life, generation }
+  return owner
 }
 
-/** Reads the bucket's owner. Returns null if the bucket is unclaimed. */
+/** Decodes the `cluster.json` of `store`. Throws MissingKeyError if the store lacks its key. */
+function ownerOf({ traits }: ObjectStore, bytes: Uint8Array): BucketOwner {
+  const owner = decodeOwner(traits.url, bytes)
+  const { keyId = null } = owner
+  if (keyId === null || traits.encryption?.keyIds.includes(keyId) === true) return owner
+  throw new MissingKeyError(traits.url, keyId)
+}
+
+/** Returns the `keyId` that a claim through `store` records. */
+function claimedKey(
+  { traits }: ObjectStore,
+  before: BucketOwner | null,
+): Pick<BucketOwner, 'keyId'> {
+  const keyId = traits.encryption?.activeKeyId ?? null
+  return keyId === null && before?.keyId === undefined ? {} : { keyId }
+}
+
+/** Reads the bucket's owner. Returns null if the bucket is unclaimed. Throws MissingKeyError. */
 export async function readOwner(store: ObjectStore): Promise<BucketOwner | null> {
   const found = await store.get(CLUSTER_KEY)
-  return found === null ? null : decodeOwner(store.traits.url, found.bytes)
+  return found === null ? null : ownerOf(store, found.bytes)
 }
 
 /**
@@ -90,14 +124,18 @@ export async function claimBucket(
   local: LocalIncarnation,
 ): Promise<BucketOwner> {
   const { clusterId, generation } = local
-  const fresh = { clusterId, life: local.life ?? newIncarnationId(crypto), generation }
+  const life = local.life ?? newIncarnationId(crypto)
   const absent = { condition: { kind: 'absent' } } as const
   const object = await store.get(CLUSTER_KEY)
-  let owner = object === null ? null : decodeOwner(store.traits.url, object.bytes)
+  let owner = object === null ? null : ownerOf(store, object.bytes)
+  const key = claimedKey(store, owner)
+  const fresh = { clusterId, life, generation, ...key }
   if (object === null) await store.put(CLUSTER_KEY, encodeOwner(fresh), absent)
-  else if (owner !== null && isEarlier(owner, local)) {
+  else if (owner !== null && (isEarlier(owner, local) || owner.keyId !== key.keyId)) {
+    const next = isEarlier(owner, local) ? fresh : { ...owner, ...key }
+    checkOwner(store.traits.url, next, local)
     const condition = { kind: 'match', token: object.token } as const
-    await store.put(CLUSTER_KEY, encodeOwner(fresh), { condition })
+    await store.put(CLUSTER_KEY, encodeOwner(next), { condition })
     owner = null
   }
   const found = owner ?? (await readOwner(store))
@@ -152,7 +190,7 @@ export async function takeOver(store: ObjectStore, crypto: Crypto): Promise<Buck
         'check bucket and prefix',
     )
   }
-  const before = decodeOwner(store.traits.url, found.bytes)
+  const before = ownerOf(store, found.bytes)
   const owner = { ...before, life: newIncarnationId(crypto), generation: before.generation + 1 }
   const condition = { kind: 'match', token: found.token } as const
   const result = await store.put(CLUSTER_KEY, encodeOwner(owner), { condition })

@@ -3,7 +3,6 @@
 // 1. Upload an offset gap that covers records acknowledged but never archived.
 // 2. Write a manifest with the gap and the next leader epoch. This fences the previous leader.
 // 3. Write the gap segment and the start offsets to local disk, as a running log would.
-import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, type LeaderEpoch, type Offset } from '../../base/units.ts'
@@ -16,7 +15,7 @@ import { decodeProducers } from '../../log/state/producer-snapshot.ts'
 import { Producers, type ProducerLimits } from '../../log/state/producers.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import { headKey, segmentKey } from '../keys.ts'
+import { headKey, newObjectId, segmentKey, type ArchiveIdentity } from '../keys.ts'
 import { withLineage, withSegments } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveEnd, archiveSize, type Manifest } from '../manifest/manifest.ts'
@@ -54,6 +53,18 @@ const PAGES_BYTES = 1 << 24
 const ATTEMPTS_MAX = 8
 /** Limits that accept every stored producer, whatever the current settings. */
 const ANY_PRODUCERS: ProducerLimits = { producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 }
+
+/** Reads the objects that `restorePartition` needs, without writing. Throws like it. */
+export async function checkRestorable(
+  { store, crypto }: Pick<RestorePartitionPorts, 'store' | 'crypto'>,
+  identity: ArchiveIdentity,
+): Promise<void> {
+  const key = headKey(identity)
+  const found = await store.get(key)
+  if (found === null) return
+  const pages = new PageCache(crypto, PAGES_BYTES)
+  await readArchiveEnd({ store, crypto, pages }, readHead(crypto, key, identity, found.bytes))
+}
 
 /** Restores a partition. Returns null if it has no manifest. */
 export async function restorePartition(
@@ -132,13 +143,13 @@ async function putGap(
   const object = await SegmentObject.open(crypto, new SplicedFile('a gap', [segment]))
   const { epoch } = owner
   const { baseOffset: base } = object.footer
-  const nonce = hex(crypto.randomBytes(8))
+  const id = newObjectId(crypto, store)
   const slots = new Semaphore({ unitsMax: 1, waitersMax: 0 })
   await putSegment(
     { store, crypto, slots },
-    { key: segmentKey(owner, { base, epoch, nonce }), object },
+    { key: segmentKey(owner, { base, epoch, ...id }), object },
   )
-  return object.entry({ epoch, nonce, base })
+  return object.entry({ epoch, ...id, base })
 }
 
 /** Writes the files that the log needs to open: gap segment, start offsets and manifest copy. */

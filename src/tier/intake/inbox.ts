@@ -24,6 +24,8 @@ export interface InboxDeps {
   readonly crypto: Pick<Crypto, 'crc32c' | 'randomBytes'>
   /** Writes one object per request, for runtimes in which requests cannot await each other. */
   readonly isolated?: boolean
+  /** Runs before each write. An error rejects the requests, which were not stored. */
+  readonly beforeWrite?: () => Promise<void>
 }
 
 const NONCE_BYTES = 16
@@ -83,6 +85,7 @@ export class Inbox {
     const body = encodeIntake(crypto, { topicId, madeMs: name.madeMs, requests })
     const put = (): Promise<unknown> =>
       store.put(intakeKey(name), body, { condition: { kind: 'absent' } })
+    await this.#deps.beforeWrite?.()
     // A put without a response may have succeeded. Keys are unique, so one retry settles it. The
     // object is stored whether the retry creates it or finds it.
     await put().catch((error: unknown) => {

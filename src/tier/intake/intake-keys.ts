@@ -9,7 +9,8 @@
 export const INTAKE_PREFIX = 'intake/'
 /** Key prefix of receipts. */
 export const RECEIPTS_PREFIX = 'receipts/'
-const REJECTED_PREFIX = 'rejected/'
+/** Key prefix of quarantined objects. */
+export const REJECTED_PREFIX = 'rejected/'
 
 /** The key fields of an intake object. One gateway's names sort in creation order. */
 export interface IntakeName {

@@ -22,7 +22,9 @@ export interface SegmentEntry {
   readonly epoch: LeaderEpoch
   /** 16 hex digits: part of its key. */
   readonly nonce: string
-  /** Size of the object. */
+  /** Part of its key. */
+  readonly isEncrypted?: true
+  /** Size of the object, before any encryption. */
   readonly objectBytes: number
   /** Size of the batch data, which starts at byte 0. */
   readonly dataLength: number
@@ -45,13 +47,14 @@ export interface SegmentEntry {
 const NONCE_BYTES = 8
 const FLAG_ABORTED = 1
 const FLAG_OPEN = 2
-const FLAGS_KNOWN = FLAG_ABORTED | FLAG_OPEN
+const FLAG_ENCRYPTED = 4
+const FLAGS_KNOWN = FLAG_ABORTED | FLAG_OPEN | FLAG_ENCRYPTED
 /** Maximum data size. Positions within a segment must fit in 32 bits. */
 const DATA_BYTES_MAX = 2 ** 32
 
 /** Key of the object that holds the segment of `entry`. */
 export const entryKey = (identity: ArchiveIdentity, entry: SegmentEntry): string =>
-  segmentKey(identity, { base: entry.objectBase, epoch: entry.epoch, nonce: entry.nonce })
+  segmentKey(identity, { ...entry, base: entry.objectBase })
 
 /** An upper bound on the encoded size of `entry`. */
 export const entryBytesMax = (entry: SegmentEntry): number => 104 + entry.blocks.bytes.length
@@ -78,7 +81,11 @@ export function encodeEntry(to: Writer, entry: SegmentEntry): void {
     to.uint8(Number.parseInt(entry.nonce.substring(i * 2, i * 2 + 2), 16))
   }
   const hasOpen = entry.stable < entry.end
-  to.uint8((entry.hasAborted ? FLAG_ABORTED : 0) | (hasOpen ? FLAG_OPEN : 0))
+  to.uint8(
+    (entry.hasAborted ? FLAG_ABORTED : 0) |
+      (hasOpen ? FLAG_OPEN : 0) |
+      (entry.isEncrypted === true ? FLAG_ENCRYPTED : 0),
+  )
   if (hasOpen) to.uvarlong(entry.end - entry.stable)
   to.uvarlong(entry.objectBytes)
   to.uvarlong(entry.dataLength)
@@ -121,6 +128,7 @@ export function decodeEntry(from: Reader): SegmentEntry {
     objectBase: offset(objectBase),
     epoch: leaderEpoch(epoch),
     nonce,
+    ...((flags & FLAG_ENCRYPTED) !== 0 && { isEncrypted: true }),
     objectBytes,
     dataLength,
     recordCount,

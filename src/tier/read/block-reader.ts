@@ -1,6 +1,6 @@
 // Reads blocks of archived segments and verifies each against the manifest's SHA-256. A block comes
 // from the read-ahead buffer, a request in flight, the cache or the store. Adjacent missing blocks
-// are fetched in one request.
+// are fetched in one request. A block that decryption has just authenticated needs no hash.
 //
 // The read-ahead buffer is bounded, and blocks of idle readers are evicted when it is full. A
 // request is aborted once none of its blocks is needed.
@@ -291,11 +291,12 @@ export class BlockReader {
       while (end < found.length && found[end] === null) end++
       const fetched = this.#get(place, key, { from: from + first, to: from + end, signal })
       for (let i = first; i < end; i++) {
-        const block = fetched.then((lease) => {
+        const block = fetched.then(({ lease, isAuthentic }) => {
           const at = (i - first) * BLOCK_BYTES
           const bytes = lease.bytes.subarray(at, at + BLOCK_BYTES)
           return this.#verified(place, key, from + i, {
             block: { bytes, lease },
+            isAuthentic,
             ahead,
             signal,
           })
@@ -320,12 +321,18 @@ export class BlockReader {
     i: number,
     {
       block: fetched,
+      isAuthentic,
       ahead,
       signal,
-    }: { readonly block: Block; readonly ahead: boolean; readonly signal: AbortSignal },
+    }: {
+      readonly block: Block
+      readonly isAuthentic: boolean
+      readonly ahead: boolean
+      readonly signal: AbortSignal
+    },
   ): Promise<Block> {
     const name = blockKey(key, i)
-    const isValid = await this.#isValid(place.entry, i, fetched.bytes)
+    const isValid = isAuthentic || (await this.#isValid(place.entry, i, fetched.bytes))
     if (!isValid) fetched.lease.release()
     const block = isValid ? fetched : await this.#fetchFromOtherStore(place, key, i, signal)
     if (block === null) {
@@ -367,7 +374,7 @@ export class BlockReader {
       to,
       signal,
     }: { readonly from: number; readonly to: number; readonly signal: AbortSignal },
-  ): Promise<BufferLease> {
+  ): Promise<{ readonly lease: BufferLease; readonly isAuthentic: boolean }> {
     const { memory } = this.#deps
     const references = to - from
     const range = { from: from * BLOCK_BYTES, to: Math.min(to * BLOCK_BYTES, entry.dataLength) }
@@ -376,7 +383,10 @@ export class BlockReader {
       const found = await this.#getThrottled(store, key, range, signal)
       if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
       const length = range.to - range.from
-      if (found.bytes.length === length) return new BufferLease(found.bytes, memory, references)
+      const { bytes, isAuthentic = false } = found
+      if (bytes.length === length) {
+        return { lease: new BufferLease(bytes, memory, references), isAuthentic }
+      }
       memory.give(found.bytes)
       const hasFullLength = (bytes: Uint8Array): Promise<boolean> =>
         Promise.resolve(bytes.length === length)
@@ -384,7 +394,9 @@ export class BlockReader {
         store instanceof FailoverStore
           ? await store.getVerified(key, { range, signal }, hasFullLength)
           : null
-      if (other !== null) return new BufferLease(other.bytes, null, references)
+      if (other !== null) {
+        return { lease: new BufferLease(other.bytes, null, references), isAuthentic: false }
+      }
       throw new OperatingError('corrupt', `Cannot use ${key}: it is shorter than was archived`)
     } finally {
       release()
@@ -405,15 +417,19 @@ export class BlockReader {
     await pace?.turn(signal)
     if (pace?.isBusy !== true || length <= BLOCK_BYTES) return get(range.from, range.to)
     const bytes = memory.take(length)
+    let isAuthentic = true
     for (let from = range.from; ; from += BLOCK_BYTES) {
       const to = Math.min(from + BLOCK_BYTES, range.to)
       const found = await get(from, to)
       if (found === null) return null
+      isAuthentic &&= found.isAuthentic === true
       bytes.set(found.bytes, from - range.from)
       memory.give(found.bytes)
       const isTruncated = found.bytes.length < to - from
       const end = from - range.from + found.bytes.length
-      if (isTruncated || to === range.to) return { ...found, bytes: bytes.subarray(0, end) }
+      if (isTruncated || to === range.to) {
+        return { ...found, isAuthentic, bytes: bytes.subarray(0, end) }
+      }
       await pace.turn(signal)
     }
   }

@@ -1,12 +1,11 @@
 // Uploads gap segments, which stand in for offsets whose records are lost.
-import { hex } from '../../base/bytes.ts'
 import { offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { SEGMENT_OFFSETS_MAX } from '../../log/segment/sparse-index.ts'
 import { Producers } from '../../log/state/producers.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { gapSegment, type GapTools } from '../bucket/offset-gap.ts'
-import { segmentKey } from '../keys.ts'
+import { newObjectId, segmentKey } from '../keys.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
 import type { ArchiveOwner } from '../upload/partition-archive.ts'
@@ -39,7 +38,7 @@ export async function putGaps(
     const end = offset(Math.min(to, base + SEGMENT_OFFSETS_MAX))
     const bytes = gapSegment(ports, { from: base, to: end }, epoch, producers)
     const object = await SegmentObject.open(crypto, new SplicedFile('a gap', [bytes]))
-    const name = { base, epoch, nonce: hex(crypto.randomBytes(8)) }
+    const name = { base, epoch, ...newObjectId(crypto, store) }
     await putSegment({ store, crypto, slots }, { key: segmentKey(owner, name), object })
     entries.push(object.entry(name))
     base = end

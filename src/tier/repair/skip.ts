@@ -2,12 +2,11 @@
 // a damaged segment with a copy in which the lost offsets are gaps. A leader may keep archiving,
 // because it reloads the manifest after a write conflict. The damaged object becomes an orphan.
 import { assert } from '../../base/assert.ts'
-import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { Producers } from '../../log/state/producers.ts'
-import { segmentKey } from '../keys.ts'
+import { newObjectId, segmentKey } from '../keys.ts'
 import { withSegments } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../manifest/manifest.ts'
@@ -107,11 +106,11 @@ export class LostRecords {
     const fallback = { lineage, producersBefore }
     const file = await buildReplacementSegment(this.#ports, place, survey, fallback)
     const object = await SegmentObject.open(crypto, file)
-    const nonce = hex(crypto.randomBytes(8))
-    const key = segmentKey(manifest, { base: object.footer.baseOffset, epoch, nonce })
+    const id = newObjectId(crypto, store)
+    const key = segmentKey(manifest, { base: object.footer.baseOffset, epoch, ...id })
     const slots = new Semaphore({ unitsMax: 1, waitersMax: 0 })
     await putSegment({ store, crypto, slots }, { key, object })
-    const replacement = object.entry({ epoch, nonce, base: entry.base })
+    const replacement = object.entry({ epoch, ...id, base: entry.base })
     if (!(await this.#archive().replaceSegment(entry, replacement)))
       throw this.#conflictError(entryRange(entry))
   }

@@ -25,7 +25,7 @@ export function withDeadlines(store: ObjectStore, clock: Clock, dueMs: () => num
       start({ signal: attemptSignal }),
     )
   }
-  const { sign } = store
+  const { sign, dataKey } = store
   return {
     traits: store.traits,
     get: (key, options = {}) => {
@@ -41,6 +41,9 @@ export function withDeadlines(store: ObjectStore, clock: Clock, dueMs: () => num
     delete: (keys, options = {}) => within(options, 0, (call) => store.delete(keys, call)),
     ...(sign !== undefined && {
       sign: (key, ttlMs) => within({}, 0, () => sign.call(store, key, ttlMs)),
+    }),
+    ...(dataKey !== undefined && {
+      dataKey: (key, options = {}) => within(options, 0, (call) => dataKey.call(store, key, call)),
     }),
     close: () => store.close(),
   }

@@ -10,12 +10,13 @@ import {
   type MemoryOptions,
 } from '../../ports/disk.ts'
 
-/** Size of a pooled buffer, equal to one part of a multipart upload. */
+/** Default size of a pooled buffer, equal to one part of a multipart upload. */
 const BUFFER_BYTES: number = 8 * MiB
 
 /** A pool of reusable upload buffers. */
 export class PartMemory {
   readonly #bytesMax: number
+  readonly #bufferBytes: number
   readonly #isShared: boolean
   readonly #free: Uint8Array[] = []
   /** Buffers dropped from the pool that may not have been garbage-collected yet. */
@@ -24,24 +25,29 @@ export class PartMemory {
   readonly #inUse = new WeakMap<ArrayBufferLike, Uint8Array>()
 
   /** Retains at most `bytesMax` bytes of idle buffers. */
-  constructor(bytesMax: number, { shared = false }: MemoryOptions = {}) {
+  constructor(
+    bytesMax: number,
+    { shared = false }: MemoryOptions = {},
+    bufferBytes: number = BUFFER_BYTES,
+  ) {
+    this.#bufferBytes = bufferBytes
     this.#bytesMax = bytesMax
     this.#isShared = shared
   }
 
   /** Returns `size` page-aligned bytes with arbitrary content. */
   take(size: number): Uint8Array {
-    if (size > BUFFER_BYTES) {
+    if (size > this.#bufferBytes) {
       return pageAlignedMemory(Math.ceil(size / 65536) * 65536).subarray(0, size)
     }
     // The pool is too small to retain a buffer, so allocate only the requested size.
-    if (this.#bytesMax < BUFFER_BYTES) {
+    if (this.#bytesMax < this.#bufferBytes) {
       return pageAlignedPiece(alignUp(size, DIRECT_ALIGNMENT)).subarray(0, size)
     }
     const buffer =
       this.#free.pop() ??
       this.#uncollected() ??
-      pageAlignedMemory(BUFFER_BYTES, { shared: this.#isShared })
+      pageAlignedMemory(this.#bufferBytes, { shared: this.#isShared })
     this.#inUse.set(buffer.buffer, buffer)
     return buffer.subarray(0, size)
   }
@@ -64,7 +70,7 @@ export class PartMemory {
     const buffer = this.#inUse.get(bytes.buffer)
     if (buffer === undefined) return
     this.#inUse.delete(bytes.buffer)
-    if ((this.#free.length + 1) * BUFFER_BYTES <= this.#bytesMax) this.#free.push(buffer)
+    if ((this.#free.length + 1) * this.#bufferBytes <= this.#bytesMax) this.#free.push(buffer)
     else this.#cleared.push(new WeakRef(buffer))
   }
 }

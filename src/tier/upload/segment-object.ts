@@ -29,16 +29,15 @@ import {
   type SegmentFooter,
 } from '../../log/segment/segment-format.ts'
 import { HASH_BYTES, encodeHashes, hashRoot } from '../../log/segment/segment-hash.ts'
+import type { ObjectId } from '../keys.ts'
 import { BLOCK_BYTES, BlockTableBuilder } from '../manifest/block-table.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { BatchStream } from './batch-stream.ts'
 import { PartMemory } from './part-memory.ts'
 
 /** Identifies one upload of a segment. */
-export interface ArchiveName {
+export interface ArchiveName extends ObjectId {
   readonly epoch: LeaderEpoch
-  /** 16 hex digits. */
-  readonly nonce: string
   /** First offset to serve. It exceeds the base offset if earlier ones are already archived. */
   readonly base: Offset
 }
@@ -161,6 +160,7 @@ export class SegmentObject implements ObjectSource {
       objectBase: footer.baseOffset,
       epoch: name.epoch,
       nonce: name.nonce,
+      ...(name.isEncrypted && { isEncrypted: true }),
       objectBytes: this.size,
       dataLength: footer.dataLength,
       recordCount: footer.recordCount,

@@ -3,7 +3,6 @@
 // second does not cap throughput. A segment is archived only once the manifest references it. The
 // scrubber deletes uncommitted uploads as orphans.
 import { must } from '../../base/assert.ts'
-import { hex } from '../../base/bytes.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { type Offset, offset } from '../../base/units.ts'
@@ -11,7 +10,7 @@ import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { Segment } from '../../log/segment/segment.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { ObjectMemory } from '../../ports/object-store.ts'
-import { segmentKey } from '../keys.ts'
+import { newObjectId, segmentKey } from '../keys.ts'
 import { trimmed, withLineage, withMerged, withSegments, type Trimmed } from '../manifest/change.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../manifest/manifest.ts'
@@ -159,12 +158,12 @@ export class Uploader {
   async #put(object: SegmentObject, base: Offset, pending: Set<string>): Promise<SegmentEntry> {
     const { crypto } = this.#deps
     const { epoch } = this.#archive.owner
-    const nonce = hex(crypto.randomBytes(8))
+    const id = newObjectId(crypto, this.#deps.store)
     const { baseOffset } = object.footer
-    const key = segmentKey(this.#archive.owner, { base: baseOffset, epoch, nonce })
+    const key = segmentKey(this.#archive.owner, { base: baseOffset, epoch, ...id })
     pending.add(key)
     await putSegment(this.#deps, { key, object })
-    return object.entry({ epoch, nonce, base })
+    return object.entry({ epoch, ...id, base })
   }
 
   /** Whether the manifest has a run of small segments worth merging. */

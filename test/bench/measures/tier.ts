@@ -125,6 +125,53 @@ export const tierThroughput: Row = {
   },
 }
 
+const ENCRYPTED = { 'encryption.key': '07'.repeat(32), 'encryption.disk.enable': 'false' }
+
+/** Archives and replays one topic on a new store. */
+async function roundTrip(
+  bench: Bench,
+  settings: Readonly<Record<string, string>>,
+): Promise<{ readonly up: Figures; readonly down: Figures }> {
+  const store = await startStore(0)
+  const target = await startTiered(bench, store, undefined, settings)
+  await fill(bench, target, 'bench-tier', bench.plan.isQuick ? 256 : 1024)
+  const { mb, seconds, cpuPer100Mb } = await archive(target, 'bench-tier')
+  await target.stop()
+  const again = await startTiered(bench, store, target.directory, settings)
+  const load = { topic: 'bench-tier', seconds: 60, maxBytes: 4 * 1024 * 1024, depth: 1 }
+  const { figures: down } = await measure(bench, again, 'fetch', load)
+  await again.stop()
+  await target.remove()
+  await store.stop()
+  const up = { ...down, mibPerS: mb / 1.048576 / seconds, cpuMsPerMib: cpuPer100Mb * 10.48576 }
+  return { up, down }
+}
+
+/** Compares uploads and replays with and without encryption of the bucket, in alternating runs. */
+export const tierEncrypted: Row = {
+  name: 'tier-encrypted',
+  title: 'archive and replay with an encrypted bucket, against plaintext',
+  run: async (bench) => {
+    const rounds: Record<'plain' | 'encrypted', Awaited<ReturnType<typeof roundTrip>>>[] = []
+    while (rounds.length < bench.plan.rounds) {
+      rounds.push({
+        plain: await roundTrip(bench, {}),
+        encrypted: await roundTrip(bench, ENCRYPTED),
+      })
+    }
+    const text = ({ mibPerS, cpuMsPerMib }: Figures): string =>
+      `${mibPerS.toFixed(0)} MiB/s at ${cpuMsPerMib?.toFixed(2) ?? '?'} ms of CPU per MiB`
+    const checks = (['up', 'down'] as const).map((way) => {
+      const plain = medianFigures(rounds.map((round) => round.plain[way]))
+      const encrypted = medianFigures(rounds.map((round) => round.encrypted[way]))
+      bench.say(`  ${way}: ${text(encrypted)}; plaintext ${text(plain)}`)
+      return atLeast(`${way}, of plaintext`, encrypted.mibPerS / plain.mibPerS, 0.85, '%')
+    })
+    const replay = medianFigures(rounds.map(({ encrypted }) => encrypted.down))
+    return { figures: { ours: { ...replay, perSecond: replay.mibPerS } }, checks }
+  },
+}
+
 const FAR_MS = 60
 
 /** Reading from a store that takes 60 ms for every request. */

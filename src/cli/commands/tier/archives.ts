@@ -4,15 +4,18 @@
 import { OperatingError } from '../../../base/errors.ts'
 import { leaderEpoch } from '../../../base/units.ts'
 import { decodeSnapshot } from '../../../cluster/snapshot.ts'
+import type { Keyring } from '../../../encryption/keyring.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { auditHead, type AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { listAll } from '../../../tier/bucket/bulk-operations.ts'
 import { readOwner, type BucketOwner } from '../../../tier/bucket/claim.ts'
 import { newestSnapshot } from '../../../tier/bucket/snapshot.ts'
+import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
 import { parseKey, type ArchiveIdentity } from '../../../tier/keys.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import type { ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
+import { openKeyring } from '../../master-keys.ts'
 import type { Services, TierTools } from '../../services.ts'
 
 const CONCURRENT_READS = 16
@@ -20,11 +23,25 @@ const CONCURRENT_READS = 16
 /** Flags that the `tier` commands share. */
 export interface StoreFlags {
   readonly store: string
+  readonly keyFile?: string
   readonly json?: true
 }
 
+/** The flag and help text of `--key-file`. */
+export const KEY_FILE_OPTION = [
+  '--key-file <file>',
+  'master keys (default: as in the environment of a broker)',
+] as const
+
+/** Returns the words that pass `--key-file` on to a suggested command. */
+export const keyFileWords = ({ keyFile }: StoreFlags): string[] =>
+  keyFile === undefined ? [] : ['--key-file', keyFile]
+
 /** The tier dependencies plus an open store. */
-export type OpenTools = TierTools & { readonly store: ObjectStore }
+export type OpenTools = TierTools & {
+  readonly store: ObjectStore
+  readonly keyring: Keyring | null
+}
 
 /** Opens the store, runs `work`, and always closes the store. */
 export async function withTier<T>(
@@ -33,9 +50,10 @@ export async function withTier<T>(
   work: (tools: OpenTools) => Promise<T>,
 ): Promise<T> {
   const tools = await services()
-  const store = await tools.openStore(flags.store)
+  const keyring = await openKeyring(flags.keyFile)
+  const store = encryptedStore(await tools.openStore(flags.store), keyring)
   try {
-    return await work({ ...tools, store })
+    return await work({ ...tools, store, keyring })
   } finally {
     await store.close()
   }

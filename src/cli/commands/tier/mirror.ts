@@ -5,17 +5,23 @@ import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { claimBucket } from '../../../tier/bucket/claim.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
+import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
 import { copyArchive } from '../../../tier/mirror/copy-archive.ts'
 import type { Io } from '../../io.ts'
 import { megabytes, printFields, startProgress } from '../../output.ts'
 import type { Services, TierTools } from '../../services.ts'
-import { archives, readArchiveOwner, withReadProgress } from './archives.ts'
+import {
+  KEY_FILE_OPTION,
+  withTier,
+  type StoreFlags,
+  archives,
+  readArchiveOwner,
+  withReadProgress,
+} from './archives.ts'
 
-interface MirrorFlags {
-  readonly store: string
+interface MirrorFlags extends StoreFlags {
   readonly to: string
   readonly scan?: true
-  readonly json?: true
 }
 
 /** The `tier mirror` command. */
@@ -24,22 +30,23 @@ export function mirrorCommand(io: Io, services: NonNullable<Services['tier']>): 
     .description('copy an archive to another bucket and verify it; reruns are incremental')
     .argument('[topic]')
     .requiredOption('--store <url>', 'source bucket: file:///dir, s3://…, gs://… or az://…')
+    .option(...KEY_FILE_OPTION)
     .requiredOption('--to <url>', 'target bucket or prefix; empty or holding an earlier copy')
     .option('--scan', 'find partitions by listing all keys instead of reading the snapshot')
     .option('--json', 'print JSON')
     .action(async (topic: string | undefined, flags: MirrorFlags) => {
-      const { crypto, clock, openStore } = await services()
-      const from = await openStore(flags.store)
-      try {
-        const to = await openStore(flags.to)
-        try {
-          await mirror(io, { crypto, clock, from, to }, flags, topic)
-        } finally {
-          await to.close()
-        }
-      } finally {
-        await from.close()
-      }
+      await withTier(
+        services,
+        flags,
+        async ({ crypto, clock, openStore, keyring, store: from }) => {
+          const to = encryptedStore(await openStore(flags.to), keyring)
+          try {
+            await mirror(io, { crypto, clock, from, to }, flags, topic)
+          } finally {
+            await to.close()
+          }
+        },
+      )
     })
 }
 

@@ -9,7 +9,13 @@ import { runAllInOrder } from '../../../tier/failure-backoff.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus, startProgress, type Row } from '../../output.ts'
 import type { Services } from '../../services.ts'
-import { ownersOf, readArchiveOwner, withTier, type StoreFlags } from './archives.ts'
+import {
+  KEY_FILE_OPTION,
+  ownersOf,
+  readArchiveOwner,
+  withTier,
+  type StoreFlags,
+} from './archives.ts'
 
 interface RecoverFlags extends StoreFlags {
   readonly dryRun?: true
@@ -22,6 +28,7 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
     .description('rebuild outdated, missing or damaged manifests; safe while a broker runs')
     .argument('[topic]')
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
+    .option(...KEY_FILE_OPTION)
     .option('--dry-run', 'show the recoverable segments without changing anything')
     .option('--skip-lost', 'let consumers skip offsets that are in no segment')
     .option('--json', 'print JSON')

@@ -22,7 +22,13 @@ import { runAllInOrder } from '../../../tier/failure-backoff.ts'
 import { connectionArguments } from '../../profile.ts'
 import type { ClientFlags } from '../../profile.ts'
 import { collect, withBootstrap, withClient } from '../common.ts'
-import { manifestsOf, withTier, type StoreFlags } from './archives.ts'
+import {
+  KEY_FILE_OPTION,
+  keyFileWords,
+  manifestsOf,
+  withTier,
+  type StoreFlags,
+} from './archives.ts'
 
 interface SkipFlags extends StoreFlags, ClientFlags {
   readonly partition: string
@@ -38,6 +44,7 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
     .description('let consumers skip lost archived records; safe while a broker runs')
     .argument('<topic>')
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
+    .option(...KEY_FILE_OPTION)
     .requiredOption('--partition <n>', 'the partition with the lost records')
     .option('--offsets <first-last>', 'lost offsets to skip, inclusive; repeatable', collect, [])
     .option('--dry-run', 'list the lost offsets without changing anything')
@@ -137,6 +144,6 @@ const suggestedCommand = (topic: string, flags: SkipFlags, lost: readonly Offset
   commandLine(
     ...['stratalog', 'tier', 'skip', topic, '--partition', flags.partition],
     ...lost.flatMap((range) => ['--offsets', rangeText(range)]),
-    ...['--store', flags.store],
+    ...['--store', flags.store, ...keyFileWords(flags)],
     ...connectionArguments(flags),
   )

@@ -25,6 +25,7 @@ import { PRICES, type StoreId } from '../../../tier/cost/prices.ts'
 import { storageCost } from '../../../tier/cost/cost.ts'
 import { commandLine } from '../../shell.ts'
 import {
+  KEY_FILE_OPTION,
   archives,
   manifestsOf,
   readArchiveOwner,
@@ -55,6 +56,7 @@ export function tierCommand(io: Io, tier: NonNullable<Services['tier']>): Comman
 const withStore = (command: Command): Command =>
   command
     .requiredOption('--store <url>', 'file:///dir, s3://bucket/prefix, gs://… or az://…')
+    .option(...KEY_FILE_OPTION)
     .option('--json', 'print JSON')
 
 const isFinding = (result: Manifest | AuditFinding): result is AuditFinding => 'fault' in result
@@ -226,9 +228,10 @@ function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Comman
     .option('--node-id <n>', 'id of the broker that will use it', '1')
     .action(async (flags: RestoreFlags) => {
       const nodeId = wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff })
-      await withTier(services, flags, async ({ restore, store }) => {
+      await withTier(services, flags, async ({ restore, store, keyring }) => {
         await readArchiveOwner(store)
-        const restored = await restore(store, { dataDir: flags.dataDir, nodeId }, (text) => {
+        const into = { dataDir: flags.dataDir, nodeId, keyring }
+        const restored = await restore(store, into, (text) => {
           void io.err.write(`${text}\n`)
         })
         const { snapshotMs, ...rest } = restored
@@ -236,6 +239,8 @@ function restoreCommand(io: Io, services: NonNullable<Services['tier']>): Comman
         await printFields(io, summary, flags.json === true)
         const { dataDir, store: url } = flags
         const options = ['--data-dir', dataDir, '--store', url]
+        if (flags.keyFile !== undefined)
+          options.push('--set', `encryption.key.file=${flags.keyFile}`)
         if (nodeId !== 1) options.push('--node-id', String(nodeId))
         const start = commandLine('stratalog', 'start', ...options)
         await printStatus(io, flags.json === true, `start it with: ${start}`)

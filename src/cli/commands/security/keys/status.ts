@@ -1,0 +1,107 @@
+// `key status` shows which master keys the given buckets and data directories still need. It fails
+// if one of them is not configured.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { OperatingError, UsageError } from '../../../../base/errors.ts'
+import { MissingKeyError, type Keyring } from '../../../../encryption/keyring.ts'
+import { directoryKeyId } from '../../../../log/encrypted/directory-keys.ts'
+import { openDisk } from '../../../../platform/disk.ts'
+import type { ObjectStore } from '../../../../ports/object-store.ts'
+import { PLAINTEXT, UNREADABLE, scanKeyUsage } from '../../../../tier/encryption/key-usage.ts'
+import { CLUSTER_KEY } from '../../../../tier/keys.ts'
+import type { Io } from '../../../io.ts'
+import { openKeyring } from '../../../master-keys.ts'
+import { printRows, startProgress } from '../../../output.ts'
+import type { Services } from '../../../services.ts'
+import { collect } from '../../common.ts'
+import { KEY_FILE_OPTION } from '../../tier/archives.ts'
+
+interface Flags {
+  readonly keyFile?: string
+  readonly store: readonly string[]
+  readonly dataDir: readonly string[]
+  readonly json?: true
+}
+
+interface Usage {
+  objects: number
+  bytes: number
+  directories: number
+}
+
+/** The `key status` command. */
+export const statusCommand = (io: Io, tier: NonNullable<Services['tier']>): Command =>
+  new Command('status')
+    .description('show which keys are still needed; reads the start of every object')
+    .option(...KEY_FILE_OPTION)
+    .option('--store <url>', 'bucket or mirror to examine; repeatable', collect, [])
+    .option('--data-dir <dir>', 'data directory to examine; repeatable', collect, [])
+    .option('--json', 'print JSON')
+    .action(async (flags: Flags) => {
+      if (flags.store.length + flags.dataDir.length === 0) {
+        throw new UsageError('Name the data to examine with --store or --data-dir')
+      }
+      const keyring = await openKeyring(flags.keyFile)
+      const usages = new Map<string, Usage>()
+      const usageOf = (id: string): Usage => {
+        const usage = usages.get(id) ?? { objects: 0, bytes: 0, directories: 0 }
+        usages.set(id, usage)
+        return usage
+      }
+      keyring?.ids.forEach(usageOf)
+      for (const url of flags.store) {
+        const store = await (await tier()).openStore(url)
+        await countObjects(io, store, usageOf).finally(() => store.close())
+      }
+      for (const directory of flags.dataDir) usageOf(await keyOfDirectory(directory)).directories++
+      const rows = [...usages].map(([key, usage]) => ({
+        key,
+        state: stateOf(keyring, key, usage),
+        ...usage,
+      }))
+      await printRows(io, rows, { json: flags.json === true, empty: 'no keys and no data' })
+      const missing = rows.find(({ state }) => state === 'missing')
+      if (missing !== undefined) throw new MissingKeyError('all of the data', missing.key)
+    })
+
+async function countObjects(
+  io: Io,
+  store: ObjectStore,
+  usageOf: (id: string) => Usage,
+): Promise<void> {
+  // A mistyped prefix would make every key look unused.
+  if ((await store.head(CLUSTER_KEY)) === null) {
+    throw new OperatingError(
+      'absent',
+      `${store.traits.url} is not an archive: it has no ${CLUSTER_KEY}; check bucket and prefix`,
+    )
+  }
+  const progress = startProgress(io, 'examined', 'objects')
+  let count = 0
+  let total = 0
+  await scanKeyUsage(store, (id, bytes) => {
+    usageOf(id).objects++
+    usageOf(id).bytes += bytes
+    progress.show(++count, (total += bytes))
+  })
+  progress.clear()
+}
+
+async function keyOfDirectory(path: string): Promise<string> {
+  if (!existsSync(join(path, 'meta.json'))) {
+    throw new UsageError(`${path} is not a data directory: it has no meta.json`)
+  }
+  return (await directoryKeyId(await openDisk(path))) ?? PLAINTEXT
+}
+
+function stateOf(
+  keyring: Keyring | null,
+  id: string,
+  { objects, directories }: Usage,
+): string | null {
+  if (id === PLAINTEXT || id === UNREADABLE) return null
+  if (keyring?.ids.includes(id) !== true) return 'missing'
+  if (id === keyring.activeId) return 'active'
+  return objects + directories > 0 ? 'needed' : 'unused'
+}

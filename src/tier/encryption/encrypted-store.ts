@@ -1,0 +1,136 @@
+// Encrypts objects on their way to a store and decrypts them on their way back. It sits below the
+// retries, so every attempt has a new data key. Processes without a key use it too: they then get
+// MissingKeyError instead of bytes that look corrupt.
+//
+// A segment is read in ranges, so its key says whether it is encrypted. Callers see its plaintext
+// sizes and positions. Other objects are read whole and are recognised by their first bytes.
+//
+// Unauthenticated plaintext is never returned. A damaged chunk of a segment reads as zeros, and any
+// other damaged object reads as its ciphertext. Both fail the callers' checksums, so failover,
+// repair and quarantine treat them like damaged plaintext and keep the intact blocks.
+import { assert } from '../../base/assert.ts'
+import { OperatingError } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
+import { MissingKeyError, type Keyring } from '../../encryption/keyring.ts'
+import type { GetOptions, ObjectBytes, ObjectInfo, ObjectStore } from '../../ports/object-store.ts'
+import { INTAKE_PREFIX, RECEIPTS_PREFIX, REJECTED_PREFIX } from '../intake/intake-keys.ts'
+import { META_PREFIX, isEncryptedSegment, parseKey } from '../keys.ts'
+import { BLOCK_BYTES } from '../manifest/block-table.ts'
+import { PartMemory } from '../upload/part-memory.ts'
+import {
+  CHUNK_BYTES,
+  CHUNK_HEADER_BYTES,
+  ChunkReader,
+  ChunkWriter,
+  decryptObject,
+  encryptObject,
+  isChunk,
+  plainSize,
+} from './chunks.ts'
+import { EncryptedSource } from './encrypted-source.ts'
+
+const UPLOAD_POOL_BYTES = 80 * MiB
+/** Holds a part and its overhang. Untouched pages do not become resident. */
+const UPLOAD_BUFFER_BYTES = 10 * MiB
+const PREFIXES = [META_PREFIX, INTAKE_PREFIX, RECEIPTS_PREFIX, REJECTED_PREFIX]
+
+/** Whether `key` names an object other than a segment that encryption covers. */
+export function isEncryptedWhole(key: string): boolean {
+  const kind = parseKey(key)?.kind
+  return kind === 'head' || kind === 'page' || PREFIXES.some((prefix) => key.startsWith(prefix))
+}
+
+/** Wraps `store`. With `encrypts: false` the keyring serves only objects that are already encrypted. */
+export function encryptedStore(
+  store: ObjectStore,
+  keyring: Keyring | null,
+  { encrypts = true }: { readonly encrypts?: boolean } = {},
+): ObjectStore {
+  const activeKeyId = encrypts ? (keyring?.activeId ?? null) : null
+  return {
+    traits: {
+      ...store.traits,
+      ...(keyring && { encryption: { activeKeyId, keyIds: keyring.ids } }),
+    },
+    put: encryptingPut(store, keyring, activeKeyId !== null),
+    get: async (key, options) => {
+      if (isEncryptedSegment(key)) return getSegment(store, keyring, key, options)
+      const found = await store.get(key, options)
+      if (found === null || !isChunk(found.bytes) || !isEncryptedWhole(key)) return found
+      assert(options?.range === undefined, 'Only segments are read in ranges')
+      return { ...found, bytes: (await decryptObject(keyring, key, found.bytes)) ?? found.bytes }
+    },
+    head: async (key, call) => {
+      const info = await store.head(key, call)
+      return info && withPlainSize(key, info)
+    },
+    list: async (options) => {
+      const { objects, next } = await store.list(options)
+      return { objects: objects.map((object) => withPlainSize(object.key, object)), next }
+    },
+    delete: (keys, call) => store.delete(keys, call),
+    dataKey: async (key, call) => {
+      const found = await store.get(key, { ...call, range: { from: 0, to: CHUNK_HEADER_BYTES } })
+      if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
+      const dataKey = await new ChunkReader(keyring, key).dataKey(found.bytes)
+      if (dataKey !== null) return dataKey
+      throw new OperatingError('corrupt', `Cannot use ${key}: its data key is damaged`)
+    },
+    ...(store.dropUploads && { dropUploads: store.dropUploads.bind(store) }),
+    ...(store.sign && { sign: store.sign.bind(store) }),
+    close: () => store.close(),
+  }
+}
+
+const withPlainSize = <Info extends ObjectInfo>(key: string, info: Info): Info =>
+  isEncryptedSegment(key) ? { ...info, size: plainSize(info.size) } : info
+
+function encryptingPut(
+  store: ObjectStore,
+  keyring: Keyring | null,
+  encrypts: boolean,
+): ObjectStore['put'] {
+  const shared = store.traits.wantsShared === true
+  const memory = new PartMemory(UPLOAD_POOL_BYTES, { shared }, UPLOAD_BUFFER_BYTES)
+  let uploads = 0
+  return async (key, body, options) => {
+    const isEncrypted = isEncryptedSegment(key) || (encrypts && isEncryptedWhole(key))
+    if (!isEncrypted) return store.put(key, body, options)
+    if (keyring === null) throw new MissingKeyError(key, null)
+    if (body instanceof Uint8Array)
+      return store.put(key, await encryptObject(keyring, key, body), options)
+    const writer = await ChunkWriter.create(keyring, key, body.size)
+    uploads++
+    try {
+      return await store.put(key, new EncryptedSource(body, writer, memory), options)
+    } finally {
+      if (--uploads === 0) memory.clear()
+    }
+  }
+}
+
+/** Fetches the chunks that cover the range with one request, and decrypts them in place. */
+async function getSegment(
+  store: ObjectStore,
+  keyring: Keyring | null,
+  key: string,
+  options: GetOptions = {},
+): Promise<ObjectBytes | null> {
+  const { from, to } = options.range ?? { from: 0, to: Infinity }
+  const first = Math.floor(from / BLOCK_BYTES)
+  const range = { from: first * CHUNK_BYTES, to: Math.ceil(to / BLOCK_BYTES) * CHUNK_BYTES }
+  const found = await store.get(key, { ...options, ...(options.range && { range }) })
+  if (found === null) return null
+  const { bytes, token } = found
+  try {
+    const isAuthentic = await new ChunkReader(keyring, key).read(first, bytes, bytes)
+    const skipped = from - first * BLOCK_BYTES
+    const length = Math.max(Math.min(plainSize(bytes.length) - skipped, to - from), 0)
+    // A pool recognises its buffer by the start.
+    if (skipped > 0) bytes.copyWithin(0, skipped, skipped + length)
+    return { bytes: bytes.subarray(0, length), token, isAuthentic }
+  } catch (error) {
+    options.memory?.give(bytes)
+    throw error
+  }
+}
