@@ -70,6 +70,12 @@ export class FailureBackoff {
     this.#states.set(subject, { failures, untilMs: clock.monotonicMs() + waitMs, message })
   }
 
+  /** Delays the next attempt by the longest backoff, without reporting a failure. */
+  postpone(subject: Retryable, { message }: Error): void {
+    const untilMs = this.#deps.clock.monotonicMs() + BACKOFF.waitMsMax
+    this.#states.set(subject, { failures: 0, untilMs, message })
+  }
+
   /** The last error message of `subject`, or null if it is not failing. */
   messageOf(subject: Retryable): string | null {
     return this.#states.get(subject)?.message ?? null

@@ -308,7 +308,12 @@ export class Tier {
     if (task.isGone) return
     const isFenced = error instanceof OperatingError && error.kind === 'fenced'
     const ownsBucket = !isFenced || (await task.tierStore.confirm().catch(() => true))
-    if (ownsBucket) this.#recordFailure(task, error)
+    if (!ownsBucket) return
+    if (!isFenced || !this.#context.hasPeers()) return this.#recordFailure(task, error)
+    // During a failover, the bucket often fences a leader before the metadata reaches it.
+    this.#backoff.postpone(task, error)
+    const fields = { ...logFields(task), reason: error.message }
+    this.#deps.telemetry.log('info', 'archiving passed to a newer leader', fields)
   }
 
   #recordFailure(task: TierTask, error: Error): void {

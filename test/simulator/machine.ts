@@ -10,6 +10,7 @@ import { Broker } from '../../src/broker/broker.ts'
 import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
+import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { SimClock } from '../sim/clock.ts'
 import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
 import { SIM_HASHING, simCrypto } from '../sim/crypto.ts'
@@ -45,7 +46,7 @@ export interface World {
 interface Process {
   readonly clock: SimClock
   readonly telemetry: SimTelemetry
-  readonly store: SimObjectStore | null
+  readonly stores: readonly { readonly name: string; readonly store: SimObjectStore }[]
   readonly abort: AbortController
   readonly exit: () => void
   readonly exited: Promise<void>
@@ -65,6 +66,9 @@ export class Machine {
   disk: SimDisk
   /** Null runs the broker without an object store. */
   bucket: SimBucket | null
+  /** Further buckets, by their names in `store.mirrors`. */
+  mirrors: Readonly<Record<string, SimBucket>> = {}
+  wrapStore = (store: ObjectStore): ObjectStore => store
   clockOptions: SimClockOptions = {}
   brokerOptions: Partial<BrokerOptions> = {}
   /** The error that ended the last process, if any. */
@@ -114,7 +118,9 @@ export class Machine {
       telemetry: new SimTelemetry((level, event, fields = {}) => {
         if (this.#process === process) this.#log(level, event, fields)
       }),
-      store: this.bucket?.connect() ?? null,
+      stores: Object.entries(
+        this.bucket === null ? {} : { main: this.bucket, ...this.mirrors },
+      ).map(([name, bucket]) => ({ name, store: bucket.connect() })),
       abort: new AbortController(),
       exit,
       exited,
@@ -193,8 +199,11 @@ export class Machine {
   }
 
   #ports(process: Process): BrokerPorts {
-    const { clock, telemetry, store } = process
-    const stores = store === null ? null : [{ name: 'main', store: this.#guard(process, store) }]
+    const { clock, telemetry } = process
+    const stores = process.stores.map(({ name, store }) => ({
+      name,
+      store: this.wrapStore(this.#guard(process, store)),
+    }))
     return {
       disk: this.#guard(process, this.disk),
       ...(encryptsHarnesses() && { diskEncryption: diskEncryption(this.#world.prng, telemetry) }),
@@ -204,7 +213,7 @@ export class Machine {
       hashing: SIM_HASHING,
       compression: TOOLS.compression,
       telemetry,
-      openStores: stores === null ? null : () => Promise.resolve(stores),
+      openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
     }
   }
 
@@ -256,7 +265,7 @@ export class Machine {
     const process = this.#process
     this.#process = null
     process?.clock.kill()
-    process?.store?.kill()
+    for (const { store } of process?.stores ?? []) store.kill()
     process?.exit()
     this.#world.network.kill(this.host, how)
   }

@@ -134,8 +134,8 @@ export class Scrubber {
         if (!(error instanceof OperatingError)) throw error
         if (isGone(archive)) continue
         if (!this.#deps.isKnown(error)) {
-          // Uploads and reads already warn about transient outages.
-          const level = error.kind === 'retry' ? 'info' : 'warn'
+          // Uploads and reads already report transient outages and newer leaders.
+          const level = error.kind === 'retry' || error.kind === 'fenced' ? 'info' : 'warn'
           this.#deps.telemetry.log(level, 'cannot scrub', {
             archive: archive.name,
             reason: error.message,

@@ -10,8 +10,7 @@ import type { Run } from '../run.ts'
 /** Text in a log line that reveals a bug, even if the broker has caught the exception. */
 const BUG = /Assertion|TypeError|RangeError|ReferenceError|Cannot read prop|malformed/
 /** Text in an error that names an injected fault as its cause. */
-const INJECTED =
-  /EIO|ENOSPC|is (too )?full|status 50\d|connection reset|has not reached this store|has taken over/
+const INJECTED = /EIO|ENOSPC|is (too )?full|status 50\d|connection reset|has not reached this store/
 const DECLARED_LOSS = 'acknowledged records may be lost'
 
 /** Watches one run. */
