@@ -187,7 +187,7 @@ export class Authentication implements Authenticator {
     return { host: from.host, listener: from.listener, principal, mechanism, tokenId, expiresAtMs }
   }
 
-  /** The delay includes the check and its logging, so it also hides their duration. */
+  /** The delay includes the check, so it hides differences down to the timer's resolution. */
   async #reject(
     from: Origin,
     mechanism: string,

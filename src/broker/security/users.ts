@@ -4,6 +4,7 @@ import { must } from '../../base/assert.ts'
 import { fromBase64, toBase64 } from '../../base/base64.ts'
 import { DECOY_KEY } from '../../cluster/security/credentials.ts'
 import type { SecurityImage } from '../../cluster/security/security-image.ts'
+import { NO_SECURITY } from '../../cluster/security/security-image.ts'
 import type { StoredCredential } from '../../cluster/security/security-records.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Hashing } from '../../ports/hashing.ts'
@@ -15,7 +16,6 @@ import type { DerivationQueue } from '../../security/sasl/derivation-queue.ts'
 import type { ScramAccount } from '../../security/sasl/mechanisms.ts'
 import type { ScramCredential, ScramMechanism } from '../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS, credentialOf, saltPassword, utf8 } from '../../security/sasl/scram.ts'
-import { NO_SECURITY } from '../../cluster/security/security-image.ts'
 
 /** Converts a credential to its form in the metadata. */
 export const encodeCredential = (credential: ScramCredential): StoredCredential => ({
@@ -46,6 +46,8 @@ export interface UsersDeps {
 export class Users {
   readonly #deps: UsersDeps
   readonly #styles = new Styles()
+  /** By mechanism and user. Decoding during a login would take time only for existing users. */
+  readonly #decoded = new Map<string, ScramCredential>()
   #indexed = NO_SECURITY.credentials
   /** A keyed hash of each user's last valid password. A credential change drops the entry. */
   readonly #verified = new WeakMap<object, Uint8Array>()
@@ -58,26 +60,24 @@ export class Users {
   /** Returns the credential of a user, or a decoy. */
   account(user: string, mechanism: ScramMechanism): ScramAccount {
     const { hashing, security } = this.#deps
-    const { credentials, secrets } = security()
-    this.#indexStyles(credentials)
+    const stored = this.#find(user, mechanism)
     // A cluster without the key has never had a user to hide.
-    const key = secrets.get(DECOY_KEY) ?? DECOY_KEY
+    const key = security().secrets.get(DECOY_KEY) ?? DECOY_KEY
     const styles = this.#styles.common(mechanism.name)
-    const decoy = encodeCredential(decoyOf(hashing, { key, styles }, mechanism, user))
-    const stored = credentials.get(user)?.get(mechanism.name) ?? decoy
-    const credential = decodeCredential(stored)
+    const decoy = decoyOf(hashing, { key, styles }, mechanism, user)
+    const credential = stored ?? decoy
     return {
       salt: credential.salt,
       iterations: credential.iterations,
-      keys: () => Promise.resolve(credential),
+      // Native code reads a new array more slowly than a used one, so both cases get a new one.
+      keys: () =>
+        Promise.resolve({ ...credential, storedKey: new Uint8Array(credential.storedKey) }),
       verdict: (isValid) => {
-        const own = security().credentials.get(user)
-        const current = own?.get(mechanism.name)
-        if (own !== undefined && current === undefined) {
-          const reason = `the user has no ${mechanism.name} credential; use the other mechanism`
-          return rejected(reason, userPrincipal(user))
-        }
-        return this.#verdict(user, isValid && current?.storedKey === stored.storedKey)
+        const current = this.#find(user, mechanism)
+        const verdict = this.#verdict(user, isValid && current === credential)
+        if (verdict.principal === null || current !== undefined) return verdict
+        const reason = `the user has no ${mechanism.name} credential; use the other mechanism`
+        return rejected(reason, verdict.principal)
       },
     }
   }
@@ -122,19 +122,27 @@ export class Users {
     return { kind: 'accepted', principal, tokenId: null, expiresAtMs: Infinity }
   }
 
-  #indexStyles(credentials: SecurityImage['credentials']): void {
-    const before = this.#indexed
-    if (credentials === before) return
-    this.#indexed = credentials
-    for (const user of credentials.keysChangedSince(before)) {
-      for (const [map, change] of [
-        [before, -1],
-        [credentials, 1],
-      ] as const) {
-        for (const [mechanism, { salt, iterations }] of map.get(user) ?? []) {
-          this.#styles.count(mechanism, { salt: bytesOf(salt), iterations }, change)
-        }
+  #find(user: string, { name }: ScramMechanism): ScramCredential | undefined {
+    const { credentials } = this.#deps.security()
+    if (credentials !== this.#indexed) this.#index(credentials)
+    return this.#decoded.get(`${name} ${user}`)
+  }
+
+  #index(credentials: SecurityImage['credentials']): void {
+    for (const user of credentials.keysChangedSince(this.#indexed)) {
+      for (const { name } of SCRAM_MECHANISMS) {
+        const stored = credentials.get(user)?.get(name)
+        const before = this.#indexed.get(user)?.get(name)
+        // An unchanged credential keeps its identity, so that exchanges in progress can finish.
+        if (JSON.stringify(stored) === JSON.stringify(before)) continue
+        if (before !== undefined) this.#styles.count(name, decodeCredential(before), -1)
+        this.#decoded.delete(`${name} ${user}`)
+        if (stored === undefined) continue
+        const credential = decodeCredential(stored)
+        this.#styles.count(name, credential, 1)
+        this.#decoded.set(`${name} ${user}`, credential)
       }
     }
+    this.#indexed = credentials
   }
 }

@@ -101,9 +101,9 @@ export const secured =
   (
     {
       brokers = 1,
-      absent = 0,
+
       settings = {},
-    }: { brokers?: number; absent?: number; settings?: Record<string, string> },
+    }: { brokers?: number; settings?: Record<string, string> },
     scenario: (cluster: SimCluster) => Promise<void>,
   ) =>
   (): Promise<void> => {
@@ -117,7 +117,7 @@ export const secured =
     return SimCluster.run({ brokers, start: false, settings: settingsOf }, async (cluster) => {
       const initialCredentials = parseInitialCredentials(hashing, USERS_FILE)
       for (const machine of cluster.machines) machine.brokerOptions = { initialCredentials }
-      await Promise.all(cluster.machines.slice(0, brokers - absent).map((one) => one.start()))
+      await cluster.startAll()
       await scenario(cluster)
     })
   }

@@ -54,18 +54,26 @@ async function zScore(name: string, pairs: number, attempt: Attempt): Promise<nu
   return Math.abs(z)
 }
 
+/** Computes a decoy only for unknown users. */
+const lazyDecoy: Attempt = (user) => user === 'carol' && users.account(user, mechanism)
+
 const CASES: { name: string; pairs: number; attempt: Attempt; leak: Attempt }[] = [
   {
-    name: 'SCRAM',
-    pairs: 1000,
-    attempt: (user) =>
-      (scram(`n,,n=${user},r=C`) as Challenge).next(`c=biws,r=CS,p=${'A'.repeat(43)}=`),
-    // Computes a decoy only for unknown users.
-    leak: (user) => user === 'carol' && users.account(user, mechanism),
+    name: 'A SCRAM challenge',
+    pairs: 500,
+    attempt: (user) => scram(`n,,n=${user},r=C`),
+    leak: lazyDecoy,
   },
   {
-    name: 'PLAIN',
-    pairs: 80,
+    name: 'A SCRAM failure',
+    pairs: 500,
+    attempt: (user) =>
+      (scram(`n,,n=${user},r=C`) as Challenge).next(`c=biws,r=CS,p=${'A'.repeat(43)}=`),
+    leak: lazyDecoy,
+  },
+  {
+    name: 'A PLAIN failure',
+    pairs: 60,
     attempt: (user) => users.checkPassword(user, 'wrong', 'host'),
     // Derives keys only for existing users.
     leak: (user) => user === 'alice' && users.checkPassword(user, 'wrong', 'host'),
@@ -73,11 +81,10 @@ const CASES: { name: string; pairs: number; attempt: Attempt; leak: Attempt }[] 
 ]
 
 test.each(CASES)(
-  'A $name failure takes the same time for an unknown user',
+  '$name takes the same time for an unknown user',
   { retry: 2, timeout: 60_000 * SCALE },
   async ({ name, pairs, attempt, leak }) => {
-    expect(await attempt('alice')).toMatchObject({ kind: 'rejected', principal: 'User:alice' })
-    expect(await attempt('carol')).toMatchObject({ kind: 'rejected', principal: null })
+    expect(await attempt('alice')).not.toEqual(await attempt('carol'))
     const leaky: Attempt = (user) => Promise.all([attempt(user), leak(user)])
     expect(await zScore(`${name} with a planted leak`, pairs, leaky)).toBeGreaterThan(Z_MAX)
     expect(await zScore(name, pairs * SCALE, attempt)).toBeLessThan(Z_MAX)

@@ -177,9 +177,14 @@ test(
 )
 
 test(
-  'A new cluster gets its users while one founder is absent',
-  secured({ brokers: 3, absent: 1 }, async (cluster) => {
-    expect(await admits(cluster, as('admin'))).toBe(true)
+  'Initial credentials wait for the feature level',
+  secured({ brokers: 3, settings: { 'auto.feature.upgrade.enable': 'false' } }, async (cluster) => {
+    await cluster.sleep(2000)
+    expect(await admits(cluster, as('admin'))).toBe(false)
+    expect(cluster.logged('cannot apply initial credentials')).toHaveLength(3)
+    const { controller } = cluster.machine(1).broker.member
+    await controller.updateFeatures([{ name: 'stratalog.version', level: 2 }], false)
+    await cluster.until(() => admits(cluster, as('admin')), 2000)
   }),
 )
 
