@@ -5,6 +5,7 @@ import { clusterScaleRows } from './cluster/scale.ts'
 import { clusterSpeedRows } from './cluster/speed.ts'
 import { clusterStabilityRows } from './cluster/stability.ts'
 import { withIdleConnections, withIdlePartitions } from './measures/idle-overhead.ts'
+import { withEncryptedDisk } from './measures/encrypted-disk.ts'
 import { coldGateway, streamsPeer } from './measures/gateway-peers.ts'
 import { gatewayRows } from './measures/gateway.ts'
 import { peakMemoryRow } from './measures/memory.ts'
@@ -96,6 +97,7 @@ export const ROWS: readonly Row[] = [
   consumerTool,
   ...startRows,
   ...CORE.slice(0, 2).flatMap((row) => [withIdleConnections(row), withIdlePartitions(row)]),
+  ...CORE.filter(({ load }) => load === ONE).map(withEncryptedDisk),
   peakMemoryRow,
   ...scaleRows,
   tierThroughput,

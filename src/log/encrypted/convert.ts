@@ -69,6 +69,10 @@ async function convertFile(
     } finally {
       await target.close()
     }
+  } catch (error) {
+    // The partial copy may have filled the disk.
+    await stored.remove(path + SUFFIX)
+    throw error
   } finally {
     await source.close()
   }

@@ -7,6 +7,7 @@ import * as path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
+import type { DiskEncryption } from '../../../src/broker/security/disk-encryption.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
@@ -69,10 +70,17 @@ export class Golden {
   }
 
   /** Starts a broker on the golden directory or another one, with the golden bucket or none. */
-  async open(options: { readonly disk?: Disk; readonly bucket?: boolean } = {}): Promise<Client> {
+  async open(
+    options: {
+      readonly disk?: Disk
+      readonly bucket?: boolean
+      readonly diskEncryption?: DiskEncryption
+    } = {},
+  ): Promise<Client> {
     await this.stop()
     const ports = {
       disk: options.disk ?? (await openDisk(path.join(this.root, 'data'))),
+      diskEncryption: options.diskEncryption,
       clock: this.clock,
       ...(options.bucket === false ? {} : { store: await this.bucket() }),
     }
