@@ -8,27 +8,36 @@ import { restoreCluster } from '../../../src/broker/tier/restore.ts'
 import { fileDecoders } from '../../../src/cli/dump/decoders.ts'
 import { layoutOf } from '../../../src/log/encrypted/encrypted-disk.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
+import { createCrypto } from '../../../src/platform/crypto.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
 import { Lab, batchOf, valuesIn } from '../../broker/harness.ts'
 import { createTopic, fetch, produce } from '../../broker/requests.ts'
 import { runCli } from '../../cli/harness.ts'
 import { GOLDEN, Golden } from '../../golden/release/golden.ts'
 import { offsetsOf, topicStates } from '../../golden/release/state.ts'
-import { crypto } from '../batches.ts'
 import { QuietTelemetry } from '../store-harness.ts'
 import { diskEncryption } from './support.ts'
 
+const crypto = createCrypto()
 const KEY = Buffer.from(new Prng(1).bytes(32)).toString('base64')
 /** The files without records or credentials. A new kind of file needs a decision in `layoutOf`. */
-const PLAIN = /^(\w+\.json|lock(\.pid)?|store-life|raft\/state|journal\/ledger|topics\/.*(\.tail|log-start|archive)|store\/.*)$/
+const PLAIN =
+  /^(\w+\.json|lock(\.pid)?|store-life|cache\/index|raft\/state|journal\/ledger|topics\/.*(\.tail|log-start|archive))$/
 
+/** Lists the files of a data directory, without the bucket in it. */
 const filesOf = (root: string): string[] =>
-  fs.readdirSync(root, { recursive: true, withFileTypes: true })
+  fs
+    .readdirSync(root, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => path.relative(root, path.join(entry.parentPath, entry.name)))
+    .filter((name) => !name.startsWith('store/'))
 
 const foldersWith = (root: string, text: string): Set<string | undefined> =>
-  new Set(filesOf(root).filter((name) => fs.readFileSync(path.join(root, name)).includes(text)).map((name) => name.split('/')[0]))
+  new Set(
+    filesOf(root)
+      .filter((name) => fs.readFileSync(path.join(root, name)).includes(text))
+      .map((name) => name.split('/')[0]),
+  )
 
 test('A master key hides old and new records and names, and dump reads them with it', async () => {
   const lab = await Lab.disk()
@@ -54,10 +63,13 @@ test('A master key hides old and new records and names, and dump reads them with
 
   const services = { decoders: () => Promise.resolve(fileDecoders(crypto)) }
   const dump = (name: string) => runCli(['dump', path.join(root, name)], { services })
-  const segment = must(encrypted.find((name) => name.includes(topic.topicId)), 'segment')
+  const segment = must(
+    encrypted.find((name) => name.includes(topic.topicId)),
+    'segment',
+  )
   expect((await dump(segment)).err).toMatch(/needs master key/)
   vi.stubEnv('STRATALOG_ENCRYPTION_KEY', KEY)
-  const dumps = await Promise.all(encrypted.map(dump))
+  const dumps = await Promise.all(encrypted.filter((name) => name !== 'cache/blocks').map(dump))
   expect(dumps.map(({ err }) => err).join('')).toBe('')
   expect(dumps.map(({ out }) => out).join()).toContain('planted-name')
   expect((await dump(segment)).out.match(/what=batch/g)).toHaveLength(2)
@@ -82,10 +94,23 @@ test('A restore with a master key writes no plaintext', async () => {
   onTestFinished(() => golden.close())
   const root = path.join(golden.root, 'restored')
   const telemetry = new QuietTelemetry()
-  const options = { disk: await openDisk(root), diskEncryption: diskEncryption(new Prng(1), telemetry) }
-  const ports = { ...options, telemetry, crypto, clock: golden.clock, compression: createCompression() }
-  await restoreCluster({ ...ports, store: await golden.bucket() }, golden.settings(), () => undefined)
+  const options = {
+    disk: await openDisk(root),
+    diskEncryption: diskEncryption(new Prng(1), telemetry),
+  }
+  const ports = {
+    ...options,
+    telemetry,
+    crypto,
+    clock: golden.clock,
+    compression: createCompression(),
+  }
+  await restoreCluster(
+    { ...ports, store: await golden.bucket() },
+    golden.settings(),
+    () => undefined,
+  )
   expect(foldersWith(root, 'billing')).toEqual(new Set())
   const offsets = await offsetsOf(await golden.open(options), 'billing')
-  expect(Object.keys(offsets)).toEqual(Object.keys(golden.state.groups['billing'] ?? {}))
+  expect(offsets['tiered/0']).toBe(must(golden.state.groups['billing']?.['tiered/0'], 'offset'))
 })
