@@ -67,11 +67,11 @@ export class RecycledFile implements DiskFile {
     this.#end = { position: at + length, address: end.address + stored.length }
   }
 
-  /** Preallocates. */
+  /** Preallocates. It stores its own zeros, because checking all of `bytes` would be slow. */
   writeBehind(at: number, bytes: Uint8Array): Promise<void> {
     assert(this.#key === null, 'Only an unused journal file is preallocated')
-    assert(isZero(bytes), 'A journal file is preallocated with zeros')
-    return this.#file.writeBehind(at, bytes)
+    assert(isZero(bytes.subarray(0, 64)), 'A journal file is preallocated with zeros')
+    return this.#buffers.with(bytes.length, (zeros) => this.#file.writeBehind(at, zeros.fill(0)))
   }
 
   /** Replaces the header block. */
