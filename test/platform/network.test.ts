@@ -2,9 +2,14 @@
 import * as net from 'node:net'
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
+import { createClock } from '../../src/platform/clock.ts'
 import { createNetwork } from '../../src/platform/network.ts'
+import { ServerCertificates } from '../../src/platform/tls/certificates.ts'
+import { internalNetwork } from '../../src/platform/tls/networks.ts'
 import type { ConnectionHandler } from '../../src/ports/network.ts'
 import { networkContract } from '../contract/network.ts'
+import { loggingTo } from '../peer/rig.ts'
+import { issue } from '../security/tls/support.ts'
 
 for (const host of ['127.0.0.1', '::1', 'localhost']) {
   networkContract(`createNetwork() on ${host}`, async () => ({
@@ -14,6 +19,21 @@ for (const host of ['127.0.0.1', '::1', 'localhost']) {
     close: async () => {},
   }))
 }
+
+const ca = await issue('ca', null)
+const { key, cert } = await issue('broker', ca)
+
+networkContract('mutual TLS', async () => {
+  const certificates = new ServerCertificates(loggingTo([]), createClock())
+  const clients = { truststore: { setting: 'ca', text: ca.cert }, isRequired: true }
+  const options = { listener: 'internal', keystore: { setting: 'own', text: key + cert }, clients }
+  return {
+    network: internalNetwork(await certificates.open(options, { rejected: () => undefined })),
+    host: '127.0.0.1',
+    run: (promise) => promise,
+    close: async () => certificates.close(),
+  }
+})
 
 /** Reads length-prefixed frames, some of them through `receiveInto`. */
 const framer = (onFrame: (frame: Uint8Array) => void): ConnectionHandler => {

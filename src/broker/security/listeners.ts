@@ -46,7 +46,7 @@ function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
 export function listenerPolicies(
   ports: Pick<BrokerPorts, 'network' | 'tlsListeners' | 'telemetry' | 'clock'>,
   settings: SettingReader,
-  sessions: SaslSessions | null,
+  sessions: SaslSessions,
 ): ReadonlyMap<string, ListenerPolicy> {
   const frames = new FrameMemory(UNAUTHENTICATED_BYTES)
   const log = new RejectionLog(ports.telemetry, ports.clock)
@@ -54,7 +54,7 @@ export function listenerPolicies(
   for (const { name, protocol, usesTls, usesSasl } of listenerSecurity(settings)) {
     const read = settings.forListener(name)
     const transport = usesTls ? ports.tlsListeners?.get(name) : ports.network
-    if (transport === undefined || (usesSasl && sessions === null)) {
+    if (transport === undefined) {
       throw new OperatingError('refused', `Cannot serve listener ${name} with ${protocol}`)
     }
     const limits = {
@@ -70,7 +70,7 @@ export function listenerPolicies(
         const from = { listener: name, host: hostOf(peer) }
         const identity = anonymousIdentity(from)
         // SASL decides the principal even if the client also has a certificate (KIP-684).
-        if (usesSasl && sessions !== null) {
+        if (usesSasl) {
           return { identity, sasl: { session: sessions.session(from), limits } }
         }
         if (peerCertificate === undefined) return { identity, sasl: null }

@@ -119,7 +119,7 @@ export const openTls = (
   peerCertificate?: Uint8Array,
 ): Connection => {
   socket.setNoDelay(true)
-  const connection = new SocketConnection({ socket, receiver: null }, peerCertificate)
+  const connection = new SocketConnection(adoptTls(socket), peerCertificate)
   connection.open(accept)
   return connection
 }
@@ -167,6 +167,27 @@ const adopt = (accepted: net.Socket): PreparedSocket => {
   return { socket: new net.Socket(options as net.SocketConstructorOpts), receiver }
 }
 
+/**
+ * Enables `onread` on a TLS socket, which saves an allocation for each record. Node offers the option
+ * only to TLS clients, so this sets the fields that the option would set.
+ */
+const adoptTls = (socket: net.Socket): PreparedSocket => {
+  const { _handle: handle } = socket as { _handle?: { useUserBuffer?(memory: Uint8Array): void } }
+  const symbols = Object.getOwnPropertySymbols(socket)
+  const [memory, onBytes, next] = ['kBuffer', 'kBufferCb', 'kBufferGen'].map((name) =>
+    symbols.find(({ description }) => description === name),
+  )
+  const isUnread = !isBun && !('Deno' in globalThis) && socket.readableLength === 0
+  if (!isUnread || handle?.useUserBuffer === undefined || !memory || !onBytes || !next) {
+    return { socket, receiver: null }
+  }
+  const receiver: Receiver = { connection: null }
+  const { buffer, callback } = onread(receiver)
+  Object.assign(socket, { [memory]: sharedMemory(), [onBytes]: callback, [next]: buffer })
+  handle.useUserBuffer(sharedMemory())
+  return { socket, receiver }
+}
+
 class SocketConnection implements Connection {
   readonly peer: string
   readonly peerCertificate: Uint8Array | undefined
@@ -180,11 +201,15 @@ class SocketConnection implements Connection {
   #ended = false
   /** True if 'drain' may not fire, so each write callback must check for an empty queue. */
   readonly #needsDrainCheck: boolean
+  readonly #isTls: boolean
+  /** The callbacks of the newest unfinished write that has a drain check. */
+  #lastCallbacks: (() => void)[] | null = null
 
   constructor(prepared: PreparedSocket, peerCertificate?: Uint8Array) {
     this.peerCertificate = peerCertificate
     this.#socket = prepared.socket
     this.#receiver = prepared.receiver
+    this.#isTls = 'encrypted' in this.#socket
     this.#needsDrainCheck = this.#socket.writableHighWaterMark > 1
     this.peer = addressText(this.#socket.remoteAddress, this.#socket.remotePort)
   }
@@ -229,6 +254,13 @@ class SocketConnection implements Connection {
       if (written !== undefined) queueMicrotask(written)
       return
     }
+    if (this.#isTls && parts.every(({ length }) => length === 0)) {
+      // An empty TLS write also delivers pending input, which would reenter the handler.
+      if (written === undefined) return
+      if (this.#lastCallbacks === null) queueMicrotask(written)
+      else this.#lastCallbacks.push(written)
+      return
+    }
     const done = this.#needsDrainCheck ? this.#withDrainCheck(written) : written
     const last = parts.length - 1
     if (last === 0) socket.write(parts[0] as Uint8Array, done)
@@ -242,8 +274,11 @@ class SocketConnection implements Connection {
   }
 
   #withDrainCheck(written: (() => void) | undefined): () => void {
+    const callbacks = written === undefined ? [] : [written]
+    this.#lastCallbacks = callbacks
     return () => {
-      written?.()
+      for (const callback of callbacks) callback()
+      if (this.#lastCallbacks === callbacks) this.#lastCallbacks = null
       if (this.#socket.writableLength === 0) this.#drained()
     }
   }

@@ -1,17 +1,16 @@
 // Performs the server's TLS handshakes, for Kafka, HTTP and internal listeners alike. A socket reaches
 // its protocol only after the handshake has succeeded and the client's certificate is verified.
 //
-//   accepted ──first bytes are TLS──▶ handshaking ──verified──▶ handed over
-//
-// The first two states share a deadline and a limit. At the limit, the address with the most pending
+// Pending handshakes have a deadline and a limit. At the limit, the address with the most pending
 // handshakes loses its oldest, so one address cannot lock out the others.
 import * as net from 'node:net'
 import * as tls from 'node:tls'
 import type { Address, Listener } from '../../ports/network.ts'
 import { bindServer } from '../sockets/node-socket.ts'
 import type { TlsEndpoint } from './certificates.ts'
-import { serverFault } from './faults.ts'
+import { isPlaintext, serverFault } from './faults.ts'
 
+const IS_NODE = !('Deno' in globalThis || 'Bun' in globalThis)
 const HANDSHAKE_MS = 10_000
 /** The first byte of a TLS handshake record. */
 const HANDSHAKE_RECORD = 0x16
@@ -65,6 +64,10 @@ class Acceptor {
     this.#service = service
   }
 
+  get #plaintextReason(): string {
+    return `The client does not use TLS: ${this.#service.plaintextAdvice}`
+  }
+
   accept(socket: net.Socket): void {
     socket.on('error', ignore)
     const host = socket.remoteAddress
@@ -79,19 +82,22 @@ class Acceptor {
     this.#bySocket.set(socket, pending)
     this.#byHost.set(host, (this.#byHost.get(host) ?? new Set<Pending>()).add(pending))
     socket.once('close', () => this.#forget(pending))
-    socket.once('data', (bytes: Uint8Array) => this.#begin(pending, bytes))
+    // Node sizes a connection's TLS buffer by its first input. Peeking would shrink all later reads.
+    if (IS_NODE && this.#service.plaintextResponse === undefined) {
+      this.#server().emit('connection', socket)
+    } else socket.once('data', (bytes: Uint8Array) => this.#peek(pending, bytes))
   }
 
   close(): void {
     for (const pending of this.#pending.values()) this.#reject(pending, null)
   }
 
-  #begin(pending: Pending, bytes: Uint8Array): void {
+  #peek(pending: Pending, bytes: Uint8Array): void {
     const { socket } = pending
     if (bytes[0] !== HANDSHAKE_RECORD) {
-      const { plaintextAdvice, plaintextResponse } = this.#service
+      const { plaintextResponse } = this.#service
       if (plaintextResponse !== undefined) socket.write(plaintextResponse)
-      return this.#reject(pending, `The client does not use TLS: ${plaintextAdvice}`)
+      return this.#reject(pending, this.#plaintextReason)
     }
     socket.pause()
     socket.unshift(bytes)
@@ -140,7 +146,10 @@ class Acceptor {
     const pending =
       this.#pending.get(nameOf(socket)) ?? this.#bySocket.get(socket._parent ?? socket)
     socket.on('error', ignore).destroy()
-    if (pending !== undefined) this.#reject(pending, serverFault(error))
+    if (pending === undefined) return
+    const reason = isPlaintext(error) ? this.#plaintextReason : serverFault(error)
+    // A health check connects and sends nothing.
+    this.#reject(pending, pending.socket.bytesRead === 0 ? null : reason)
   }
 
   #evict(): void {

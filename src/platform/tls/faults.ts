@@ -52,6 +52,10 @@ function explain(explanations: Explanations, error: unknown): string | undefined
   return explanations.find(([pattern]) => pattern.test(text))?.[1]
 }
 
+/** Whether an inbound handshake failed because the client does not use TLS. */
+export const isPlaintext = (error: unknown): boolean =>
+  /WRONG_VERSION_NUMBER|PACKET_LENGTH|HTTP_REQUEST/.test(errnoOf(error))
+
 /** Returns the cause and remedy of an inbound failure. `error` is an Error or a code. */
 export const serverFault = (error: unknown): string =>
   explain(ON_SERVER, error) ??

@@ -189,8 +189,9 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
   })
 
   test('plaintext, distrustful and stalled clients are closed and logged', async () => {
-    expect(await exchange(plain('NEW'), '\0\0\0\x0a')).toHaveLength(0)
-    await logged('security.protocol')
+    await once(plain('REQUESTED').end().resume(), 'close')
+    await exchange(plain('NEW'), '\0\0\0\x0a\0\x12\0\0')
+    await logged(/^(?![^]*REQUESTED)[^]*security\.protocol/)
     expect(String(await exchange(plain('http'), GET))).toMatch(/^HTTP\/1.1 400[^]*https:/)
     expect(await who('NEW', { ca: otherCa.cert })).toBe('')
     await logged("trusts the server's CA")
