@@ -312,7 +312,10 @@ export class Broker {
       ),
     })
     this.#listener = listener
-    const policies = listenerPolicies(this.#ports, settings.read, authentication)
+    const policies = listenerPolicies(this.#ports, settings.read, {
+      sessions: authentication,
+      audit,
+    })
     const { address, endpoints } = await listener.open(policies, settings.broker, hostName)
     this.#address = address
     const { rack, hostLabel } = settings.broker

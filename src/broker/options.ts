@@ -9,6 +9,7 @@ import type { InitialCredential } from '../security/sasl/initial-credentials.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
+import type { TlsTransport } from '../ports/tls.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
 
 /** The platform services that a broker needs. */
@@ -20,7 +21,7 @@ export interface BrokerPorts {
   /** The network for other brokers, if it differs, as it does with TLS. */
   readonly internalNetwork?: Network
   /** The transport of each Kafka listener that uses TLS, by listener name. */
-  readonly tlsListeners?: ReadonlyMap<string, Pick<Network, 'listen'>>
+  readonly tlsListeners?: ReadonlyMap<string, TlsTransport>
   readonly clock: Clock
   readonly crypto: Crypto
   readonly hashing: Hashing

@@ -1,5 +1,6 @@
 // Describes the server side of TLS. src/config derives these options from the settings, and
 // src/platform/tls reads the files and performs the handshakes.
+import type { Network } from './network.ts'
 
 /** A file, or text in a setting. `setting` names the source in messages. */
 export type TlsSource = { readonly setting: string } & (
@@ -42,3 +43,6 @@ export interface RejectionReporter {
   /** `reason` includes the remedy. It must not quote unverified input. */
   rejected(from: { readonly listener: string; readonly host: string }, reason: string): void
 }
+
+/** Returns the `listen` of a TLS listener that reports its failed handshakes to `reporter`. */
+export type TlsTransport = (reporter: RejectionReporter) => Pick<Network, 'listen'>

@@ -5,6 +5,8 @@ import { MiB } from '../../base/units.ts'
 import type { SecurityProtocol } from '../../config/security/listeners.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
 import type { SettingReader } from '../../config/security/table.ts'
+import type { RejectionReporter } from '../../ports/tls.ts'
+import type { Audit } from '../../security/audit/audit-event.ts'
 import type { Identity } from '../../security/identity.ts'
 import { anonymousIdentity } from '../../security/identity.ts'
 import { certificateIdentity } from '../../security/tls/certificate-identity.ts'
@@ -23,12 +25,11 @@ export interface SaslSessions {
   session(from: Pick<Identity, 'listener' | 'host'>): SaslExchange
 }
 
-/** Returns the IP address of `host:port`. An IPv4-mapped address becomes IPv4, as in Java. */
-const hostOf = (peer: string): string =>
-  peer
-    .replace(/:\d+$/, '')
-    .replace(/^\[(.*)\]$/, '$1')
-    .replace(/^::ffff:(?=\d+\.)/i, '')
+/** Turns an IPv4-mapped address into IPv4, as Java does. */
+const unmapped = (host: string): string => host.replace(/^::ffff:(?=\d+\.)/i, '')
+
+/** Returns the IP address of `host:port`. */
+const hostOf = (peer: string): string => unmapped(peer.replaceAll(/^\[|\]?:\d+$/g, ''))
 
 function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
   const remedy = `set its security.protocol to ${protocol}`
@@ -46,14 +47,20 @@ function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
 export function listenerPolicies(
   ports: Pick<BrokerPorts, 'network' | 'tlsListeners' | 'telemetry' | 'clock'>,
   settings: SettingReader,
-  sessions: SaslSessions,
+  { sessions, audit }: { readonly sessions: SaslSessions; readonly audit: Audit },
 ): ReadonlyMap<string, ListenerPolicy> {
   const frames = new FrameMemory(UNAUTHENTICATED_BYTES)
   const log = new RejectionLog(ports.telemetry, ports.clock)
+  const event = { action: 'Authenticate', resource: null }
+  const rejected: RejectionReporter['rejected'] = ({ listener, host }, detail) => {
+    const identity = anonymousIdentity({ listener, host: unmapped(host) })
+    log.rejected(identity, detail)
+    audit.record({ ...event, identity, outcome: 'refused', detail })
+  }
   const policies = new Map<string, ListenerPolicy>()
   for (const { name, protocol, usesTls, usesSasl } of listenerSecurity(settings)) {
     const read = settings.forListener(name)
-    const transport = usesTls ? ports.tlsListeners?.get(name) : ports.network
+    const transport = usesTls ? ports.tlsListeners?.get(name)?.({ rejected }) : ports.network
     if (transport === undefined) {
       throw new OperatingError('refused', `Cannot serve listener ${name} with ${protocol}`)
     }
@@ -76,11 +83,14 @@ export function listenerPolicies(
         if (peerCertificate === undefined) return { identity, sasl: null }
         mapper ??= principalMapper(read.text('ssl.principal.mapping.rules') ?? '')
         const proven = certificateIdentity(peerCertificate, mapper, from)
-        if (typeof proven !== 'string') return { identity: proven, sasl: null }
-        log.rejected(from, proven)
-        return null
+        if (typeof proven === 'string') {
+          rejected(from, proven)
+          return null
+        }
+        audit.record({ ...event, identity: proven, outcome: 'allowed' })
+        return { identity: proven, sasl: null }
       },
-      rejected: (from, why) => log.rejected(from, reasonOf(why, protocol)),
+      rejected: (from, why) => rejected(from, reasonOf(why, protocol)),
     })
   }
   return policies

@@ -23,10 +23,13 @@ function nameFault(name: string, listeners: readonly string[]): string | null {
     return `Setting ${name} names no listener: write a name from listeners, in lower case`
   }
   const own = name.slice(prefix.length)
-  const isTls = own.startsWith('ssl.') || overriddenSetting(name)?.name.startsWith('ssl.') === true
+  const isTls =
+    own.startsWith('ssl.') ||
+    brokerSetting(`ssl.${own}`) !== undefined ||
+    overriddenSetting(name)?.name.startsWith('ssl.') === true
   if (!isTls || brokerSetting(own) !== undefined || IGNORED_NAMES.includes(own)) return null
   const known = BROKER_SETTINGS.map((setting) => setting.name)
-  const suggestion = nearest(own, known)
+  const suggestion = brokerSetting(`ssl.${own}`)?.name ?? nearest(own, known)
   const hint = suggestion === null ? 'remove it' : `did you mean ${prefix}${suggestion}?`
   return `Unknown setting ${name}: ${hint}`
 }
@@ -45,6 +48,13 @@ export function misspelledSetting(read: SettingReader, names: readonly string[])
 export function* exposureWarnings(values: BrokerSettings, read: SettingReader): Generator<string> {
   const { internal, internalTls, clusterKeyFile } = values
   const listeners = listenerSecurity(read)
+  const usesTls = listeners.some((listener) => listener.usesTls)
+  if (!usesTls && !read.boolean('http.tls.enable') && read.text('ssl.keystore.location') !== null) {
+    yield (
+      'Setting ssl.keystore.location has no effect, because no listener uses TLS: ' +
+      'check listeners and listener.security.protocol.map'
+    )
+  }
   if (internalTls.ca !== null) return
   if (clusterKeyFile === null && listeners.every((listener) => authenticates(read, listener))) {
     yield (
@@ -52,7 +62,7 @@ export function* exposureWarnings(values: BrokerSettings, read: SettingReader): 
       'set cluster.key.file'
     )
   }
-  if (!isLoopback(internal.listen.host) && listeners.some(({ usesTls }) => usesTls)) {
+  if (!isLoopback(internal.listen.host) && usesTls) {
     yield 'Clients use TLS, but brokers replicate in plain text: set internal.tls.*'
   }
 }

@@ -6,6 +6,7 @@
 import * as net from 'node:net'
 import * as tls from 'node:tls'
 import type { Address, Listener } from '../../ports/network.ts'
+import type { RejectionReporter } from '../../ports/tls.ts'
 import { bindServer } from '../sockets/node-socket.ts'
 import type { TlsEndpoint } from './certificates.ts'
 import { isPlaintext, serverFault } from './faults.ts'
@@ -22,6 +23,8 @@ export interface TlsService {
   readonly plaintextAdvice: string
   /** The text that such a client receives. */
   readonly plaintextResponse?: string
+  /** Replaces the endpoint's reporter. */
+  readonly reporter?: RejectionReporter
   /** Takes over a socket. `certificate` is the client's verified certificate in DER. */
   secured(socket: tls.TLSSocket, certificate: Uint8Array | undefined): void
 }
@@ -162,7 +165,8 @@ class Acceptor {
 
   /** Closes the connection, and reports it at most once. */
   #reject(pending: Pending, reason: string | null): void {
-    const { options, reporter } = this.#endpoint
+    const { options } = this.#endpoint
+    const { reporter = this.#endpoint.reporter } = this.#service
     this.#forget(pending)
     if (this.#bySocket.delete(pending.socket) && reason !== null) {
       reporter.rejected({ listener: options.listener, host: pending.host }, reason)

@@ -5,7 +5,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Network } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import type { RejectionReporter, TlsPlan } from '../../ports/tls.ts'
+import type { RejectionReporter, TlsPlan, TlsTransport } from '../../ports/tls.ts'
 import { descriptorLimit, handshakeShare } from '../descriptors/limit.ts'
 import { onBothLoopbacks } from '../network.ts'
 import { openTls } from '../sockets/node-socket.ts'
@@ -23,7 +23,7 @@ const KAFKA_ADVICE = "set its security.protocol to the listener's, SSL or SASL_S
 /** The TLS transports of one broker. */
 export interface BrokerTls {
   readonly ports: {
-    readonly tlsListeners: ReadonlyMap<string, Pick<Network, 'listen'>>
+    readonly tlsListeners: ReadonlyMap<string, TlsTransport>
     readonly internalNetwork?: Network
   }
   readonly http: TlsEndpoint | undefined
@@ -99,8 +99,11 @@ export async function openBrokerTls(plan: TlsPlan, deps: BrokerTlsDeps): Promise
     }
     for (const endpoint of kafka) warnOfUnnamedHost(endpoint, deps)
     const service = { handshakesMax, plaintextAdvice: KAFKA_ADVICE }
-    const tlsListeners = new Map(
-      kafka.map((each) => [each.options.listener, { listen: listenOf(each, service) }]),
+    const tlsListeners = new Map<string, TlsTransport>(
+      kafka.map((each) => [
+        each.options.listener,
+        (own) => ({ listen: listenOf(each, { ...service, reporter: own }) }),
+      ]),
     )
     return {
       ports: { tlsListeners, ...(internal && { internalNetwork: internalNetwork(internal) }) },

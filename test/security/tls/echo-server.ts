@@ -61,8 +61,8 @@ const address = { host: '127.0.0.1', port: 0 }
 const limits = { headersMs: 1000, idleMs: 3000, graceMs: 200, handshakesMax: 4 }
 const listeners = new Map<string, Listener>()
 listeners.set('http', await serve({ fetch }, { ...address, tls: tls.http, limits }))
-for (const [name, { listen }] of tls.ports.tlsListeners)
-  listeners.set(name, await listen(address, echo))
+for (const [name, transport] of tls.ports.tlsListeners)
+  listeners.set(name, await transport({ rejected: print }).listen(address, echo))
 print(Object.fromEntries([...listeners].map(([name, { port }]) => [name, port])))
 await new Promise((resolve) => process.stdin.on('end', resolve).resume())
 tls.close()
