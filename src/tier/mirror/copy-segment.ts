@@ -1,7 +1,7 @@
 // Copies one archived segment to another store, byte for byte and under the same key. It prefers
 // the local file, which costs no egress, and otherwise reads the source store. Every block is
 // verified against the manifest before it is sent. An object left by an interrupted copy is
-// verified instead of being sent again.
+// verified instead of being sent again. An encrypted copy gets its own data key.
 import { OperatingError } from '../../base/errors.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import type { SegmentSource } from '../../log/segment/sealed-segment.ts'

@@ -46,7 +46,7 @@ const read = async (url: string, at: number): Promise<string> =>
 
 const start = (name: string, store: string, keys = keyFile): Promise<RunningBroker> =>
   startBroker({
-    ...{ store, environment, dataDir: join(folder, name) },
+    ...{ store, environment, logLevel: 'silent', dataDir: join(folder, name) },
     kafka: { host: '127.0.0.1', port: 0 },
     http: { host: '127.0.0.1', port: 0 },
     settings: {

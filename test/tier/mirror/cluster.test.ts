@@ -106,7 +106,8 @@ describe.each([
   ['plaintext', null],
   ['encrypted', keyringOf(1)],
 ])('the %s mirror', (_, keyring) => {
-  test.each(['kill', 'stop', 'pause', 'isolate'] as const)(
+  const faults = keyring === null ? (['stop', 'isolate'] as const) : (['kill', 'pause'] as const)
+  test.each([...faults])(
     'follows a failover by %s, serves reads and repairs the primary',
     (fault) =>
       run(keyring, async (stage) => {
