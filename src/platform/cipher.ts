@@ -1,24 +1,43 @@
 // Implements the Cipher port with node:crypto. It is deterministic, so the simulator uses it too.
-import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac, createSecretKey } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import { TAG_BYTES, type Cipher, type SyncCipher } from '../ports/cipher.ts'
 
 const ALGORITHM = 'aes-256-gcm'
 const OPTIONS = { authTagLength: TAG_BYTES }
 
+/** Node takes about 20 µs longer per message if it gets a key as bytes. */
+const keyObjects = new WeakMap<Uint8Array, KeyObject>()
+
+function keyObjectOf(key: Uint8Array): KeyObject {
+  let object = keyObjects.get(key)
+  if (object === undefined) keyObjects.set(key, (object = createSecretKey(key)))
+  return object
+}
+
+/** Smaller outputs may be part of the runtime's buffer pool. */
+const FREE_BYTES_MIN = 12 * 1024
+
+/** Frees an output at once. Leaving it to the garbage collector costs as much as encrypting it. */
+function free({ buffer, length }: Uint8Array<ArrayBuffer>): void {
+  if (length >= FREE_BYTES_MIN && length === buffer.byteLength) buffer.transfer(0)
+}
+
 /** Creates the Cipher of Node, Deno and Bun. */
 export const createCipher = (): SyncCipher => ({
   encrypt({ key, nonce, aad }, plain, into) {
-    const cipher = createCipheriv(ALGORITHM, key, nonce, OPTIONS)
+    const cipher = createCipheriv(ALGORITHM, keyObjectOf(key), nonce, OPTIONS)
     cipher.setAAD(aad)
     const body = cipher.update(plain)
     into.set(body)
     into.set(cipher.final(), body.length)
     into.set(cipher.getAuthTag(), plain.length)
+    free(body)
   },
   decrypt({ key, nonce, aad }, sealed, into) {
     const length = sealed.length - TAG_BYTES
     if (length < 0) return false
-    const decipher = createDecipheriv(ALGORITHM, key, nonce, OPTIONS)
+    const decipher = createDecipheriv(ALGORITHM, keyObjectOf(key), nonce, OPTIONS)
     decipher.setAAD(aad)
     decipher.setAuthTag(sealed.subarray(length))
     const body = decipher.update(sealed.subarray(0, length))
@@ -30,6 +49,7 @@ export const createCipher = (): SyncCipher => ({
     }
     into.set(body)
     into.set(rest, body.length)
+    free(body)
     return true
   },
   derive: (key, info) => new Uint8Array(createHmac('sha256', key).update(info).digest()),

@@ -13,6 +13,7 @@ export const TAG_BYTES = 16
 
 /** The parameters of one message. */
 export interface CipherParams {
+  /** It must not change after its first use, because a cipher may cache it. */
   readonly key: Uint8Array
   readonly nonce: Uint8Array
   /** Additional data, which is authenticated but neither encrypted nor stored. */
