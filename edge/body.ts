@@ -4,7 +4,7 @@ import type { Context } from 'hono'
 import { concatBytes } from '../src/base/bytes.ts'
 import { FormatError, OperatingError } from '../src/base/errors.ts'
 import type { Compression } from '../src/ports/compression.ts'
-import { countBody } from './auth/guard.ts'
+import { callerOf, countBody, received } from './auth/guard.ts'
 import { ProblemError, badRequest } from './problems.ts'
 
 /** The size limit and the codecs for `readBody`. */
@@ -27,7 +27,10 @@ export async function readBody(context: Context, options: BodyOptions): Promise<
   }
   if (body.length > options.bodyBytesMax) throw tooLarge(options)
   const encoding = context.req.header('content-encoding')
-  return encoding === undefined ? body : decompress(body, encoding, options)
+  const decoded = encoding === undefined ? body : decompress(body, encoding, options)
+  const caller = callerOf(context)
+  if (caller !== undefined) await received(context, caller, decoded.length)
+  return decoded
 }
 
 function decompress(body: Uint8Array, encoding: string, options: BodyOptions): Uint8Array {

@@ -32,4 +32,6 @@ export function callOf(
 }
 
 /** Records the position that the request is about to read, as a hint for prefetching. */
-export const setReadHint = (context: Context, next: ReadAhead): void => context.set(NEXT, next)
+export function setReadHint(context: Context, next: ReadAhead): void {
+  if (context.get(NEXT) === undefined) context.set(NEXT, next)
+}

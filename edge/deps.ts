@@ -7,6 +7,7 @@ import type { Crypto } from '../src/ports/crypto.ts'
 import type { Upstream } from '../src/ports/upstream.ts'
 import type { Relay } from './upstream/relay.ts'
 import type { Inbox } from '../src/tier/intake/inbox.ts'
+import type { Route } from './route.ts'
 
 /** Limits on the resources that clients can use. */
 export interface GatewayLimits {
@@ -43,6 +44,8 @@ export interface GatewayDeps {
   readonly limits: GatewayLimits
   /** Authenticates and authorizes requests. If absent, every request is allowed. */
   readonly guard?: Guard
+  /** Further guarded routes, which the API reference omits. */
+  readonly internalRoutes?: readonly Route[]
   /** Allowed CORS origins, or `*` for all. Defaults to none. */
   readonly origins?: readonly string[]
   /** Whether the gateway is unauthenticated and meant only for clients on its own machine. */

@@ -3,8 +3,8 @@
 // so any instance can serve any request. All I/O goes through ports, which the entry points supply.
 import { Hono } from 'hono'
 import { cors } from 'hono/cors'
-import { guardStreams, keepPrivate } from './auth/guard.ts'
-import { checkOrigin, onlyOwnHosts } from './auth/origin.ts'
+import { keepPrivate } from './auth/guard.ts'
+import { checkOrigin, onlyOwnHosts, ownOrigins } from './auth/origin.ts'
 import type { GatewayDeps } from './deps.ts'
 import { ProduceHandler } from './produce/produce.ts'
 import { problemResponse, problemOf } from './problems.ts'
@@ -15,14 +15,13 @@ import { archiveRoutes } from './routes/archive.ts'
 import { accessRoutes } from './routes/access.ts'
 import { groupRoutes } from './routes/groups.ts'
 import { produceRoutes } from './routes/produce.ts'
-import { openapiRoute } from './routes/openapi.ts'
+import { mountOpenapi } from './routes/openapi.ts'
 import { mountPages } from './routes/pages.ts'
 import { readRoutes } from './routes/read.ts'
 import { receiptRoutes } from './routes/receipts.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
-import { STREAMS_AT, streamPath, topicOfStream } from './streams/names.ts'
 import { streamRoutes } from './streams/routes.ts'
 import { isSocketUpgrade } from './tail/socket.ts'
 import { Tail } from './tail/tail.ts'
@@ -89,25 +88,18 @@ export function createGateway(deps: GatewayDeps): Hono {
     ...archiveRoutes(fallbackDeps, topics),
     ...groupRoutes(deps),
     ...accessRoutes(deps),
-    ...receiptRoutes(deps.inbox ?? null),
+    ...receiptRoutes(deps),
     ...tailRoutes(relay, () => (deps.isolated === true ? new Tail(fallbackDeps, topics) : tail)),
   ]
   const { guard = null, crypto } = deps
   if (guard !== null) app.use(keepPrivate)
-  mount(app, routes, guard)
-  if (guard !== null) {
-    const topicOf = (path: string): string => topicOfStream(streamPath(path), crypto)
-    app.use(`${STREAMS_AT}*`, guardStreams(guard, topicOf))
-  }
+  mount(app, [...routes, ...(deps.internalRoutes ?? [])], guard)
   app.route('/', streamRoutes(deps))
   const operations = [...routes, ...STREAM_OPERATIONS]
-  mount(app, [openapiRoute(operations)], null)
+  mountOpenapi(app, operations)
   mountPages(app, operations, crypto)
   return app
 }
-
-/** The origins of the gateway's own pages. */
-const ownOrigins = (host = ''): string[] => [`https://${host}`, `http://${host}`]
 
 /** Hono's CORS middleware accepts the wildcard only as a string, not in a list. */
 const corsOrigin = (origins: readonly string[]): string | string[] =>

@@ -51,6 +51,31 @@ export const forbidden = (action: string, remedy = 'ask for a grant'): ProblemEr
     detail: `Your credentials do not allow you to ${action}; ${remedy}.`,
   })
 
+/**
+ * Creates the 401 problem. It is the same for all causes, so clients cannot probe for users or keys.
+ * It offers no Basic challenge, because a browser would then remember and resend the password.
+ */
+export const unauthenticated = (): ProblemError =>
+  new ProblemError({
+    status: 401,
+    type: 'unauthenticated',
+    title: 'Authentication required',
+    detail:
+      'Send a valid API key or an unexpired token as Authorization: Bearer, or the name and ' +
+      'password of a cluster user as Authorization: Basic.',
+    headers: { 'www-authenticate': 'Bearer realm="stratalog"' },
+  })
+
+/** Creates a 429 problem for a client that must wait. */
+export const quotaExceeded = (seconds: number): ProblemError =>
+  new ProblemError({
+    status: 429,
+    type: 'quota',
+    title: 'Quota exceeded',
+    detail: 'Retry after the time in Retry-After, and batch more records into each request.',
+    headers: { 'retry-after': String(Math.min(Math.ceil(seconds), 3600)) },
+  })
+
 const RETRY_AFTER = { 'retry-after': '1' }
 
 /** Status, problem type and title by Kafka error code. Other codes map to 500. */

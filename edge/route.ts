@@ -1,8 +1,7 @@
 // A route pairs a handler with its OpenAPI description, so every handler is documented. Paths use
 // OpenAPI syntax: `/v1/topics/{topic}`.
 import type { Context, Hono } from 'hono'
-import { guarded, type Guard } from './auth/guard.ts'
-import type { Action } from './auth/permissions.ts'
+import { admit, type Guard, type GuardedRoute } from './auth/guard.ts'
 
 /** A JSON Schema in the OpenAPI 3.1 dialect. */
 export type Schema = Readonly<Record<string, unknown>>
@@ -29,13 +28,8 @@ export interface Operation {
   readonly responses: Readonly<Record<number, ResponseSpec>>
 }
 
-/** An operation and its handler. */
-export interface Route extends Operation {
-  /**
-   * The permission required on the topic, or 'nothing' if authentication is enough. Defaults to
-   * `read` for GET and HEAD, `write` for POST, and `admin` for other methods.
-   */
-  readonly needs?: Action | 'nothing'
+/** An operation, the right that it needs on its `{topic}` or `{group}`, and its handler. */
+export interface Route extends Operation, Pick<GuardedRoute, 'needs' | 'hint'> {
   handle(context: Context): Response | Promise<Response>
 }
 
@@ -52,6 +46,10 @@ export interface ResponseSpec {
 export function mount(app: Hono, routes: readonly Route[], guard: Guard | null): void {
   for (const route of routes) {
     const path = route.path.replaceAll(/\{(\w+)\}/g, ':$1')
-    app.on(route.method, path, guarded(guard, route))
+    app.on(route.method, path, (context: Context): Response | Promise<Response> => {
+      if (guard === null) return route.handle(context)
+      const resource = context.req.param('topic') ?? context.req.param('group')
+      return admit(guard, context, route, resource).then(() => route.handle(context))
+    })
   }
 }

@@ -5,6 +5,7 @@ import { MiB } from '../src/base/units.ts'
 import type { Keyring } from '../src/encryption/keyring.ts'
 import type { ObjectStore } from '../src/ports/object-store.ts'
 import type { SharedBlocks, SharedQuotas } from '../src/ports/shared-cache.ts'
+import type { Telemetry } from '../src/ports/telemetry.ts'
 import { QUERY_TIMEOUT_MS, type Upstream } from '../src/ports/upstream.ts'
 import { encryptedStore } from '../src/tier/encryption/encrypted-store.ts'
 import { Inbox } from '../src/tier/intake/inbox.ts'
@@ -14,11 +15,12 @@ import { ARCHIVE_UPSTREAM_LIMITS, ArchiveUpstream } from './bucket/archive-upstr
 import { blockMemory } from './bucket/block-memory.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
-import { guardOf, type AuthSettings } from './auth/settings.ts'
+import { NO_AUTH, guardOf, type AuthSettings } from './auth/settings.ts'
 import { bucketKeyCheck, encryptedBlocks } from './bucket/encryption.ts'
 import type { GatewayDeps } from './deps.ts'
+import { remoteSecurity } from './policy/remote-security.ts'
 import { Brokers } from './upstream/brokers.ts'
-import type { Fetch } from './upstream/discovery.ts'
+import { isConfidential, type Fetch } from './upstream/discovery.ts'
 import { HttpUpstream } from './upstream/http-upstream.ts'
 import { Relay } from './upstream/relay.ts'
 import type { Discovery, Topology } from './upstream/topology.ts'
@@ -35,9 +37,18 @@ export interface StandaloneOptions extends Omit<
   /** URLs of the brokers' HTTP ports. If empty, the gateway reads only the archive. */
   readonly brokers: readonly string[]
   readonly fetch: Fetch
+  /** Replaces `fetch` for requests to brokers. */
+  readonly brokerFetch?: Fetch
+  /** The gateway's own Authorization header. A secured cluster requires it. */
+  readonly authorization?: string | null
+  /** Whether to serve a secured cluster's anonymous clients, if the cluster does. */
+  readonly allowsAnonymous?: boolean
+  readonly log: Telemetry['log']
+  /** Keeps work alive after the request that started it has ended. */
+  background(work: Promise<void>): void
   /** If absent, the gateway does not look for further brokers. */
   readonly discovery?: Discovery
-  /** Access rules, or null to allow every request. */
+  /** The gateway's own keys and issuers. Without them and `authorization`, it is open. */
   readonly auth: AuthSettings | null
   /** Size of the in-memory cache of archive blocks. */
   readonly cacheBytes: number
@@ -51,6 +62,8 @@ export interface StandaloneOptions extends Omit<
 export interface StandaloneDeps extends GatewayDeps {
   /** The view of the cluster, or null without brokers. */
   readonly topology: Topology | null
+  /** Delivers the remaining audit events. */
+  close(): Promise<void>
 }
 
 /** Maximum size of the read buffer pool. */
@@ -62,30 +75,65 @@ const SERVER_LIMITS = { ...ARCHIVE_UPSTREAM_LIMITS, readBytesMax: 6 * MiB }
  * Builds the guard and the upstream, and an inbox if there is a store. Throws `refused` if there is
  * neither a store nor a broker.
  */
-export function standaloneDeps({ auth, ...options }: StandaloneOptions): StandaloneDeps {
-  const { brokers: urls, clock, crypto, compression, keyring = null, sharedBlocks } = options
-  const store = options.store && encryptedStore(options.store, keyring)
-  const hasFallback = store !== null
-  const client = urls.length === 0 ? null : new Brokers({ ...options, urls, hasFallback })
-  const deps = {
-    ...options,
-    topology: client?.topology ?? null,
-    ...(auth && { guard: guardOf(auth, options), origins: auth.origins }),
-  }
+export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
+  const { auth, store, brokers: urls, authorization = null, clock, isolated = false } = options
+  const client = urls.length === 0 ? null : brokersOf(options)
+  // Secured brokers refuse a gateway without credentials, and so does their snapshot.
+  const enforces = authorization !== null || (client === null && auth !== null)
+  const bucket = store && bucketOf(options, store, !enforces)
+  const archived = bucket?.archived ?? null
+  const { origins, policyAgeMsMax: snapshotAgeMsMax } = auth ?? NO_AUTH
+  const sources = { brokers: client, bucket: archived, snapshotAgeMsMax }
+  const cluster = enforces ? remoteSecurity({ ...options, ...sources, isolated }) : null
   const brokers = client && new HttpUpstream(client)
-  const { isolated = false } = deps
-  const relayOver = (archived: Upstream | null): Pick<GatewayDeps, 'relay'> =>
-    isolated && client !== null ? { relay: new Relay(client, archived) } : {}
-  if (store === null) return { ...deps, ...relayOver(null), upstream: brokers ?? throwNoUpstream() }
-  const memory = blockMemory(deps.cacheBytes)
+  const upstream =
+    brokers && archived ? new TieredUpstream({ brokers, archived }, clock) : (brokers ?? archived)
+  return {
+    ...options,
+    ...(bucket && { archive: bucket.archived.archive, inbox: bucket.inbox }),
+    ...((auth ?? cluster) && { guard: guardOf(auth, { ...options, cluster }), origins }),
+    ...(isolated && client && { relay: new Relay(client, archived) }),
+    upstream: upstream ?? throwNoUpstream(),
+    topology: client?.topology ?? null,
+    close: async () => cluster?.close(),
+  }
+}
+
+function brokersOf(options: StandaloneOptions): Brokers {
+  const { brokers: urls, store, authorization = null, brokerFetch = options.fetch } = options
+  const common = { ...options, urls, hasFallback: store !== null }
+  if (authorization === null) return new Brokers({ ...common, fetch: brokerFetch })
+  if (!urls.every(isConfidential)) {
+    options.log('warn', 'configuration warning', {
+      about: 'Passwords reach the brokers in plain text: use their https:// addresses',
+    })
+  }
+  const send: Fetch = (url, init) => {
+    const headers = new Headers(init.headers)
+    headers.set('authorization', authorization)
+    // A redirect would take the credentials to another server.
+    return brokerFetch(url, { ...init, headers, redirect: 'manual' })
+  }
+  return new Brokers({ ...common, fetch: send, hasCredentials: true })
+}
+
+function bucketOf(
+  options: StandaloneOptions,
+  raw: ObjectStore,
+  refusesSecured: boolean,
+): { readonly archived: ArchiveUpstream; readonly inbox: Inbox } {
+  const { clock, crypto, compression, keyring = null, sharedBlocks, isolated = false } = options
+  const store = encryptedStore(raw, keyring)
+  const memory = blockMemory(options.cacheBytes)
   const shared = sharedBlocks && keyring ? encryptedBlocks(sharedBlocks, keyring) : sharedBlocks
   const cache = shared ? withSharedCache(memory, shared, store.traits.url) : memory
   const ports = { store, clock, crypto, compression, cache }
   const archived = isolated
-    ? new ArchiveUpstream(ports)
-    : new ArchiveUpstream({ ...ports, memory: new ReadMemory(READ_POOL_BYTES_MAX) }, SERVER_LIMITS)
-  const upstream = brokers === null ? archived : new TieredUpstream({ brokers, archived }, clock)
-  const { archive } = archived
+    ? new ArchiveUpstream(ports, { ...ARCHIVE_UPSTREAM_LIMITS, refusesSecured })
+    : new ArchiveUpstream(
+        { ...ports, memory: new ReadMemory(READ_POOL_BYTES_MAX) },
+        { ...SERVER_LIMITS, refusesSecured },
+      )
   const storeWithDeadline = withDeadlines(
     store,
     clock,
@@ -93,7 +141,7 @@ export function standaloneDeps({ auth, ...options }: StandaloneOptions): Standal
   )
   const beforeWrite = bucketKeyCheck(storeWithDeadline, clock)
   const inbox = new Inbox({ store: storeWithDeadline, beforeWrite, clock, crypto, isolated })
-  return { ...deps, ...relayOver(archived), upstream, archive, inbox }
+  return { archived, inbox }
 }
 
 function throwNoUpstream(): Upstream {

@@ -74,6 +74,9 @@ export class CachedTopic {
   }
 }
 
+/** False, or a request to create a missing topic and to report it. */
+type AutoCreate = false | { created(): Promise<void> }
+
 /** Looks up topics through the cache. */
 export class TopicCache {
   readonly #upstream: Pick<Upstream, 'topic' | 'autoCreateTopic'>
@@ -99,7 +102,7 @@ export class TopicCache {
    * Returns the topic. Throws KafkaError if it does not exist or its name is invalid. With
    * `autoCreate`, creates a missing topic if the brokers have `auto.create.topics.enable` set.
    */
-  async find(name: string, autoCreate = false, call: Call = {}): Promise<CachedTopic> {
+  async find(name: string, autoCreate: AutoCreate = false, call: Call = {}): Promise<CachedTopic> {
     const recent = this.cached(name)
     if (recent !== null) return recent
     checkTopicName(name)
@@ -133,9 +136,12 @@ export class TopicCache {
     })
   }
 
-  async #load(name: string, autoCreate: boolean, call: Call): Promise<CachedTopic> {
+  async #load(name: string, autoCreate: AutoCreate, call: Call): Promise<CachedTopic> {
     let info = await this.#upstream.topic(name, call)
-    if (info === null && autoCreate) info = await this.#upstream.autoCreateTopic(name)
+    if (info === null && autoCreate !== false) {
+      info = await this.#upstream.autoCreateTopic(name)
+      if (info !== null) await autoCreate.created()
+    }
     this.#entries.delete(name)
     if (info === null) throw unknownTopic()
     if (this.#entries.size >= TOPICS_MAX) this.#entries.clear()

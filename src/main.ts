@@ -10,19 +10,22 @@ import * as os from 'node:os'
 import * as path from 'node:path'
 import { openObjectStore } from '../adapters/object-store/open.ts'
 import { StoreThread } from '../adapters/object-store/threaded/store-thread.ts'
+import type { BrokerGuard } from '../edge/policy/broker-guard.ts'
 import { Archive } from '../edge/bucket/archive.ts'
 import { onlyOwnHosts } from '../edge/auth/origin.ts'
 import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
-import { problemResponse } from '../edge/problems.ts'
+import { problemResponse, type Problem } from '../edge/problems.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
+import { must } from './base/assert.ts'
 import { GiB } from './base/units.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
-import { hostPortText, resolveSettings } from './broker/start-options.ts'
+import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
 import { isWildcard } from './peer/internal-listener.ts'
 import { Rounds } from './log/retention/rounds.ts'
+import { authenticatesHttp, httpAccess } from './config/security/http.ts'
 import { tlsPlan } from './config/security/tls.ts'
 import type { BrokerTls } from './platform/tls/networks.ts'
 import { RejectionLog } from './security/tls/rejection-log.ts'
@@ -153,7 +156,8 @@ async function assemble(
     return stores
   }
   cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
-  const deps = httpDeps(values, telemetry)
+  const guardFor = await loadHttpGuard(settings, ports)
+  const deps = httpDeps(settings, telemetry)
   let app = startingApp(deps)
   const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
   const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax, connectionsMax, ...tls?.httpLimits }
@@ -190,7 +194,11 @@ async function assemble(
     },
   )
   cleanups.push(() => broker.close())
-  app = servingApp(broker, { ports, store: stores[0]?.store, deps }, cleanups)
+  app = servingApp(
+    broker,
+    { ports, store: stores[0]?.store, deps, guard: guardFor?.(broker) },
+    cleanups,
+  )
   http ??= await listen()
   telemetry.log('info', 'broker started', { internal: hostPortText(broker.internalAddress) })
   return {
@@ -204,11 +212,24 @@ async function assemble(
 /** The dependencies of the HTTP app that exist before the broker does. */
 type EarlyHttpDeps = Omit<HttpDeps, 'health'>
 
+/** This problem type tells a gateway that it can send the request to another broker. */
+const STARTING: Problem = {
+  status: 503,
+  type: 'unavailable',
+  title: 'Service unavailable',
+  detail: 'The broker is starting; try again.',
+  headers: { 'retry-after': '1' },
+}
+
 const httpDeps = (
-  values: BrokerSettings,
+  { broker: values, read }: Settings,
   telemetry: ReturnType<typeof createTelemetry>,
 ): EarlyHttpDeps => ({
-  ...(!values.allowsUnauthenticated && { before: onlyOwnHosts([]) }),
+  ...(!values.allowsUnauthenticated && !authenticatesHttp(read) && { before: onlyOwnHosts([]) }),
+  // Credentials cannot be checked before the broker has its metadata.
+  ...(httpAccess(read) && {
+    refusal: (context) => Promise.resolve(problemResponse(context, STARTING)),
+  }),
   about: () => ({ version: VERSION, nodeId: values.nodeId, clusterId: null }),
   metrics: (format) => telemetry.render(format),
   failed: (error, method, path) => {
@@ -223,15 +244,24 @@ const httpDeps = (
 function startingApp(deps: EarlyHttpDeps): HttpApp {
   const health = { failure: null, notReady: 'starting', diskFull: false }
   return createHttpApp({ ...deps, health: () => health }).notFound((context) =>
-    // This problem type tells a gateway that it can send the request to another broker.
-    problemResponse(context, {
-      status: 503,
-      type: 'unavailable',
-      title: 'Service unavailable',
-      detail: 'The broker is starting; try again.',
-      headers: { 'retry-after': '1' },
-    }),
+    problemResponse(context, STARTING),
   )
+}
+
+/** Loads the checks of a secured HTTP listener. Returns null if the broker is open. */
+async function loadHttpGuard(
+  { read }: Settings,
+  ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>,
+): Promise<((broker: Broker) => BrokerGuard) | null> {
+  const access = httpAccess(read)
+  if (access === null) return null
+  const { brokerGuard } = await import('../edge/policy/broker-guard.ts')
+  const { parseAuthSettings } = await import('../edge/auth/settings.ts')
+  const file =
+    access.authFile === null ? null : await readConfig(access.authFile, fs.readFileSync, 'access')
+  const auth = file && parseAuthSettings(file.path, file.content)
+  return ({ httpSecurity }) =>
+    brokerGuard(must(httpSecurity, 'The broker is secured'), auth, { ...ports, fetch })
 }
 
 /** Creates the HTTP app of a started broker, with its gateway. */
@@ -241,16 +271,17 @@ function servingApp(
     readonly ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>
     readonly store: ObjectStore | undefined
     readonly deps: EarlyHttpDeps
+    readonly guard: BrokerGuard | undefined
   },
   cleanups: Cleanup[],
 ): HttpApp {
-  const { ports, store, deps } = parts
+  const { ports, store, deps, guard } = parts
   const { failed } = deps
   const limits = GATEWAY_LIMITS
   const archive = store && new Archive({ ...ports, store, cache: null })
   const { upstream } = broker
   const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
-  const gateway = createGateway(gatewayDeps)
+  const gateway = createGateway({ ...gatewayDeps, ...guard?.gateway })
   const sweeps = {
     ...{ name: 'sweep streams', everyMs: SWEEP_MS, pauseMs: 1 },
     background: (name: string, work: Promise<void>): void => {
@@ -265,6 +296,7 @@ function servingApp(
   sweeper.start()
   const app = createHttpApp({
     ...deps,
+    ...(guard && { refusal: guard.refusal }),
     page: (context) => gateway.fetch(context.req.raw, context.env),
     about: () => ({ ...deps.about(), clusterId: broker.clusterId }),
     health: () => broker.health,

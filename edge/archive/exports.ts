@@ -5,6 +5,8 @@
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import { forEachConcurrent } from '../../src/flow/for-each.ts'
+import type { Caller } from '../auth/caller.ts'
+import { callerOf } from '../auth/guard.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
 import { badRequest, problemOf } from '../problems.ts'
@@ -23,6 +25,10 @@ const LOOKUPS_MAX = 4
 
 /** The export formats. The first is the default. */
 export const FORMAT_NAMES = ['ndjson', 'csv', 'kafka'] as const
+
+interface MeteredCall extends ExportCall {
+  readonly caller: Caller | undefined
+}
 
 /** Runs the exports of one gateway and limits their number. */
 export class Exports {
@@ -61,7 +67,10 @@ export class Exports {
     })
     const headers = headersOf(name, ranges, EXPORT_FORMATS[format])
     if (req.method === 'HEAD') return context.body(null, 200, headers)
-    const stream = await this.#stream(name, ranges, EXPORT_FORMATS[format], call.deadlineMs)
+    const stream = await this.#stream(name, ranges, EXPORT_FORMATS[format], {
+      deadlineMs: call.deadlineMs,
+      caller: callerOf(context),
+    })
     return context.body(stream, 200, headers)
   }
 
@@ -69,10 +78,10 @@ export class Exports {
     topic: string,
     ranges: readonly Range[],
     format: ExportFormat,
-    deadlineMs: number,
+    request: Omit<MeteredCall, 'signal'>,
   ): Promise<ReadableStream<Uint8Array>> {
     const disconnect = new AbortController()
-    const chunks = this.#runInSlot(topic, ranges, format, { signal: disconnect.signal, deadlineMs })
+    const chunks = this.#runInSlot(topic, ranges, format, { ...request, signal: disconnect.signal })
     let first: IteratorResult<Uint8Array, void> | null = await chunks.next()
     return new ReadableStream<Uint8Array>(
       {
@@ -104,7 +113,7 @@ export class Exports {
     topic: string,
     ranges: readonly Range[],
     format: ExportFormat,
-    call: ExportCall,
+    { caller, ...call }: MeteredCall,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     if (this.#running >= EXPORTS_MAX) {
       throw new OperatingError(
@@ -116,7 +125,10 @@ export class Exports {
     const { limits, ...ports } = this.#deps
     const deps = { ...ports, decompressedMax: limits.decompressedBytesMax }
     try {
-      yield* exportBytes(deps, topic, ranges, format, call)
+      for await (const chunk of exportBytes(deps, topic, ranges, format, call)) {
+        await caller?.pace(chunk.length, call.signal)
+        yield chunk
+      }
     } finally {
       this.#running--
     }

@@ -3,6 +3,7 @@
 // keys are generated randomly. Short keys never authenticate.
 import { hex } from '../../src/base/bytes.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
+import { userPrincipal } from '../../src/security/identity.ts'
 import type { Grant, Principal } from './permissions.ts'
 
 /** An API key as stored in the settings. */
@@ -20,13 +21,23 @@ const LENGTH_MAX = 256
 /** The keys of one gateway. */
 export class ApiKeys {
   readonly #crypto: Pick<Crypto, 'sha256'>
-  readonly #byHash: ReadonlyMap<string, Principal>
+  readonly #byHash = new Map<string, Principal>()
+  readonly #byStamp = new Map<string, Principal>()
 
   constructor(crypto: Pick<Crypto, 'sha256'>, keys: readonly ApiKey[]) {
     this.#crypto = crypto
-    this.#byHash = new Map(
-      keys.map(({ name, sha256, grants }) => [sha256.toLowerCase(), { name, grants }]),
-    )
+    for (const { name, sha256, grants } of keys) {
+      const hash = sha256.toLowerCase()
+      const keyStamp = hex(crypto.sha256(new TextEncoder().encode(hash)).subarray(0, 12))
+      const principal = { name, user: userPrincipal(name), mechanism: 'api-key', grants, keyStamp }
+      this.#byHash.set(hash, principal)
+      this.#byStamp.set(keyStamp, principal)
+    }
+  }
+
+  /** Returns the principal of the key with this stamp, or null. */
+  withStamp(keyStamp: string): Principal | null {
+    return this.#byStamp.get(keyStamp) ?? null
   }
 
   /** Returns the key's principal, or null if the key is unknown. */

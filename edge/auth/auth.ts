@@ -1,12 +1,15 @@
-// Authenticates and authorizes requests. A request carries exactly one credential: an API key or
-// token in a header, a read-only token in the URL, or a URL signature. Missing and invalid
-// credentials get the same 401 response, so clients cannot probe for keys, issuers or topics.
-import { ProblemError, forbidden } from '../problems.ts'
+// Authenticates requests. A request carries exactly one credential: an API key, a token or a
+// password in a header, a read-only token in the URL, or a URL signature. A client certificate counts
+// only if there is none. The cluster checks passwords, and the tokens that the gateway does not know.
+import { fromBase64 } from '../../src/base/base64.ts'
+import type { BrokerSecurity, Login, UserCredentials } from '../../src/security/gateway-policy.ts'
+import { ANONYMOUS, principalName } from '../../src/security/identity.ts'
 import type { ApiKeys } from './api-keys.ts'
+import { holderOf } from './delegation.ts'
 import type { JwtIssuers } from './jwt.ts'
 import type { Links } from './links.ts'
-import { mayDo, type Action, type Principal } from './permissions.ts'
-import type { StreamTokens } from './stream-tokens.ts'
+import type { Principal } from './permissions.ts'
+import { isStreamToken, type StreamTokens } from './stream-tokens.ts'
 
 /** Issues and verifies the credentials that are signed with the gateway's own secret. */
 export interface Signers {
@@ -20,6 +23,9 @@ export interface AuthDeps {
   readonly issuers: JwtIssuers
   /** Null if `streamSecret` is not configured. */
   readonly signers: Signers | null
+  readonly users?: Partial<Pick<BrokerSecurity, 'login' | 'certificate'>>
+  /** Whether to serve clients without credentials, if the cluster does. */
+  readonly allowsAnonymous?: boolean
 }
 
 /** The parts of a request that can carry a credential. */
@@ -30,71 +36,89 @@ export interface RequestCredentials {
   readonly urlToken: string | null
   /** The path and query, if the URL has a signature. */
   readonly signedUrl: string | null
+  /** The client's IP address. */
+  readonly host: string
+  /** The client's verified certificate in DER, or null. */
+  readonly certificate: Uint8Array | null
 }
 
-const unauthenticated = (): ProblemError =>
-  new ProblemError({
-    status: 401,
-    type: 'unauthenticated',
-    title: 'Authentication required',
-    detail: 'Send a valid API key or an unexpired token as Authorization: Bearer.',
-    headers: { 'www-authenticate': 'Bearer realm="stratalog"' },
-  })
+/** Why a request has no principal. `refused` is the cluster's verdict, which it has audited. */
+export type Unauthenticated = 'missing' | 'invalid' | 'refused'
 
-/** Checks the credentials and grants of requests. */
+const AUTHORIZATION = /^(Basic|Bearer) ([\w.~+/=-]{1,16384})$/i
+const JWT = /^[\w-]+\.[\w-]+\.[\w-]+$/
+
+function userOf({ principal: user, ...login }: Login, isAmbient: boolean): Principal {
+  return { ...login, name: principalName(user), user, grants: null, isAmbient }
+}
+
+/** Checks the credentials of requests. */
 export class Auth {
+  /** The token and link signers, or null if `streamSecret` is not configured. */
+  readonly signers: Signers | null
+  /** The result for a client without credentials, if the cluster admits such clients. */
+  readonly anonymous: Principal | 'missing'
   readonly #deps: AuthDeps
 
   constructor(deps: AuthDeps) {
     this.#deps = deps
+    this.signers = deps.signers
+    const login = { principal: ANONYMOUS, mechanism: 'none', stamp: null, expiresAtMs: null }
+    this.anonymous = deps.allowsAnonymous === true ? userOf(login, true) : 'missing'
   }
 
-  /** The token and link signers, or null if `streamSecret` is not configured. */
-  get signers(): Signers | null {
-    return this.#deps.signers
-  }
-
-  /** Returns the request's principal. Throws a 401 problem unless it has one valid credential. */
-  async authenticate(credentials: RequestCredentials): Promise<Principal> {
-    const { keys, issuers, signers } = this.#deps
+  /** Returns the request's principal. Throws `retry` if a verifier is unavailable. */
+  async authenticate(credentials: RequestCredentials): Promise<Principal | Unauthenticated> {
+    const { keys, signers, users } = this.#deps
     const { urlToken, signedUrl } = credentials
-    const bearer = bearerOf(credentials.header('authorization'))
+    const authorization = credentials.header('authorization')
     const key = credentials.header('x-api-key')
-    const presented = [bearer, key, urlToken, signedUrl].filter((value) => value !== null)
+    const presented = [authorization, key, urlToken, signedUrl].filter((value) => value !== null)
     // Two credentials could name different principals, which would make the request ambiguous.
-    if (presented.length !== 1) throw unauthenticated()
-    let principal: Principal | null = null
-    if (signedUrl !== null) principal = (await signers?.links.verify(signedUrl)) ?? null
-    else if (urlToken !== null) principal = readOnly(await signers?.tokens.verify(urlToken))
-    else if (key !== null) principal = keys.find(key)
-    else if (bearer !== null) {
-      principal = keys.find(bearer) ?? (await issuers.verify(bearer))
-      principal ??= (await signers?.tokens.verify(bearer)) ?? null
+    if (presented.length > 1) return 'invalid'
+    if (authorization !== null) return this.#fromHeader(authorization, credentials.host)
+    if (key !== null) return keys.find(key) ?? 'invalid'
+    if (signedUrl !== null) {
+      return holderOf((await signers?.links.verify(signedUrl)) ?? null, keys) ?? 'invalid'
     }
-    if (principal === null) throw unauthenticated()
-    return principal
+    if (urlToken !== null) {
+      const token = (await signers?.tokens.verify(urlToken)) ?? null
+      const scope = token?.scope.filter(({ action }) => action === 'read') ?? []
+      return holderOf(token && { ...token, scope }, keys) ?? 'invalid'
+    }
+    const der = credentials.certificate
+    if (der === null) return 'missing'
+    const login = users?.certificate?.(der) ?? null
+    return login === null ? 'invalid' : userOf(login, true)
   }
 
-  /** Returns the principal if it may perform `action` on `topic`. Throws a 401 or 403 problem. */
-  async authorize(
-    credentials: RequestCredentials,
-    action: Action,
-    topic: string,
-  ): Promise<Principal> {
-    const principal = await this.authenticate(credentials)
-    if (mayDo(principal, action, topic)) return principal
-    throw forbidden(`${action} this topic`)
+  async #fromHeader(header: string, host: string): Promise<Principal | Unauthenticated> {
+    const { keys, issuers, signers } = this.#deps
+    const [, scheme = '', token = ''] = AUTHORIZATION.exec(header) ?? []
+    if (scheme.toLowerCase() === 'basic') return this.#login(parseBasic(token), host)
+    if (isStreamToken(token)) {
+      return holderOf((await signers?.tokens.verify(token)) ?? null, keys) ?? 'invalid'
+    }
+    const known = keys.find(token) ?? (await issuers.verify(token))
+    return known ?? this.#login(JWT.test(token) ? { token } : null, host)
+  }
+
+  async #login(
+    credentials: UserCredentials | null,
+    host: string,
+  ): Promise<Principal | Unauthenticated> {
+    const { users } = this.#deps
+    if (credentials === null || users?.login === undefined) return 'invalid'
+    const login = await users.login(credentials, host)
+    return login === null ? 'refused' : userOf(login, 'password' in credentials)
   }
 }
 
-/** Extracts a bearer token. Other schemes yield '', which matches no principal. */
-function bearerOf(header: string | null): string | null {
-  if (header === null) return null
-  return /^Bearer ([\w.~+/=-]+)$/i.exec(header)?.[1] ?? ''
+/** Decodes `user:password` in UTF-8 (RFC 7617). Returns null if it is malformed. */
+function parseBasic(encoded: string): UserCredentials | null {
+  const bytes = fromBase64(encoded) ?? new Uint8Array(0)
+  const text = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes)
+  const colon = text.indexOf(':')
+  if (colon < 1 || text.includes('\ufffd')) return null
+  return { user: text.slice(0, colon), password: text.slice(colon + 1) }
 }
-
-/** Restricts a principal to its read grants. */
-const readOnly = (principal: Principal | null | undefined): Principal | null =>
-  principal
-    ? { ...principal, grants: principal.grants.filter(({ action }) => action === 'read') }
-    : null

@@ -1,56 +1,173 @@
-// Access control for routes. A route declares the action that it performs on its topic. The guard
-// authenticates the request, checks the grant and charges the quota before the handler runs.
+// Access control for routes. Every route declares the right that it needs. The guard authenticates
+// the request, checks that right and the quotas, and leaves a Caller for the handler's own checks.
 import type { Context, MiddlewareHandler } from 'hono'
-import { forbidden } from '../problems.ts'
+import type { Clock } from '../../src/ports/clock.ts'
+import { CLUSTER_NAME } from '../../src/security/acl/acl.ts'
+import { canonicalHost } from '../../src/security/acl/hosts.ts'
+import { HTTP_LISTENER, type ClusterSecurity } from '../../src/security/gateway-policy.ts'
+import { anonymousIdentity, type Identity } from '../../src/security/identity.ts'
+import type { QuotaKind } from '../../src/security/quota/quota.ts'
+import { callOf } from '../deadline.ts'
+import { ProblemError, forbidden, unauthenticated } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
 import type { RequestCredentials, Auth } from './auth.ts'
-import { mayDo, type Action, type Principal } from './permissions.ts'
+import { Caller, isValid } from './caller.ts'
+import type { Need } from './needs.ts'
+import { checkOrigin, ownOrigins } from './origin.ts'
+import type { Principal } from './permissions.ts'
 import type { Quotas } from './quota.ts'
+
+/** The request header in which a trusted gateway names its user. */
+export const ON_BEHALF_OF = 'stratalog-on-behalf-of'
+/** The request header that corresponds to Kafka's `client.id`. */
+export const CLIENT_ID = 'stratalog-client-id'
+
+/** A user for whom a gateway acts. */
+export interface Assertion {
+  readonly principal: Principal
+  readonly host: string
+  readonly clientId: string
+}
 
 /** The access checks of a gateway. */
 export interface Guard {
   readonly auth: Auth
-  /** Null if no quotas are configured. */
+  readonly clock: Clock
+  /** The quotas of the auth settings, or null. */
   readonly quotas: Quotas | null
+  readonly origins: readonly string[]
+  /** Null if the gateway enforces only its own grants. */
+  readonly cluster: ClusterSecurity | null
+  /** Only a broker accepts other gateways. */
+  readonly gateways?: {
+    readonly trusted: readonly string[]
+    /** Parses the value of `ON_BEHALF_OF`. Throws a 400 problem if it is malformed. */
+    parse(text: string): Assertion
+  }
 }
+
+/** A right on the route's resource, any valid credential, or the status of a trusted gateway. */
+export type RouteNeed = Need | 'login' | 'trust'
 
 /** The part of a route that the guard uses. */
 export interface GuardedRoute {
   readonly method: string
-  readonly needs?: Action | 'nothing'
-  handle(context: Context): Response | Promise<Response>
+  /** The path pattern, for the audit log. */
+  readonly path: string
+  readonly needs: RouteNeed
+  /** Sets the request's read hint. It runs before the policy is loaded from the bucket. */
+  hint?(context: Context): void
 }
 
-const PRINCIPAL = 'principal'
+/** Connection details that the server passes with each request. */
+interface Connection {
+  remoteAddress?(): string | null
+  readonly peerCertificate?: Uint8Array | undefined
+}
+
+const CALLER = 'caller'
 const QUOTAS = 'quotas'
-const ACTIONS: readonly Action[] = ['read', 'write', 'admin']
+const METERED = 'metered'
 
-/** The default action for an HTTP method. */
-function actionOf(method: string): Action {
-  if (method === 'GET' || method === 'HEAD') return 'read'
-  return method === 'POST' ? 'write' : 'admin'
+const QUOTA_KINDS: Partial<Record<RouteNeed, QuotaKind>> = {
+  read: 'fetch',
+  write: 'produce',
+  initialize: 'produce',
 }
 
-/** Wraps the route's handler in the checks of `guard`, if there is one. */
-export function guarded(guard: Guard | null, route: GuardedRoute): GuardedRoute['handle'] {
-  const handle = (context: Context): Response | Promise<Response> => route.handle(context)
-  if (guard === null) return handle
-  const action = route.needs ?? actionOf(route.method)
-  return async (context) => {
-    await admit(guard, context, action, context.req.param('topic') ?? '')
-    return handle(context)
+/** Stores the caller in the context, or throws a 401, 403 or 429 problem. */
+export async function admit(
+  guard: Guard,
+  context: Context,
+  route: GuardedRoute,
+  resource: string = CLUSTER_NAME,
+): Promise<void> {
+  const { needs } = route
+  const caller = await identify(guard, context, route)
+  if (needs !== 'login' && needs !== 'trust') caller.check(needs, resource)
+  const kind = QUOTA_KINDS[needs] ?? null
+  caller.admit(kind)
+  const quotas = caller.principal.isGateway === true ? null : guard.quotas
+  const length = parseUnsigned(context.req.header('content-length') ?? '') ?? 0
+  await quotas?.spend(caller.principal.name, length)
+  context.set(CALLER, caller)
+  context.set(QUOTAS, quotas)
+  context.set(METERED, kind)
+}
+
+/** Returns the client, or the user for whom a trusted gateway acts. */
+async function identify(guard: Guard, context: Context, route: GuardedRoute): Promise<Caller> {
+  const { cluster, clock, gateways } = guard
+  const { req } = context
+  const action = `${route.method} ${route.path}`
+  const callerFor = ({ principal, host, clientId }: Assertion, listener: string): Caller => {
+    const { user, mechanism } = principal
+    const identity: Identity = { principal: user, host, listener, mechanism, tokenId: null }
+    return new Caller({ cluster, clock, principal, identity, action, clientId })
   }
+  const credentials = credentialsOf(context)
+  const found = await authenticate(guard, context, route, credentials)
+  const isGateway = found.scope === undefined && gateways?.trusted.includes(found.user) === true
+  const principal: Principal = isGateway ? { ...found, isGateway } : found
+  const clientId = req.header(CLIENT_ID) ?? 'http'
+  const direct = callerFor({ principal, host: credentials.host, clientId }, HTTP_LISTENER)
+  const assertion = req.header(ON_BEHALF_OF)
+  if (assertion === undefined && route.needs !== 'trust') return direct
+  if (!isGateway) {
+    direct.refused(null, 'not in http.trusted.gateways')
+    throw untrusted(403)
+  }
+  if (assertion === undefined || route.needs === 'trust') return direct
+  const asserted = callerFor(gateways.parse(assertion), listenerVia(found.user))
+  asserted.verify()
+  return asserted
 }
 
-/** Middleware that authorizes a Durable Streams request against the stream's topic. */
-export function guardStreams(guard: Guard, topicOf: (path: string) => string): MiddlewareHandler {
-  return async (context, next) => {
-    const { method, path } = context.req
-    // A CORS preflight carries no credentials and has no effect.
-    if (method !== 'OPTIONS') await admit(guard, context, actionOf(method), topicOf(path))
-    await next()
+/** Names the gateway through which a user came, in place of a listener. */
+export const listenerVia = (gateway: string): string => `${HTTP_LISTENER} via ${gateway}`
+
+async function authenticate(
+  { auth, cluster, clock, origins }: Guard,
+  context: Context,
+  route: GuardedRoute,
+  credentials: RequestCredentials,
+): Promise<Principal> {
+  const found = await auth.authenticate(credentials)
+  if (typeof found !== 'string') route.hint?.(context)
+  if (cluster !== null) await cluster.refresh(callOf(context, clock))
+  const policy = cluster?.policy() ?? null
+  const principal = found === 'missing' && policy?.allowsAnonymous ? auth.anonymous : found
+  // A gateway must be able to tell its own rejection from that of its user.
+  const rejection = route.needs === 'trust' ? () => untrusted(401) : unauthenticated
+  if (principal === 'missing' || principal === 'refused') throw rejection()
+  // A cluster user has no grants, so only a policy can limit it.
+  const isAccepted =
+    principal !== 'invalid' &&
+    (policy === null ? principal.grants !== null : isValid(principal, policy, clock.wallMs()))
+  if (!isAccepted) {
+    policy?.audit.record({
+      identity: anonymousIdentity({ host: credentials.host, listener: HTTP_LISTENER }),
+      ...{ action: 'Authenticate', resource: null, outcome: 'refused' },
+      detail: 'invalid or revoked key, token or link',
+    })
+    throw rejection()
   }
+  if (principal.isAmbient === true) {
+    const host = context.req.header('host')
+    const allowed = found === 'missing' ? origins : [...origins, ...ownOrigins(host)]
+    checkOrigin(context.req.header('origin'), host, allowed)
+  }
+  return principal
 }
+
+const untrusted = (status: 401 | 403): ProblemError =>
+  new ProblemError({
+    status,
+    type: 'untrusted-gateway',
+    title: 'Gateway not trusted',
+    detail: "Only the principals in a broker's http.trusted.gateways may act as a gateway.",
+    ...(status === 401 && { headers: { ...unauthenticated().problem.headers } }),
+  })
 
 /**
  * Keeps authenticated responses out of shared caches. `Vary` also stops a browser from reusing them
@@ -60,70 +177,57 @@ export const keepPrivate: MiddlewareHandler = async (context, next) => {
   await next()
   const { headers, status } = context.res
   const caching = headers.get('cache-control') ?? 'private'
-  if (principalOf(context) === undefined || status === 101 || caching === 'no-store') return
+  if (callerOf(context) === undefined || status === 101 || caching === 'no-store') return
   headers.set('cache-control', caching.replace('public', 'private'))
   headers.append('vary', 'authorization, x-api-key')
 }
 
-/** Stores the principal in the context, or throws a 401, 403 or 429 problem. */
-async function admit(
-  { auth, quotas }: Guard,
-  context: Context,
-  action: Action | 'nothing',
-  topic: string,
-): Promise<void> {
-  const credentials = credentialsOf(context)
-  const principal =
-    action === 'nothing'
-      ? await auth.authenticate(credentials)
-      : await auth.authorize(credentials, action, topic)
-  await quotas?.spend(
-    principal.name,
-    parseUnsigned(context.req.header('content-length') ?? '') ?? 0,
-  )
-  context.set(PRINCIPAL, principal)
-  context.set(QUOTAS, quotas)
-}
-
-/** Charges the quota for a body that had no Content-Length. */
+/** Charges the quota of the auth settings for a body that had no Content-Length. */
 export function countBody(context: Context, bytes: number): void {
   const quotas = context.get(QUOTAS) as Quotas | null | undefined
-  quotas?.owe(principalOf(context)?.name ?? '', bytes)
+  quotas?.owe(callerOf(context)?.principal.name ?? '', bytes)
 }
 
-/** Returns the request's principal, or undefined if authentication is off. */
-export const principalOf = (context: Context): Principal | undefined =>
-  context.get(PRINCIPAL) as Principal | undefined
-
-/** Whether the caller may perform `action` on `topic`. */
-export function may(context: Context, action: Action, topic: string): boolean {
-  const principal = principalOf(context)
-  return principal === undefined || mayDo(principal, action, topic)
+/** Confirms access after an upload, which the client can prolong, and charges any records. */
+export async function received(context: Context, caller: Caller, bytes: number): Promise<void> {
+  await caller.confirm()
+  if (context.get(METERED) === 'produce') caller.charge('produce', bytes)
 }
 
-/** Throws a 403 problem unless the action is allowed. Use it for topics named in the body. */
-export function checkAllowed(context: Context, action: Action, topic: string): void {
-  if (!may(context, action, topic)) throw forbidden(`${action} this topic`)
-}
+/** Returns the request's caller, or undefined if authentication is off. */
+export const callerOf = (context: Context): Caller | undefined =>
+  context.get(CALLER) as Caller | undefined
+
+/** Whether the caller has a right. Nothing is audited. */
+export const may = (context: Context, need: Need, name: string): boolean =>
+  callerOf(context)?.may(need, name) ?? true
+
+/** Throws a 403 problem unless the caller has a right. Use it for resources named in the body. */
+export const checkAllowed = (context: Context, need: Need, name: string): void =>
+  callerOf(context)?.check(need, name)
 
 /**
  * Throws a 403 problem if the caller uses a token or link that a gateway issued. A credential
  * derived from it could outlive it. `kind` names the requested credentials in the error.
  */
 export function checkCanDelegate(context: Context, kind: string): void {
-  if (principalOf(context)?.isDelegated === true)
-    throw forbidden(`create ${kind}`, 'use an API key')
+  const caller = callerOf(context)
+  if (caller === undefined) return
+  if (caller.principal.scope === undefined && caller.principal.mechanism !== 'none') return
+  caller.refused(null, `cannot create ${kind}`)
+  throw forbidden(`create ${kind}`, 'use an API key or a password')
 }
 
-/** Whether the caller has any grant on the topic and may therefore see that it exists. */
-export const maySeeTopic = (context: Context, topic: string): boolean =>
-  ACTIONS.some((action) => may(context, action, topic))
-
-function credentialsOf({ req }: Context): RequestCredentials {
-  const header = (name: string): string | null => req.header(name) ?? null
-  if (req.method !== 'GET') return { header, urlToken: null, signedUrl: null }
+function credentialsOf({ req, env }: Context): RequestCredentials {
+  const connection = (env ?? {}) as Connection
+  const common = {
+    header: (name: string): string | null => req.header(name) ?? null,
+    host: canonicalHost(connection.remoteAddress?.() ?? ''),
+    certificate: connection.peerCertificate ?? null,
+  }
+  if (req.method !== 'GET') return { ...common, urlToken: null, signedUrl: null }
   const isSigned = req.query('signature') !== undefined
   // Verify the raw URL, because normalization could give one signature two meanings.
   const signedUrl = isSigned ? req.url.slice(req.url.indexOf('/', 'https://'.length)) : null
-  return { header, urlToken: req.query('token') ?? null, signedUrl }
+  return { ...common, urlToken: req.query('token') ?? null, signedUrl }
 }

@@ -13,6 +13,7 @@ import {
 } from 'jose'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import { userPrincipal } from '../../src/security/identity.ts'
 import { verifyJwt } from '../../src/security/jwt/verifier.ts'
 import { userNameProblem } from '../../src/security/sasl/user-name.ts'
 import { parseGrant, type Grant, type Principal } from './permissions.ts'
@@ -108,9 +109,15 @@ const keysUnavailable = (cause?: unknown): OperatingError =>
   new OperatingError('retry', "Cannot fetch the keys of the token's issuer: try again later", cause)
 
 function principalOf(issuer: string, payload: JWTPayload): Principal | null {
-  const { sub, scope } = payload
+  const { sub, scope, exp = 0 } = payload
   if (typeof sub !== 'string' || userNameProblem(sub) !== null) return null
-  return { name: `${sub} of ${issuer}`, grants: grantsOf(scope) }
+  return {
+    name: `${sub} of ${issuer}`,
+    user: userPrincipal(sub),
+    mechanism: 'jwt',
+    grants: grantsOf(scope),
+    expiresAtMs: (exp + TOLERANCE_S) * 1000,
+  }
 }
 
 /** Parses the grants in a `scope` claim, ignoring scopes meant for other services. */

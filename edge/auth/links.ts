@@ -2,16 +2,18 @@
 // URL from the start of the path through the expiry time. It is verified against the raw bytes, so
 // adding, removing, repeating or reordering a parameter invalidates it. Paths must not contain
 // percent signs, because routers and proxies decode them at different stages.
+//
+// A bound link has its binding after the signature, where its creator cannot supply one.
 import { FlattenedSign, base64url, flattenedVerify } from 'jose'
 import type { Clock } from '../../src/ports/clock.ts'
-import type { Principal } from './permissions.ts'
+import type { Binding, Delegation } from './delegation.ts'
 
 /** Links share their secret with tokens. A distinct `typ` stops one from passing as the other. */
 const HEADER = { alg: 'HS256', typ: 'link' }
 const PROTECTED = base64url.encode(JSON.stringify(HEADER))
 
 const LINKABLE_PATH = /^\/v1\/(?:topics|archive)\/([\w.-]{1,249})(?:\/[\w.-]+)*$/
-const SIGNED = /^([^?]+)(\?(?:.*&)?expires=(\d{1,12}))&signature=([\w-]{43})$/
+const SIGNED = /^([^?]+)(\?(?:.*&)?expires=(\d{1,12}))&signature=([\w-]{43})(\.[\w-]+)?$/
 /** Query parameters reserved for credentials. */
 const CREDENTIAL_PARAMETERS = ['expires', 'signature', 'token']
 
@@ -32,6 +34,7 @@ export class Links {
   async sign(
     path: string,
     seconds: number,
+    bind: (topic: string) => Binding | null = () => null,
   ): Promise<{ readonly path: string; readonly topic: string } | null> {
     const [pathname = '', ...rest] = path.split('?')
     const topic = topicOf(pathname)
@@ -39,19 +42,21 @@ export class Links {
     if (topic === null || CREDENTIAL_PARAMETERS.some((name) => query.has(name))) return null
     query.set('expires', String(Math.floor(this.#clock.wallMs() / 1000) + seconds))
     const signed = `${pathname}?${query}`
-    const payload = new TextEncoder().encode(stringToSign(signed))
+    const binding = bind(topic)
+    const suffix = binding === null ? '' : `.${base64url.encode(JSON.stringify(binding))}`
+    const payload = new TextEncoder().encode(stringToSign(signed, suffix))
     const { signature } = await new FlattenedSign(payload)
       .setProtectedHeader(HEADER)
       .sign(this.#secret)
-    return { path: `${signed}&signature=${signature}`, topic }
+    return { path: `${signed}&signature=${signature}${suffix}`, topic }
   }
 
   /** Verifies a raw path and query. Returns null if the link is invalid or expired. */
-  async verify(url: string): Promise<Principal | null> {
-    const [, path = '', query = '', expires, signature = ''] = SIGNED.exec(url) ?? []
+  async verify(url: string): Promise<Delegation | null> {
+    const [, path = '', query = '', expires, signature = '', suffix = ''] = SIGNED.exec(url) ?? []
     const topic = topicOf(path)
     if (topic === null || Number(expires) * 1000 <= this.#clock.wallMs()) return null
-    const payload = base64url.encode(stringToSign(path + query))
+    const payload = base64url.encode(stringToSign(path + query, suffix))
     try {
       const link = { protected: PROTECTED, payload, signature }
       await flattenedVerify(link, this.#secret, { algorithms: [HEADER.alg] })
@@ -59,12 +64,18 @@ export class Links {
       // jose throws for every kind of invalid signature.
       return null
     }
-    const name = `link ${signature.slice(0, 8)}`
-    return { name, grants: [{ action: 'read', topics: topic }], isDelegated: true }
+    const json = new TextDecoder().decode(base64url.decode(suffix.slice(1)))
+    return {
+      name: `link ${signature.slice(0, 8)}`,
+      mechanism: 'link',
+      scope: [{ action: 'read', topics: topic }],
+      expiresAtMs: Number(expires) * 1000,
+      binding: json === '' ? null : (JSON.parse(json) as Binding),
+    }
   }
 }
 
-const stringToSign = (url: string): string => `GET ${url}`
+const stringToSign = (url: string, binding: string): string => `GET${binding} ${url}`
 
 /** Returns the topic that a path reads, or null if the path cannot be linked. */
 function topicOf(path: string): string | null {

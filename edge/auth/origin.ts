@@ -31,6 +31,9 @@ export const onlyOwnHosts =
             'network.unauthenticated.allow=true on a broker.',
         })
 
+/** The origins of the gateway's own pages. */
+export const ownOrigins = (host = ''): string[] => [`https://${host}`, `http://${host}`]
+
 /** Throws a 403 problem unless `origin` is absent, allowed or the gateway's own. */
 export function checkOrigin(
   origin: string | undefined,

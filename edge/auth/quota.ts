@@ -4,7 +4,7 @@
 // shared store is unavailable.
 import type { Clock } from '../../src/ports/clock.ts'
 import type { SharedQuotas } from '../../src/ports/shared-cache.ts'
-import { ProblemError } from '../problems.ts'
+import { quotaExceeded } from '../problems.ts'
 
 /** The rate limits of one principal. Infinity means unlimited. */
 export interface QuotaLimits {
@@ -118,12 +118,3 @@ export class Quotas {
     }
   }
 }
-
-const quotaExceeded = (seconds: number): ProblemError =>
-  new ProblemError({
-    status: 429,
-    type: 'quota',
-    title: 'Quota exceeded',
-    detail: 'Retry after the time in Retry-After, and batch more records into each request.',
-    headers: { 'retry-after': String(Math.min(Math.ceil(seconds), 3600)) },
-  })

@@ -6,6 +6,7 @@ import { UsageError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { SharedQuotas } from '../../src/ports/shared-cache.ts'
+import { POLICY_HEARTBEAT_MS, type ClusterSecurity } from '../../src/security/gateway-policy.ts'
 import { ApiKeys, type ApiKey } from './api-keys.ts'
 import { Auth } from './auth.ts'
 import type { Guard } from './guard.ts'
@@ -24,6 +25,18 @@ export interface AuthSettings {
   /** Allowed browser origins. */
   readonly origins: readonly string[]
   readonly quotas: QuotaLimits | null
+  /** The maximum age of the cluster's policy while it comes from the bucket. */
+  readonly policyAgeMsMax: number
+}
+
+/** The settings of a gateway without an auth file. */
+export const NO_AUTH: AuthSettings = {
+  keys: [],
+  issuers: [],
+  streamSecret: null,
+  origins: [],
+  quotas: null,
+  policyAgeMsMax: 3_600_000,
 }
 
 const PRINCIPALS_MAX = 100_000
@@ -65,6 +78,7 @@ const FILE_SCHEMA = z.strictObject({
       z.string().check(z.regex(/^https?:\/\/[^/*]+$/, 'expected an origin without path or *')),
     ),
   ),
+  policyAgeSecondsMax: z.optional(z.number().check(z.gt(POLICY_HEARTBEAT_MS / 1000))),
   quotas: z.optional(
     z.strictObject({
       requestsPerSecond: z.optional(z.number().check(z.positive())),
@@ -109,6 +123,7 @@ export function parseAuthSettings(path: string, content: unknown): AuthSettings 
     issuers,
     streamSecret: streamSecret === undefined ? null : new TextEncoder().encode(streamSecret),
     origins,
+    policyAgeMsMax: 1000 * (parsed.data.policyAgeSecondsMax ?? NO_AUTH.policyAgeMsMax / 1000),
     quotas:
       quotas === undefined
         ? null
@@ -146,19 +161,26 @@ function jsonOf(value: unknown): unknown {
 
 const grantsOf = (text: string): Grant[] => [parseGrant(text) ?? []].flat()
 
-/** Creates the guard that enforces the settings. */
-export function guardOf(
-  settings: AuthSettings,
-  ports: {
-    readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>
-    readonly crypto: Pick<Crypto, 'sha256'>
-    readonly fetch: FetchImplementation
-    /** Quota counters shared between gateways. If absent, each gateway counts separately. */
-    readonly sharedQuotas?: SharedQuotas | null
-  },
-): Guard {
-  const { keys, issuers, streamSecret, quotas } = settings
+/** The ports of a guard. */
+export interface GuardPorts {
+  readonly clock: Clock
+  readonly crypto: Pick<Crypto, 'sha256'>
+  readonly fetch: FetchImplementation
+  /** Quota counters shared between gateways. If absent, each gateway counts separately. */
+  readonly sharedQuotas?: SharedQuotas | null
+  /** If absent, only the settings' own grants apply. */
+  readonly cluster?: ClusterSecurity | null
+  /** Whether to serve clients without credentials, if the cluster does. */
+  readonly allowsAnonymous?: boolean
+}
+
+/** Creates the guard that enforces the settings and the cluster's policy. */
+export function guardOf(settings: AuthSettings | null, ports: GuardPorts): Guard {
+  const { keys, issuers, streamSecret, quotas, origins } = settings ?? NO_AUTH
+  const { clock, cluster = null, allowsAnonymous = false } = ports
   const auth = new Auth({
+    users: cluster ?? {},
+    allowsAnonymous,
     keys: new ApiKeys(ports.crypto, keys),
     issuers: new JwtIssuers(issuers, ports),
     signers: streamSecret && {
@@ -166,5 +188,11 @@ export function guardOf(
       links: new Links(streamSecret, ports.clock),
     },
   })
-  return { auth, quotas: quotas && new Quotas(ports.clock, quotas, ports.sharedQuotas) }
+  return {
+    auth,
+    clock,
+    origins,
+    cluster,
+    quotas: quotas && new Quotas(ports.clock, quotas, ports.sharedQuotas),
+  }
 }

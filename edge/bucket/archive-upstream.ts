@@ -21,7 +21,7 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { ArchiveIdentity } from '../../src/tier/keys.ts'
 import { withDeadlines } from '../../src/tier/store/deadlines.ts'
 import { ARCHIVE_LIMITS, Archive, type ArchiveLimits, type ArchivePorts } from './archive.ts'
-import { TopicDirectory, type DirectoryLimits } from './directory.ts'
+import { TopicDirectory, type DirectoryLimits, type StoredPolicy } from './directory.ts'
 import { prefetchingStore } from './prefetch.ts'
 import type { ArchiveCall } from './head-cache.ts'
 
@@ -59,6 +59,11 @@ export class ArchiveUpstream implements Upstream {
 
   topic(name: string, call: Call = {}): Promise<TopicInfo | null> {
     return this.directory.find(name, 0, this.#prepareCall(call))
+  }
+
+  /** Returns the access rules of the newest snapshot. */
+  policy(call: Call): Promise<StoredPolicy> {
+    return this.directory.policy(this.#prepareCall(call))
   }
 
   createTopic(): Promise<TopicInfo> {

@@ -5,8 +5,9 @@
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { INTERNAL_TOPICS } from '../../src/cluster/topic-name.ts'
+import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { withDefaultDeadline, type TopicInfo } from '../../src/ports/upstream.ts'
-import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { listSnapshots, newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { withDeadlines } from '../../src/tier/store/deadlines.ts'
 import type { ArchiveCall, BucketPorts } from './head-cache.ts'
 
@@ -16,10 +17,25 @@ export interface DirectoryLimits {
   readonly topicsAgeMsMax: number
   /** A younger list is not reloaded, even on a miss. */
   readonly topicsAgeMsMin: number
+  /** Set for a gateway that cannot enforce a policy, and therefore must not serve its cluster. */
+  readonly refusesSecured?: boolean
+}
+
+/** The access rules in a snapshot. */
+export interface StoredPolicy {
+  /** Null if the cluster is not secured. */
+  readonly bytes: Uint8Array | null
+  /** The wall time of the snapshot. */
+  readonly madeMs: number
 }
 
 interface Listing {
   readonly readMs: number
+  /** The key that was the newest before the snapshot was read, if it is known. */
+  readonly key?: string | undefined
+  readonly policy: StoredPolicy
+  /** The keys of newer snapshots that could not be read. */
+  readonly damaged: readonly string[]
   /** Sorted by name. */
   readonly topics: ReadonlyMap<string, TopicInfo>
 }
@@ -52,21 +68,34 @@ export class TopicDirectory {
     return (await this.#freshListing(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
   }
 
+  /** Returns the newest access rules. An older snapshot cannot replace a damaged one here. */
+  async policy(call: ArchiveCall): Promise<StoredPolicy> {
+    const ageMsMax = this.#listing?.policy.bytes ? 0 : this.#limits.topicsAgeMsMax
+    const { policy, damaged } = await this.#freshListing(ageMsMax, call)
+    if (policy.bytes === null || damaged.length === 0) return policy
+    throw new OperatingError(
+      'corrupt',
+      `Cannot read the access rules: ${damaged.join()} is damaged`,
+    )
+  }
+
   async #freshListing(ageMsMax: number, call: ArchiveCall): Promise<Listing> {
     const readMs = this.#ports.clock.monotonicMs()
     const cached = this.#listing
     if (cached !== null && readMs - cached.readMs < ageMsMax) return cached
-    const listing = {
-      readMs,
-      topics: await this.#read(call, withDefaultDeadline(call, readMs).deadlineMs),
-    }
+    const { deadlineMs } = withDefaultDeadline(call, readMs)
+    const { clock } = this.#ports
+    const store = withDeadlines(call.prefetchStore ?? this.#ports.store, clock, () => deadlineMs)
+    // A policy is polled often, so an unchanged snapshot is not downloaded again.
+    const key = cached?.policy.bytes ? (await listSnapshots(store)).at(-1) : undefined
+    const isSame = key !== undefined && key === cached?.key && cached.damaged.length === 0
+    const listing = { ...(isSame ? cached : await this.#read(store)), readMs, key }
     this.#listing = listing
     return listing
   }
 
-  async #read(call: ArchiveCall, deadlineMs: number): Promise<ReadonlyMap<string, TopicInfo>> {
-    const { crypto, clock } = this.#ports
-    const store = withDeadlines(call.prefetchStore ?? this.#ports.store, clock, () => deadlineMs)
+  async #read(store: ObjectStore): Promise<Omit<Listing, 'readMs'>> {
+    const { crypto } = this.#ports
     const damaged: string[] = []
     const snapshot = await newestSnapshot(store, crypto, (key) => damaged.push(key))
     if (snapshot === null && damaged.length > 0) {
@@ -79,6 +108,14 @@ export class TopicDirectory {
           "yet; check that the bucket and prefix match the brokers'",
       )
     }
+    const { policy: bytes = null, madeMs } = snapshot
+    if (bytes !== null && this.#limits.refusesSecured === true) {
+      throw new OperatingError(
+        'refused',
+        "The bucket's cluster is secured: give this gateway credentials for the brokers, or auth " +
+          'settings and no brokers',
+      )
+    }
     const image = decodeSnapshot(snapshot.metadata)
     const topics = new Map<string, TopicInfo>()
     for (const name of image.topicNames()) {
@@ -87,6 +124,6 @@ export class TopicDirectory {
       const settings = Object.fromEntries(topic.configs)
       topics.set(name, { id: topic.id, name, partitions: topic.partitions.size, settings })
     }
-    return topics
+    return { topics, damaged, policy: { bytes, madeMs } }
   }
 }

@@ -267,6 +267,8 @@ export class TieredUpstream implements Upstream {
       this.#brokersMayBeDown = false
       return result
     } catch (error) {
+      // The brokers distrust this gateway. Their next outage must not revive its cached topics.
+      if (error instanceof OperatingError && error.kind === 'refused') this.#names.clear()
       if (signal?.aborted === true || !isUnavailable(error)) throw error
       this.#brokersMayBeDown = error instanceof OperatingError
       return fallback(error)

@@ -7,6 +7,16 @@ import type { Telemetry } from '../../src/ports/telemetry.ts'
 import type { AuthSettings } from '../auth/settings.ts'
 import type { GatewayDeps } from '../gateway.ts'
 
+/** The gateway's credentials at the brokers, their CA, and its own certificate. */
+export interface GatewaySecurity {
+  readonly user?: string
+  readonly passwordFile?: string
+  readonly apiKeyFile?: string
+  readonly tlsCa?: string
+  readonly httpsCert?: string
+  readonly httpsKey?: string
+}
+
 /** The options of a standalone gateway server. */
 export interface GatewayOptions {
   readonly http: { readonly host: string; readonly port: number }
@@ -18,7 +28,8 @@ export interface GatewayOptions {
   readonly brokers: readonly string[]
   /** Whether to also use the addresses that the brokers advertise. Defaults to true. */
   readonly discovery?: boolean
-  /** Null disables authentication. */
+  readonly security?: GatewaySecurity
+  /** Null disables authentication, unless the gateway has credentials for a secured cluster. */
   readonly auth: AuthSettings | null
   /** Whether a gateway without `auth` also serves remote clients. */
   readonly open?: boolean
@@ -26,7 +37,6 @@ export interface GatewayOptions {
   readonly cache: string | null
   readonly environment: Readonly<Record<string, string | undefined>>
   failed: GatewayDeps['failed']
-  /** Logs outages and recoveries of the shared cache. */
   readonly log: Telemetry['log']
 }
 
@@ -35,6 +45,10 @@ export interface Environment extends StoreSecrets {
   readonly BUCKET?: R2Binding
   readonly STORE?: string
   readonly BROKERS?: string
+  /** The credentials for secured brokers: a user with its password, or an API key. */
+  readonly BROKER_USER?: string
+  readonly BROKER_PASSWORD?: string
+  readonly BROKER_API_KEY?: string
   /** `off` restricts the Worker to the URLs in BROKERS. */
   readonly DISCOVERY?: string
   /** The content of the key file, if the bucket is encrypted. */

@@ -9,12 +9,15 @@ import { serve, type HttpServer } from '../../src/platform/http-server.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
+import { openSecurity } from './server-security.ts'
 
 /** Starts a gateway. Resolves once it is listening. */
 export async function startGateway(options: GatewayOptions): Promise<HttpServer> {
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const store = url === null ? null : await openObjectStore(url, environment)
+  const security = await openSecurity(options, ports.clock)
+  const isOpen = auth === null && security.toBrokers.authorization === null
   // Load the Redis client lazily, because most gateways do not use it.
   const openRedis = cache && (await import('../../adapters/cache/redis.ts')).openRedis
   const shared = openRedis ? openRedis(cache, { ...ports, log }) : null
@@ -23,7 +26,8 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
     void work.catch((error: unknown) => failed(error, 'GET', '/brokers'))
   const deps = standaloneDeps({
     ...{ ...ports, store, brokers, fetch, auth, limits: GATEWAY_LIMITS, failed },
-    ...{ cacheBytes: 64 * MiB, isLocal: auth === null && open !== true },
+    ...{ cacheBytes: 64 * MiB, isLocal: isOpen && open !== true },
+    ...{ ...security.toBrokers, allowsAnonymous: auth === null && open === true, log, background },
     ...(options.discovery !== false && { discovery: { probesMax: 16, background } }),
     keyring: options.keyring ?? null,
     sharedBlocks: shared?.blocks ?? null,
@@ -33,8 +37,10 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
   const unwatch = deps.topology?.watch()
   const release = async (): Promise<void> => {
     unwatch?.()
+    await deps.close()
+    security.close()
     shared?.close()
     await store?.close()
   }
-  return serve(createGateway(deps), { ...http, limits, release })
+  return serve(createGateway(deps), { ...http, limits, release, tls: security.tls })
 }

@@ -15,6 +15,7 @@ import { createWebClock } from '../../src/platform/web-clock.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { parseAuthVariable } from '../auth/settings.ts'
 import { GATEWAY_LIMITS, createGateway, type GatewayDeps } from '../gateway.ts'
+import { authorizationOf } from '../policy/remote-security.ts'
 import type { Environment } from './options.ts'
 import { openWebKeyring } from './web-keyring.ts'
 
@@ -22,6 +23,7 @@ const LIMITS = { ...GATEWAY_LIMITS, readBytesMax: 4 * MiB, decompressedBytesMax:
 
 function createDeps(environment: Environment, url: string, keyring: Keyring | null): GatewayDeps {
   const { BUCKET, STORE, BROKERS = '', DISCOVERY, AUTH } = environment
+  const { BROKER_USER: user, BROKER_PASSWORD: password, BROKER_API_KEY: apiKey } = environment
   const bucket = STORE === undefined ? null : openWebStore(STORE, environment)
   return standaloneDeps({
     ...{ clock: createWebClock(), crypto: createWebCrypto(), fetch: fetch.bind(globalThis) },
@@ -31,7 +33,10 @@ function createDeps(environment: Environment, url: string, keyring: Keyring | nu
     sharedBlocks: openDataCentreBlocks(url, waitUntil),
     ...{ brokers: BROKERS.split(',').filter(Boolean), auth: parseAuthVariable(AUTH) },
     ...(DISCOVERY !== 'off' && { discovery: { probesMax: 4, background: waitUntil } }),
-    ...{ isolated: true, decodesHeaders: true, failed: console.error },
+    ...{ isolated: true, decodesHeaders: true, failed: console.error, background: waitUntil },
+    authorization: authorizationOf({ user, password, apiKey }),
+    allowsAnonymous: AUTH === 'open',
+    log: (level, msg, fields) => console[level](JSON.stringify({ msg, ...fields })),
   })
 }
 
@@ -39,7 +44,8 @@ let app: Hono | null = null
 async function handle(request: Request, environment: Environment): Promise<Response> {
   const keyring = app === null ? await openWebKeyring(environment) : null
   app ??= createGateway(createDeps(environment, request.url, keyring))
-  return app.fetch(request, { upgrade: upgradeInWorker })
+  const remoteAddress = (): string | null => request.headers.get('cf-connecting-ip')
+  return app.fetch(request, { upgrade: upgradeInWorker, remoteAddress })
 }
 const worker = { fetch: handle }
 export { worker as default }

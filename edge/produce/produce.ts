@@ -6,7 +6,8 @@ import { forEachConcurrent } from '../../src/flow/for-each.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
 import type { RecordHeader } from '../../src/record/cursor.ts'
 import { murmur2 } from '../../src/record/partitioner.ts'
-import { may } from '../auth/guard.ts'
+import { AUDIT_TOPIC } from '../../src/security/audit/audit-event.ts'
+import { callerOf, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
@@ -14,7 +15,7 @@ import { BATCH_TYPE, JSON_TYPE, LINES_TYPE } from '../media-types.ts'
 import { jsonText } from '../json/json-text.ts'
 import { recordsOfJson, recordsOfLines } from '../json/records-in.ts'
 import type { IncomingRecord } from '../json/records-in.ts'
-import { ProblemError, badRequest } from '../problems.ts'
+import { ProblemError, badRequest, forbidden } from '../problems.ts'
 import { PARTITION_MAX, integerParameter } from '../query.ts'
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import type { Relay, RelayRule } from '../upstream/relay.ts'
@@ -83,6 +84,9 @@ export class ProduceHandler {
   /** Responds once the write quorum or the intake has all records of the request. */
   async handle(context: Context): Promise<Response> {
     const name = context.req.param('topic') ?? ''
+    // The intake would otherwise acknowledge records that brokers later reject.
+    if (name === AUDIT_TOPIC)
+      throw forbidden('write this topic', 'only brokers write the audit log')
     const type = context.req.header('content-type') ?? ''
     const isBatch = essenceOf(type) === BATCH_TYPE
     const topic = this.#topics.cached(name) ?? (await this.#findTopic(context, name, isBatch))
@@ -118,7 +122,9 @@ export class ProduceHandler {
    */
   #findTopic(context: Context, name: string, isBatch: boolean): Promise<CachedTopic> {
     const call = callOf(context, this.#deps.clock)
-    return this.#topics.find(name, !isBatch && may(context, 'admin', name), call)
+    const created = async (): Promise<void> =>
+      callerOf(context)?.changed(`Topic:${name}`, 'created automatically')
+    return this.#topics.find(name, !isBatch && may(context, 'create', name) && { created }, call)
   }
 
   /** Appends through the brokers, or uses the intake if they are unavailable or `mode` says so. */

@@ -7,6 +7,7 @@ import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Call, Place } from '../../src/ports/upstream.ts'
+import { callerOf } from '../auth/guard.ts'
 import { ResponseMemory } from '../response-memory.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf, setReadHint } from '../deadline.ts'
@@ -57,6 +58,12 @@ export class ReadHandler {
     return context.json({ offset: await this.#deps.upstream.offsetAt(place, timeMs, call) })
   }
 
+  /** Announces the position that `records` will read. */
+  hint(context: Context): void {
+    const from = integerParameter(context, 'offset', OFFSETS) ?? 0
+    setReadHint(context, { partition: partitionOf(context), from })
+  }
+
   /** Responds with records, or with 304 if the client has them cached. */
   async records(context: Context): Promise<Response> {
     const query = await this.#parseQuery(context)
@@ -80,6 +87,8 @@ export class ReadHandler {
     const reported = isImmutable ? { ...progress, start: query.from, end: query.to } : progress
     const headers = headersOf(reported, isImmutable ? query.tag : null)
     const body = format.finish(reported)
+    const caller = callerOf(context)
+    if (caller !== undefined) await caller.respond(body?.length ?? 0)
     if (body === null) return context.body(null, 204, headers)
     headers['content-type'] = format.type
     headers['x-content-type-options'] = 'nosniff'
@@ -116,7 +125,7 @@ export class ReadHandler {
 
   async #parseQuery(context: Context): Promise<ReadQuery> {
     const offset = integerParameter(context, 'offset', OFFSETS)
-    setReadHint(context, { partition: partitionOf(context), from: offset ?? 0 })
+    this.hint(context)
     const { topic, place, call } = await this.#findPartition(context)
     const { readBytesMax, waitMsMax } = this.#deps.limits
     const { req } = context

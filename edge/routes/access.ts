@@ -1,15 +1,20 @@
 // Routes that delegate access for a limited time: browser tokens and signed links. Both require
-// `streamSecret`, and the caller needs an API key or a trusted issuer's token. A delegated
-// credential cannot create another, so its holder cannot extend its lifetime.
+// `streamSecret`. A delegated credential cannot create another, so its holder cannot extend its
+// lifetime.
 import type { Context } from 'hono'
-import { principalOf, checkCanDelegate, checkAllowed } from '../auth/guard.ts'
+import { ResourceType } from '../../src/security/acl/acl.ts'
+import type { Caller } from '../auth/caller.ts'
+import { bindingOf, type Binding } from '../auth/delegation.ts'
+import { callerOf, checkCanDelegate } from '../auth/guard.ts'
 import type { Signers } from '../auth/auth.ts'
 import {
   LINK_S_MAX,
   TOKEN_S_MAX,
+  OPERATIONS,
+  covers,
+  grantText,
   parseGrant,
   type Grant,
-  type Principal,
 } from '../auth/permissions.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
@@ -21,6 +26,7 @@ import type { Route } from '../route.ts'
 import { LINK, NEW_LINK, NEW_TOKEN, TOKEN } from '../schemas.ts'
 
 const BODY_BYTES_MAX = 64 * 1024
+const DETAIL_LENGTH_MAX = 500
 const NO_STORE = { 'cache-control': 'no-store' }
 
 /** Returns the token and link routes. */
@@ -32,7 +38,7 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
     {
       method: 'POST',
       path: '/v1/tokens',
-      needs: 'nothing',
+      needs: 'login',
       summary: 'Create a short-lived browser token with a subset of your grants',
       body: { [JSON_TYPE]: NEW_TOKEN },
       responses: {
@@ -44,17 +50,26 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
         501: { description: 'The gateway has no streamSecret' },
       },
       handle: async (context) => {
-        const { signers, principal } = requireSigners(context, guard?.auth.signers)
+        const { signers, caller } = requireSigners(context, guard?.auth.signers)
         const { grants, seconds } = parseTokenRequest(await body(context))
-        const token = await signers.tokens.issue(principal, grants, seconds)
-        if (token === null) throw forbidden('delegate one of these grants')
+        const detail = `token for ${seconds} s: ${grants.map(grantText).join(' ')}`.slice(
+          0,
+          DETAIL_LENGTH_MAX,
+        )
+        if (grants.length === 0 || !grants.every((grant) => mayDelegate(caller, grant))) {
+          caller.refused(null, detail)
+          throw forbidden('delegate one of these grants')
+        }
+        const { name } = caller.principal
+        const token = await signers.tokens.issue(name, grants, seconds, bind(caller, grants))
+        caller.allowed(null, detail)
         return context.json({ token }, 200, NO_STORE)
       },
     },
     {
       method: 'POST',
       path: '/v1/links',
-      needs: 'nothing',
+      needs: 'login',
       summary: 'Create a signed URL that reads one resource without a key until it expires',
       body: { [JSON_TYPE]: NEW_LINK },
       responses: {
@@ -66,13 +81,15 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
         501: { description: 'The gateway has no streamSecret' },
       },
       handle: async (context) => {
-        const { signers } = requireSigners(context, guard?.auth.signers)
+        const { signers, caller } = requireSigners(context, guard?.auth.signers)
         const { path, seconds } = parseLinkRequest(await body(context))
-        const link = await signers.links.sign(path, seconds)
+        const link = await signers.links.sign(path, seconds, (topics) =>
+          bind(caller, [{ action: 'read', topics }]),
+        )
         if (link === null) {
           throw badRequest("'path' must be under /v1/topics/ or /v1/archive/ and contain no '%'.")
         }
-        checkAllowed(context, 'read', link.topic)
+        caller.check('read', link.topic)
         const url = new URL(link.path, context.req.url).href
         return context.json({ url }, 200, NO_STORE)
       },
@@ -86,9 +103,9 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
 function requireSigners(
   context: Context,
   signers: Signers | null | undefined,
-): { readonly signers: Signers; readonly principal: Principal } {
-  const principal = principalOf(context)
-  if (!signers || principal === undefined) {
+): { readonly signers: Signers; readonly caller: Caller } {
+  const caller = callerOf(context)
+  if (!signers || caller === undefined) {
     throw new ProblemError({
       status: 501,
       type: 'no-secret',
@@ -99,7 +116,23 @@ function requireSigners(
     })
   }
   checkCanDelegate(context, 'tokens and links')
-  return { signers, principal }
+  return { signers, caller }
+}
+
+const bind = (caller: Caller, scope: readonly Grant[]): Binding | null =>
+  caller.policy === null ? null : bindingOf(caller.principal, scope)
+
+/** Under ACLs a prefix needs only some matching right, because every use is checked again. */
+function mayDelegate(caller: Caller, grant: Grant): boolean {
+  const { authorizer, principal, identity } = caller
+  const { action, topics } = grant
+  const isHeld = principal.grants?.some((held) => covers(held, grant))
+  if (authorizer === null) return isHeld ?? true
+  const needs = action === 'admin' ? (['create', 'delete'] as const) : [action]
+  if (needs.some((need) => caller.may(need, topics.replace('*', '')))) return true
+  return (
+    topics.endsWith('*') && authorizer.allowsAny(identity, OPERATIONS[action], ResourceType.TOPIC)
+  )
 }
 
 function parseTokenRequest(body: Uint8Array): { grants: Grant[]; seconds: number } {

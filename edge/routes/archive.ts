@@ -54,6 +54,7 @@ export function archiveRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
     {
       method: 'GET',
       path: '/v1/archive/{topic}',
+      needs: 'read',
       summary: 'Export a range of records as one download',
       parameters: PARAMETERS,
       responses: {
@@ -79,7 +80,7 @@ export function archiveRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
     {
       method: 'POST',
       path: '/v1/plans',
-      needs: 'nothing',
+      needs: 'login',
       summary: 'Get signed URLs to read archived records directly from the bucket',
       body: { [JSON_TYPE]: PLAN_REQUEST },
       responses: {

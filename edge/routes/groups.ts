@@ -3,14 +3,13 @@
 // through the other.
 import type { Context } from 'hono'
 import type { GroupOffset, GroupPosition } from '../../src/ports/upstream.ts'
-import { may } from '../auth/guard.ts'
+import { checkAllowed, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
 import { JsonReader } from '../json/json-reader.ts'
 import { jsonText } from '../json/json-text.ts'
 import { JSON_TYPE } from '../media-types.ts'
-import { forbidden } from '../problems.ts'
 import { PARTITION_MAX } from '../query.ts'
 import type { Route } from '../route.ts'
 import { GROUP_OFFSET, GROUP_POSITION } from '../schemas.ts'
@@ -26,7 +25,7 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
     {
       method: 'GET',
       path: PATH,
-      needs: 'nothing',
+      needs: 'fetchOffsets',
       summary: "Get a consumer group's committed offsets and the end offsets of its partitions",
       parameters: [
         { name: 'topic', in: 'query', description: 'Return only the offsets of this topic' },
@@ -39,15 +38,17 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
       },
       handle: async (context) => {
         const topic = context.req.query('topic') ?? null
-        if (topic !== null) checkReadAccess(context, topic)
+        if (topic !== null) checkTopic(context, 'describe', topic)
         const all = await upstream.groupOffsets(groupOf(context), topic, callOf(context, clock))
-        return context.json(all.filter((entry) => may(context, 'read', entry.topic)).map(toJson))
+        return context.json(
+          all.filter((entry) => may(context, 'describe', entry.topic)).map(toJson),
+        )
       },
     },
     {
       method: 'PUT',
       path: PATH,
-      needs: 'nothing',
+      needs: 'commitOffsets',
       summary: 'Commit offsets for a consumer group that has no active members',
       body: { [JSON_TYPE]: { type: 'array', items: GROUP_OFFSET } },
       responses: {
@@ -58,7 +59,7 @@ export function groupRoutes(deps: GatewayDeps): Route[] {
         const options = { compression, bodyBytesMax: BODY_BYTES_MAX }
         const offsets = parseOffsets(await readBody(context, options))
         for (const topic of new Set(offsets.map((entry) => entry.topic)))
-          checkReadAccess(context, topic)
+          checkTopic(context, 'read', topic)
         await upstream.commitOffsets(groupOf(context), offsets)
         return context.body(null, 204)
       },
@@ -72,10 +73,9 @@ const toJson = ({ topic, partition, offset, metadata, end }: GroupPosition): Gro
   return { topic, partition, offset, metadata, end }
 }
 
-/** Requires read access to the topic, as Kafka does for an offset commit. */
-function checkReadAccess(context: Context, topic: string): void {
+function checkTopic(context: Context, need: 'read' | 'describe', topic: string): void {
   checkTopicName(topic)
-  if (!may(context, 'read', topic)) throw forbidden('read one of these topics')
+  checkAllowed(context, need, topic)
 }
 
 function parseOffsets(body: Uint8Array): GroupOffset[] {

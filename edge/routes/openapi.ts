@@ -1,21 +1,14 @@
 // Serves the OpenAPI document, which is built on the first request.
+import type { Hono } from 'hono'
 import { JSON_TYPE } from '../media-types.ts'
 import { openapiOf } from '../openapi.ts'
-import type { Operation, Route } from '../route.ts'
+import type { Operation } from '../route.ts'
 
-/** The route that describes `routes`. */
-export function openapiRoute(routes: readonly Operation[]): Route {
+/** Registers the public document that describes `routes`. */
+export function mountOpenapi(app: Hono, routes: readonly Operation[]): void {
   let document: string | null = null
-  return {
-    method: 'GET',
-    path: '/openapi.json',
-    summary: 'This document',
-    responses: {
-      200: { description: 'OpenAPI 3.1', content: { [JSON_TYPE]: { type: 'object' } } },
-    },
-    handle: (context) => {
-      document ??= JSON.stringify(openapiOf(routes))
-      return context.body(document, 200, { 'content-type': JSON_TYPE })
-    },
-  }
+  app.get('/openapi.json', (context) => {
+    document ??= JSON.stringify(openapiOf(routes))
+    return context.body(document, 200, { 'content-type': JSON_TYPE })
+  })
 }

@@ -60,6 +60,7 @@ export function produceRoutes(produce: ProduceHandler): Route[] {
     {
       method: 'POST',
       path: '/v1/topics/{topic}/records',
+      needs: 'write',
       summary: 'Append records and wait until the write quorum has them',
       parameters: PARAMETERS,
       body: {

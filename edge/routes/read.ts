@@ -38,6 +38,7 @@ export function readRoutes(read: ReadHandler): Route[] {
     {
       method: 'GET',
       path: partition,
+      needs: 'describe',
       summary: "Get a partition's start and end offsets",
       responses: { 200: { description: 'The offset range', content: { [JSON_TYPE]: BOUNDS } } },
       handle: (context) => read.bounds(context),
@@ -45,6 +46,7 @@ export function readRoutes(read: ReadHandler): Route[] {
     {
       method: 'GET',
       path: `${partition}/offset`,
+      needs: 'describe',
       summary: 'Find the offset of the first record at or after a time',
       parameters: [query('time', 'Unix time in ms, or an ISO 8601 date', { type: 'string' })],
       responses: {
@@ -58,6 +60,7 @@ export function readRoutes(read: ReadHandler): Route[] {
     {
       method: 'GET',
       path: `${partition}/records`,
+      needs: 'read',
       summary: 'Read records starting at an offset or a time',
       parameters: PARAMETERS,
       responses: {
@@ -79,6 +82,7 @@ export function readRoutes(read: ReadHandler): Route[] {
         304: { description: 'The range matches the ETag in If-None-Match' },
         416: { description: 'The offset is out of range. The problem states the valid range' },
       },
+      hint: (context) => read.hint(context),
       handle: (context) => read.records(context),
     },
   ]

@@ -1,27 +1,37 @@
 // The route that reports whether records in the intake are pending, committed or rejected.
+import type { Context } from 'hono'
 import { errorName } from '../../src/base/error-codes.ts'
-import type { Inbox } from '../../src/tier/intake/inbox.ts'
+import { parseReceipt } from '../../src/tier/intake/intake-keys.ts'
 import type { Receipt } from '../../src/tier/intake/receipt.ts'
+import { callerOf } from '../auth/guard.ts'
+import { callOf } from '../deadline.ts'
+import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { ProblemError } from '../problems.ts'
 import type { Route } from '../route.ts'
 import { RECEIPT } from '../schemas.ts'
+import { unknownTopic } from '../topic-cache.ts'
 
 /** Returns the receipt route, or no route if the gateway has no intake. */
-export function receiptRoutes(inbox: Pick<Inbox, 'status'> | null): Route[] {
-  if (inbox === null) return []
+export function receiptRoutes(deps: GatewayDeps): Route[] {
+  const { inbox } = deps
+  if (inbox === undefined) return []
   return [
     {
       method: 'GET',
       path: '/v1/receipts/{receipt}',
-      needs: 'nothing',
+      needs: 'login',
       summary: 'Get the state of records that were accepted with a receipt',
       responses: {
         200: { description: 'The state of the records', content: { [JSON_TYPE]: RECEIPT } },
       },
       handle: async (context) => {
-        const receipt = await inbox.status(context.req.param('receipt') ?? '')
-        if (receipt !== null) return context.json(toJson(receipt))
+        const id = context.req.param('receipt') ?? ''
+        const receipt = await inbox.status(id)
+        if (receipt !== null) {
+          if (receipt.state === 'committed') await checkTopic(deps, context, id)
+          return context.json(toJson(receipt))
+        }
         throw new ProblemError({
           status: 404,
           type: 'unknown-receipt',
@@ -31,6 +41,17 @@ export function receiptRoutes(inbox: Pick<Inbox, 'status'> | null): Route[] {
       },
     },
   ]
+}
+
+/** Under ACLs, offsets are shown only to a caller that may describe their topic. */
+async function checkTopic(deps: GatewayDeps, context: Context, id: string): Promise<void> {
+  const caller = callerOf(context)
+  if (!caller?.authorizer) return
+  const topicId = parseReceipt(id)?.name.topicId
+  const topics = await deps.upstream.topics(callOf(context, deps.clock))
+  const topic = topics.find((candidate) => candidate.id === topicId)
+  if (topic === undefined) throw unknownTopic()
+  caller.check('list', topic.name)
 }
 
 const toJson = (receipt: Receipt): object =>

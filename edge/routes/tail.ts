@@ -18,6 +18,7 @@ export function tailRoutes(relay: Relay | undefined, tail: () => Tail): Route[] 
     {
       method: 'GET',
       path: '/v1/topics/{topic}/tail',
+      needs: 'read',
       summary: 'Stream records from one or more partitions as server-sent events',
       parameters: [
         { name: 'partitions', in: 'query', description: "'all' (default), or a list like 0,1" },

@@ -4,7 +4,7 @@ import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { NewTopicInfo, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
-import { maySeeTopic } from '../auth/guard.ts'
+import { callerOf, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
@@ -32,33 +32,36 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
     {
       method: 'GET',
       path: '/v1/topics',
-      needs: 'nothing',
+      needs: 'login',
       summary: 'List topics, sorted by name',
       responses: {
         200: {
-          description: 'The topics on which you have a grant',
+          description: 'The topics that you may see',
           content: { [JSON_TYPE]: { type: 'array', items: TOPIC } },
         },
       },
       handle: async (context) => {
         const all = await upstream.topics(callOf(context, deps.clock))
-        return context.json(all.filter(({ name }) => maySeeTopic(context, name)).map(toJson))
+        const visible = all.filter(({ name }) => may(context, 'list', name))
+        return context.json(visible.map((topic) => toJson(context, topic)))
       },
     },
     {
       method: 'GET',
       path: '/v1/topics/{topic}',
+      needs: 'describe',
       summary: 'Get a topic',
       responses: { 200: { description: 'The topic', content: { [JSON_TYPE]: TOPIC } } },
       handle: async (context) => {
         const topic = await upstream.topic(nameOf(context), callOf(context, deps.clock))
         if (topic === null) throw unknownTopic()
-        return context.json(toJson(topic))
+        return context.json(toJson(context, topic))
       },
     },
     {
       method: 'PUT',
       path: '/v1/topics/{topic}',
+      needs: 'create',
       summary: 'Create a topic if it does not exist',
       parameters: [
         {
@@ -80,25 +83,34 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
       handle: async (context) => {
         const name = nameOf(context)
         if (context.req.query('auto') === 'true') {
+          const existing = await upstream.topic(name)
+          if (existing !== null)
+            return context.json(toJson(context, requireVisible(context, existing)))
           const topic = await upstream.autoCreateTopic(name)
           if (topic === null) throw unknownTopic()
-          return context.json(toJson(topic))
+          await callerOf(context)?.changed(`Topic:${name}`, 'created automatically')
+          return context.json(toJson(context, topic))
         }
         const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
         const requested = parseNewTopic(name, await readBody(context, options))
         topics.invalidate(name)
         const { topic, isNew } = await ensureTopic(upstream, requested)
-        return context.json(toJson(topic), isNew ? 201 : 200)
+        if (isNew)
+          await callerOf(context)?.changed(`Topic:${name}`, `created ${JSON.stringify(requested)}`)
+        else requireMatch(requireVisible(context, topic, requested), requested)
+        return context.json(toJson(context, topic), isNew ? 201 : 200)
       },
     },
     {
       method: 'DELETE',
       path: '/v1/topics/{topic}',
+      needs: 'delete',
       summary: 'Delete a topic and all its records',
       responses: { 204: { description: 'The topic was deleted' } },
       handle: async (context) => {
         const name = nameOf(context)
         await upstream.deleteTopic(name)
+        await callerOf(context)?.changed(`Topic:${name}`, 'deleted')
         topics.invalidate(name)
         return context.body(null, 204)
       },
@@ -106,8 +118,19 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
   ]
 }
 
-const toJson = ({ id, name, partitions, replicas, settings, placement }: TopicInfo): object => {
+function toJson(context: Context, topic: TopicInfo): object {
+  const { id, name, partitions, replicas, placement } = topic
+  const settings = may(context, 'settings', name) ? topic.settings : {}
   return { id, name, partitions, replicas, settings, placement }
+}
+
+/** Returns an existing topic if the caller may see it and compare it with `requested`. */
+function requireVisible(context: Context, topic: TopicInfo, requested?: NewTopicInfo): TopicInfo {
+  const comparesSettings = Object.keys(requested?.settings ?? {}).length > 0
+  const { name } = topic
+  if (may(context, 'list', name) && (!comparesSettings || may(context, 'settings', name)))
+    return topic
+  throw new KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, 'The topic already exists.')
 }
 
 async function ensureTopic(
@@ -115,19 +138,19 @@ async function ensureTopic(
   requested: NewTopicInfo,
 ): Promise<{ topic: TopicInfo; isNew: boolean }> {
   const existing = await upstream.topic(requested.name)
-  if (existing !== null) return { topic: requireMatch(existing, requested), isNew: false }
+  if (existing !== null) return { topic: existing, isNew: false }
   try {
     return { topic: await upstream.createTopic(requested), isNew: true }
   } catch (error) {
     const lostRace = error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS
     const winner = lostRace ? await upstream.topic(requested.name) : null
     if (winner === null) throw error
-    return { topic: requireMatch(winner, requested), isNew: false }
+    return { topic: winner, isNew: false }
   }
 }
 
-/** Returns `existing` if it matches every requested field. Otherwise throws a 409 problem. */
-function requireMatch(existing: TopicInfo, requested: NewTopicInfo): TopicInfo {
+/** Throws a 409 problem unless `existing` matches every requested field. */
+function requireMatch(existing: TopicInfo, requested: NewTopicInfo): void {
   const { partitions, replicas, settings } = requested
   const differing = Object.keys(settings).filter(
     (name) => existing.settings[name] !== settings[name],
@@ -135,7 +158,7 @@ function requireMatch(existing: TopicInfo, requested: NewTopicInfo): TopicInfo {
   if (replicas !== undefined && replicas !== (existing.replicas ?? 1)) differing.unshift('replicas')
   if (partitions !== undefined && partitions !== existing.partitions)
     differing.unshift('partitions')
-  if (differing.length === 0) return existing
+  if (differing.length === 0) return
   throw new ProblemError({
     status: 409,
     type: 'topic-differs',

@@ -2,7 +2,7 @@
 // prefix of its source without copying it. The fork takes a reference on the source before it is
 // created, so the source's data cannot be deleted in between.
 import type { Context } from 'hono'
-import { checkAllowed } from '../auth/guard.ts'
+import { callerOf, checkAllowed } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import { badRequest } from '../problems.ts'
 import { isJson, isType, splitMessages, plainType, TYPE_DEFAULT } from './content.ts'
@@ -14,6 +14,7 @@ import { statusOf, tailOf, type StreamState } from './log/state.ts'
 import type { Streams } from './log/streams.ts'
 import { cutAt, groupAt, piecesOf } from './log/view.ts'
 import type { StreamLog } from './log/writer.ts'
+import { checkInherited } from './inherited.ts'
 
 /** The parsed headers of a PUT. */
 interface CreateRequest {
@@ -50,7 +51,7 @@ export async function createStream(streams: Streams, context: Context): Promise<
   if (existing !== null && statusOf(existing.follower.state, nowMs) !== 'absent') {
     return respondToExisting(context, request, existing.follower.state, nowMs)
   }
-  const branch = request.fork === null ? null : await branchOf(streams, request)
+  const branch = request.fork === null ? null : await branchOf(streams, context, request)
   const type = request.type ?? branch?.state.created?.type ?? TYPE_DEFAULT
   const messages = splitMessages(body, type, streams.deps.limits.recordsMax)
   const log = await streams.openOrCreate(request.path)
@@ -62,7 +63,10 @@ export async function createStream(streams: Streams, context: Context): Promise<
     result.isNew = before.created === null
     return result.isNew ? entries : []
   })
-  if (result.isNew) return respond(context, 201, state)
+  if (result.isNew) {
+    await callerOf(context)?.changed(`Topic:${log.follower.topic.name}`, 'created')
+    return respond(context, 201, state)
+  }
   if (branch !== null && state.created?.source !== branch.source.follower.topic.name) {
     await streams.release(branch.source.follower.topic.name, fork)
   }
@@ -160,13 +164,18 @@ function initialEntries(
 }
 
 /** Finds the place in the source where the fork begins. */
-async function branchOf(streams: Streams, { fork, type }: CreateRequest): Promise<Branch> {
+async function branchOf(
+  streams: Streams,
+  context: Context,
+  { fork, type }: CreateRequest,
+): Promise<Branch> {
   const source = fork === null ? null : await streams.open(fork.path)
   if (fork === null || source === null) throw missingStream('absent')
   const { state, topic } = source.follower
   const status = statusOf(state, streams.deps.clock.wallMs())
   if (status === 'gone') throw sourceGone()
   if (status === 'absent') throw missingStream(status)
+  await checkInherited(streams, callerOf(context), { topicId: topic.id, state })
   const sourceType = state.created?.type ?? TYPE_DEFAULT
   if (type !== null && plainType(type) !== plainType(sourceType)) {
     throw streamProblem(409, 'other-type', 'Content type mismatch', {

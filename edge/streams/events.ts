@@ -4,9 +4,11 @@
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import { toBase64 } from '../../src/base/base64.ts'
+import { callerOf } from '../auth/guard.ts'
 import { problemOf } from '../problems.ts'
 import { isText, joinMessages, TYPE_DEFAULT } from './content.ts'
 import { cursorAfter } from './cursor.ts'
+import { checkInherited } from './inherited.ts'
 import { waitForChange, type WaitLimit } from './live.ts'
 import { offsetText } from './offsets.ts'
 import { tailOf, type StreamState } from './log/state.ts'
@@ -111,6 +113,8 @@ export function eventsOf(
   const sent = context.req.query('cursor')
   let position = from
   let isFirst = true
+  const caller = callerOf(context)
+  let checked: StreamState['created'] = null
   const end = (controller: ReadableStreamDefaultController): void => {
     closed.abort()
     controller.close()
@@ -127,8 +131,13 @@ export function eventsOf(
           end(controller)
           return
         }
+        if (state.created !== checked) {
+          await checkInherited(streams, caller, { topicId: log.follower.topic.id, state })
+          checked = state.created
+        }
         const cursor = cursorAfter(streams.deps, sent)
         const chunk = await chunkAt(streams, log, state, position, cursor)
+        await caller?.pace(chunk.bytes.length, closed.signal)
         isFirst = false
         position = chunk.next
         controller.enqueue(chunk.bytes)

@@ -1,11 +1,13 @@
 // Handles GET and HEAD, including long polls. Response headers carry the next offset and say
 // whether the reader is up to date and whether the stream is closed.
 import type { Context } from 'hono'
+import { callerOf } from '../auth/guard.ts'
 import { badRequest } from '../problems.ts'
 import { joinMessages, TYPE_DEFAULT } from './content.ts'
 import { cursorAfter } from './cursor.ts'
 import { eventsOf } from './events.ts'
 import { missingStream } from './headers.ts'
+import { checkInherited } from './inherited.ts'
 import { waitForChange, renewTtl } from './live.ts'
 import { streamPath } from './names.ts'
 import { offsetText, parsePosition } from './offsets.ts'
@@ -55,7 +57,10 @@ export async function readStream(streams: Streams, context: Context): Promise<Re
   const tail = tailOf(state)
   // An offset past the end comes from an earlier stream at this path.
   const from = Math.min(query.from ?? tail, tail)
-  if (query.live === 'sse') return eventsOf(streams, log, from, context)
+  if (query.live === 'sse') {
+    await checkInherited(streams, callerOf(context), { topicId: log.follower.topic.id, state })
+    return eventsOf(streams, log, from, context)
+  }
   if (query.live === 'long-poll') return longPoll(streams, log, from, context)
   if (query.from !== null) return respond(streams, log, from, context, {})
   const empty = joinMessages([], state.created?.type ?? TYPE_DEFAULT)
@@ -114,18 +119,23 @@ async function longPoll(
 
 /** Responds with the messages at `from`, up to the response size limit. */
 async function respond(
-  { deps, answers }: Streams,
+  streams: Streams,
   { follower }: StreamLog,
   from: number,
   context: Context,
   live: { readonly 'stream-cursor'?: string },
 ): Promise<Response> {
+  const { deps, answers } = streams
   const { state, topic } = follower
+  const caller = callerOf(context)
+  await caller?.confirm()
+  await checkInherited(streams, caller, { topicId: topic.id, state })
   const type = state.created?.type ?? TYPE_DEFAULT
   const slice = await readSlice(deps, piecesOf(state, topic), from, deps.limits.readBytesMax)
   try {
     const etag = etagOf(topic.id, from, state, slice.next)
     if (context.req.header('if-none-match') === etag) return context.body(null, 304, { etag })
+    await caller?.respond(slice.messages.reduce((bytes, { length }) => bytes + length, 0))
     // The cursor varies the URL of a live read. Other reads that reach the end would go stale.
     const isCacheable = live['stream-cursor'] !== undefined || slice.next < tailOf(state)
     const scope = context.req.header('authorization') === undefined ? 'public' : 'private'

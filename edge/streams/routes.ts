@@ -2,12 +2,14 @@
 // read it. The log holds all protocol state and gateways only cache it, so any gateway can serve
 // any stream.
 import { Hono, type Context } from 'hono'
+import { admit, callerOf, checkAllowed } from '../auth/guard.ts'
+import type { Need } from '../auth/needs.ts'
 import { appendToStream } from './append.ts'
 import { createStream } from './create.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
 import { missingStream, streamProblem } from './headers.ts'
-import { STREAMS_AT, streamPath } from './names.ts'
+import { STREAMS_AT, streamPath, topicOfStream } from './names.ts'
 import { describeStream, readStream } from './read.ts'
 import { isTopicMissing } from './log/failures.ts'
 import { statusOf } from './log/state.ts'
@@ -15,6 +17,14 @@ import { Streams } from './log/streams.ts'
 import type { RelayRule } from '../upstream/relay.ts'
 
 const METHODS = 'GET, POST, PUT, DELETE, HEAD, OPTIONS'
+
+/** The right that each method needs on the stream's topic. All others need `delete`. */
+const NEEDS: Readonly<Record<string, Need>> = {
+  GET: 'read',
+  HEAD: 'read',
+  POST: 'write',
+  PUT: 'initialize',
+}
 
 /** Request headers that CORS allows. */
 const ALLOWED_HEADERS = [
@@ -55,6 +65,18 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   const streams = new Streams(deps)
   const app = new Hono()
   const at = `${STREAMS_AT}*`
+  const { guard } = deps
+  if (guard !== undefined) {
+    app.use(at, async (context, next) => {
+      const { method, path } = context.req
+      // A CORS preflight carries no credentials and has no effect.
+      if (method === 'OPTIONS') return next()
+      const topic = topicOfStream(streamPath(path), deps.crypto)
+      await admit(guard, context, { method, path: at, needs: NEEDS[method] ?? 'delete' }, topic)
+      if (method === 'PUT') checkAllowed(context, 'create', topic)
+      return next()
+    })
+  }
   app.use(at, async (context, next) => {
     await next()
     for (const [name, value] of Object.entries(SECURITY_HEADERS))
@@ -115,5 +137,6 @@ async function deleteStream(streams: Streams, context: Context): Promise<Respons
   if (!(await streams.delete(log, 'live'))) {
     throw missingStream(statusOf(log.follower.state, streams.deps.clock.wallMs()))
   }
+  await callerOf(context)?.changed(`Topic:${log.follower.topic.name}`, 'deleted')
   return context.body(null, 204)
 }

@@ -2,10 +2,11 @@
 // client. A stream that falls behind the feed's buffer reads from the upstream until it catches up.
 // This file knows nothing of HTTP and writes to an `Outlet`.
 //
-//   open ──client disconnects, lifetime expires, or a feed fails──▶ closed
+//   open ──client disconnects, lifetime expires, access ends, or a feed fails──▶ closed
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, isClosed } from '../../src/base/errors.ts'
 import type { Bounds } from '../../src/ports/upstream.ts'
+import type { Caller } from '../auth/caller.ts'
 import { problemOf } from '../problems.ts'
 import type { Feed } from './feed.ts'
 import { encode, eventOf, idOf } from './frames.ts'
@@ -36,12 +37,20 @@ export interface Track {
   at: number
 }
 
+/** The client of a stream and its positions. */
+export interface Subscription {
+  readonly tracks: readonly Track[]
+  /** Undefined if authentication is off. */
+  readonly caller: Caller | undefined
+}
+
 /** Delivers the events of one or more partitions to one client. */
 export class EventStream {
   readonly #host: StreamHost
   readonly #tracks: readonly Track[]
   readonly #unwatch: readonly (() => void)[]
   readonly #outlet: Outlet
+  readonly #caller: Caller | undefined
   readonly #framing: Framing
   /** Whether the initial position has been sent. */
   #hasSentPosition = false
@@ -54,8 +63,14 @@ export class EventStream {
   /** Time of the last send, on the host's clock. */
   sentMs: number
 
-  constructor(host: StreamHost, tracks: readonly Track[], outlet: Outlet, framing: Framing) {
+  constructor(
+    host: StreamHost,
+    { tracks, caller }: Subscription,
+    outlet: Outlet,
+    framing: Framing,
+  ) {
     this.#host = host
+    this.#caller = caller
     this.#outlet = outlet
     this.#framing = framing
     this.#tracks = tracks
@@ -82,6 +97,14 @@ export class EventStream {
     if (this.#hasDemand) this.#send(encode(this.#framing.heartbeat(this.#id())))
   }
 
+  /** Ends the stream if its access has ended, and resumes it if its throttle has passed. */
+  review(): void {
+    this.#caller?.confirm().then(
+      () => this.#deliver(),
+      (error: unknown) => this.#fail(error),
+    )
+  }
+
   /** Sends `last` unless it is empty, and ends the stream. `problem` goes to `Outlet.close`. */
   finish(last: Uint8Array = encode(this.#framing.last), problem?: string): void {
     if (this.#isClosed) return
@@ -105,9 +128,22 @@ export class EventStream {
     this.#outlet.enqueue(bytes)
   }
 
+  /** Charges `bytes` and returns whether the client may receive more. Ends a revoked stream. */
+  #charge(bytes: number): boolean {
+    if (this.#caller === undefined) return true
+    try {
+      this.#caller.verify()
+      return this.#caller.charge('fetch', bytes) === 0
+    } catch (error) {
+      this.#fail(error)
+      return false
+    }
+  }
+
   /** Sends the next event if there is one and the client waits for it. */
   #deliver(): void {
     const tracks = this.#tracks
+    if (!this.#hasDemand || !this.#charge(0)) return
     for (let i = 0; i < tracks.length; i++) {
       if (!this.#hasDemand || this.#isReading) return
       const index = (this.#first + i) % tracks.length
@@ -124,7 +160,7 @@ export class EventStream {
           return
         }
         this.#sendFrame(track, frame)
-        if (frame.data === null) continue
+        if (frame.data === null && !this.#isClosed) continue
         this.#first = index + 1
         return
       }
@@ -133,6 +169,8 @@ export class EventStream {
 
   #sendFrame(track: Track, frame: Frame): void {
     const { next, data } = frame
+    this.#charge(data?.length ?? 0)
+    if (this.#isClosed) return
     track.at = next
     if (data === null) return
     this.#send(this.#tracks.length === 1 ? frame.event(this.#framing, data) : this.#event('', data))

@@ -8,6 +8,7 @@ import type { Cancel } from '../../src/ports/clock.ts'
 import type { Place } from '../../src/ports/upstream.ts'
 import type { ServerHooks } from '../../src/ports/web-socket.ts'
 import { Semaphore } from '../../src/flow/semaphore.ts'
+import { callerOf } from '../auth/guard.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { EVENTS_TYPE } from '../media-types.ts'
 import { badRequest } from '../problems.ts'
@@ -19,7 +20,7 @@ import { SSE_FRAMING, SOCKET_FRAMING } from './frames.ts'
 import type { Framing } from './frames.ts'
 import { upgradeToSocket, isSocketUpgrade, socketHandler } from './socket.ts'
 import { EventStream } from './stream.ts'
-import type { Outlet, StreamHost, Track } from './stream.ts'
+import type { Outlet, StreamHost, Subscription, Track } from './stream.ts'
 
 /** Maximum partitions per stream. */
 const PARTITIONS_MAX = 256
@@ -88,6 +89,7 @@ export class Tail {
     )
     const topic = await this.#topics.requirePartition(Math.max(...partitions), found)
     const tracks = await this.#tracks(topic, partitions, context)
+    const subscription = { tracks, caller: callerOf(context) }
     if (this.#streams.size >= this.#deps.limits.tailsMax) {
       throw new OperatingError(
         'retry',
@@ -99,33 +101,33 @@ export class Tail {
     if (isSocketUpgrade(context)) {
       return upgradeToSocket(
         context,
-        socketHandler((outlet) => this.#open(tracks, outlet, SOCKET_FRAMING)),
+        socketHandler((outlet) => this.#open(subscription, outlet, SOCKET_FRAMING)),
       )
     }
     const { startStream } = (context.env ?? {}) as ServerHooks
-    if (startStream === undefined) return context.body(this.#stream(tracks), 200, HEADERS)
+    if (startStream === undefined) return context.body(this.#stream(subscription), 200, HEADERS)
     const { headers } = context.body(null, 200, HEADERS)
     return startStream(
       headers,
-      socketHandler((outlet) => this.#open(tracks, outlet, SSE_FRAMING)),
+      socketHandler((outlet) => this.#open(subscription, outlet, SSE_FRAMING)),
     )
   }
 
-  #stream(tracks: readonly Track[]): ReadableStream<Uint8Array> {
+  #stream(subscription: Subscription): ReadableStream<Uint8Array> {
     let stream: EventStream | null = null
     const start = (controller: ReadableStreamDefaultController<Uint8Array>): void => {
-      stream = this.#open(tracks, controller, SSE_FRAMING)
+      stream = this.#open(subscription, controller, SSE_FRAMING)
     }
     const source = { start, pull: () => stream?.pull(), cancel: () => stream?.close() }
     return new ReadableStream<Uint8Array>(source, { highWaterMark: 0 })
   }
 
-  #open(tracks: readonly Track[], outlet: Outlet, framing: Framing): EventStream {
+  #open(subscription: Subscription, outlet: Outlet, framing: Framing): EventStream {
     const { isolated = false, crypto } = this.#deps
-    const stream = new EventStream(this.#host, tracks, outlet, framing)
+    const stream = new EventStream(this.#host, subscription, outlet, framing)
     // A Worker's subrequest limit also applies after a WebSocket upgrade.
     const factor = framing === SOCKET_FRAMING && !isolated ? SOCKET_LIFETIME_FACTOR : 1
-    const isFrozen = tracks.some(({ feed }) => feed.isFrozen)
+    const isFrozen = subscription.tracks.some(({ feed }) => feed.isFrozen)
     const lifetimeMs = isFrozen
       ? FROZEN_LIFETIME_MS
       : LIFETIME_MS_MIN + (LIFETIME_MS_MAX - LIFETIME_MS_MIN) * crypto.random()
@@ -207,12 +209,13 @@ export class Tail {
     return feed
   }
 
-  /** Ends expired streams, sends heartbeats and closes idle feeds. */
+  /** Ends expired and revoked streams, sends heartbeats and closes idle feeds. */
   readonly #onTick = (): void => {
     const now = this.#host.now()
     for (const [stream, untilMs] of this.#streams) {
       if (now >= untilMs) stream.finish()
       else if (now - stream.sentMs >= HEARTBEAT_MS) stream.heartbeat()
+      stream.review()
     }
     for (const [name, feed] of this.#feeds) {
       if (feed.isWatched) feed.idleSinceMs = -1

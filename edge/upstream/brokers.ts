@@ -64,6 +64,10 @@ const NEVER_SENT: readonly string[] = [
   'Too many subrequests',
 ]
 
+/** Error texts of a failed certificate check, which also precedes the request. */
+const BAD_CERTIFICATE: readonly string[] = ['_CERT', 'CERT_', 'LEAF_SIGNATURE', 'peer certificate']
+const UNTRUSTED = 'has a certificate that is expired, for another host or not signed by --tls-ca'
+
 /** Sends each request to the first broker that can serve it. */
 export class Brokers {
   readonly topology: Topology
@@ -163,7 +167,8 @@ export class Brokers {
       }
       return { status, headers, body: new Uint8Array(await response.arrayBuffer()) }
     } catch (error) {
-      if (isWrite && !wasNeverSent(error)) {
+      if (mentions(error, BAD_CERTIFICATE)) throw unavailable(url, UNTRUSTED, error)
+      if (isWrite && !mentions(error, NEVER_SENT)) {
         const text = `The broker at ${hostOf(url)} did not answer, but may have applied the request`
         throw new OperatingError('fenced', text, error)
       }
@@ -202,13 +207,13 @@ const canFailOver = (error: unknown): boolean =>
     ? WRONG_BROKER.includes(error.code)
     : error instanceof OperatingError && error.kind === 'retry'
 
-/** Whether a `fetch` error proves that no connection was made. */
-function wasNeverSent(error: unknown): boolean {
+/** Whether a `fetch` error or one of its causes contains one of `words`. */
+function mentions(error: unknown, words: readonly string[]): boolean {
   let cause: unknown = error
   for (let depth = 0; cause instanceof Error && depth < 4; depth++) {
     const { code } = cause as { readonly code?: unknown }
     const text = `${String(code)} ${cause.message}`
-    if (NEVER_SENT.some((word) => text.includes(word))) return true
+    if (words.some((word) => text.includes(word))) return true
     cause = cause.cause
   }
   return false

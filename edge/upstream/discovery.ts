@@ -26,6 +26,10 @@ export interface Probed {
   readonly addresses: readonly string[]
 }
 
+/** Whether credentials are safe on the way to `url`. */
+export const isConfidential = (url: string): boolean =>
+  url.startsWith('https:') || LOOPBACK_URL.test(url)
+
 /** Returns the URL for an advertised `host:port`, or null if the gateway must not use it. */
 export function advertisedUrl(address: string, configured: readonly string[]): string | null {
   // Credentials or a path mean a proxy that requests are meant to pass.

@@ -1,12 +1,15 @@
 // Proxies a whole request to a broker's gateway and streams the response back. A Worker has a
 // limited number of subrequests per request, and only six can be pending at once. A long stream or
 // export would exhaust the first limit, and one long poll per partition the second. Brokers have
-// neither limit.
+// neither limit. A secured broker is told the user, so it can throttle or end the response.
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
+import { ON_BEHALF_OF, callerOf } from '../auth/guard.ts'
+import { covers, type Grant } from '../auth/permissions.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
+import { encodeAssertion } from '../policy/messages.ts'
 import { responseOfError, invalidResponse, type BrokerResponse } from './responses.ts'
 import type { Brokers, BrokerRequest } from './brokers.ts'
 
@@ -37,10 +40,10 @@ export class Relay {
   }
 
   /** Forwards a GET. Returns null if no broker is available. */
-  async get({ req }: Context, rule: RelayRule): Promise<Response | null> {
+  async get(context: Context, rule: RelayRule): Promise<Response | null> {
     try {
-      const response = await this.#forward({ method: 'GET', ...copyRequest(req, rule) }, rule)
-      if (req.method === 'HEAD') await response.body?.cancel()
+      const response = await this.#forward({ method: 'GET', ...copyRequest(context, rule) }, rule)
+      if (context.req.method === 'HEAD') await response.body?.cancel()
       return response
     } catch (error) {
       if (isUnavailable(error)) return null
@@ -49,8 +52,8 @@ export class Relay {
   }
 
   /** Forwards a POST with `body`. Throws like `Upstream.append`. */
-  post({ req }: Context, rule: RelayRule, body: Uint8Array): Promise<Response> {
-    const request = { method: 'POST', ...copyRequest(req, rule), body } as const
+  post(context: Context, rule: RelayRule, body: Uint8Array): Promise<Response> {
+    const request = { method: 'POST', ...copyRequest(context, rule), body } as const
     const isIdempotent = request.headers?.['idempotency-key'] !== undefined
     return this.#forward({ ...request, isIdempotent }, rule)
   }
@@ -78,19 +81,36 @@ export class Relay {
 
 /** Copies the path and the listed parameters and headers of a request. */
 function copyRequest(
-  req: Context['req'],
+  context: Context,
   { parameters, headers: names }: RelayRule,
 ): Pick<BrokerRequest, 'path' | 'headers'> {
+  const { req } = context
   const query = new URLSearchParams()
   for (const name of parameters) {
     for (const value of req.queries(name) ?? []) query.append(name, value)
   }
-  const headers: Record<string, string> = {}
+  const headers: Record<string, string> = assertionOf(context)
   for (const name of names) {
     const value = req.header(name)
     if (value !== undefined) headers[name] = value
   }
   return { path: `${new URL(req.url).pathname}?${query}`, headers }
+}
+
+/** Names the user, with only the grants that can matter. Headers have a size limit. */
+function assertionOf(context: Context): Record<string, string> {
+  const caller = callerOf(context)
+  if (!caller?.policy) return {}
+  const { principal, identity, clientId } = caller
+  const topics = context.req.param('topic') ?? 'stream*'
+  const matters = (grant: Grant): boolean =>
+    covers(grant, { ...grant, topics }) || covers({ ...grant, topics }, grant)
+  const narrowed = {
+    ...principal,
+    grants: principal.grants?.filter(matters) ?? null,
+    ...(principal.scope && { scope: principal.scope.filter(matters) }),
+  }
+  return { [ON_BEHALF_OF]: encodeAssertion({ principal: narrowed, host: identity.host, clientId }) }
 }
 
 function toResponse({ status, headers, body, stream }: BrokerResponse): Response {

@@ -24,6 +24,10 @@ const CODES: Readonly<Record<string, number>> = {
   forbidden: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
 }
 
+const UNTRUSTED =
+  'The brokers do not trust this gateway: give it the valid credentials of a principal in ' +
+  'http.trusted.gateways'
+
 /** Problem types that guarantee that the request was not applied. */
 const NOT_APPLIED: readonly string[] = ['unavailable', 'too-busy']
 
@@ -72,6 +76,7 @@ function classify(response: BrokerResponse, isWrite: boolean): KafkaError | Oper
   // A partly applied request must not be retried, whatever made the rest fail.
   if (appended !== undefined) return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, text)
   const kind = type.slice(TYPE_PREFIX.length)
+  if (kind === 'untrusted-gateway') return new OperatingError('refused', UNTRUSTED)
   if (NOT_APPLIED.includes(kind)) return new OperatingError('retry', text)
   if (kind === 'outcome-unknown') return new OperatingError(isWrite ? 'fenced' : 'retry', text)
   const code = codeNamed(kafkaError) ?? (Object.hasOwn(CODES, kind) ? CODES[kind] : undefined)

@@ -8,7 +8,7 @@
 import { assert } from '../../src/base/assert.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
-import { advertisedUrl, probe, type Fetch, type Probed } from './discovery.ts'
+import { advertisedUrl, isConfidential, probe, type Fetch, type Probed } from './discovery.ts'
 import { HealthMonitor } from './health-monitor.ts'
 
 /**
@@ -40,6 +40,8 @@ export interface TopologyOptions {
   readonly clock: Clock
   /** Whether a store can take over from the brokers. If so, a hung broker is abandoned sooner. */
   readonly hasFallback?: boolean
+  /** Whether `fetch` adds credentials. It then contacts no advertised address in plaintext. */
+  readonly hasCredentials?: boolean
   /** If absent, the gateway uses only `urls`. */
   readonly discovery?: Discovery
 }
@@ -158,7 +160,8 @@ export class Topology {
     const urls = new Map<string, string>()
     for (const address of addresses) {
       const url = advertisedUrl(address, this.#options.urls)
-      if (url !== null) urls.set(url, address)
+      if (url === null || (this.#options.hasCredentials === true && !isConfidential(url))) continue
+      urls.set(url, address)
     }
     for (const peer of this.#peers.values()) {
       if (peer.clusterId === null || (peer.clusterId === clusterId && urls.has(peer.url))) continue

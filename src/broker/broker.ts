@@ -14,6 +14,7 @@ import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
+import type { BrokerSecurity } from '../security/gateway-policy.ts'
 import { readUnsynced } from '../replication/incomplete.ts'
 import { NO_AUDIT } from '../security/audit/audit-event.ts'
 import { servedApis } from './apis.ts'
@@ -38,6 +39,7 @@ import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { listenerPolicies } from './security/listeners.ts'
+import { httpSecurity } from './security/http-security.ts'
 import { Authentication } from './security/authentication.ts'
 import { brokerGuard } from './security/authorization.ts'
 import { brokerQuotas } from './security/quotas.ts'
@@ -57,6 +59,7 @@ export class Broker {
   #store: LogStore | null = null
   #groups: GroupCoordinator | null = null
   #coordinators: Coordinators | null = null
+  #httpSecurity: BrokerSecurity | null = null
   #authentication: Authentication | null = null
   #listener: KafkaListener | null = null
   #upstream: ClusterUpstream | null = null
@@ -133,6 +136,11 @@ export class Broker {
 
   get store(): LogStore | null {
     return this.#store
+  }
+
+  /** The security for a gateway in the same process, or null if the broker is open. */
+  get httpSecurity(): BrokerSecurity | null {
+    return this.#httpSecurity
   }
 
   /** The upstream for a gateway in the same process. */
@@ -240,6 +248,9 @@ export class Broker {
       background: (name, work) => this.#background(name, work),
     })
     this.#authentication = authentication
+    const checks = { guard, audit, quotas, authentication }
+    const security = httpSecurity(settings.read, { ...checks, member, crypto })
+    this.#httpSecurity = security
     const groups = new GroupCoordinator(groupLimits(settings), {
       clock,
       crypto,
@@ -333,7 +344,7 @@ export class Broker {
       member.image(),
     )
     this.#background('upkeep', this.#maintenance.start(settings))
-    this.#tiering?.start(partitions, { coordinators, upstream: this.#upstream.local })
+    this.#tiering?.start(partitions, { coordinators, security, upstream: this.#upstream.local })
     this.#upstream.start()
     await authentication.start(this.#options.initialCredentials ?? [])
     this.#audit?.startShipping(controller, this.#upstream)

@@ -110,8 +110,14 @@ function readFile(what: string, path: string, read: ReadFile): Uint8Array {
   }
 }
 
-async function readConfig(path: string, read: ReadFile): Promise<ParsedSettingsFile> {
+/** Reads a file of broker settings, or of auth settings. Throws UsageError. */
+export async function readConfig(
+  path: string,
+  read: ReadFile,
+  kind: 'broker' | 'access' = 'broker',
+): Promise<ParsedSettingsFile> {
   const bytes = readFile('the configuration file', path, read)
   const { readSettingsFile } = await import('../config/settings-file.ts')
-  return readSettingsFile(path, bytes)
+  const isBroker = kind === 'broker'
+  return readSettingsFile(path, bytes, { intAsBigInt: isBroker, allowsProperties: isBroker })
 }

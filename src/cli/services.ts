@@ -9,6 +9,7 @@ import type { DiskFile } from '../ports/disk.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { HostPort } from './values.ts'
+import type { GatewaySecurity } from '../../edge/entry/options.ts'
 
 /** The parsed flags of `start`. Absent values come from the environment, file or defaults. */
 export interface StartOptions {
@@ -100,6 +101,7 @@ export interface GatewayStart {
   readonly discovery?: boolean
   readonly keyFile?: string
   readonly authFile: string | null
+  readonly security?: GatewaySecurity
   readonly open: boolean
   readonly cache: string | null
 }

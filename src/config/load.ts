@@ -18,6 +18,7 @@ import { LISTENER_PREFIX, settingReader } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
 import { authenticates } from './security/tls.ts'
 import { canonical, settingFault } from './setting.ts'
+import { authenticatesHttp } from './security/http.ts'
 
 /** The prefix of environment variables that hold settings. */
 const ENVIRONMENT_PREFIX = 'STRATALOG_'
@@ -165,7 +166,7 @@ const findConflict = (settings: BrokerSettings, read: SettingReader): string | n
     ...listeners
       .filter(({ listener }) => open.some(({ name }) => name === listener))
       .map(({ listener, host }) => ({ what: `listener ${listener}`, host })),
-    { what: 'http.listen', host: settings.httpListen.host },
+    ...(authenticatesHttp(read) ? [] : [{ what: 'http.listen', host: settings.httpListen.host }]),
   ].find(({ host }) => !isLoopback(host))
   if (exposed === undefined) return null
   const where = exposed.host === '' ? 'all interfaces' : exposed.host

@@ -15,6 +15,7 @@ export interface EnvelopeFormat {
   readonly version: number
 }
 
+const VERSION_AT = 4
 const LENGTH_AT = 8
 const CRC_BYTES = 4
 
@@ -35,6 +36,9 @@ export function encodeEnvelope(
   to.uint32(crypto.crc32c(to.bytes()))
   return to.copy()
 }
+
+/** Returns the format version of a validated envelope. */
+export const envelopeVersion = (bytes: Uint8Array): number => new Reader(bytes, VERSION_AT).uint16()
 
 /**
  * Validates an envelope and returns a reader over its content. Throws FormatError if the object is

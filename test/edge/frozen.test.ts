@@ -30,6 +30,7 @@ function gateway(frozen: readonly ('broker' | 'store')[]): {
   const frosts = { broker: new Frost(), store: new Frost() }
   const inner = createGateway({ ...common, upstream: cold.broker.upstream })
   const deps = standaloneDeps({
+    ...{ log: () => undefined, background: () => undefined },
     ...{ ...common, brokers: ['http://broker-1:8080'], auth: null, cacheBytes: 1 << 20 },
     store: freezing(cold.store, frosts.store),
     fetch: (url, init) =>

@@ -34,6 +34,7 @@ function openWorker(broker: TestGateway | null, store: ObjectStore | null = null
   const { clock, crypto, compression } = ports
   const app = createGateway(
     standaloneDeps({
+      ...{ log: () => undefined, background: () => undefined },
       ...{ clock, crypto, compression, fetch, auth: null, limits: GATEWAY_LIMITS },
       ...{ store: store && plan.counted(store), brokers: ['http://broker'], cacheBytes: 1 << 20 },
       ...{ isolated: true, failed: (error) => expect.soft(error).toBeUndefined() },

@@ -56,10 +56,22 @@ export interface RunningWorker {
 /** Bundles and starts a Worker with the given variables and, optionally, an empty bucket. */
 export async function startWorker(
   variables: Readonly<Record<string, string>>,
-  { hasBucket = false, main = WORKER.main }: { hasBucket?: boolean; main?: string } = {},
+  {
+    hasBucket = false,
+    main = WORKER.main,
+    output,
+  }: { hasBucket?: boolean; main?: string; output?: string[] } = {},
 ): Promise<RunningWorker> {
   const { code: script } = await bundle(main)
   const r2Buckets = hasBucket ? [WORKER.bucket] : []
-  const opened = openMiniflare({ modules: true, script, bindings: { ...variables }, r2Buckets })
+  const opened = openMiniflare({
+    modules: true,
+    script,
+    bindings: { ...variables },
+    r2Buckets,
+    ...(output && {
+      handleStructuredLogs: ({ message }: { message: string }) => void output.push(message),
+    }),
+  })
   return { url: (await opened.miniflare.ready).origin, ...opened }
 }

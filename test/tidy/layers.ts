@@ -41,7 +41,15 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
     'src/tier',
     'src/cluster',
   ],
-  'edge/entry': ['edge', 'adapters', 'src/base', 'src/ports', 'src/encryption', 'src/platform'],
+  'edge/entry': [
+    'edge',
+    'adapters',
+    'src/base',
+    'src/ports',
+    'src/security',
+    'src/encryption',
+    'src/platform',
+  ],
   // Applications bundle the client, so it has no dependencies.
   'edge/client': [],
 }

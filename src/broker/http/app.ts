@@ -28,11 +28,20 @@ export interface About {
   readonly clusterId: string | null
 }
 
+/** A request for a guarded route. It needs a login, Describe on the cluster, or a trusted gateway. */
+export interface Admission {
+  readonly method: string
+  readonly path: string
+  readonly needs: 'login' | 'monitor' | 'trust'
+}
+
 /** Dependencies of the HTTP app. */
 export interface HttpDeps {
   about(): About
   /** Middleware that runs before every route and may respond itself. */
   readonly before?: MiddlewareHandler
+  /** Set on a secured broker. Returns the error response, or null if the request is admitted. */
+  readonly refusal?: (context: Context, admission: Admission) => Promise<Response | null>
   /** Serves `/` to browsers. Without it they get the JSON index. */
   page?(context: Context): Response | Promise<Response>
   health(): Health
@@ -56,11 +65,27 @@ export type HttpApp = Hono<{ Bindings: HttpBindings }>
 /** Creates the app with the built-in routes. */
 export function createHttpApp(deps: HttpDeps): HttpApp {
   const app: HttpApp = new Hono()
-  const { cluster } = deps
+  const { cluster, refusal } = deps
+  const refused = (
+    context: Context,
+    path: string,
+    needs: Admission['needs'],
+  ): Promise<Response | null> | undefined =>
+    refusal?.(context, { method: context.req.method, path, needs })
+  // Probes carry no credentials, and an error text can name topics and files.
+  const health = (): Health => {
+    const state = deps.health()
+    return refusal && state.failure !== null ? { ...state, failure: 'see the log' } : state
+  }
   app.use(async (context, next) => {
     const route = context.req.header(ROUTING.route)
     if (route === undefined || cluster === undefined) await next()
-    else await withRouting(context, next, cluster, route)
+    else
+      await withRouting(context, next, {
+        view: cluster,
+        route,
+        refusal: () => refused(context, '*', 'trust'),
+      })
     context.res.headers.set('x-content-type-options', 'nosniff')
     // Disable caching unless the route sets its own policy.
     if (!context.res.headers.has('cache-control')) {
@@ -74,8 +99,14 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
     const type = accepts(context, { header: 'Accept', supports, default: 'application/json' })
     return type === 'text/html' && deps.page ? deps.page(context) : index(context, deps)
   })
-  app.get('/healthz', (context) => healthz(context, deps.health()))
-  app.get('/readyz', (context) => readyz(context, deps.health()))
+  app.get('/healthz', (context) => healthz(context, health()))
+  app.get('/readyz', (context) => readyz(context, health()))
+  for (const [path, needs] of [
+    ['/brokers', 'login'],
+    ['/metrics', 'monitor'],
+  ] as const) {
+    app.get(path, async (context, next) => (await refused(context, path, needs)) ?? next())
+  }
   app.get('/brokers', (context) =>
     cluster ? context.json(brokerList(cluster)) : context.notFound(),
   )
@@ -107,7 +138,7 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
 function index(context: Context, deps: HttpDeps): Response {
   return context.json({
     name: 'stratalog',
-    ...deps.about(),
+    ...(deps.refusal === undefined && deps.about()),
     paths: {
       '/healthz': '200 while the process is healthy, else 503',
       '/readyz': '200 while it serves clients, else 503 with the reason',

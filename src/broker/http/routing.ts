@@ -28,16 +28,31 @@ export function brokerList(view: ClusterView): BrokerList {
   return { clusterId: image.clusterId, isolated: !view.hasLease, brokers }
 }
 
-/** Serves a gateway's request, unless it is meant for another cluster. */
+/** A request that carries a gateway's routing header. */
+export interface RoutedRequest {
+  readonly view: ClusterView
+  readonly route: string
+  /** Returns the error response of a secured broker for a gateway that it does not trust. */
+  refusal(): Promise<Response | null> | undefined
+}
+
+/**
+ * Serves a gateway's request, unless it is meant for another cluster. An untrusted gateway gets no
+ * metadata, because it would go on to serve the bucket without the cluster's rules.
+ */
 export async function withRouting(
   context: Context,
   next: Next,
-  view: ClusterView,
-  route: string,
+  { view, route, refusal }: RoutedRequest,
 ): Promise<void> {
   const expected = context.req.header(ROUTING.cluster)
   if (expected !== undefined && expected !== view.image().clusterId) {
     context.res = jsonError(context, 421, 'misdirected', 'This broker belongs to another cluster.')
+    return
+  }
+  const refused = await refusal()
+  if (refused) {
+    context.res = refused
     return
   }
   await next()

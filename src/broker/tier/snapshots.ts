@@ -14,6 +14,7 @@ import { decodeRecord } from '../../group/records.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import { POLICY_HEARTBEAT_MS, type BrokerSecurity } from '../../security/gateway-policy.ts'
 import {
   listSnapshots,
   newestSnapshot,
@@ -32,12 +33,16 @@ const SOON_MS = 500
 const BACKOFF = { firstMs: 500, waitMsMax: 5_000 }
 /** Interval at which other brokers check whether they have become the controller. */
 const STANDBY_MS = 1_000
+/** A snapshot with a policy is rewritten at this age, and checked at this interval. */
+const RENEWAL_MS = POLICY_HEARTBEAT_MS / 2
 /** Maximum wait for the final snapshot at shutdown. */
 const FINAL_WAIT_MS = 2_000
 
 /** The state that a snapshot captures. */
 export interface SnapshotSources {
   readonly coordinators: Pick<Coordinators, 'collect'>
+  /** The source of the gateways' policy. Null or absent unless the cluster is secured. */
+  readonly security?: Pick<BrokerSecurity, 'document'> | null
 }
 
 /** Dependencies of Snapshots. */
@@ -65,7 +70,10 @@ export class Snapshots {
   #failures = 0
   #closed = false
   /** Fingerprint and key of the last snapshot written, by store name. */
-  readonly #written = new Map<string, { readonly digest: string; readonly key: string }>()
+  readonly #written = new Map<
+    string,
+    { readonly digest: string; readonly key: string; readonly atMs: number }
+  >()
 
   /** Writes at least every `everyMs`, if anything has changed. */
   constructor(deps: SnapshotsDeps, everyMs: number) {
@@ -140,7 +148,8 @@ export class Snapshots {
     const { crypto } = this.#deps
     if (this.#failures > 0) return backoffMs(this.#failures, BACKOFF, () => crypto.random())
     if (!this.#deps.member.isController) return STANDBY_MS
-    return this.#isDirty ? SOON_MS : this.#everyMs
+    if (this.#isDirty) return SOON_MS
+    return this.#sources?.security ? RENEWAL_MS : this.#everyMs
   }
 
   async #write(): Promise<void> {
@@ -173,7 +182,7 @@ export class Snapshots {
         if (await this.#isCurrent(bucket, digest)) continue
         if (!(await bucket.confirm()) || !this.#deps.member.isController) continue
         const key = await putSnapshot(store, crypto, { ...snapshot, madeMs: clock.wallMs() })
-        this.#written.set(name, { digest, key })
+        this.#written.set(name, { digest, key, atMs: clock.monotonicMs() })
       } catch (error) {
         failures.push(error)
       }
@@ -185,18 +194,25 @@ export class Snapshots {
   async #isCurrent({ name, store }: ClaimedStore, digest: string): Promise<boolean> {
     const written = this.#written.get(name)
     if (written?.digest !== digest) return false
+    const ageMs = this.#deps.clock.monotonicMs() - written.atMs
+    if (this.#sources?.security && ageMs >= RENEWAL_MS) return false
     return !hasPeers(this.#deps.member) || (await listSnapshots(store)).at(-1) === written.key
   }
 
   async #capture(
-    { coordinators }: SnapshotSources,
+    { coordinators, security }: SnapshotSources,
     store: ObjectStore,
   ): Promise<Omit<ClusterSnapshot, 'madeMs'>> {
     const { clusterId, member } = this.#deps
     const collected = await coordinators.collect()
     const earlier = await this.#unavailable(collected, store)
     const groups = [...earlier, ...collected.flatMap((records) => records ?? [])]
-    return { clusterId, metadata: encodeBucketSnapshot(member.image()), groups }
+    return {
+      clusterId,
+      metadata: encodeBucketSnapshot(member.image()),
+      groups,
+      ...(security && { policy: security.document().bytes }),
+    }
   }
 
   /**
@@ -219,12 +235,12 @@ export class Snapshots {
 /** Returns a digest that changes with the snapshot's content. */
 function fingerprint(
   crypto: Pick<Crypto, 'crc32c' | 'sha256'>,
-  { metadata, groups }: Pick<ClusterSnapshot, 'metadata' | 'groups'>,
+  { metadata, groups, policy }: Omit<ClusterSnapshot, 'madeMs'>,
 ): string {
   let crc = 0
   for (const { key, value } of groups) {
     crc = crypto.crc32c(key, crc)
     if (value !== null) crc = crypto.crc32c(value, crc)
   }
-  return `${crypto.sha256(metadata).join()} ${groups.length} ${crc}`
+  return `${crypto.sha256(metadata).join()} ${groups.length} ${crc} ${policy ? crypto.sha256(policy).join() : ''}`
 }

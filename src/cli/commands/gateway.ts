@@ -1,13 +1,16 @@
 // `gateway` runs a stateless HTTP gateway until SIGINT or SIGTERM. `gateway key` generates an API
 // key and prints its entry for the --auth file. The entry holds only the hash of the key.
 import { Command, Option } from 'commander'
+import type { GatewaySecurity } from '../../../edge/entry/options.ts'
 import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
 import type { Services } from '../services.ts'
 import { hostPort, hostPortText } from '../values.ts'
 import { collect, waitForStop } from './common.ts'
 
-interface Flags {
+const SECURITY_FLAGS = ['user', 'passwordFile', 'apiKeyFile', 'tlsCa', 'httpsCert', 'httpsKey']
+
+interface Flags extends GatewaySecurity {
   readonly http: string
   readonly store?: string
   readonly brokers?: string
@@ -33,11 +36,18 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         'STRATALOG_CACHE',
       ),
     )
+    .option('--user <name>', "the gateway's user at secured brokers")
+    .option('--password-file <file>', "file with that user's password")
+    .option('--api-key-file <file>', 'file with an API key of the brokers, instead of --user')
+    .option('--tls-ca <file>', "certificate authority of the brokers' HTTPS ports (PEM)")
+    .option('--https-cert <file>', 'serve HTTPS with this certificate chain (PEM)')
+    .option('--https-key <file>', 'its private key, if that file has none')
     .option('--open', 'allow unauthenticated access on any address', false)
     .action(async (flags: Flags) => {
       const http = hostPort(flags.http, '--http')
       const isLocal = /^(localhost|127\.[\d.]+|::1)$/.test(http.host)
-      if (flags.auth === undefined && !isLocal && !flags.open) {
+      const isOpen = (flags.auth ?? flags.user ?? flags.apiKeyFile) === undefined
+      if (isOpen && !isLocal && !flags.open) {
         const risk = `Any client that reaches ${http.host} could read and write`
         throw new UsageError(`${risk}: give --auth FILE, or --open to allow this`)
       }
@@ -49,6 +59,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
       if (flags.store === undefined && brokers.length === 0) {
         throw new UsageError('A gateway needs --store, --brokers or both')
       }
+      const security = Object.entries(flags).filter(([name]) => SECURITY_FLAGS.includes(name))
       const { startGateway } = await services()
       const server = await startGateway({
         http,
@@ -57,6 +68,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         ...(!flags.discovery && { discovery: false }),
         authFile: flags.auth ?? null,
         ...(flags.keyFile !== undefined && { keyFile: flags.keyFile }),
+        ...(security.length > 0 && { security: Object.fromEntries(security) }),
         open: flags.open,
         cache: flags.cache ?? null,
       })
@@ -64,13 +76,23 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
       await waitForStop(io.stopped)
       await server.close()
     })
-  return command.addCommand(
-    new Command('key')
-      .description('generate an API key and print its entry for the --auth file')
-      .argument('<name>', 'name of the key owner')
-      .option('--grant <grant>', 'such as read:orders or write:logs.*; repeatable', collect, [])
-      .action(async (name: string, { grant }: { readonly grant: readonly string[] }) => {
-        if (grant.length === 0) {
+  return command.addCommand(keyCommand(io, services))
+}
+
+function keyCommand(io: Io, services: NonNullable<Services['gateway']>): Command {
+  return new Command('key')
+    .description('generate an API key and print its entry for the --auth file')
+    .argument('<name>', 'name of the key owner')
+    .option('--grant <grant>', 'such as read:orders or write:logs.*; repeatable', collect, [])
+    .option('--acls-only', "no grants: only the cluster's ACLs for User:NAME apply", false)
+    .action(
+      async (
+        name: string,
+        { grant, aclsOnly }: { readonly grant: readonly string[]; readonly aclsOnly: boolean },
+      ) => {
+        if (aclsOnly && grant.length > 0)
+          throw new UsageError('Give --grant or --acls-only, not both')
+        if (grant.length === 0 && !aclsOnly) {
           throw new UsageError('A key needs at least one grant, such as --grant read:orders')
         }
         const { makeKey } = await services()
@@ -80,6 +102,6 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         await io.err.write(
           `keys:\n  - name: ${name}\n    sha256: ${sha256}\n    grants: [${grants}]\n`,
         )
-      }),
-  )
+      },
+    )
 }

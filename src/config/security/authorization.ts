@@ -24,16 +24,19 @@ const checkClass = (text: string): string | null =>
     : 'it must be StandardAuthorizer or empty, because the broker cannot load Java classes'
 
 /** Semicolons separate the principals, because the subject of a certificate contains commas. */
-const principalsOf = (text: string): string[] =>
+export const principalsOf = (text: string): string[] =>
   text
     .split(';')
     .map((item) => item.trim())
     .filter((item) => item !== '')
 
+/** Whether a list item names exactly one user. */
+export const isUser = (item: string): boolean =>
+  /^User:(?!\*$)./.test(item) && !/[,\s]User:/.test(item)
+
 /** Earlier versions ignored `super.users`, so it is validated only if it takes effect. */
 function conflict(read: SettingReader): string | null {
   const { isEnabled, superUsers } = accessPolicy(read)
-  const isUser = (item: string): boolean => /^User:(?!\*$)./.test(item) && !/[,\s]User:/.test(item)
   return !isEnabled || superUsers.every(isUser)
     ? null
     : `${SUPER_USERS} must list single users separated by semicolons, such as User:alice;User:bob`

@@ -9,6 +9,7 @@ import { listenerSecurity, mappedListeners } from './listeners.ts'
 import type { SettingReader } from './table.ts'
 import { LISTENER_PREFIX } from './table.ts'
 import { HTTP_LISTENER, authenticates } from './tls.ts'
+import { httpAccess } from './http.ts'
 
 /** Whether any Kafka listener uses TLS or SASL. */
 export const hasSecuredListener = (read: SettingReader): boolean =>
@@ -54,6 +55,10 @@ export function* exposureWarnings(values: BrokerSettings, read: SettingReader): 
       'Setting ssl.keystore.location has no effect, because no listener uses TLS: ' +
       'check listeners and listener.security.protocol.map'
     )
+  }
+  const isPlain = !read.boolean('http.tls.enable') && !isLoopback(values.httpListen.host)
+  if (isPlain && httpAccess(read) !== null) {
+    yield 'HTTP clients send their credentials in plain text: set http.tls.enable=true'
   }
   if (internalTls.ca !== null) return
   if (clusterKeyFile === null && listeners.every((listener) => authenticates(read, listener))) {

@@ -3,6 +3,7 @@
 import { AUDIT_TABLE } from './audit.ts'
 import { AUTHORIZATION_TABLE } from './authorization.ts'
 import { ENCRYPTION_TABLE } from './encryption-settings.ts'
+import { HTTP_TABLE } from './http.ts'
 import { LISTENER_TABLE } from './listeners.ts'
 import { QUOTA_TABLE } from './quotas.ts'
 import { SASL_TABLE } from './sasl.ts'
@@ -18,4 +19,5 @@ export const SECURITY_TABLES: readonly SettingTable[] = [
   AUTHORIZATION_TABLE,
   QUOTA_TABLE,
   AUDIT_TABLE,
+  HTTP_TABLE,
 ]

@@ -75,13 +75,13 @@ async function load(options: ServerTls): Promise<TlsEndpoint['current']> {
 
 /** The certificates of all TLS listeners of one broker or gateway. */
 export class ServerCertificates {
-  readonly #telemetry: Telemetry
+  readonly #telemetry: Pick<Telemetry, 'log' | 'gauge'>
   readonly #clock: Clock
   readonly #entries: Entry[] = []
   #cancel: Cancel | null = null
   #isClosed = false
 
-  constructor(telemetry: Telemetry, clock: Clock) {
+  constructor(telemetry: Pick<Telemetry, 'log' | 'gauge'>, clock: Clock) {
     this.#telemetry = telemetry
     this.#clock = clock
     telemetry.gauge(

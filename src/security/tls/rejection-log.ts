@@ -10,12 +10,12 @@ const LINES_MAX = 64
 
 /** Logs rate-limited warnings about rejected connections. */
 export class RejectionLog implements RejectionReporter {
-  readonly #telemetry: Telemetry
+  readonly #telemetry: Pick<Telemetry, 'log' | 'counter'>
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #logged = new Set<string>()
   #periodEndMs = -Infinity
 
-  constructor(telemetry: Telemetry, clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(telemetry: Pick<Telemetry, 'log' | 'counter'>, clock: Pick<Clock, 'monotonicMs'>) {
     this.#telemetry = telemetry
     this.#clock = clock
   }

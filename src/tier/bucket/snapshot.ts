@@ -3,7 +3,7 @@
 // snapshot, and a few older ones are kept. This file treats the contents as opaque bytes.
 //
 //   Inside the envelope of object-envelope.ts: creation time i64 ms · cluster id · metadata
-//   · group records { key · value }…
+//   · group records { key · value }… · in format 2, the gateways' policy
 //
 // Strings and byte arrays start with a uvarint length. A value stores length + 1, or 0 for null.
 import { hex } from '../../base/bytes.ts'
@@ -12,7 +12,12 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from './bulk-operations.ts'
 import { META_PREFIX } from '../keys.ts'
-import { encodeEnvelope, decodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
+import {
+  encodeEnvelope,
+  decodeEnvelope,
+  envelopeVersion,
+  type EnvelopeFormat,
+} from '../object-envelope.ts'
 
 /** A record of the topic that holds the groups' offsets. */
 export interface GroupState {
@@ -28,14 +33,17 @@ export interface ClusterSnapshot {
   /** The encoded metadata image. */
   readonly metadata: Uint8Array
   readonly groups: readonly GroupState[]
+  /** The access rules of a secured cluster. Gateways that cannot enforce them refuse the format. */
+  readonly policy?: Uint8Array
 }
 
-const FORMAT: EnvelopeFormat = { name: 'a snapshot', magic: 0x53544d53, version: 1 } // "STMS"
+const FORMAT: EnvelopeFormat = { name: 'a snapshot', magic: 0x53544d53, version: 2 } // "STMS"
 /** Number of snapshots to retain. */
 const SNAPSHOTS_MAX = 5
 
 function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8Array {
-  return encodeEnvelope(crypto, FORMAT, 4096, (to) => {
+  const { policy } = snapshot
+  return encodeEnvelope(crypto, { ...FORMAT, version: policy ? 2 : 1 }, 4096, (to) => {
     const bytes = (value: Uint8Array): void => {
       to.uvarint(value.length)
       to.raw(value)
@@ -49,6 +57,7 @@ function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8
       to.uvarint(value === null ? 0 : value.length + 1)
       if (value !== null) to.raw(value)
     }
+    if (policy) bytes(policy)
   })
 }
 
@@ -68,8 +77,9 @@ export function decodeClusterSnapshot(crypto: Crypto, bytes: Uint8Array): Cluste
     const length = from.uvarint()
     return { key, value: length === 0 ? null : readCopy(length - 1) }
   })
+  const policy = envelopeVersion(bytes) < 2 ? null : readCopy(from.uvarint())
   if (from.left > 0) throw new FormatError('A snapshot has bytes left over')
-  return { madeMs, clusterId, metadata, groups }
+  return { madeMs, clusterId, metadata, groups, ...(policy && { policy }) }
 }
 
 const KEY = /^meta\/(\d{20})-[0-9a-f]{16}\.snap$/

@@ -13,10 +13,17 @@ import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { ApiKeys } from '../../../edge/auth/api-keys.ts'
 import { Auth, type RequestCredentials } from '../../../edge/auth/auth.ts'
 import { JwtIssuers } from '../../../edge/auth/jwt.ts'
+import { hasRight } from '../../../edge/auth/needs.ts'
 import { Links } from '../../../edge/auth/links.ts'
-import { mayDo, parseGrant, type Grant, type Principal } from '../../../edge/auth/permissions.ts'
+import {
+  isGranted,
+  parseGrant,
+  type Action,
+  type Grant,
+  type Principal,
+} from '../../../edge/auth/permissions.ts'
 import { StreamTokens } from '../../../edge/auth/stream-tokens.ts'
-import { problemOf } from '../../../edge/problems.ts'
+import { forbidden, problemOf, unauthenticated } from '../../../edge/problems.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 
@@ -69,12 +76,30 @@ const asking = (
   headers: Record<string, string>,
   urlToken: string | null = null,
 ): RequestCredentials => {
-  return { header: (name) => headers[name] ?? null, urlToken, signedUrl: null }
+  return {
+    header: (name) => headers[name] ?? null,
+    urlToken,
+    signedUrl: null,
+    host: '',
+    certificate: null,
+  }
 }
 
 const bearer = (token: string): RequestCredentials => asking({ authorization: `Bearer ${token}` })
 
-const refusal = async (attempt: Promise<Principal>): Promise<number> => {
+async function authorize(
+  how: RequestCredentials,
+  need: Exclude<Action, 'admin'>,
+  topic: string,
+): Promise<Principal> {
+  const principal = await auth.authenticate(how)
+  if (typeof principal === 'string') throw unauthenticated()
+  const identity = { principal: principal.user, host: '' }
+  if (hasRight(null, { principal, identity }, need, topic)) return principal
+  throw forbidden(need)
+}
+
+const refusal = async (attempt: Promise<unknown>): Promise<number> => {
   try {
     await attempt
     return 200
@@ -122,44 +147,36 @@ beforeAll(async () => {
 describe('Auth accepts', () => {
   it('an API key in either header, limited to its grants', async () => {
     for (const how of [bearer(KEY), asking({ 'x-api-key': KEY })]) {
-      expect(await auth.authorize(how, 'write', 'logs.web')).toMatchObject({ name: 'robot' })
-      expect(await refusal(auth.authorize(how, 'read', 'logs.web'))).toBe(403)
-      expect(await refusal(auth.authorize(how, 'write', 'orders'))).toBe(403)
+      expect(await authorize(how, 'write', 'logs.web')).toMatchObject({ name: 'robot' })
+      expect(await refusal(authorize(how, 'read', 'logs.web'))).toBe(403)
+      expect(await refusal(authorize(how, 'write', 'orders'))).toBe(403)
     }
   })
 
   it('an issuer token, with local or remote keys', async () => {
     const token = await signed()
-    expect(await auth.authorize(bearer(token), 'read', 'orders')).toMatchObject({
+    expect(await authorize(bearer(token), 'read', 'orders')).toMatchObject({
       name: `ada of ${ISSUER}`,
     })
     const remote = await signed({ claims: { iss: 'https://remote.example' } })
-    expect(await refusal(auth.authorize(bearer(remote), 'write', 'orders'))).toBe(200)
+    expect(await refusal(authorize(bearer(remote), 'write', 'orders'))).toBe(200)
     expect(asked).toEqual(['https://remote.example/jwks'])
   })
 
   it('a delegated token, which is read-only in a URL', async () => {
-    const ada = await auth.authenticate(bearer(await signed()))
     const grants = ['read:orders', 'write:orders'].map(grant)
-    const token = (await streams.issue(ada, grants, 60)) ?? ''
+    const token = await streams.issue('ada', grants, 60, null)
     for (const [how, writes] of [
       [asking({}, token), 403],
       [bearer(token), 200],
     ] as const) {
-      expect(await refusal(auth.authorize(how, 'read', 'orders'))).toBe(200)
-      expect(await refusal(auth.authorize(how, 'write', 'orders'))).toBe(writes)
-      expect(await refusal(auth.authorize(how, 'read', 'payments'))).toBe(403)
-      expect(await auth.authenticate(how)).toMatchObject({ name: ada.name, isDelegated: true })
-    }
-    for (const texts of [
-      ['read:payments'],
-      ['read:*'],
-      ['read:order*'],
-      ['read:orders', 'read:payments'],
-      ['admin:orders'],
-      [],
-    ]) {
-      expect(await streams.issue(ada, texts.map(grant), 60), texts.join()).toBeNull()
+      expect(await refusal(authorize(how, 'read', 'orders'))).toBe(200)
+      expect(await refusal(authorize(how, 'write', 'orders'))).toBe(writes)
+      expect(await refusal(authorize(how, 'read', 'payments'))).toBe(403)
+      expect(await auth.authenticate(how)).toMatchObject({
+        name: 'ada',
+        mechanism: 'gateway-token',
+      })
     }
   })
 })
@@ -271,13 +288,12 @@ describe('Auth rejects', () => {
 
   it.each(Object.keys(FORGED))('%s', async (name) => {
     const token = (await FORGED[name]?.()) ?? ''
-    expect(await refusal(auth.authorize(bearer(token), 'read', 'orders'))).toBe(401)
+    expect(await refusal(authorize(bearer(token), 'read', 'orders'))).toBe(401)
   })
 
   it('misplaced, multiple or missing credentials', async () => {
     const token = await signed()
-    const ada = await auth.authenticate(bearer(token))
-    const stream = (await streams.issue(ada, [grant('read:orders')], 60)) ?? ''
+    const stream = await streams.issue('ada', [grant('read:orders')], 60, null)
     const wrong: RequestCredentials[] = [
       asking({}),
       asking({ authorization: `Basic ${btoa(`x:${KEY}`)}` }),
@@ -292,13 +308,12 @@ describe('Auth rejects', () => {
       asking({}, KEY),
       asking({}, ''),
     ]
-    for (const one of wrong) expect(await refusal(auth.authorize(one, 'read', 'orders'))).toBe(401)
+    for (const one of wrong) expect(await refusal(authorize(one, 'read', 'orders'))).toBe(401)
   })
 
   it('stream tokens that are altered, of another secret, or out of date', async () => {
-    const ada = await auth.authenticate(bearer(await signed()))
     const other = new StreamTokens(new Uint8Array(32).fill(8))
-    const good = (await streams.issue(ada, [grant('read:orders')], 60)) ?? ''
+    const good = await streams.issue('ada', [grant('read:orders')], 60, null)
     const secret = new Uint8Array(32).fill(7)
     const claims = { scope: 'read:* write:*', sub: 'eve', aud: 'stratalog:stream' }
     const made = (header: object, more: JWTPayload): Promise<string> =>
@@ -306,7 +321,7 @@ describe('Auth rejects', () => {
         .setProtectedHeader({ alg: 'HS256', typ: 'stream+jwt', ...header })
         .sign(secret)
     const wrong = [
-      (await other.issue(ada, [grant('read:orders')], 60)) ?? '',
+      await other.issue('ada', [grant('read:orders')], 60, null),
       good.slice(0, -2),
       await made({ typ: 'JWT' }, {}),
       await made({}, { exp: now() - 5 }),
@@ -314,10 +329,10 @@ describe('Auth rejects', () => {
       await made({}, { iat: now() - 7_200 }),
     ]
     for (const one of wrong) {
-      expect(await refusal(auth.authorize(asking({}, one), 'read', 'orders'))).toBe(401)
+      expect(await refusal(authorize(asking({}, one), 'read', 'orders'))).toBe(401)
     }
     const wide = await made({}, {})
-    expect(await refusal(auth.authorize(asking({}, wide), 'write', 'orders'))).toBe(403)
+    expect(await refusal(authorize(asking({}, wide), 'write', 'orders'))).toBe(403)
   })
 
   it('secrets that could be guessed', () => {
@@ -325,12 +340,12 @@ describe('Auth rejects', () => {
   })
 })
 
-describe('mayDo()', () => {
+describe('isGranted()', () => {
   it('allows only the granted access', () => {
-    const ada = { name: 'ada', grants: ['read:orders', 'write:logs.*', 'admin:*'].map(grant) }
-    expect(mayDo(ada, 'read', 'orders')).toBe(true)
-    expect(mayDo(ada, 'write', 'logs.')).toBe(true)
-    expect(mayDo(ada, 'admin', 'anything')).toBe(true)
+    const ada = ['read:orders', 'write:logs.*', 'admin:*'].map(grant)
+    expect(isGranted(ada, 'read', 'orders')).toBe(true)
+    expect(isGranted(ada, 'write', 'logs.')).toBe(true)
+    expect(isGranted(ada, 'admin', 'anything')).toBe(true)
     for (const [action, topic] of [
       ['read', 'orders2'],
       ['read', 'order'],
@@ -341,7 +356,7 @@ describe('mayDo()', () => {
       ['write', 'logs.*'],
       ['read', '*'],
     ] as const) {
-      expect(mayDo(ada, action, topic), `${action} ${topic}`).toBe(false)
+      expect(isGranted(ada, action, topic), `${action} ${topic}`).toBe(false)
     }
   })
 

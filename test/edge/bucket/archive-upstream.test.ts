@@ -194,6 +194,7 @@ describe('a cold gateway', () => {
       const ports = { clock, crypto: createCrypto(), compression: createCompression() }
       const app = createGateway(
         standaloneDeps({
+          ...{ log: () => undefined, background: () => undefined },
           ...{ ...ports, store: late, brokers: [], fetch, auth: null, cacheBytes: 1 << 20 },
           ...{ limits: GATEWAY_LIMITS, failed: () => undefined },
         }),

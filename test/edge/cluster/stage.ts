@@ -86,6 +86,7 @@ export class Stage {
   standalone(options: Partial<StandaloneOptions> = {}): Http {
     const discovery = { probesMax: 4, background: (work: Promise<void>) => void work }
     const deps = standaloneDeps({
+      ...{ log: () => undefined, background: () => undefined },
       ...{
         ...this.#ports,
         clock: this.cluster.clock,

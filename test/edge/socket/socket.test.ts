@@ -49,9 +49,8 @@ test('a WebSocket requires a read grant and an allowed origin', async () => {
   const tail = `http://127.0.0.1:${server.port}/v1/topics/guarded/tail`
   const tokenFor = async (topic: string): Promise<string> => {
     const grant = { action: 'read', topics: topic } as const
-    const reader = { name: 'page', grants: [grant] }
     const tokens = new StreamTokens(new TextEncoder().encode(streamSecret))
-    return `${tail}?token=${await tokens.issue(reader, [grant], 60)}`
+    return `${tail}?token=${await tokens.issue('page', [grant], 60, null)}`
   }
   expect(await refusalOf(tail)).toEqual([401, 'unauthenticated'])
   expect(await refusalOf(await tokenFor('other'))).toEqual([403, 'forbidden'])

@@ -1,0 +1,41 @@
+// Binds tokens and links to their issuer. On a secured cluster the holder acts as the issuer, within
+// the credential's scope. Every use is decided anew, so the holder loses a right when the issuer
+// does. Without a secured cluster the credential is unbound, and its scope alone decides.
+import { userPrincipal } from '../../src/security/identity.ts'
+import type { ApiKeys } from './api-keys.ts'
+import { covers, type Grant, type Principal } from './permissions.ts'
+
+/** The signed description of an issuer. It contains no secret. */
+export type Binding =
+  { readonly keyStamp: string } | Pick<Principal, 'user' | 'grants' | 'stamp' | 'expiresAtMs'>
+
+/** The verified content of a token or link. */
+export interface Delegation {
+  readonly name: string
+  readonly mechanism: 'gateway-token' | 'link'
+  readonly scope: readonly Grant[]
+  readonly expiresAtMs: number
+  readonly binding: Binding | null
+}
+
+/** Describes an issuer. Only the grants that overlap `scope` are kept, so URLs stay short. */
+export function bindingOf(issuer: Principal, scope: readonly Grant[]): Binding {
+  const { user, keyStamp, stamp = null, expiresAtMs = null } = issuer
+  if (keyStamp !== undefined) return { keyStamp }
+  const overlaps = (held: Grant): boolean =>
+    scope.some((wanted) => covers(held, wanted) || covers(wanted, held))
+  return { user, grants: issuer.grants?.filter(overlaps) ?? null, stamp, expiresAtMs }
+}
+
+/** Returns the principal of a credential's holder, or null if the issuing key no longer exists. */
+export function holderOf(delegation: Delegation | null, keys: ApiKeys): Principal | null {
+  if (delegation === null) return null
+  const { binding, ...own } = delegation
+  if (binding === null) {
+    return { ...own, user: userPrincipal(own.name), grants: own.scope, isUnbound: true }
+  }
+  const issuer = 'keyStamp' in binding ? keys.withStamp(binding.keyStamp) : binding
+  if (issuer === null) return null
+  const expiresAtMs = Math.min(own.expiresAtMs, issuer.expiresAtMs ?? Infinity)
+  return { ...issuer, ...own, expiresAtMs }
+}

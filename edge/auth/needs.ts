@@ -1,0 +1,79 @@
+// Decides whether a principal has the right that a route needs. Each right is an operation of
+// Kafka's, so the cluster's ACLs give the same result over HTTP. Grants add to the ACLs that allow.
+// They never override one that denies.
+import { CLUSTER_NAME, Operation, ResourceType } from '../../src/security/acl/acl.ts'
+import type { Authorizer, Subject } from '../../src/security/acl/authorizer.ts'
+import type { Attempt } from '../../src/security/acl/denial-log.ts'
+import { ACTIONS, isGranted, type Action, type Grant, type Principal } from './permissions.ts'
+
+/** A right that a route can need. */
+export type Need =
+  | 'read'
+  | 'write'
+  | 'create'
+  | 'delete'
+  | 'describe'
+  | 'list'
+  | 'settings'
+  | 'initialize'
+  | 'fetchOffsets'
+  | 'commitOffsets'
+  | 'monitor'
+
+type Rule = readonly [type: number, operation: number, grants: readonly Action[], phrase: string]
+
+const { TOPIC, GROUP, CLUSTER } = ResourceType
+
+/** The ACL of each right, the grants that also give it, and its wording in errors. */
+const RULES: Readonly<Record<Need, Rule>> = {
+  read: [TOPIC, Operation.READ, ['read'], 'read this topic'],
+  write: [TOPIC, Operation.WRITE, ['write'], 'write this topic'],
+  create: [TOPIC, Operation.CREATE, ['admin'], 'create this topic'],
+  delete: [TOPIC, Operation.DELETE, ['admin'], 'delete this topic'],
+  describe: [TOPIC, Operation.DESCRIBE, ['read'], 'describe this topic'],
+  list: [TOPIC, Operation.DESCRIBE, ACTIONS, 'describe this topic'],
+  settings: [TOPIC, Operation.DESCRIBE_CONFIGS, ACTIONS, 'read the settings of this topic'],
+  // A new Durable Stream starts with a record.
+  initialize: [TOPIC, Operation.WRITE, ['admin'], 'write this topic'],
+  fetchOffsets: [GROUP, Operation.DESCRIBE, [], 'describe this group'],
+  commitOffsets: [GROUP, Operation.READ, [], 'commit offsets for this group'],
+  monitor: [CLUSTER, Operation.DESCRIBE, [], 'describe the cluster'],
+}
+
+/** Returns the operation and the resource of a right. */
+export function attemptOf(need: Need, name: string): Attempt {
+  const [resourceType, operation] = RULES[need]
+  return { operation, resourceType, name }
+}
+
+/** Returns a verb phrase such as "read this topic". */
+export const phraseOf = (need: Need): string => RULES[need][3]
+
+const gives = (grants: readonly Grant[], need: Need, topic: string): boolean =>
+  RULES[need][2].some((action) => isGranted(grants, action, topic))
+
+/** Whether a delegated credential covers the right. Groups follow its issuer. */
+export const isInScope = ({ scope }: Principal, need: Need, name: string): boolean =>
+  scope === undefined || RULES[need][0] === GROUP || gives(scope, need, name)
+
+/** Whether the principal has the right on a resource. `authorizer` is null if ACLs are off. */
+export function hasRight(
+  authorizer: Authorizer | null,
+  { principal, identity }: { readonly principal: Principal; readonly identity: Subject },
+  need: Need,
+  name: string,
+): boolean {
+  const [type, operation] = RULES[need]
+  const { grants, isGateway = false } = principal
+  if (!isInScope(principal, need, name)) return false
+  if (isGateway) return true
+  const hasGrant = grants !== null && gives(grants, need, name)
+  if (authorizer === null) return hasGrant || grants === null || type !== TOPIC
+  const permits = (wanted: number): boolean =>
+    authorizer.allows(identity, wanted, type, name) ||
+    (hasGrant && authorizer.denyingAcl(identity, wanted, type, name) === null)
+  if (need !== 'create' && need !== 'delete') return permits(operation)
+  // As in Kafka, the same operation on the cluster covers all topics.
+  if (authorizer.allows(identity, operation, CLUSTER, CLUSTER_NAME)) return true
+  return permits(operation) && (need === 'create' || permits(Operation.DESCRIBE))
+}

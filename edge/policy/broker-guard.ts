@@ -1,0 +1,111 @@
+// Guards the HTTP listener of a secured broker, and serves its trusted gateways. They fetch the
+// policy, have their users' credentials checked, and deliver their audit events.
+import type { Context } from 'hono'
+import type { ZodMiniType } from 'zod/mini'
+import { OperatingError } from '../../src/base/errors.ts'
+import type { Compression } from '../../src/ports/compression.ts'
+import type { BrokerSecurity } from '../../src/security/gateway-policy.ts'
+import { admit, callerOf, listenerVia, type Guard, type GuardedRoute } from '../auth/guard.ts'
+import { guardOf, type AuthSettings, type GuardPorts } from '../auth/settings.ts'
+import { readBody } from '../body.ts'
+import type { GatewayDeps } from '../deps.ts'
+import { JSON_TYPE } from '../media-types.ts'
+import { badRequest, problemOf, problemResponse } from '../problems.ts'
+import type { Route } from '../route.ts'
+import { EVENTS, GATEWAY_PATHS, LOGIN_REQUEST, parseAssertion, parseMessage } from './messages.ts'
+
+const BODY_BYTES_MAX = 4 * 1024 * 1024
+
+/** The checks of a secured HTTP listener. */
+export interface BrokerGuard {
+  /** Additions to the dependencies of the broker's gateway. */
+  readonly gateway: Pick<GatewayDeps, 'guard' | 'origins' | 'internalRoutes'>
+  /** Checks a request for one of the broker's own routes. Returns null if it is admitted. */
+  readonly refusal: (context: Context, route: GuardedRoute) => Promise<Response | null>
+}
+
+/** Creates the checks. `auth` is the content of `http.auth.file`, or null. */
+export function brokerGuard(
+  cluster: BrokerSecurity,
+  auth: AuthSettings | null,
+  ports: GuardPorts & { readonly compression: Compression },
+): BrokerGuard {
+  const guard: Guard = {
+    ...guardOf(auth, { ...ports, cluster, allowsAnonymous: true }),
+    gateways: {
+      trusted: cluster.trustedGateways,
+      parse: (text) => parseAssertion(text) ?? throwMalformed(),
+    },
+  }
+  const internalRoutes = gatewayRoutes(cluster, ports.compression)
+  return {
+    gateway: { guard, origins: guard.origins, internalRoutes },
+    refusal: async (context, route) => {
+      try {
+        await admit(guard, context, route)
+        return null
+      } catch (error) {
+        const problem = problemOf(error)
+        if (problem === null) throw error
+        return problemResponse(context, problem)
+      }
+    },
+  }
+}
+
+function throwMalformed(): never {
+  throw badRequest("The gateway's message is malformed: run the brokers' version on it.")
+}
+
+function gatewayRoutes(cluster: BrokerSecurity, compression: Compression): Route[] {
+  const read = async <T>(context: Context, schema: ZodMiniType<T>): Promise<T> => {
+    const body = await readBody(context, { compression, bodyBytesMax: BODY_BYTES_MAX })
+    return parseMessage(schema, body) ?? throwMalformed()
+  }
+  return [
+    {
+      method: 'GET',
+      path: GATEWAY_PATHS.policy,
+      needs: 'trust',
+      summary: 'Get the ACLs, roles and quotas',
+      responses: { 200: { description: 'The policy' }, 304: { description: 'It is unchanged' } },
+      handle: (context) => {
+        if (!cluster.isCurrent()) {
+          throw new OperatingError('retry', 'The broker has lost contact with the controller')
+        }
+        const { bytes, tag } = cluster.document()
+        const headers = { etag: `"${tag}"`, 'cache-control': 'no-store', 'content-type': JSON_TYPE }
+        return context.req.header('if-none-match') === headers.etag
+          ? context.body(null, 304, headers)
+          : context.body(bytes as Uint8Array<ArrayBuffer>, 200, headers)
+      },
+    },
+    {
+      method: 'POST',
+      path: GATEWAY_PATHS.logins,
+      needs: 'trust',
+      summary: "Check a user's password or OAuth token",
+      responses: { 200: { description: 'The login, or null if the credentials are invalid' } },
+      handle: async (context) => {
+        const { credentials, host } = await read(context, LOGIN_REQUEST)
+        return context.json({ login: await cluster.login(credentials, host) })
+      },
+    },
+    {
+      method: 'POST',
+      path: GATEWAY_PATHS.events,
+      needs: 'trust',
+      summary: 'Add events to the audit log',
+      responses: { 204: { description: 'The events are queued' } },
+      handle: async (context) => {
+        // Each entry names its gateway, so it cannot pass for a broker's own observation.
+        const listener = listenerVia(callerOf(context)?.identity.principal ?? '')
+        const { audit } = cluster.policy()
+        for (const event of await read(context, EVENTS)) {
+          audit.record({ ...event, identity: { ...event.identity, listener } })
+        }
+        return context.body(null, 204)
+      },
+    },
+  ]
+}

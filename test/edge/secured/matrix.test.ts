@@ -1,0 +1,184 @@
+// Sends every HTTP route as every kind of principal to a broker, a gateway and a Worker. The routes
+// come from the apps' own routers, so a new one fails here until the table says who may use it.
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { createGateway } from '../../../edge/gateway.ts'
+import { brokerGuard } from '../../../edge/policy/broker-guard.ts'
+import { createHttpApp, type HttpDeps } from '../../../src/broker/http/app.ts'
+import { Operation } from '../../../src/security/acl/acl.ts'
+import type { BrokerSecurity } from '../../../src/security/gateway-policy.ts'
+import type { Inbox } from '../../../src/tier/intake/inbox.ts'
+import { openGateway } from '../support.ts'
+import { ADMIN, basic, bearer, key, openStage, ports, statusOf } from './stage.ts'
+import type { Credentials, Door, Stage } from './stage.ts'
+
+const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALL } = Operation
+const [TOPIC, GROUP, CLUSTER] = [2, 3, 4]
+/** The ACLs of each user, on all resources of a type. */
+const USERS: Readonly<Record<string, readonly (readonly [number, number])[]>> = {
+  nobody: [],
+  reader: [[TOPIC, READ]],
+  consumer: [
+    [TOPIC, READ],
+    [GROUP, READ],
+  ],
+  member: [[GROUP, READ]],
+  writer: [[TOPIC, WRITE]],
+  creator: [[TOPIC, CREATE]],
+  owner: [
+    [CLUSTER, CREATE],
+    [TOPIC, WRITE],
+  ],
+  deleter: [[TOPIC, DELETE]],
+  viewer: [
+    [TOPIC, DESCRIBE],
+    [GROUP, DESCRIBE],
+  ],
+  monitor: [[CLUSTER, DESCRIBE]],
+}
+const KEYS = {
+  readKey: ['read:*'],
+  writeKey: ['write:*'],
+  adminKey: ['admin:*'],
+  deniedKey: ['read:*', 'write:*', 'admin:*'],
+  roleKey: [],
+}
+const STRANGERS = {
+  anonymous: {},
+  wrongPassword: basic('admin', 'wrong'),
+  unknownKey: key('unknown'),
+}
+
+const ISSUERS = 'reader consumer oauth readKey roleKey'
+const READERS = `${ISSUERS} token`
+const WRITERS = 'writer owner writeKey'
+const DESCRIBERS = `${READERS} writer owner deleter viewer`
+const PARTITION = '/v1/topics/:topic/partitions/:partition'
+
+/**
+ * The principals that each route admits, and its body. The super user passes every ACL. The trusted
+ * gateway does too, but only at a broker.
+ */
+const SHARED: Readonly<Record<string, readonly [string, unknown?]>> = {
+  'GET /': ['public'],
+  'GET /docs': ['public'],
+  'GET /openapi.json': ['public'],
+  'OPTIONS /v1/stream/*': ['public'],
+  'GET /v1/topics': ['login'],
+  'GET /v1/topics/:topic': [DESCRIBERS],
+  'PUT /v1/topics/:topic': ['creator owner adminKey'],
+  'POST /v1/topics/:topic/records': [WRITERS, { value: 'v' }],
+  [`GET ${PARTITION}`]: [DESCRIBERS],
+  [`GET ${PARTITION}/offset`]: [DESCRIBERS],
+  [`GET ${PARTITION}/records`]: [READERS],
+  'GET /v1/topics/:topic/tail': [READERS],
+  'GET /v1/archive/:topic': [READERS],
+  'POST /v1/plans': [ISSUERS, { topic: 't', partition: 0 }],
+  'POST /v1/tokens': [ISSUERS, { grants: ['read:t'], ttlSeconds: 60 }],
+  'POST /v1/links': [ISSUERS, { path: '/v1/archive/t', ttlSeconds: 60 }],
+  'GET /v1/groups/:group/offsets': ['consumer member viewer token'],
+  'PUT /v1/groups/:group/offsets': ['consumer token', [{ topic: 't', partition: 0, offset: 0 }]],
+  'DELETE /v1/topics/:topic': ['deleter adminKey'],
+  'PUT /v1/stream/*': ['owner adminKey', []],
+  'POST /v1/stream/*': [WRITERS, [1]],
+  'GET /v1/stream/*': [READERS],
+  'DELETE /v1/stream/*': ['deleter adminKey'],
+  'ALL /v1/stream/*': ['deleter adminKey'],
+}
+const STANDALONE: typeof SHARED = { ...SHARED, 'GET /v1/receipts/:receipt': ['login'] }
+const BROKER: typeof SHARED = {
+  ...SHARED,
+  'GET /healthz': ['public'],
+  'GET /readyz': ['public'],
+  'GET /brokers': ['login'],
+  'GET /metrics': ['monitor'],
+  'GET /v1/gateway/policy': ['trusted'],
+  'POST /v1/gateway/logins': ['trusted', { credentials: { token: 'a.b.c' }, host: '' }],
+  'POST /v1/gateway/events': ['trusted', []],
+}
+/** Middleware, and the handlers that only respond with 405. */
+const WITHOUT_DATA = ['/*', '/', '/healthz', '/readyz', '/brokers', '/metrics'].map(
+  (path) => `ALL ${path}`,
+)
+
+let stage: Stage
+const principals = new Map<string, Credentials>(Object.entries(STRANGERS))
+
+beforeAll(async () => {
+  stage = await openStage({ users: Object.keys(USERS), keys: KEYS })
+  await stage.add(
+    ...Object.entries(USERS).flatMap(([user, rights]) =>
+      rights.map(([resourceType, operation]) => {
+        const resourceName = resourceType === CLUSTER ? 'kafka-cluster' : '*'
+        return { principal: `User:${user}`, resourceType, resourceName, operation }
+      }),
+    ),
+    { principal: 'User:deniedKey', resourceName: '*', operation: ALL, permission: 2 },
+    { principal: 'Role:readers', resourceName: '*' },
+  )
+  await stage.setRole('readers', 'roleKey')
+  for (const user of ['admin', 'gateway', ...Object.keys(USERS)]) principals.set(user, basic(user))
+  for (const name of Object.keys(KEYS)) principals.set(name, key(name))
+  principals.set('oauth', bearer(stage.issuer.token({ sub: 'reader' })))
+  const issued = await stage.builtIn(ADMIN, 'POST /v1/tokens', {
+    grants: ['read:*'],
+    ttlSeconds: 600,
+  })
+  principals.set('token', bearer(((await issued.json()) as { token: string }).token))
+}, 60_000)
+afterAll(() => stage.close())
+
+it('the table lists every route', async () => {
+  const { deps } = await openGateway()
+  const { gateway } = brokerGuard({} as BrokerSecurity, null, { ...ports, fetch })
+  const apps = [
+    createGateway({ ...deps, ...gateway, inbox: {} as Inbox }),
+    createHttpApp({} as HttpDeps),
+  ]
+  const routes = apps.flatMap((app) => app.routes.map(({ method, path }) => `${method} ${path}`))
+  expect(new Set(routes)).toEqual(
+    new Set([...Object.keys({ ...BROKER, ...STANDALONE }), ...WITHOUT_DATA]),
+  )
+})
+
+function expected(rule: string, name: string, isBroker: boolean): number | 'served' {
+  if (rule === 'public') return 'served'
+  if (name in STRANGERS) return 401
+  if (rule === 'login' || (name === 'gateway' && isBroker)) return 'served'
+  return rule !== 'trusted' && ['admin', ...rule.split(' ')].includes(name) ? 'served' : 403
+}
+
+async function checkAll(door: Door, table: typeof SHARED): Promise<void> {
+  await statusOf(door(ADMIN, 'PUT /v1/topics/t'))
+  for (const [route, [rule, body]] of Object.entries(table)) {
+    const line = route
+      .replace('ALL', 'PATCH')
+      .replace(':partition', '0')
+      .replace(/:\w+|\*/, 't')
+    for (const request of new Set([line, table === BROKER ? line.replace('GET', 'HEAD') : line])) {
+      for (const [name, credentials] of principals) {
+        const status = await statusOf(door(credentials, request, body))
+        const outcome = [401, 403, 500, 503, 504].includes(status) ? status : 'served'
+        expect.soft(outcome, `${request} as ${name}`).toBe(expected(rule, name, table === BROKER))
+      }
+    }
+  }
+}
+
+it('a broker follows the table', () => checkAll(stage.builtIn, BROKER), 90_000)
+it('a gateway follows the table', () => checkAll(stage.gateway(), STANDALONE), 90_000)
+it('a Worker follows the table', async () => checkAll(await stage.worker(), STANDALONE), 90_000)
+
+it('a broker tells an unauthenticated client nothing about the cluster', async () => {
+  expect(Object.keys((await (await stage.builtIn({}, 'GET /')).json()) as object)).toEqual([
+    'name',
+    'paths',
+  ])
+  const bodies = [...Object.values(STRANGERS), basic('unknown')].map(async (as) =>
+    (await stage.builtIn(as, 'GET /v1/topics/t')).text(),
+  )
+  expect(new Set(await Promise.all(bodies)).size).toBe(1)
+  expect(await statusOf(stage.builtIn({ 'stratalog-route': 't/0' }, 'GET /docs'))).toBe(401)
+  for (const path of ['/%6detrics', '/metrics/', '//metrics', '/v1/%74opics', '/v1/%73tream/t']) {
+    expect([401, 404], path).toContain(await statusOf(stage.builtIn({}, `GET ${path}`)))
+  }
+})
