@@ -1,4 +1,5 @@
 // Runs `audit verify` and `audit show` against a real broker, its topic and its files.
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,6 +20,9 @@ test('audit verifies the topic and the files, and finds tampering', async () => 
     runCli(['audit', 'verify', '--key-file', keyFile, ...words])
   const free = { host: '127.0.0.1', port: 0 }
   const settings = {
+    // The audit files must stay readable in an encrypted directory.
+    'encryption.key': randomBytes(32).toString('base64'),
+    'encryption.disk.enable': 'true',
     'audit.log.enable': 'true',
     'audit.log.key.file': keyFile,
     'journal.file.bytes': '4194304',

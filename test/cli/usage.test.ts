@@ -89,6 +89,7 @@ describe('help', () => {
         'group',
         'produce',
         'consume',
+        'audit',
         'bench',
         'secure',
         'user',

@@ -110,7 +110,7 @@ export class Verifier {
     return isValid ? null : 'was edited, or has another key'
   }
 
-  /** Checks the link to the previous entry. Returns false if the entry does not extend the chain. */
+  /** Checks the link to the previous entry. Returns whether the entry extends the chain. */
   #follows({ firstSeq, last, prefixes }: Chain, entry: Entry, place: string): boolean {
     const { seq } = entry
     if (seq <= last.seq) {
