@@ -10,13 +10,13 @@ import { makeCertificate } from './certificates.ts'
 
 let folder: string
 
-beforeAll(() => {
+beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'stratalog-tls-'))
-  makeCertificate(folder, 'ca')
-  makeCertificate(folder, 'other-ca')
-  makeCertificate(folder, 'broker', { by: 'ca', ip: '127.0.0.1' })
-  makeCertificate(folder, 'misnamed', { by: 'ca', ip: '127.0.0.2' })
-  makeCertificate(folder, 'foreign', { by: 'other-ca', ip: '127.0.0.1' })
+  await makeCertificate(folder, 'ca')
+  await makeCertificate(folder, 'other-ca')
+  await makeCertificate(folder, 'broker', { by: 'ca', ip: '127.0.0.1' })
+  await makeCertificate(folder, 'misnamed', { by: 'ca', ip: '127.0.0.2' })
+  await makeCertificate(folder, 'foreign', { by: 'other-ca', ip: '127.0.0.1' })
 })
 
 afterAll(() => rmSync(folder, { recursive: true }))
