@@ -136,7 +136,9 @@ function isAbort(error: unknown): boolean {
 
 /** Joins Commander's error and suggestion into one line. */
 function formatUsageError(message: string, command: string): string {
-  const [first = '', hint] = message.replace(/^error: /, '').split('\n')
+  // The value of an unknown flag may be a secret, as in `--password=...`.
+  const text = message.replace(/(unknown option '[^=]+)=.*'/, "$1'")
+  const [first = '', hint] = text.replace(/^error: /, '').split('\n')
   const suggestion = hint === undefined ? null : /^\(Did you mean (.*)\?\)$/.exec(hint)
   if (suggestion !== null) return `${first}; did you mean ${String(suggestion[1])}?`
   return `${first}; see '${command} --help'`

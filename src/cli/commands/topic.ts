@@ -1,7 +1,8 @@
 // `topic create | list | describe | alter | delete` manage topics. They use only the Kafka
 // protocol, so they work with any Kafka broker. The exception is `alter --replicas`.
 import { Command } from 'commander'
-import { UsageError } from '../../base/errors.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError, UsageError } from '../../base/errors.ts'
 import { ClusterAction } from '../../wire/cluster-admin.ts'
 import { requestAction } from '../client/cluster.ts'
 import { resolvePosition } from '../client/offsets.ts'
@@ -15,6 +16,7 @@ import {
   listTopics,
   topicSettings,
 } from '../client/topics.ts'
+import type { TopicSetting } from '../client/topics.ts'
 import type { Client } from '../client/client.ts'
 import type { Io } from '../io.ts'
 import { printRows, printStatus } from '../output.ts'
@@ -100,24 +102,40 @@ function describeCommand(io: Io): Command {
     .action(async (name: string, flags: ListingFlags & { readonly all?: true }) => {
       await withClient(flags, io, async (client) => {
         const partitions = await partitionRows(client, name)
-        const all = await topicSettings(client, name)
+        const all = await visibleSettings(client, name)
         const archivingError =
-          all.find((setting) => setting.name === ARCHIVING_ERROR)?.value ?? null
-        const settings = all
+          all?.find((setting) => setting.name === ARCHIVING_ERROR)?.value ?? null
+        const settings = (all ?? [])
           .filter((setting) => setting.name !== ARCHIVING_ERROR)
           .filter(({ source }) => flags.all === true || source !== 'default')
           .map((setting): Row => ({ ...setting }))
         if (flags.json === true) {
-          const description = { name, partitions, settings, archivingError }
+          const description = { name, partitions, settings: all && settings, archivingError }
           await io.out.write(`${JSON.stringify(description, null, 2)}\n`)
           return
         }
         await printRows(io, partitions, { json: false, empty: 'no partitions' })
         if (archivingError !== null) await io.out.write(`\nnot archived: ${archivingError}\n`)
         await io.out.write('\n')
-        await printRows(io, settings, { json: false, empty: 'all settings are at their defaults' })
+        const empty =
+          all === null
+            ? 'the settings need DescribeConfigs on the topic'
+            : 'all settings are at their defaults'
+        await printRows(io, settings, { json: false, empty })
       })
     })
+}
+
+/** Returns null if the client lacks DescribeConfigs, as most consumers do. */
+async function visibleSettings(client: Client, name: string): Promise<TopicSetting[] | null> {
+  try {
+    return await topicSettings(client, name)
+  } catch (error) {
+    const isDenied =
+      error instanceof KafkaError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED
+    if (isDenied) return null
+    throw error
+  }
 }
 
 async function partitionRows(client: Client, name: string): Promise<Row[]> {

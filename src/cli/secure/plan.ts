@@ -126,7 +126,7 @@ export function settingsFile(broker: PlannedBroker, plan: ClusterPlan): string {
     ...(peers.length > 1 && { 'cluster.peers': peers.join(',') }),
     ...(plan.store !== undefined && { 'store.url': plan.store }),
   }).map(([name, value]) => `${name}: ${JSON.stringify(value)}`)
-  return `# data.dir is relative to the working directory. All other paths are relative to this file.
+  return `# data.dir is relative to the working directory. Other paths are relative to this file.
 ${lines.join('\n')}
 
 # TLS for Kafka clients and for HTTP.

@@ -13,8 +13,9 @@ import {
 import type { Acl, AclFilter } from '../../../security/acl/acl.ts'
 import { codeOf, nameOf } from '../../../security/acl/names.ts'
 import type { Codes } from '../../../security/acl/names.ts'
+import { whyUnmatchable } from '../../../security/acl/validation.ts'
 import { collect } from '../common.ts'
-import { anyPrincipal, principal } from './principal.ts'
+import { anyPrincipal } from './principal.ts'
 
 /** The flags that describe or select ACLs. */
 export interface AclFlags {
@@ -109,14 +110,13 @@ export function aclsOf(flags: AclFlags): Acl[] {
     if (codes.patternType !== PatternType.LITERAL && codes.patternType !== PatternType.PREFIXED) {
       throw new UsageError('The --resource-pattern-type of a new ACL is literal or prefixed')
     }
-    const isWildcard = resourceName === WILDCARD && codes.patternType === PatternType.LITERAL
-    if (codes.resourceType === ResourceType.TOPIC && !isWildcard && /[*,]/.test(resourceName)) {
-      throw new UsageError(
-        `No topic can match '${resourceName}'; repeat --topic for several, ` +
-          'or give a prefix with --resource-pattern-type prefixed',
-      )
+    if (codes.resourceType === ResourceType.TOPIC && resourceName.includes(',')) {
+      throw new UsageError('--topic takes one name; repeat the flag for several')
     }
-    return { ...codes, principal: principal(name), resourceName, host: host ?? WILDCARD }
+    const acl = { ...codes, principal: name, resourceName, host: host ?? WILDCARD }
+    const problem = whyUnmatchable(acl)
+    if (problem !== null) throw new UsageError(problem)
+    return acl
   })
 }
 

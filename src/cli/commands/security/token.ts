@@ -4,7 +4,7 @@ import { Command } from 'commander'
 import { toBase64 } from '../../../base/base64.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { OperatingError } from '../../../base/errors.ts'
-import type { DescribedDelegationToken } from '../../../wire/messages/41-describe-delegation-token.ts'
+import type * as wire from '../../../wire/messages/41-describe-delegation-token.ts'
 import type { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
@@ -28,7 +28,8 @@ interface CreateFlags extends ListingFlags {
   readonly saveHmac?: string
 }
 
-type Principal = Pick<DescribedDelegationToken, 'principalType' | 'principalName'>
+type Token = wire.DescribedDelegationToken
+type Principal = Pick<Token, 'principalType' | 'principalName'>
 
 const BROKER_DEFAULT = -1
 const IMMEDIATELY = -1
@@ -131,20 +132,20 @@ function expireCommand(io: Io): Command {
 
 async function expire(
   client: Client,
-  { tokenId, hmac }: Pick<DescribedDelegationToken, 'tokenId' | 'hmac'>,
+  { tokenId, hmac }: Pick<Token, 'tokenId' | 'hmac'>,
 ): Promise<void> {
   const request = { hmac, expiryTimePeriodMs: IMMEDIATELY }
   const { errorCode } = await client.callAny(expireDelegationToken, request)
   check(errorCode, `Cannot expire token ${tokenId}`, REASONS[errorCode])
 }
 
-async function visibleTokens(client: Client): Promise<readonly DescribedDelegationToken[]> {
+async function visibleTokens(client: Client): Promise<readonly Token[]> {
   const { errorCode, tokens } = await client.callAny(describeDelegationToken, { owners: null })
   check(errorCode, 'Cannot list tokens', REASONS[errorCode])
   return tokens
 }
 
-async function findToken(client: Client, id: string): Promise<DescribedDelegationToken> {
+async function findToken(client: Client, id: string): Promise<Token> {
   const token = (await visibleTokens(client)).find(({ tokenId }) => tokenId === id)
   if (token !== undefined) return token
   throw new OperatingError('absent', "You have no token with this id; see 'stratalog token list'")
