@@ -4,27 +4,11 @@
 set -euo pipefail
 LANE_BROKERS=${LANE_BROKERS:-3}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/clients.sh"
 
-for tool in java javac mvn; do
-  if ! command -v "$tool" >/dev/null; then
-    echo "$tool is missing"
-    echo '0 passed, 0 failed, 1 skipped'
-    exit 77
-  fi
-done
-stamp=$CACHE/lib/done-$(cksum <"$lane_dir/pom.xml" | cut -d' ' -f1)
-if [ ! -f "$stamp" ]; then
-  rm -rf "$CACHE/lib"
-  if ! timeout 600 mvn -q -B -f "$lane_dir/pom.xml" dependency:copy-dependencies \
-    -DoutputDirectory="$CACHE/lib" -DincludeScope=runtime >"$WORK/mvn.out" 2>&1; then
-    tail -n 3 "$WORK/mvn.out"
-    echo '0 passed, 0 failed, 1 skipped'
-    exit 77
-  fi
-  touch "$stamp"
-fi
-java=(java -Dfile.encoding=UTF-8 -Xmx256m -XX:TieredStopAtLevel=1 -cp "$WORK/classes:$CACHE/lib/*")
-javac -encoding UTF-8 -nowarn -d "$WORK/classes" -cp "$CACHE/lib/*" "$lane_dir"/*.java
+install_kafka_jars || { skip java 'cannot install the clients'; lane_end; }
+java=(java -Dfile.encoding=UTF-8 -Xmx256m -XX:TieredStopAtLevel=1 -cp "$WORK/classes:$KAFKA_JARS/*")
+javac -encoding UTF-8 -nowarn -d "$WORK/classes" -cp "$KAFKA_JARS/*" "$lane_dir"/*.java
 
 node="$root/node_modules/node/bin/node"
 "$node" --disable-warning=ExperimentalWarning "$lane_dir/codec-table.ts" >"$WORK/codecs"
