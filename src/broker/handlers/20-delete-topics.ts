@@ -58,7 +58,7 @@ const referenceError = (topic: TopicReference): Result | null => {
   return fault('Neither topic name nor id were specified.')
 }
 
-/** Returns an error unless the client may delete the topic. Only Describe reveals more about it. */
+/** Returns an error unless the client may delete the topic. Only Describe reveals its name. */
 function accessError(image: ClusterImage, access: Access, topic: TopicReference): Result | null {
   const deletesAll = access.allows(Operation.DELETE, ResourceType.CLUSTER)
   const name = topic.name ?? image.topicById(topic.topicId ?? '')?.name

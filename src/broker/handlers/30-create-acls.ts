@@ -1,5 +1,6 @@
-// CreateAcls adds ACLs and responds once this broker enforces them. As in Kafka, a resource need not
-// exist. The broker logs a warning for an ACL that matches nothing, because that is often a typo.
+// CreateAcls adds ACLs and responds once this broker enforces them. As in Kafka, a resource need
+// not exist. The broker logs a warning for an ACL that matches nothing, because that is often a
+// typo.
 // v2 flexible · v3 user resources (KIP-373).
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { Acl } from '../../security/acl/acl.ts'

@@ -37,7 +37,7 @@ const tooLarge = (): KafkaError =>
 function checkLimits(keys: readonly string[], rulesAfter: number): void {
   if (keys.reduce((sum, key) => sum + key.length, 0) > CHANGE_TEXT_MAX) throw tooLarge()
   if (rulesAfter <= RULES_MAX) return
-  const text = `A cluster holds at most ${RULES_MAX} ACLs and as many role members; remove some first.`
+  const text = `A cluster holds at most ${RULES_MAX} ACLs and as many members; remove some.`
   throw new KafkaError(ErrorCode.POLICY_VIOLATION, text)
 }
 

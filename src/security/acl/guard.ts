@@ -1,8 +1,9 @@
 // Enforces the authorizer's decisions for requests: it caches, audits, counts and logs them.
 //
-// Every refusal is audited. An allowed Read or Write is audited when it enters the identity's cache,
-// which is once per connection, resource and version of the rules. An allowed Describe of a topic or
-// group is not audited, because every client polls with it. All other operations always are.
+// Every refusal is audited. An allowed Read or Write is audited when it enters the identity's
+// cache, which is once per connection, resource and version of the rules. An allowed Describe of a
+// topic or group is not audited, because every client polls with it. All other operations always
+// are.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { Audit } from '../audit/audit-event.ts'
@@ -70,7 +71,7 @@ export class Guard {
     return new Access(this, identity, action)
   }
 
-  /** Decides and records an operation. A repeated Read or Write that is allowed allocates nothing. */
+  /** Decides and records an operation. A cached Read or Write allocates nothing. */
   check(
     identity: Identity,
     action: string,

@@ -1,5 +1,6 @@
-// Normalizes IP addresses. Kafka compares an ACL's host with Java's spelling of the client's address.
-// Runtimes spell IPv6 addresses differently, so a plain comparison would let clients evade a deny.
+// Normalizes IP addresses. Kafka compares an ACL's host with Java's spelling of the client's
+// address. Runtimes spell IPv6 addresses differently, so a plain comparison would let clients evade
+// a deny.
 
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/
 const IPV6 = /^\[?([\da-f.]*:[\da-f:.]*)(?:%[^\]]+)?\]?$/i

@@ -1,5 +1,6 @@
 // Validates ACLs, filters and role changes. Kafka accepts many ACLs that can never match. Such an
-// allow is harmless, so it only gets a warning. Such a deny would leave a resource open, so it fails.
+// allow is harmless, so it only gets a warning. Such a deny would leave a resource open, so it
+// fails.
 import type { Acl, AclFilter, RoleChange } from './acl.ts'
 import {
   CLUSTER_NAME,

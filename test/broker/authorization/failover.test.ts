@@ -1,16 +1,18 @@
-// Changes random ACLs and roles while controllers fail. After each failover, every broker's responses
-// must agree with the brute-force reference. ACL_FAILOVERS sets the number of rounds.
+// Changes random ACLs and roles while controllers fail. After each failover, every broker's
+// responses must agree with the brute-force reference. ACL_FAILOVERS sets the number of rounds.
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
+import { deleteTopics } from '../../../src/broker/handlers/20-delete-topics.ts'
 import type { Acl } from '../../../src/security/acl/acl.ts'
 import type { Membership } from '../../../src/security/acl/authorizer.ts'
 import { aclFault } from '../../../src/security/acl/validation.ts'
 import type { Model } from '../../security/acl/reference.ts'
 import { allows, randomAcl, randomMember } from '../../security/acl/reference.ts'
-import { ENFORCING } from '../../security/acl/support.ts'
+import { ENFORCING, testGuard, user } from '../../security/acl/support.ts'
 import type { SimClient } from '../../simulator/client.ts'
 import { succeeded } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
+import { ask, world } from '../handlers/support.ts'
 import { Api, CLIENT_HOST, grant, revoke } from './secured.ts'
 
 const ROUNDS = Number(process.env['ACL_FAILOVERS'] ?? 6)
@@ -96,3 +98,15 @@ test(
       expect(outcomes.size).toBeGreaterThan(ROUNDS / 4)
     }),
 )
+
+test('A broker with stale metadata does not forward the deletion of an unknown id', async () => {
+  const { controller, image, create } = world()
+  const stale = image()
+  const { topicId } = await create('secret')
+  const handle = deleteTopics({ controller, image: () => stale, allowsDeletion: () => true })
+  const access = testGuard().guard.access(user('alice'), 'DeleteTopics')
+  const handler: typeof handle = (request, context) => handle(request, { ...context, access })
+  const { responses } = await ask({ ...Api.deleteTopics, handler }, 6, { topics: [{ topicId }] })
+  expect(responses).toMatchObject([{ errorCode: 100, name: null }])
+  expect(image().topicNames()).toEqual(['secret'])
+})

@@ -1,7 +1,8 @@
 // Sends every version of every API as each principal and compares the outcome with table.ts. The
 // broker's ApiVersions response drives the test, so a new API or version fails until it has a row.
 //
-// By default a row skips the principals for rights that it does not mention. ACL_MATRIX=full runs all.
+// By default a row skips the principals for rights that it does not mention. ACL_MATRIX=full runs
+// all.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ownMessages } from '../../../src/wire/cluster-admin.ts'

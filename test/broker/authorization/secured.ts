@@ -2,9 +2,6 @@
 import { pbkdf2Sync } from 'node:crypto'
 import type { Acl } from '../../../src/security/acl/acl.ts'
 import * as own from '../../../src/wire/cluster-admin.ts'
-import * as m17 from '../../../src/wire/messages/17-sasl-handshake.ts'
-import * as m36 from '../../../src/wire/messages/36-sasl-authenticate.ts'
-import * as m51 from '../../../src/wire/messages/51-alter-user-scram-credentials.ts'
 import * as roles from '../../../src/wire/roles.ts'
 import type { SimClient } from '../../simulator/client.ts'
 import { succeeded } from '../../simulator/client.ts'
@@ -14,15 +11,6 @@ import { Api as KafkaApi } from '../requests.ts'
 /** Kafka's APIs and Stratalog's own. */
 export const Api = {
   ...KafkaApi,
-  saslHandshake: { request: m17.saslHandshakeRequest, response: m17.saslHandshakeResponse },
-  saslAuthenticate: {
-    request: m36.saslAuthenticateRequest,
-    response: m36.saslAuthenticateResponse,
-  },
-  alterUserScramCredentials: {
-    request: m51.alterUserScramCredentialsRequest,
-    response: m51.alterUserScramCredentialsResponse,
-  },
   describeReplicas: {
     request: own.describeReplicasRequest,
     response: own.describeReplicasResponse,

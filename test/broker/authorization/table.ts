@@ -1,7 +1,9 @@
-// The rights that each request needs in Kafka, as data. The table imports nothing from the handlers.
+// The rights that each request needs in Kafka, as data. The table imports nothing from the
+// handlers.
 //
 // `needs` lists clauses in the order in which they are checked. A clause has alternative rights and
-// the error code for a client that has none of them. `hidden` means that a listing omits the resource.
+// the error code for a client that has none of them. `hidden` means that a listing omits the
+// resource.
 import type { Input } from '../../../src/wire/schema.ts'
 import { acl } from '../../security/acl/support.ts'
 import type { SimClient } from '../../simulator/client.ts'

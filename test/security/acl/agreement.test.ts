@@ -1,5 +1,6 @@
-// Compares the indexed engine with the brute-force reference on random rule sets. Each set is checked
-// as created, after removals and after a metadata snapshot. ACL_RULE_SETS sets the number of sets.
+// Compares the indexed engine with the brute-force reference on random rule sets. Each set is
+// checked as created, after removals and after a metadata snapshot. ACL_RULE_SETS sets the number
+// of sets.
 import { expect, test } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { imageWith } from '../../../src/cluster/decision.ts'

@@ -10,7 +10,7 @@ export interface AccessRule<Request, Response> {
   readonly refuse: (request: Request, access: Access) => Response | null
 }
 
-/** An API with its rule. The list of served APIs accepts nothing less. */
+/** An API with its access rule. Every entry of apis.ts must have this type. */
 export interface DeclaredApi extends ApiRange {
   readonly access: AccessRule<never, unknown>
 }
