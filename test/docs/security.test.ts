@@ -22,13 +22,16 @@ test('every block is an example, its output, or client settings that `secure` pr
 
 test('the page leads from an empty directory to a secure cluster', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'stratalog-security-'))
-  const run = new PageRun(folder, await freeBasePort())
+  const port = await freeBasePort()
+  const run = new PageRun(folder, port)
   onTestFinished(async () => {
     await run.close()
     rmSync(folder, { recursive: true })
   })
   await run.runShellExamples()
   await Promise.all(LOGINS.map((login) => run.runKafkaJs(login)))
+  const url = `https://127.0.0.1:${port + 300}/v1/topics/orders`
+  expect(await run.exec('curl', '--cacert', 'secure/ca.crt', url)).toContain('"status":401')
 
   expect(run.log).toMatch(/stratalog acl grant User:alice .*--topic payroll/)
   expect(run.log).not.toMatch(/"level":"(error|fatal)"/)

@@ -166,6 +166,16 @@ test('a throttled client says so and holds its requests back', async () => {
   expect(await rows('quota list')).toEqual([])
 })
 
+test('the last super user keeps the password that its profile uses', async () => {
+  await stage.ok('secure client admin --dir ~/secure')
+  const { out, err } = await stage.run(
+    'user delete admin --profile ~/secure/clients/admin/profile.yaml',
+  )
+  expect(out).toBe('deleted the SCRAM-SHA-512 password of admin\n')
+  expect(err).toContain('POLICY_VIOLATION')
+  await stage.ok('user list')
+})
+
 test('a token logs in until it is expired', async () => {
   const created = await stage.ok('token create --max-lifetime 1h --save-hmac ~/hmac --json')
   const { id } = JSON.parse(created) as { id: string }

@@ -96,6 +96,8 @@ async function mechanismsOf(client: Client, name: string): Promise<number[]> {
   return response.results.flatMap((user) => user.credentialInfos.map((info) => info.mechanism))
 }
 
+const mechanismName = (code: number): string => scramMechanism(code)?.name ?? 'unknown'
+
 const noSuchUser = (name: string): OperatingError =>
   new OperatingError('absent', `There is no user ${name}; see 'stratalog user list'`)
 
@@ -109,9 +111,7 @@ function listCommand(io: Io): Command {
       check(response.errorCode, 'Cannot list users', response.errorMessage)
       const rows = response.results.map(({ user, credentialInfos }) => ({
         user,
-        mechanisms: credentialInfos
-          .map((info) => scramMechanism(info.mechanism)?.name ?? 'unknown')
-          .sort(),
+        mechanisms: credentialInfos.map((info) => mechanismName(info.mechanism)).sort(),
       }))
       rows.sort((a, b) => a.user.localeCompare(b.user))
       await printRows(io, rows, { json: flags.json === true, empty: 'there are no users' })
@@ -134,10 +134,11 @@ function deleteCommand(io: Io): Command {
         // The broker keeps the last credential of the last super user. Make that the default one.
         for (const mechanism of mechanisms.sort((a, b) => b - a)) {
           const deletions = [{ name, mechanism }]
+          const credential = `the ${mechanismName(mechanism)} password of ${name}`
           const { results } = await client.callAny(alterUserScramCredentials, { deletions })
           for (const one of results) check(one.errorCode, `Cannot delete ${name}`, one.errorMessage)
+          await printStatus(io, false, `deleted ${credential}`)
         }
       })
-      await printStatus(io, false, `deleted user ${name}`)
     })
 }
