@@ -35,7 +35,8 @@ async function perform(uri: string, call: Omit<KmsCall, 'signal'>): Promise<KmsC
         error instanceof ResponseError ? error : new ResponseError({ status: 0, code: '' })
       const text = `Cannot ${call.operation} a master key with ${uri}: ${message}`
       if (status !== 0 && status !== 429 && status < 500 && code !== 'ThrottlingException') {
-        const advice = `check the credentials, the key and the permission ${key.permission[call.operation]}`
+        const permission = key.permission[call.operation]
+        const advice = `check the credentials, the key and the permission ${permission}`
         throw new OperatingError('refused', `${text}; ${advice}`)
       }
       if (attempt === ATTEMPTS_MAX) {

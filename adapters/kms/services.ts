@@ -45,8 +45,8 @@ export interface KmsKey {
 const AWS = /^aws-kms:\/\/(arn:[a-z-]+:kms:([a-z0-9-]+):\d+:(?:key|alias)\/[\w/-]+)$/
 const GOOGLE =
   /^gcp-kms:\/\/(projects\/[\w.:-]+\/locations\/[\w-]+\/keyRings\/[\w-]+\/cryptoKeys\/[\w-]+)$/
-const AZURE =
-  /^azure-kv:\/\/([\w-]+)\.((?:vault|managedhsm)\.(?:azure\.net|azure\.cn|usgovcloudapi\.net))(\/keys\/[\w-]+)(\/\w+)?$/
+const AZURE = /^azure-kv:\/\/([\w-]+)\.([a-z.]+)(\/keys\/[\w-]+)(\/\w+)?$/
+const AZURE_DOMAIN = /^(vault|managedhsm)\.(azure\.net|azure\.cn|usgovcloudapi\.net)$/
 /** Master keys cross this connection, so only loopback may use plain HTTP. */
 const ENDPOINT = /^(https:\/\/[\w.-]+|http:\/\/(127\.0\.0\.1|localhost|\[::1\]))(:\d+)?$/
 
@@ -119,7 +119,7 @@ function googleKey(name: string, endpoint = 'https://cloudkms.googleapis.com'): 
 
 function azureKey(name: string, endpoint: string | undefined, query: string): KmsKey | null {
   const [, vault, domain = '', path = '', version = ''] = AZURE.exec(name) ?? []
-  if (vault === undefined) return null
+  if (vault === undefined || !AZURE_DOMAIN.test(domain)) return null
   const url = `${endpoint ?? `https://${vault}.${domain}`}${path}${version}`
   return {
     result: { encrypt: 'value', decrypt: 'value' },

@@ -1,5 +1,5 @@
 // The text form of the master keys, in a file or a variable. Line breaks or commas separate the
-// entries, and `#` starts a comment. The first entry is the active key. Errors never quote the text.
+// entries, and `#` starts a comment. The first entry is the active key. Errors never quote a key.
 //
 //   KEY               32 bytes in base64 or hex
 //   URI CIPHERTEXT    a key that the KMS at URI has encrypted, in base64

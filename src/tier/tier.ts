@@ -309,7 +309,10 @@ export class Tier {
     const isFenced = error instanceof OperatingError && error.kind === 'fenced'
     const ownsBucket = !isFenced || (await task.tierStore.confirm().catch(() => true))
     if (!ownsBucket) return
-    if (!isFenced || !this.#context.hasPeers()) return this.#recordFailure(task, error)
+    if (!isFenced || !this.#context.hasPeers()) {
+      this.#recordFailure(task, error)
+      return
+    }
     // During a failover, the bucket often fences a leader before the metadata reaches it.
     this.#backoff.postpone(task, error)
     const fields = { ...logFields(task), reason: error.message }

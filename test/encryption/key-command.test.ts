@@ -35,7 +35,8 @@ test('generate, rotate and activate never lose a key', async () => {
 
 test('parseKeyList() reads hex, base64, comments and both separators', () => {
   const bytes = Buffer.alloc(32, 250)
-  const text = `# a, b\r\n${bytes.toString('hex')} # id\r\n\r\n${bytes.toString('base64')}, ${bytes.toString('hex')}`
+  const hex = bytes.toString('hex')
+  const text = `# a, b\r\n${hex} # id\r\n\r\n${bytes.toString('base64')}, ${hex}`
   expect(parseKeyList({ text, source: 'test' }).map((entry) => bytes.equals(entry.bytes))).toEqual([
     true,
     true,

@@ -4,8 +4,8 @@
 // The object is written create-only, so two clusters cannot share a prefix. Creating it a second
 // time tests whether the store honours conditional writes before any data depends on them.
 //
-// It also names the master key of an encrypted bucket. A process without that key stops here, before
-// it can write plaintext or delete objects.
+// It also names the master key of an encrypted bucket. A process without that key stops here,
+// before it can write plaintext or delete objects.
 //
 //   absent ──create──▶ claimed       another cluster or incarnation ──▶ refused
 import { crc32c } from '../../base/crc32c.ts'

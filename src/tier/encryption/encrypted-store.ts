@@ -40,7 +40,7 @@ export function isEncryptedWhole(key: string): boolean {
   return kind === 'head' || kind === 'page' || PREFIXES.some((prefix) => key.startsWith(prefix))
 }
 
-/** Wraps `store`. With `encrypts: false` the keyring serves only objects that are already encrypted. */
+/** Wraps `store`. With `encrypts: false` the keyring serves only existing ciphertext. */
 export function encryptedStore(
   store: ObjectStore,
   keyring: Keyring | null,

@@ -171,7 +171,7 @@ test('A gateway without the key writes nothing to the intake', async () => {
   expect((await keysWithoutPlaintext(s3.url)).join()).not.toContain('intake/')
 })
 
-test('A Worker reads the archive, and writes only ciphertext to its cache and the intake', async () => {
+test('A Worker reads, and writes only ciphertext to its cache and the intake', async () => {
   const cachePersist = join(folder, 'cache')
   const { miniflare, stop } = openMiniflare({
     ...{ modules: true, script: (await bundle(WORKER.main)).code, cachePersist, cf: false },
@@ -238,7 +238,7 @@ test('The commands need the key, and repair an encrypted archive with it', async
   await keysWithoutPlaintext(url)
 }, 60_000)
 
-test('A restore needs the old keys that `key status` lists, and fences nobody without them', async () => {
+test('A restore needs the keys that `key status` lists before it fences', async () => {
   const { url, file } = await copy('restored')
   const rotated = join(folder, 'rotated.keys')
   fs.copyFileSync(keyFile, rotated)
