@@ -90,6 +90,7 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
       },
     },
     closed: () => undefined,
+    saslEnded: () => undefined,
     rejected: () => undefined,
     failed: () => void seen.failed++,
   }

@@ -57,7 +57,7 @@ export interface ListenerPolicy {
 }
 
 /** Why a connection was closed before its first authenticated request. */
-export type Rejection = 'unexpected-tls' | 'sasl-timeout' | 'sasl-oversized'
+export type Rejection = 'unexpected-tls' | 'sasl-timeout' | 'sasl-oversized' | 'sasl-crowded'
 
 /** The position of a Produce frame in a buffer. */
 export interface ProduceFrame {
@@ -121,6 +121,8 @@ export interface ConnectionHost {
   }
   /** Called when a connection has closed. */
   closed(connection: RequestSource & { readonly peer: string }): void
+  /** Called when a connection no longer awaits its first SASL authentication. */
+  saslEnded(connection: RequestSource): void
   /** Called before a connection closes because of the listener's security protocol. */
   rejected(identity: Identity, why: Rejection): void
   /** Called when a connection fails. `expected` means that the client caused the error. */

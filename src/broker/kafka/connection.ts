@@ -366,6 +366,7 @@ export class KafkaConnection implements ConnectionHandler {
     this.#identity = sasl.identity
     if (!this.awaitsSasl) return
     this.#authenticateByMs = null
+    this.#host.saslEnded(this)
     this.#input.moveTo(this.#host.frames, this.#host.limits.requestBytesMax)
   }
 

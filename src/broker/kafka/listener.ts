@@ -1,9 +1,10 @@
 // The Kafka listener. It accepts connections up to its limits and closes those that are idle or
 // stall while holding contended memory. If file descriptors run out before `max.connections` is
 // reached, a new connection evicts the longest-idle one. That client reconnects on demand.
-// At either limit, the oldest connection that has not completed SASL is evicted first.
+// At either limit, connections that have not completed SASL are evicted first.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
+import { FairSet } from '../../base/fair-set.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Address, Connection, ConnectionHandler, Listener } from '../../ports/network.ts'
@@ -17,6 +18,8 @@ const SWEEP_MS = 1000
 /** Time allowed for sending the last responses at shutdown. */
 const DRAIN_MS = 2000
 
+/** The limit on TLS connections that have not completed SASL. Each holds about 60 KiB. */
+const AWAITING_OVER_TLS_MAX = 768
 /** Minimum idle time before a connection can be evicted. */
 const EVICTION_IDLE_MS = 2000
 
@@ -59,8 +62,9 @@ export class KafkaListener implements ConnectionHost {
   /** Connections that are paused until `serve`, by id. Null afterwards. */
   #early: Map<number, Connection> | null = new Map()
   #policies: ReadonlyMap<string, ListenerPolicy> = new Map()
-  /** Connections of SASL listeners, oldest first. Authenticated ones are removed lazily. */
-  readonly #awaitingSasl = new Map<number, KafkaConnection>()
+  /** The connections that have not completed SASL, and those among them that use TLS. */
+  readonly #awaitingSasl = new FairSet<KafkaConnection>()
+  readonly #awaitingOverTls = new FairSet<KafkaConnection>()
   #nextId = 1
   #cancelSweep: Cancel = () => undefined
   #closing = false
@@ -175,7 +179,12 @@ export class KafkaListener implements ConnectionHost {
       connection.pause()
     }
     this.#connections.set(accepted.id, accepted)
-    if (accepted.awaitsSasl) this.#awaitingSasl.set(accepted.id, accepted)
+    if (accepted.awaitsSasl) this.#awaitingSasl.add(accepted, ip)
+    if (policy.protocol === 'SASL_SSL') {
+      const { size, victim } = this.#awaitingOverTls
+      if (size >= AWAITING_OVER_TLS_MAX && victim !== undefined) this.#evict(victim)
+      this.#awaitingOverTls.add(accepted, ip)
+    }
     return accepted
   }
 
@@ -184,20 +193,23 @@ export class KafkaListener implements ConnectionHost {
     const { connectionsMax, descriptorsMax } = this.#acceptLimits
     const open = this.#connections.size - this.#evicted.size
     if (open < Math.min(connectionsMax, descriptorsMax)) return true
-    const victim =
-      this.#oldestAwaitingSasl() ?? (open < connectionsMax ? this.#longestIdle() : null)
-    if (victim === null) return false
-    this.#evicted.add(victim.id)
-    victim.destroy()
-    return true
+    const victim = this.#awaitingSasl.victim ?? (open < connectionsMax ? this.#longestIdle() : null)
+    if (victim !== null) this.#evict(victim)
+    return victim !== null
   }
 
-  #oldestAwaitingSasl(): KafkaConnection | null {
-    for (const connection of this.#awaitingSasl.values()) {
-      this.#awaitingSasl.delete(connection.id)
-      if (connection.awaitsSasl) return connection
-    }
-    return null
+  #evict(connection: KafkaConnection): void {
+    if (connection.awaitsSasl) this.rejected(connection.identity, 'sasl-crowded')
+    this.saslEnded(connection)
+    this.#evicted.add(connection.id)
+    connection.destroy()
+  }
+
+  saslEnded({ id }: RequestSource): void {
+    const connection = this.#connections.get(id)
+    if (connection === undefined) return
+    this.#awaitingSasl.delete(connection)
+    this.#awaitingOverTls.delete(connection)
   }
 
   #longestIdle(): KafkaConnection | null {
@@ -211,10 +223,10 @@ export class KafkaListener implements ConnectionHost {
   }
 
   closed(connection: RequestSource & { readonly peer: string }): void {
+    this.saslEnded(connection)
     this.#connections.delete(connection.id)
     this.#early?.delete(connection.id)
     this.#evicted.delete(connection.id)
-    this.#awaitingSasl.delete(connection.id)
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const left = (this.#perIp.get(ip) ?? 1) - 1
     if (left > 0) this.#perIp.set(ip, left)

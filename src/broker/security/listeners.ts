@@ -38,6 +38,8 @@ function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
       return `The client began a TLS handshake: ${remedy}, or use a port with TLS`
     case 'sasl-timeout':
       return `The client did not authenticate in time: ${remedy}, or check its network`
+    case 'sasl-crowded':
+      return 'Too many connections are unauthenticated: limit the connection rate of this address'
     case 'sasl-oversized':
       return `The client exceeded sasl.server.max.receive.size before authenticating: ${remedy}`
   }

@@ -1,5 +1,6 @@
-// Checks that apply once a listener is secured. A misspelled `ssl.*` or `listener.name.*` setting is
-// only a warning on a plaintext broker. Here it is an error, because it could leave a listener open.
+// Checks that apply once a listener is secured. A misspelled `ssl.*` or `listener.name.*` setting
+// is only a warning on a plaintext broker. Here it is an error, because it could leave a listener
+// open.
 import { isLoopback } from '../../peer/internal-listener.ts'
 import { BROKER_SETTINGS, brokerSetting, overriddenSetting } from '../broker-settings.ts'
 import type { BrokerSettings } from '../broker-values.ts'

@@ -1,5 +1,5 @@
-// The TLS settings of the Kafka listeners and the HTTP listener, with Kafka's names. Earlier versions
-// ignored all of `ssl.*`, so values are validated only for listeners that use TLS.
+// The TLS settings of the Kafka listeners and the HTTP listener, with Kafka's names. Earlier
+// versions ignored all of `ssl.*`, so values are validated only for listeners that use TLS.
 import { UsageError, asError } from '../../base/errors.ts'
 import type { ServerTls, TlsPlan, TlsSource, TlsStore, TlsVersion } from '../../ports/tls.ts'
 import { principalMapper } from '../../security/tls/principal-rules.ts'

@@ -168,8 +168,8 @@ const adopt = (accepted: net.Socket): PreparedSocket => {
 }
 
 /**
- * Enables `onread` on a TLS socket, which saves an allocation for each record. Node offers the option
- * only to TLS clients, so this sets the fields that the option would set.
+ * Enables `onread` on a TLS socket, which saves an allocation for each record. Node offers the
+ * option only to TLS clients, so this sets the fields that the option would set.
  */
 const adoptTls = (socket: net.Socket): PreparedSocket => {
   const { _handle: handle } = socket as { _handle?: { useUserBuffer?(memory: Uint8Array): void } }

@@ -1,10 +1,12 @@
-// Performs the server's TLS handshakes, for Kafka, HTTP and internal listeners alike. A socket reaches
-// its protocol only after the handshake has succeeded and the client's certificate is verified.
+// Performs the server's TLS handshakes, for Kafka, HTTP and internal listeners alike. A socket
+// reaches its protocol only after the handshake has succeeded and the client's certificate is
+// verified.
 //
 // Pending handshakes have a deadline and a limit. At the limit, the address with the most pending
 // handshakes loses its oldest, so one address cannot lock out the others.
 import * as net from 'node:net'
 import * as tls from 'node:tls'
+import { FairSet } from '../../base/fair-set.ts'
 import type { Address, Listener } from '../../ports/network.ts'
 import type { RejectionReporter } from '../../ports/tls.ts'
 import { bindServer } from '../sockets/node-socket.ts'
@@ -59,7 +61,7 @@ class Acceptor {
   /** By addresses, because a TLS socket has no public reference to its TCP socket. */
   readonly #pending = new Map<string, Pending>()
   readonly #bySocket = new WeakMap<net.Socket, Pending>()
-  readonly #byHost = new Map<string, Set<Pending>>()
+  readonly #byHost = new FairSet<Pending>()
   readonly #servers = new WeakMap<TlsEndpoint['current'], tls.Server>()
 
   constructor(endpoint: TlsEndpoint, service: TlsService) {
@@ -83,9 +85,10 @@ class Acceptor {
     const pending: Pending = { socket, name, host, timer }
     this.#pending.set(name, pending)
     this.#bySocket.set(socket, pending)
-    this.#byHost.set(host, (this.#byHost.get(host) ?? new Set<Pending>()).add(pending))
+    this.#byHost.add(pending, host)
     socket.once('close', () => this.#forget(pending))
-    // Node sizes a connection's TLS buffer by its first input. Peeking would shrink all later reads.
+    // Node sizes a connection's TLS buffer by its first input. Peeking would shrink all later
+    // reads.
     if (IS_NODE && this.#service.plaintextResponse === undefined) {
       this.#server().emit('connection', socket)
     } else socket.once('data', (bytes: Uint8Array) => this.#peek(pending, bytes))
@@ -156,9 +159,7 @@ class Acceptor {
   }
 
   #evict(): void {
-    let most = new Set<Pending>()
-    for (const group of this.#byHost.values()) if (group.size > most.size) most = group
-    const [oldest] = most
+    const oldest = this.#byHost.victim
     const reason = 'Too many TLS handshakes are pending: limit the connection rate of this address'
     if (oldest !== undefined) this.#reject(oldest, reason)
   }
@@ -175,9 +176,7 @@ class Acceptor {
   }
 
   #forget(pending: Pending): void {
-    const group = this.#byHost.get(pending.host)
-    if (group?.delete(pending) !== true) return
-    if (group.size === 0) this.#byHost.delete(pending.host)
+    if (!this.#byHost.delete(pending)) return
     this.#pending.delete(pending.name)
     clearTimeout(pending.timer)
   }

@@ -1,5 +1,6 @@
-// Holds the certificates of a process's listeners, reloads them when their files change, and reports
-// their expiry. New connections use the new files. Unusable files leave the old ones in use.
+// Holds the certificates of a process's listeners, reloads them when their files change, and
+// reports their expiry. New connections use the new files. Unusable files leave the old ones in
+// use.
 //
 // The files are polled, because change notifications miss the symbolic links that Kubernetes swaps.
 // A change is loaded once it has lasted for one interval, which lets a writer finish both files.

@@ -1,6 +1,6 @@
-// Builds the options of node:tls from a listener's settings. Only cipher suites with forward secrecy
-// and authenticated encryption are available. Renegotiation and session tickets are off, so every
-// connection has exactly one full handshake against the current truststore.
+// Builds the options of node:tls from a listener's settings. Only cipher suites with forward
+// secrecy and authenticated encryption are available. Renegotiation and session tickets are off, so
+// every connection has exactly one full handshake against the current truststore.
 import { constants } from 'node:crypto'
 import * as tls from 'node:tls'
 import { UsageError, asError } from '../../base/errors.ts'

@@ -1,5 +1,6 @@
-// Extracts the certificates and keys of a PKCS #12 file. The runtimes' own `pfx` option does not fit:
-// it cannot read a truststore, and on Node and Bun it trusts the keystore's CAs for clients too.
+// Extracts the certificates and keys of a PKCS #12 file. The runtimes' own `pfx` option does not
+// fit: it cannot read a truststore, and on Node and Bun it trusts the keystore's CAs for clients
+// too.
 import * as pki from 'pkijs'
 
 /** One PEM block. */

@@ -1,5 +1,5 @@
-// Formats a certificate's subject as Java's X500Principal.getName() does (RFC 2253). Kafka uses that
-// text as the principal, so existing ACLs and mapping rules depend on its details. The text of
+// Formats a certificate's subject as Java's X500Principal.getName() does (RFC 2253). Kafka uses
+// that text as the principal, so existing ACLs and mapping rules depend on its details. The text of
 // OpenSSL differs in keywords and escapes. The TLS library has already verified the certificate.
 import { hex } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'

@@ -1,5 +1,6 @@
-// Serves TLS and HTTPS for runtimes.test.ts until its input ends. The arguments are settings. It prints
-// its ports, then its log events. A `?` is answered with the client's subject, and other bytes echo.
+// Serves TLS and HTTPS for runtimes.test.ts until its input ends. The arguments are settings. It
+// prints its ports, then its log events. A `?` is answered with the client's subject, and other
+// bytes echo.
 import { loadSettings } from '../../../src/config/load.ts'
 import { tlsPlan } from '../../../src/config/security/tls.ts'
 import { Settings } from '../../../src/config/settings.ts'

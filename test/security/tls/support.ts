@@ -54,7 +54,7 @@ export class Folder {
   }
 }
 
-/** Sends `request` and returns the bytes received until `length` is reached or the socket closes. */
+/** Sends `request` and collects bytes until it has `length` of them or the socket closes. */
 export function exchange(
   socket: Socket,
   request: string | Uint8Array,
