@@ -1,29 +1,25 @@
 // Owns all partition logs of a broker, their shared write cache and journal, and the group commit.
 //
-// At the end of each turn, the appends of all partitions go to the journal in one write. If a topic
-// requires a sync, the sync runs concurrently with later turns. After the acknowledgement,
-// checkpoints make segments durable so that journal files can be recycled. When the cache or the
-// journal fills up, the store applies backpressure to producers.
-//
-// If the disk is full, the turn stays open and its appends unacknowledged until space is available.
+// After the acknowledgement, checkpoints make segments durable so that journal files can be
+// recycled. When the cache or the journal fills up, the store applies backpressure to producers.
 //
 //   running ──▶ failed (permanent, no further acknowledgements)        running ──▶ closed
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, asError, isClosed } from '../../base/errors.ts'
-import { offset, type Offset } from '../../base/units.ts'
+import { offset } from '../../base/units.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
-import type { Counter, Histogram, Telemetry } from '../../ports/telemetry.ts'
-import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
+import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import { Arena, CHUNK_SIZES } from '../cache/arena.ts'
 import { BatchCursor } from '../cache/batch-cursor.ts'
 import { DiskReader } from '../cache/disk-reader.ts'
 import { Checkpointer } from '../journal/checkpointer.ts'
 import { Directories } from './directories.ts'
+import { GroupCommit } from './group-commit.ts'
 import { Journal, type JournalOptions } from '../journal/journal.ts'
 import { type StopFrame, StopFile } from '../journal/stop-file.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from './log-host.ts'
@@ -108,18 +104,8 @@ export class LogStore implements LogHost {
   readonly #logs = new Map<string, PartitionLog>()
   readonly #opening = new Map<string, Promise<PartitionLog>>()
   readonly #removing = new Map<string, Promise<void>>()
-  #dirty: DirtyLog[] = []
-  #spareDirty: DirtyLog[] = []
-  #scheduled = false
+  readonly #commits: GroupCommit
   readonly #lazyFlush: LazyFlush
-  #syncQueue: {
-    readonly log: DirtyLog
-    readonly end: Offset
-    readonly epoch: number
-    readonly position: number
-  }[] = []
-  #syncHead = 0
-  #syncStartedMs = 0
   readonly #pressure: Backpressure
   #failure: Error | null = null
   #closed = false
@@ -128,8 +114,6 @@ export class LogStore implements LogHost {
   readonly #journalRetry: RetryableWriter = { retryWrites: () => this.#retryWrites() }
   #onFailure: (error: Error) => void
   readonly #background = new Set<Promise<void>>()
-  readonly #turns: Counter
-  readonly #syncSeconds: Histogram
 
   private constructor(
     deps: LogStoreDeps,
@@ -177,15 +161,14 @@ export class LogStore implements LogHost {
       background: (name, work) => this.background(name, work),
     })
     this.#lazyFlush = new LazyFlush(deps.clock, (name, work) => this.background(name, work))
-    this.#turns = deps.telemetry.counter(
-      'stratalog_log_turns_total',
-      'Group commits (event-loop turns with appends).',
-    )
-    this.#syncSeconds = deps.telemetry.histogram(
-      'stratalog_journal_sync_seconds',
-      'Duration of journal syncs.',
-      LATENCY_BUCKETS_S,
-    )
+    this.#commits = new GroupCommit({
+      clock: deps.clock,
+      telemetry: deps.telemetry,
+      lazyFlush: this.#lazyFlush,
+      journal: () => (this.#failure === null ? this.journal : null),
+      onCommitted: () => this.#pressure.updateIfHigh(),
+      onFailure: (error) => this.#fail('Cannot write the journal', error),
+    })
   }
 
   /**
@@ -211,7 +194,7 @@ export class LogStore implements LogHost {
       deps.disk,
       options.journal,
       {
-        onDurable: (position) => store.#onDurable(position),
+        onDurable: (position) => store.#commits.onDurable(position),
         onFailure: (error) => store.#fail('Journal write failed', error),
         onWriteError: (error) => store.#onWriteError(error),
         onRotate: () => store.#onRotate(),
@@ -384,7 +367,7 @@ export class LogStore implements LogHost {
       this.#logs.delete(key)
       if (log !== undefined) {
         // Commit first, because staged frames borrow memory that is about to be released.
-        if (this.#scheduled) this.#commit()
+        if (this.#commits.isScheduled) this.#commits.commit()
         this.#lazyFlush.forget(log)
         const abandoned = log.abandon()
         this.#checkpointer.forget(this.journal, log)
@@ -417,13 +400,7 @@ export class LogStore implements LogHost {
   }
 
   markDirty(log: DirtyLog): void {
-    if (!log.dirty) {
-      log.dirty = true
-      this.#dirty.push(log)
-    }
-    if (this.#scheduled) return
-    this.#scheduled = true
-    this.clock.turn(() => this.#commit())
+    this.#commits.markDirty(log)
   }
 
   chunkClass(segment: SegmentBytes, bytes: number): number {
@@ -468,80 +445,6 @@ export class LogStore implements LogHost {
     if (this.#pressure.paused) this.#pressure.update()
   }
 
-  /** Ends the turn. Writes all appends to the journal at once, then acknowledges them or syncs. */
-  #commit(): void {
-    this.#scheduled = false
-    const dirty = this.#dirty
-    if (this.#failure !== null) {
-      for (const log of dirty.splice(0)) log.dirty = false
-      return
-    }
-    const journal = this.journal
-    this.#turns.value++
-    let position: number
-    try {
-      for (const log of dirty) log.stage(journal)
-      position = journal.commit()
-    } catch (error) {
-      this.#fail('Cannot write the journal', error)
-      for (const log of dirty.splice(0)) log.dirty = false
-      return
-    }
-    if (journal.stalled) {
-      // The logs stay dirty. The commit is retried when disk space is available.
-      for (const log of dirty) log.delayed()
-      return
-    }
-    this.#dirty = this.#spareDirty
-    this.#spareDirty = dirty
-    let sync = false
-    for (const log of dirty) {
-      log.dirty = false
-      const mode = log.settings.ackAfter
-      const end = log.stagedEnd
-      const epoch = log.stagedEpoch
-      log.written(end)
-      if (mode === 'fsync') {
-        this.#syncQueue.push({ log, end, epoch, position })
-        sync = true
-      } else {
-        if (mode === 'memory') this.#lazyFlush.appended(log)
-        log.held(end, epoch)
-      }
-    }
-    dirty.length = 0
-    if (sync) this.#requestSync()
-    this.#pressure.updateIfHigh()
-  }
-
-  #requestSync(): void {
-    if (this.#syncStartedMs === 0) this.#syncStartedMs = this.clock.monotonicMs()
-    this.journal.requestSync()
-  }
-
-  #onDurable(position: number): void {
-    const now = this.clock.monotonicMs()
-    if (this.#syncStartedMs !== 0) this.#syncSeconds.observe((now - this.#syncStartedMs) / 1000)
-    this.#syncStartedMs = now
-    const queue = this.#syncQueue
-    let head = this.#syncHead
-    while (head < queue.length) {
-      const entry = must(queue[head], 'queued sync')
-      if (entry.position > position) break
-      head++
-      entry.log.held(entry.end, entry.epoch)
-    }
-    if (head === queue.length) {
-      queue.length = 0
-      head = 0
-      this.#syncStartedMs = 0
-    } else if (head > 4096) {
-      this.#syncQueue = queue.slice(head)
-      head = 0
-    }
-    this.#syncHead = head
-  }
-
   #onRotate(): void {
     if (this.#closed || this.#journal === null) return
     this.#checkpointer.run(this.journal, this.#options.journal)
@@ -552,7 +455,7 @@ export class LogStore implements LogHost {
   #retryWrites(): void {
     const wasStalled = this.stalled
     this.#journal?.unstall()
-    if (wasStalled && !this.#scheduled) this.#commit()
+    if (wasStalled && !this.#commits.isScheduled) this.#commits.commit()
   }
 
   /** Schedules a retry for transient errors (full disk, EMFILE). Other errors fail the store. */
@@ -600,7 +503,7 @@ export class LogStore implements LogHost {
   /** Makes all data durable and closes the store. The next startup needs no journal replay. */
   async close(): Promise<void> {
     if (this.#closed) return
-    if (this.#scheduled) this.#commit()
+    if (this.#commits.isScheduled) this.#commits.commit()
     this.#retryWrites()
     this.#closed = true
     this.#space.stop()

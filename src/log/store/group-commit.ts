@@ -1,0 +1,145 @@
+// Commits the appends of all partitions together. At the end of each turn, they go to the journal in
+// one write. If a topic requires a sync, the sync runs concurrently with later turns.
+//
+// If the disk is full, the turn stays open and its appends unacknowledged until space is available.
+import { must } from '../../base/assert.ts'
+import type { Offset } from '../../base/units.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Counter, Histogram, Telemetry } from '../../ports/telemetry.ts'
+import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
+import type { LazyFlush } from '../cache/lazy-flush.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { DirtyLog } from './log-host.ts'
+
+/** The services that the group commit needs from the log store. */
+export interface GroupCommitDeps {
+  readonly clock: Clock
+  readonly telemetry: Telemetry
+  readonly lazyFlush: LazyFlush
+  /** Returns null once the store has failed. */
+  journal(): Journal | null
+  onCommitted(): void
+  onFailure(error: unknown): void
+}
+
+/** The open turn, and the committed turns that wait for a sync. */
+export class GroupCommit {
+  readonly #deps: GroupCommitDeps
+  #dirty: DirtyLog[] = []
+  #spareDirty: DirtyLog[] = []
+  #scheduled = false
+  #syncQueue: {
+    readonly log: DirtyLog
+    readonly end: Offset
+    readonly epoch: number
+    readonly position: number
+  }[] = []
+  #syncHead = 0
+  #syncStartedMs = 0
+  readonly #turns: Counter
+  readonly #syncSeconds: Histogram
+
+  constructor(deps: GroupCommitDeps) {
+    this.#deps = deps
+    this.#turns = deps.telemetry.counter(
+      'stratalog_log_turns_total',
+      'Group commits (event-loop turns with appends).',
+    )
+    this.#syncSeconds = deps.telemetry.histogram(
+      'stratalog_journal_sync_seconds',
+      'Duration of journal syncs.',
+      LATENCY_BUCKETS_S,
+    )
+  }
+
+  /** Whether a commit is due at the end of this turn. */
+  get isScheduled(): boolean {
+    return this.#scheduled
+  }
+
+  /** Includes `log` in the next commit. */
+  markDirty(log: DirtyLog): void {
+    if (!log.dirty) {
+      log.dirty = true
+      this.#dirty.push(log)
+    }
+    if (this.#scheduled) return
+    this.#scheduled = true
+    this.#deps.clock.turn(() => this.commit())
+  }
+
+  /** Ends the turn. Writes all appends to the journal at once, then acknowledges them or syncs. */
+  commit(): void {
+    this.#scheduled = false
+    const dirty = this.#dirty
+    const journal = this.#deps.journal()
+    if (journal === null) {
+      for (const log of dirty.splice(0)) log.dirty = false
+      return
+    }
+    this.#turns.value++
+    let position: number
+    try {
+      for (const log of dirty) log.stage(journal)
+      position = journal.commit()
+    } catch (error) {
+      this.#deps.onFailure(error)
+      for (const log of dirty.splice(0)) log.dirty = false
+      return
+    }
+    if (journal.stalled) {
+      // The logs stay dirty. The commit is retried when disk space is available.
+      for (const log of dirty) log.delayed()
+      return
+    }
+    this.#dirty = this.#spareDirty
+    this.#spareDirty = dirty
+    let sync = false
+    for (const log of dirty) {
+      log.dirty = false
+      const mode = log.settings.ackAfter
+      const end = log.stagedEnd
+      const epoch = log.stagedEpoch
+      log.written(end)
+      if (mode === 'fsync') {
+        this.#syncQueue.push({ log, end, epoch, position })
+        sync = true
+      } else {
+        if (mode === 'memory') this.#deps.lazyFlush.appended(log)
+        log.held(end, epoch)
+      }
+    }
+    dirty.length = 0
+    if (sync) this.#requestSync(journal)
+    this.#deps.onCommitted()
+  }
+
+  #requestSync(journal: Journal): void {
+    if (this.#syncStartedMs === 0) this.#syncStartedMs = this.#deps.clock.monotonicMs()
+    journal.requestSync()
+  }
+
+  /** Acknowledges the turns that end at or below the journal position `position`. */
+  onDurable(position: number): void {
+    const now = this.#deps.clock.monotonicMs()
+    if (this.#syncStartedMs !== 0) this.#syncSeconds.observe((now - this.#syncStartedMs) / 1000)
+    this.#syncStartedMs = now
+    const queue = this.#syncQueue
+    let head = this.#syncHead
+    while (head < queue.length) {
+      const entry = must(queue[head], 'queued sync')
+      if (entry.position > position) break
+      head++
+      entry.log.held(entry.end, entry.epoch)
+    }
+    if (head === queue.length) {
+      queue.length = 0
+      head = 0
+      this.#syncStartedMs = 0
+    } else if (head > 4096) {
+      this.#syncQueue = queue.slice(head)
+      head = 0
+    }
+    this.#syncHead = head
+  }
+}
