@@ -8,7 +8,7 @@
 //   absent   The path does not exist.
 //   full     The file system has no space (ENOSPC, EDQUOT).
 //   retry    A temporary shortage, for example of file descriptors.
-//   corrupt  A read failed with EIO or failed authentication. Only the requested bytes are affected.
+//   corrupt  A read got EIO or failed authentication. Only the requested bytes are affected.
 //   broken   Any other EIO, a failed sync, or a write that makes no progress.
 //   refused  Permission is denied, the file already exists, or the lock is held.
 //

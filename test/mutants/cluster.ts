@@ -123,7 +123,7 @@ const CONTROLLER = {
 }
 
 const LOG = {
-  'ack-before-sync': bug('power', 'log/store/log-store', "mode === 'fsync'", 'false'),
+  'ack-before-sync': bug('power', 'log/store/group-commit', "mode === 'fsync'", 'false'),
   'unsynced-journal': bug(
     'power',
     'log/journal/journal',

@@ -5,7 +5,13 @@ import { OperatingError } from '../../base/errors.ts'
 import { GiB } from '../../base/units.ts'
 import type { Keyring } from '../../encryption/keyring.ts'
 import { convertDirectory } from '../../log/encrypted/convert.ts'
-import { KEYS_FILE, readDirectoryKeys, saveDirectoryKeys, withNewKey, type DirectoryKeys } from '../../log/encrypted/directory-keys.ts'
+import {
+  KEYS_FILE,
+  readDirectoryKeys,
+  saveDirectoryKeys,
+  withNewKey,
+  type DirectoryKeys,
+} from '../../log/encrypted/directory-keys.ts'
 import { EncryptedDisk } from '../../log/encrypted/encrypted-disk.ts'
 import { FileKeys } from '../../log/encrypted/file-keys.ts'
 import type { SyncCipher } from '../../ports/cipher.ts'
@@ -48,7 +54,11 @@ export async function checkKeys(
 }
 
 /** Returns the plaintext view of a directory. */
-export const decryptedView = (disk: Disk, { cipher, keyring }: DiskEncryption, { keys }: DirectoryKeys): EncryptedDisk =>
+export const decryptedView = (
+  disk: Disk,
+  { cipher, keyring }: DiskEncryption,
+  { keys }: DirectoryKeys,
+): EncryptedDisk =>
   new EncryptedDisk(disk, new FileKeys({ cipher, crypto: keyring.ports.crypto }, keys))
 
 /** Makes the active master key the only one that the directory needs. */
@@ -69,7 +79,11 @@ export async function activateKeys(
 }
 
 /** Encrypts the plaintext files of a directory, and then records that none is left. */
-export async function encryptExistingFiles(stored: Disk, encryption: DiskEncryption, keys: DirectoryKeys): Promise<void> {
+export async function encryptExistingFiles(
+  stored: Disk,
+  encryption: DiskEncryption,
+  keys: DirectoryKeys,
+): Promise<void> {
   const { keyring, telemetry, signal } = encryption
   let bytes = 0
   let logAt = 0

@@ -32,7 +32,7 @@ const contextOf = ({ state, keys }: DirectoryKeys, index: number): string =>
 async function readWrapped(disk: Disk): Promise<DirectoryKeys | null> {
   if (!(await disk.list('')).includes(KEYS_FILE)) return null
   const text = new TextDecoder().decode(await readFile(disk, KEYS_FILE))
-  const message = `Cannot read ${KEYS_FILE} in the data directory: it is damaged; restore it from a backup`
+  const message = `Cannot read ${KEYS_FILE}: it is damaged; restore it from a backup`
   let value: { readonly state?: unknown; readonly keys?: unknown } | null
   try {
     value = JSON.parse(text) as typeof value

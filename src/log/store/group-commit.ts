@@ -1,5 +1,5 @@
-// Commits the appends of all partitions together. At the end of each turn, they go to the journal in
-// one write. If a topic requires a sync, the sync runs concurrently with later turns.
+// Commits the appends of all partitions together. At the end of each turn, they go to the journal
+// in one write. If a topic requires a sync, the sync runs concurrently with later turns.
 //
 // If the disk is full, the turn stays open and its appends unacknowledged until space is available.
 import { must } from '../../base/assert.ts'

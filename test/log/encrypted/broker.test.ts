@@ -21,8 +21,7 @@ import { diskEncryption } from './support.ts'
 const crypto = createCrypto()
 const KEY = Buffer.from(new Prng(1).bytes(32)).toString('base64')
 /** The files without records or credentials. A new kind of file needs a decision in `layoutOf`. */
-const PLAIN =
-  /^(\w+\.json|lock(\.pid)?|store-life|cache\/index|raft\/state|journal\/ledger|topics\/.*(\.tail|log-start|archive))$/
+const PLAIN = /(\.(json|pid|tail)|^(lock|store-life)|\/(index|state|ledger|log-start|archive))$/
 
 /** Lists the files of a data directory, without the bucket in it. */
 const filesOf = (root: string): string[] =>

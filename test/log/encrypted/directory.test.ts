@@ -10,12 +10,24 @@ import { Harness, QuietTelemetry, TINY } from '../store-harness.ts'
 import { diskEncryption } from './support.ts'
 
 const prng = new Prng(1)
-const text = (disk: SimDisk, path: string): string => Buffer.from(disk.peek(path)).toString('latin1')
+const text = (disk: SimDisk, path: string): string =>
+  Buffer.from(disk.peek(path)).toString('latin1')
 const contents = (disk: SimDisk): string[][] => disk.paths().map((path) => [path, text(disk, path)])
 
-function open(disk: SimDisk, masters: readonly number[] | null, isEnabled = true): Promise<DataDirectory> {
-  const encryption = masters ? { ...diskEncryption(prng, new QuietTelemetry(), masters), isEnabled } : undefined
-  return DataDirectory.open(disk, { nodeId: 1, clusterId: null, newClusterId: () => 'c', encryption })
+function open(
+  disk: SimDisk,
+  masters: readonly number[] | null,
+  isEnabled = true,
+): Promise<DataDirectory> {
+  const encryption = masters
+    ? { ...diskEncryption(prng, new QuietTelemetry(), masters), isEnabled }
+    : undefined
+  return DataDirectory.open(disk, {
+    nodeId: 1,
+    clusterId: null,
+    newClusterId: () => 'c',
+    encryption,
+  })
 }
 
 /** A plaintext directory after a kill, with records in segments and in the journal. */
@@ -43,7 +55,11 @@ async function verify(old: Harness, disk: SimDisk, masters: readonly number[]): 
 }
 
 /** Returns the states that power cuts can leave during a start with `masters`. */
-async function imagesOfStart(old: Harness, disk: SimDisk, masters: readonly number[]): Promise<SimDisk[]> {
+async function imagesOfStart(
+  old: Harness,
+  disk: SimDisk,
+  masters: readonly number[],
+): Promise<SimDisk[]> {
   const images: SimDisk[] = []
   disk.faults.plan(({ kind }) => {
     if (kind === 'sync' || kind === 'entries') images.push(...[...disk.crashImages(3)].slice(2))
@@ -95,7 +111,11 @@ test('A start without the right keys is refused and changes nothing', async () =
   const old = await killedDirectory()
   const { disk } = old
   await verify(old, disk, [1])
-  const refuses = async (reason: RegExp, masters: number[] | null, isEnabled = true): Promise<void> => {
+  const refuses = async (
+    reason: RegExp,
+    masters: number[] | null,
+    isEnabled = true,
+  ): Promise<void> => {
     const before = contents(disk)
     await expect(old.run(open(disk, masters, isEnabled))).rejects.toThrow(reason)
     expect(contents(disk)).toEqual(before)

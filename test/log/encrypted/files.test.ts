@@ -22,7 +22,8 @@ const CORRUPT = { kind: 'corrupt' }
 const put = (disk: Disk, path: string, bytes: Uint8Array): Promise<void> =>
   replaceFile(disk, path, bytes, { durable: true })
 const expectSame = (a: Uint8Array, b: Uint8Array): void => expect(Buffer.compare(a, b)).toBe(0)
-const flipped = (bytes: Uint8Array, at: number): Uint8Array => bytes.with(at, (bytes[at] ?? 0) ^ (1 << (at % 8)))
+const flipped = (bytes: Uint8Array, at: number): Uint8Array =>
+  bytes.with(at, (bytes[at] ?? 0) ^ (1 << (at % 8)))
 
 /** Appends, overwrites, truncates and cuts the power at random, and compares with a byte array. */
 async function runHistory(stored: SimDisk, prng: Prng): Promise<void> {
@@ -66,14 +67,21 @@ async function runHistory(stored: SimDisk, prng: Prng): Promise<void> {
 }
 
 describe('An append-only file', () => {
-  test('keeps synced bytes and never revives truncated ones', async () => {
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      const scheduler = new Scheduler()
-      const prng = new Prng(seed)
-      const stored = new SimDisk(scheduler, prng.fork(), { garbage: true })
-      await expect(scheduler.settle(runHistory(stored, prng)), `seed ${seed}`).resolves.toBeUndefined()
-    }
-  }, 20_000 + SEEDS * 1000)
+  test(
+    'keeps synced bytes and never revives truncated ones',
+    async () => {
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const scheduler = new Scheduler()
+        const prng = new Prng(seed)
+        const stored = new SimDisk(scheduler, prng.fork(), { garbage: true })
+        await expect(
+          scheduler.settle(runHistory(stored, prng)),
+          `seed ${seed}`,
+        ).resolves.toBeUndefined()
+      }
+    },
+    20_000 + SEEDS * 1000,
+  )
 
   test('changes no stored byte in an append, wherever the page ends', async () => {
     const bytes = new Prng(1).bytes(PAGE_BYTES + 100)
@@ -119,7 +127,9 @@ describe('An append-only file', () => {
   test('has a stable format', async () => {
     const stored = createMemoryDisk(MiB)
     await put(encrypted(stored), PATH, Buffer.from('golden'))
-    const lines = Buffer.from(await readFile(stored, PATH)).toString('hex').match(/.{1,76}/g)
+    const lines = Buffer.from(await readFile(stored, PATH))
+      .toString('hex')
+      .match(/.{1,76}/g)
     expect(lines).toMatchInlineSnapshot(`
       [
         "534c4352595054310000000066027c929378fc5b3a33c524431f261b0708651b5da896470cec",
@@ -167,5 +177,9 @@ test('The disk cache reuses slots, stores no plaintext and misses a damaged bloc
   expectSame(await again.file.read(1, MiB), block)
 })
 
-test.each(['journal/stop.wal.new', 'topics/t/0/unapplied.wal', 'topics/t/0/0.cleaned', 'raft/1.snap.tmp'])(
-  'layoutOf() encrypts %s', (path) => expect(layoutOf(path)).toBe('append-only'))
+test.each([
+  'journal/stop.wal.new',
+  'topics/t/0/unapplied.wal',
+  'topics/t/0/0.cleaned',
+  'raft/1.snap.tmp',
+])('layoutOf() encrypts %s', (path) => expect(layoutOf(path)).toBe('append-only'))

@@ -31,7 +31,9 @@ test('Power cuts and a full disk lose no acknowledged record', async () => {
   expect(counts.full).toBeGreaterThan(0)
 })
 
-test.each([1, 2, 3, 4, 5])('Truncations survive restarts with seed %i', (seed) => runTruncations(seed, () => undefined))
+test.each([1, 2, 3, 4, 5])('Truncations survive restarts with seed %i', (seed) =>
+  runTruncations(seed, () => undefined),
+)
 
 test('A flipped bit in the journal is corruption if later frames prove it durable', async () => {
   const old = await Harness.fresh()
@@ -76,7 +78,10 @@ test('A scan rejects a batch whose lost bytes were zeros', async () => {
   const raw = await stored.open('a.seg', { mode: 'write' })
   raw.writeNow(100, [new Uint8Array(8)])
   const range = { from: 0, to: batch.length, nextOffset: offset(0), epoch: leaderEpoch(-1) }
-  expect(await scanFile(crypto, file, range, () => undefined)).toMatchObject({ outcome: 'torn', end: 0 })
+  expect(await scanFile(crypto, file, range, () => undefined)).toMatchObject({
+    outcome: 'torn',
+    end: 0,
+  })
 })
 
 test('An old stop file does not overwrite the batches after a damaged range', async () => {

@@ -1,5 +1,5 @@
-// Support for tests on an encrypted disk. With `STRATALOG_TEST_ENCRYPTED=1`, every store harness and
-// simulated machine uses one. Its cipher fails the test if a key and a nonce are used twice.
+// Support for tests on an encrypted disk. With `STRATALOG_TEST_ENCRYPTED=1`, every store harness
+// and simulated machine uses one. Its cipher fails the test if a key and a nonce are used twice.
 import { Prng } from '../../../src/base/prng.ts'
 import type { DiskEncryption } from '../../../src/broker/security/disk-encryption.ts'
 import { Keyring } from '../../../src/encryption/keyring.ts'
@@ -36,7 +36,11 @@ export function encrypted(disk: Disk, prng: Prng = new Prng(1)): EncryptedDisk {
 }
 
 /** The options of a broker whose master keys repeat the bytes in `masters`. */
-export function diskEncryption(prng: Prng, telemetry: Telemetry, masters: readonly number[] = [1]): DiskEncryption {
+export function diskEncryption(
+  prng: Prng,
+  telemetry: Telemetry,
+  masters: readonly number[] = [1],
+): DiskEncryption {
   const cipher = auditedCipher(prng)
   const crypto = { randomBytes: (count: number) => prng.bytes(count) }
   const keys = masters.map((byte) => new Uint8Array(32).fill(byte))
