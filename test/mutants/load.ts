@@ -39,7 +39,7 @@ export async function loadMutant<Module>(entry: string, mutant: Mutant): Promise
     plugins: [{ name: 'mutant', transform }],
   })
   const { output } = await build
-    .generate({ format: 'cjs', strict: true })
+    .generate({ format: 'cjs', strict: true, codeSplitting: false })
     .finally(() => build.close())
   const [missed] = unapplied
   if (missed !== undefined) {
