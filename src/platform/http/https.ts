@@ -33,6 +33,8 @@ export async function serveHttps(
       else socket.destroy()
     },
   })
+  // Deno closes the connection after each response of a server that does not listen.
+  Object.defineProperty(http.server, 'listening', { value: true, writable: true })
   // This event starts the timeouts for headers and requests.
   http.server.emit('listening')
   return { ...listener, close: () => listener.close().then(http.close) }

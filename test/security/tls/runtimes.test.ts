@@ -219,6 +219,15 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
     expect(String(await exchange(connect('http'), 'GET / HT'))).toMatch(/^$|408/)
   })
 
+  test('HTTPS keeps a connection open between requests', async () => {
+    const socket = connect('http').on('data', (chunk) => (log += String(chunk)))
+    for (let i = 0; i < 3; i++) {
+      socket.write(GET.replace('close', 'keep-alive'))
+      await logged('anonymous')
+    }
+    socket.destroy()
+  })
+
   test('HTTPS serves WebSockets', async () => {
     const socket = new WebSocket(`wss://${HOST}:${ports['http']}/`, { ca: ca.cert, ...alice })
     expect(String((await once(socket, 'message'))[0])).toBe(ALICE)
