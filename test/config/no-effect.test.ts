@@ -1,6 +1,7 @@
 // Every setting is either read by production code or marked with `noEffect`, and marked settings
 // warn at startup. A setting counts as read if changing it changes a field of the typed settings,
-// and the type checker finds a read of that field.
+// and the type checker finds a read of that field. Security settings are read by name, so one counts
+// as read if the code uses its name outside its definition.
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import ts from 'typescript'
@@ -9,12 +10,13 @@ import { BROKER_SETTINGS, brokerSetting } from '../../src/config/broker-settings
 import { brokerValues } from '../../src/config/broker-values.ts'
 import { environmentName, loadSettings } from '../../src/config/load.ts'
 import { storedNoEffectWarnings } from '../../src/config/no-effect.ts'
+import { SECURITY_TABLES } from '../../src/config/security/tables.ts'
 import type { Setting } from '../../src/config/setting.ts'
 import { settingFault } from '../../src/config/setting.ts'
 import { TOPIC_SETTINGS, topicSetting } from '../../src/config/topic-settings.ts'
 import { topicValues } from '../../src/config/topic-values.ts'
 
-/** Returns the fields that the broker reads, such as `BrokerSettings.nodeId`. */
+/** Returns the fields that are read, such as `BrokerSettings.nodeId`, and the names. */
 function findReadFields(): Set<string> {
   const src = fileURLToPath(new URL('../../src/', import.meta.url))
   const program = ts.createProgram([`${src}main.ts`], { module: ts.ModuleKind.NodeNext, types: [] })
@@ -26,7 +28,16 @@ function findReadFields(): Set<string> {
       if (ts.isInterfaceDeclaration(parent)) fields.add(`${parent.name.text}.${name}`)
     }
   }
+  const recordName = (node: ts.Node): void => {
+    if (!ts.isStringLiteral(node) && !ts.isIdentifier(node)) return
+    const type = checker.getTypeAtLocation(node)
+    if (!type.isStringLiteral()) return
+    const result = checker.typeToString(checker.getTypeAtLocation(node.parent))
+    if (!/^Setting(\[\])?$/.test(result)) fields.add(type.value)
+  }
   const visit = (node: ts.Node): void => {
+    if (ts.isCallExpression(node)) node.arguments.forEach(recordName)
+    if (ts.isPropertyAssignment(node)) recordName(node.initializer)
     if (ts.isPropertyAccessExpression(node)) record(node.expression, node.name.text)
     if (ts.isBindingElement(node)) record(node.parent, (node.propertyName ?? node.name).getText())
     ts.forEachChild(node, visit)
@@ -64,6 +75,9 @@ function topicFields(setting: Setting): string[] {
 }
 
 function brokerFields(setting: Setting): string[] {
+  if (SECURITY_TABLES.some(({ settings }) => settings.includes(setting))) {
+    return [setting.name, setting.name.replace(/\.file$/, '')]
+  }
   const own = dependentFields(setting, (value) =>
     brokerValues((name) =>
       name === setting.name ? value : (brokerSetting(name)?.default ?? null),

@@ -15,6 +15,18 @@ export const HTTP_LISTENER = 'http'
 const VERSIONS: readonly TlsVersion[] = ['TLSv1.2', 'TLSv1.3']
 const CLIENT_AUTH = 'ssl.client.auth'
 const RULES = 'ssl.principal.mapping.rules'
+const KEYSTORE = {
+  type: 'ssl.keystore.type',
+  file: 'ssl.keystore.location',
+  inline: 'ssl.keystore.certificate.chain',
+  password: 'ssl.keystore.password',
+}
+const TRUSTSTORE = {
+  type: 'ssl.truststore.type',
+  file: 'ssl.truststore.location',
+  inline: 'ssl.truststore.certificates',
+  password: 'ssl.truststore.password',
+}
 
 function fileSource(read: SettingReader, name: string): TlsSource | undefined {
   const path = read.text(name) ?? ''
@@ -33,9 +45,13 @@ function sourceOf(read: SettingReader, file: string, inline: string): TlsSource 
 const passwordOf = (read: SettingReader, name: string): TlsSource | undefined =>
   sourceOf(read, `${name}.file`, name)
 
-function storeOf(read: SettingReader, store: string, inline: string): TlsStore | undefined {
-  const source = sourceOf(read, `${store}.location`, `${store}.${inline}`)
-  return source && { ...source, password: passwordOf(read, `${store}.password`) }
+function storeOf(read: SettingReader, names: typeof KEYSTORE): TlsStore | undefined {
+  // Java reads a PKCS12 file as type JKS too, so only the content can rule out JKS.
+  if (!/^(PEM|PKCS12|JKS|)$/i.test(read.text(names.type)?.trim() ?? '')) {
+    throw new UsageError(`Setting ${read.nameOf(names.type)} must be PEM or PKCS12`)
+  }
+  const source = sourceOf(read, names.file, names.inline)
+  return source && { ...source, password: passwordOf(read, names.password) }
 }
 
 /** Only SSL listeners inherit the unprefixed setting (KIP-684). */
@@ -52,7 +68,7 @@ export function clientAuthOf(read: SettingReader, inherits: boolean): string {
 function clientsOf(read: SettingReader, listener: string, inherits: boolean): ServerTls['clients'] {
   const mode = clientAuthOf(read, inherits)
   if (mode === 'none') return undefined
-  const truststore = storeOf(read, 'ssl.truststore', 'certificates')
+  const truststore = storeOf(read, TRUSTSTORE)
   // The runtime's default would let every public certificate authority issue identities.
   if (truststore === undefined) {
     throw new UsageError(
@@ -71,7 +87,7 @@ function clientsOf(read: SettingReader, listener: string, inherits: boolean): Se
 
 function serverTlsOf(settings: SettingReader, listener: string, inherits: boolean): ServerTls {
   const read = settings.forListener(listener)
-  const keystore = storeOf(read, 'ssl.keystore', 'certificate.chain')
+  const keystore = storeOf(read, KEYSTORE)
   if (keystore === undefined) {
     throw new UsageError(
       `Listener ${listener} uses TLS and has no certificate: set ssl.keystore.location, or run ` +

@@ -51,6 +51,7 @@ test('overrides come from the environment, and their secrets stay hidden', () =>
 test.each([
   ['ssl.keystore.location=', 'has no certificate'],
   ['ssl.truststore.location=', 'set ssl.truststore.location'],
+  ['ssl.keystore.type=PKCS11', 'must be PEM or PKCS12'],
   ['ssl.client.auth=true', 'none, requested or required'],
   ['ssl.client.auht=required', 'did you mean ssl.client.auth?'],
   ['listener.name.ssl.ssl.client.auht=none', 'did you mean listener.name.ssl.ssl.client.auth?'],
