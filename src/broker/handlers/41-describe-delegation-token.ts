@@ -1,5 +1,5 @@
-// DescribeDelegationToken (KIP-48) lists tokens with their HMACs. As in Kafka, the right to describe
-// a token is therefore the right to use it.
+// DescribeDelegationToken (KIP-48) lists tokens with their HMACs. As in Kafka, the right to
+// describe a token is therefore the right to use it.
 // v2 flexible · v3 the requester (KIP-373).
 import type { StoredToken } from '../../cluster/security/security-records.ts'
 import { managersOf } from '../../cluster/security/tokens.ts'

@@ -4,8 +4,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { findDuplicates } from '../../cluster/decision.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import { SCRAM_MECHANISMS } from '../../security/sasl/scram.ts'
-import type { DescribeUserScramCredentialsRequest } from '../../wire/messages/50-describe-user-scram-credentials.ts'
 import {
+  type DescribeUserScramCredentialsRequest,
   describeUserScramCredentialsRequest,
   describeUserScramCredentialsResponse,
 } from '../../wire/messages/50-describe-user-scram-credentials.ts'

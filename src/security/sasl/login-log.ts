@@ -1,5 +1,5 @@
 // Reports authentication attempts as metrics, audit events and log lines. Unauthenticated clients
-// control the number of failures, so the log gets each distinct failure once a minute, up to a limit.
+// control the number of failures, so each distinct one is logged once a minute, up to a limit.
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Audit } from '../audit/audit-event.ts'

@@ -74,7 +74,7 @@ test.each(['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer'] as const)(
       kafka(
         mechanism === 'oauthbearer'
           ? bearer((isValid ? key : signer('one')).token({ sub: user }))
-          : ({ mechanism, username: user, password: isValid ? password : 'wrong' } as SASLOptions),
+          : { mechanism, username: user, password: isValid ? password : 'wrong' },
       )
     const [admin, producer] = [client(true).admin(), client(true).producer()]
     await admin.createTopics({ topics: [{ topic: mechanism }] })

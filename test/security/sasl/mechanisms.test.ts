@@ -1,4 +1,4 @@
-// The messages of each mechanism: the RFC vectors, the deviations of real clients, and invalid ones.
+// The messages of each mechanism: RFC vectors, deviations of real clients, and invalid ones.
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'

@@ -8,7 +8,7 @@ import {
   parseInitialCredentials,
 } from '../../../src/security/sasl/initial-credentials.ts'
 import { saltPassword, scramMechanism } from '../../../src/security/sasl/scram.ts'
-import type { ScramCredentialUpsertion } from '../../../src/wire/messages/51-alter-user-scram-credentials.ts'
+import type * as m51 from '../../../src/wire/messages/51-alter-user-scram-credentials.ts'
 import type { Input } from '../../../src/wire/schema.ts'
 import type { Pair } from '../../broker/harness.ts'
 import { Api } from '../../broker/requests.ts'
@@ -41,7 +41,7 @@ export const USERS_FILE =
 export async function upsertion(
   { user, password }: { user: string; password: string },
   { mechanism = 1, iterations = 4096, salt = crypto.randomBytes(32) } = {},
-): Promise<ScramCredentialUpsertion> {
+): Promise<m51.ScramCredentialUpsertion> {
   const scram = must(scramMechanism(mechanism), 'mechanism')
   const saltedPassword = await saltPassword(hashing, scram, password, { salt, iterations })
   return { name: user, mechanism, iterations, salt, saltedPassword }

@@ -5,7 +5,7 @@ import { errorName } from '../../../src/base/error-codes.ts'
 import { saslClient } from '../../../src/security/sasl/client.ts'
 import { parseInitialCredentials } from '../../../src/security/sasl/initial-credentials.ts'
 import { utf8 } from '../../../src/security/sasl/scram.ts'
-import type { AlterUserScramCredentialsRequest } from '../../../src/wire/messages/51-alter-user-scram-credentials.ts'
+import type * as m51 from '../../../src/wire/messages/51-alter-user-scram-credentials.ts'
 import { Api } from '../../broker/requests.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import {
@@ -21,7 +21,7 @@ import {
   upsertion,
 } from './support.ts'
 
-const alter = async (peer: Peer, body: Partial<AlterUserScramCredentialsRequest>) =>
+const alter = async (peer: Peer, body: Partial<m51.AlterUserScramCredentialsRequest>) =>
   (await peer.call(Api.alterUserScramCredentials, body)).results
     .map(({ errorCode }) => errorName(errorCode))
     .join()
