@@ -1,6 +1,7 @@
 // Compares the time of a failed login for existing and unknown users. It measures the checks alone,
 // without the network and the failure delay, which hide more. The statistic is the z-score of the
 // Mann-Whitney test. TIMING_SCALE=10 takes ten times the samples and prints the results.
+// Thousands of pairs resolve a known difference of about 1 µs in SCRAM, and those cases then fail.
 import { expect, test } from 'vitest'
 import { Users, encodeCredential } from '../../../src/broker/security/users.ts'
 import { NO_SECURITY, applySecurity } from '../../../src/cluster/security/security-image.ts'
