@@ -18,7 +18,7 @@ const registered = new Set(
 const text = readFileSync(`${root}docs/metrics.md`, 'utf8')
 const rows = text
   .split('\n')
-  .filter((line) => /^\| `\w+(\{\w+\})?` \| (counter|gauge|histogram)/.test(line))
+  .filter((line) => /^\| `\w+(\{[\w,]+\})?` \| (counter|gauge|histogram)/.test(line))
 const documented = rows.map((row) => row.match(NAME)?.[0] ?? '')
 
 test('docs/metrics.md has exactly one row per metric', () => {
