@@ -152,6 +152,7 @@ export class FrameInput {
   /** Delivers the frame at `at` if it is complete. Otherwise starts assembling it. */
   #startFrame(bytes: Uint8Array, at: number): number {
     const left = bytes.length - at
+    let buffer: Uint8Array | null = null
     if (left >= PREFIX_BYTES) {
       const length = this.#lengthAt(bytes, at)
       const end = at + PREFIX_BYTES + length
@@ -160,10 +161,12 @@ export class FrameInput {
         if (verdict !== 'more') this.#stopped = true
         return verdict === 'later' ? at : end
       }
+      // Over TLS, every frame above 16 KiB arrives in parts. Skip the small first buffer.
+      if (end - at <= this.#largest) buffer = this.#memory.allocate(end - at)
     }
     this.#received = 0
     this.#expected = PREFIX_BYTES
-    this.#buffer = this.#memory.allocate(0)
+    this.#buffer = buffer ?? this.#memory.allocate(0)
     return this.#gather(bytes, at)
   }
 
