@@ -361,8 +361,8 @@ export class KafkaConnection implements ConnectionHandler {
       throw new OperatingError('closed', 'The connection closed during authentication')
     }
     if (result.response !== null) this.#fill(this.responses.take(0, 0), result.response)
-    if (result.close) return this.closeAfterResponses()
-    if (sasl.identity === null) return
+    if (result.close) this.closeAfterResponses()
+    if (result.close || sasl.identity === null) return
     this.#identity = sasl.identity
     if (!this.awaitsSasl) return
     this.#authenticateByMs = null

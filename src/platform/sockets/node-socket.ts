@@ -220,6 +220,8 @@ class SocketConnection implements Connection {
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
     socket.on('error', (error) => {
       this.#error ??= error
+      // After a TLS error the socket would stay open and buffer all further input.
+      socket.destroy()
     })
     socket.on('drain', () => this.#drained())
     socket.on('end', () => {

@@ -87,8 +87,7 @@ class Acceptor {
     this.#bySocket.set(socket, pending)
     this.#byHost.add(pending, host)
     socket.once('close', () => this.#forget(pending))
-    // Node sizes a connection's TLS buffer by its first input. Peeking would shrink all later
-    // reads.
+    // Node sizes a connection's TLS buffer by its first input. Peeking would shrink later reads.
     if (IS_NODE && this.#service.plaintextResponse === undefined) {
       this.#server().emit('connection', socket)
     } else socket.once('data', (bytes: Uint8Array) => this.#peek(pending, bytes))
@@ -120,7 +119,7 @@ class Acceptor {
       requestCert: options.clients !== undefined,
       rejectUnauthorized: options.clients?.isRequired === true,
     })
-    server.on('secureConnection', (socket) => this.#verify(socket.on('error', ignore)))
+    server.on('secureConnection', (socket) => this.#verify(socket))
     server.on('tlsClientError', (error, socket) => {
       const unverified: unknown = socket.authorizationError
       this.#fail(socket, unverified ?? error)
@@ -131,6 +130,7 @@ class Acceptor {
 
   /** Does not rely on the runtime to enforce `requestCert` and `rejectUnauthorized`. */
   #verify(socket: tls.TLSSocket): void {
+    socket.on('error', () => socket.destroy())
     const { clients } = this.#endpoint.options
     const peer = clients && (socket.getPeerCertificate() as { readonly raw?: Uint8Array } | null)
     const certificate = peer?.raw

@@ -56,7 +56,8 @@ while (sockets.length < crowd.count) {
   sockets.push(...(await Promise.all(Array.from({ length: AT_ONCE }, connect))))
 }
 report()
-for (let next = 0; crowd.byteEveryMs !== undefined; await sleep(TICK_MS)) {
+for (let next = 0; crowd.byteEveryMs !== undefined;) {
+  await sleep(TICK_MS)
   const due = (crowd.count * TICK_MS) / crowd.byteEveryMs
   for (let i = 0; i < due; i++) sockets[next++ % crowd.count]?.write('x')
 }

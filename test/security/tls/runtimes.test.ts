@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import * as net from 'node:net'
 import { join } from 'node:path'
+import { Duplex, PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import * as tls from 'node:tls'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -181,6 +182,20 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
     })
     socket.destroy()
     expect(outcome).not.toBeNull()
+  })
+
+  test.each(['NEW', 'http'])('a damaged record closes the connection to %s', async (name) => {
+    const raw = plain(name).on('error', () => undefined)
+    const socket = Duplex.from({ readable: raw.pipe(new PassThrough()), writable: raw })
+    const secure = connect(name, { socket }).on('error', () => undefined)
+    secure.write(GET.replace('close', 'keep-alive'))
+    await once(secure, 'data')
+    // The client does not see the alert, so only the server can close.
+    raw
+      .unpipe()
+      .resume()
+      .write(`\x17\x03\x03\x00\x20${'x'.repeat(32)}`)
+    await expect.poll(() => raw.destroyed, { timeout: 2500 }).toBe(true)
   })
 
   test('bytes arrive intact under backpressure', async () => {
