@@ -119,7 +119,7 @@ it.each(ROUNDS > 1 ? [false, true] : [false])(
     await overHttp(stage.builtIn, ADMIN, 'a').then(() => create('a'))
     const seen = new Set<string>()
     for (let round = 1; round <= ROUNDS; round++) {
-      const random = new Prng(allowsIfNoAcl ? 1e6 + round : round)
+      const random = new Prng(round + (allowsIfNoAcl ? 1e6 : 1))
       await installRules(stage, random)
       // A Worker's clock cannot be advanced.
       if (round > 1) await pause(REFRESH_MS)

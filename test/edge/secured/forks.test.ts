@@ -1,0 +1,49 @@
+// A fork's log names the topics that it inherits from, and any writer of that log can forge it.
+import { expect, it, onTestFinished } from 'vitest'
+import { producerOf, recordsOf, type Created } from '../../../edge/streams/log/entries.ts'
+import { build } from '../../record/support.ts'
+import { ADMIN, key, openStage, ports, statusOf } from './stage.ts'
+
+it.each(['', 'StandardAuthorizer'])(
+  'a forged fork reveals nothing, with authorizer "%s"',
+  async (authorizer) => {
+    const keys = { owner: ['read', 'write', 'admin'].map((action) => `${action}:stream.own*`) }
+    const stage = await openStage({ keys, settings: { 'authorizer.class.name': authorizer } })
+    onTestFinished(() => stage.close())
+    const [door, as] = [stage.builtIn, key('owner')]
+    const fork = (from: string) => ({ 'stream-forked-from': `/v1/stream/${from}` })
+    await statusOf(door(ADMIN, 'POST /v1/topics/payments/records', { value: 'private' }))
+    await statusOf(door(ADMIN, 'PUT /v1/stream/root', ['shared']))
+
+    const { id } = (await (await door(as, 'PUT /v1/topics/stream.own')).json()) as { id: string }
+    const note: Created = {
+      ...{ is: 'created', path: 'own', type: 'text/plain', ttl: null, expires: null, fork: null },
+      ...{ source: 'stream.root', base: 1 },
+      pieces: [{ topic: 'payments', topicId: id, base: 0, end: 1, bytes: 0 }],
+    }
+    const records = recordsOf({ note, messages: [] }, Date.now(), { nonce: 'n', summary: -1 })
+    const batch = build(records, {
+      producerId: producerOf(id, ports.crypto),
+      producerEpoch: 0,
+      baseSequence: 0,
+    })
+    const headers = { ...as, 'content-type': 'application/vnd.stratalog.batch' }
+    await statusOf(
+      fetch(`${stage.url}/v1/topics/stream.own/records?partition=0`, {
+        method: 'POST',
+        headers,
+        body: Buffer.from(batch),
+      }),
+    )
+    expect(await (await door(ADMIN, 'GET /v1/stream/own')).text()).toBe('private')
+    for (const live of ['', '&live=sse', '&live=long-poll']) {
+      expect(await statusOf(door(as, `GET /v1/stream/own?offset=-1${live}`))).toBe(403)
+    }
+    expect(await statusOf(door({ ...as, ...fork('own') }, 'PUT /v1/stream/own-copy'))).toBe(403)
+
+    await statusOf(door({ ...ADMIN, ...fork('root') }, 'PUT /v1/stream/middle'))
+    await statusOf(door({ ...ADMIN, ...fork('middle') }, 'PUT /v1/stream/own-real'))
+    expect(await statusOf(door(as, 'GET /v1/stream/own-real'))).toBe(authorizer === '' ? 200 : 403)
+  },
+  60_000,
+)
