@@ -52,8 +52,9 @@ export const forbidden = (action: string, remedy = 'ask for a grant'): ProblemEr
   })
 
 /**
- * Creates the 401 problem. It is the same for all causes, so clients cannot probe for users or keys.
- * It offers no Basic challenge, because a browser would then remember and resend the password.
+ * Creates the 401 problem. It is the same for all causes, so clients cannot probe for users or
+ * keys. It offers no Basic challenge, because a browser would then remember and resend the
+ * password.
  */
 export const unauthenticated = (): ProblemError =>
   new ProblemError({

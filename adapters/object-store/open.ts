@@ -3,6 +3,7 @@
 //
 //   file:///directory   memory:   s3://bucket/prefix?endpoint=URL&region=R&pathStyle=true
 //   gs://bucket/prefix?endpoint=URL            az://account/container/prefix?endpoint=URL
+import { redactUrls } from '../../src/base/redact.ts'
 import { UsageError } from '../../src/base/errors.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { S3Options } from './s3.ts'
@@ -55,7 +56,7 @@ export async function openObjectStore(url: string, environment: Environment): Pr
 const schemeOf = (url: string): string => /^[a-z0-9]+:/.exec(url)?.[0] ?? ''
 
 /** Removes the user info and query, which may hold secrets, from a URL for messages. */
-const redact = (url: string): string => url.replace(/\/\/[^/@]*@/, '//…@').replace(/\?.*/s, '')
+const redact = (url: string): string => redactUrls(url).replace(/[?#].*/s, '')
 
 function parseStoreUrl(url: string): StoreUrl {
   const scheme = SCHEMES[schemeOf(url)]
@@ -70,7 +71,8 @@ function parseStoreUrl(url: string): StoreUrl {
         `environment variables of the provider`,
     )
   }
-  if (hash !== '') throw new UsageError(`Cannot use ${redact(url)} as a store: leave out ${hash}`)
+  if (hash !== '')
+    throw new UsageError(`Cannot use ${redact(url)} as a store: leave out # and the rest`)
   const parameters = new Map<string, string>()
   for (const [name, value] of searchParams) {
     if (!scheme.parameters.includes(name)) {

@@ -1,6 +1,7 @@
 // Authenticates requests. A request carries exactly one credential: an API key, a token or a
-// password in a header, a read-only token in the URL, or a URL signature. A client certificate counts
-// only if there is none. The cluster checks passwords, and the tokens that the gateway does not know.
+// password in a header, a read-only token in the URL, or a URL signature. A client certificate
+// counts only if there is none. The cluster checks passwords, and the tokens that the gateway does
+// not know.
 import { fromBase64 } from '../../src/base/base64.ts'
 import type { BrokerSecurity, Login, UserCredentials } from '../../src/security/gateway-policy.ts'
 import { ANONYMOUS, principalName } from '../../src/security/identity.ts'

@@ -1,6 +1,6 @@
-// Binds tokens and links to their issuer. On a secured cluster the holder acts as the issuer, within
-// the credential's scope. Every use is decided anew, so the holder loses a right when the issuer
-// does. Without a secured cluster the credential is unbound, and its scope alone decides.
+// Binds tokens and links to their issuer. On a secured cluster the holder acts as the issuer,
+// within the credential's scope. Every use is decided anew, so the holder loses a right when the
+// issuer does. Without a secured cluster the credential is unbound, and its scope alone decides.
 import { userPrincipal } from '../../src/security/identity.ts'
 import type { ApiKeys } from './api-keys.ts'
 import { covers, type Grant, type Principal } from './permissions.ts'

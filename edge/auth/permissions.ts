@@ -1,6 +1,6 @@
 // Principals and their grants, as written in keys and tokens: `read:orders`, `write:logs.*`,
-// `admin:*`. A grant is shorthand for an ACL that allows, and the cluster's ACL engine evaluates it.
-// No action implies another, so `write` does not include `read`.
+// `admin:*`. A grant is shorthand for an ACL that allows, and the cluster's ACL engine evaluates
+// it. No action implies another, so `write` does not include `read`.
 import {
   Operation,
   PatternType,
@@ -52,7 +52,9 @@ export interface Principal {
   readonly isUnbound?: boolean
   /** Whether a browser could send the credential for a page of another site. */
   readonly isAmbient?: boolean
-  /** Marks a trusted gateway. It has checked its users, and a deny for `User:*` must not stop it. */
+  /**
+   * Marks a trusted gateway. It has checked its users, and a deny for `User:*` must not stop it.
+   */
   readonly isGateway?: boolean
 }
 

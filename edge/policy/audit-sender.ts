@@ -1,6 +1,6 @@
 // Sends a standalone gateway's audit events to the cluster's audit log. Brokers cannot record them
 // alone: users share batches and feeds, and refusals and archived reads never reach a broker.
-// Events that no broker accepts go to the gateway's own log, so none is dropped.
+// Events that no broker accepts go to the gateway's own log.
 import { sleep } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
@@ -59,7 +59,10 @@ export class AuditSender implements Audit {
     this.#queue.clear()
     this.#flushMs = -Infinity
     if (events.length === 0) return
-    if (brokers === null || this.#sends.size >= SENDS_MAX) return this.#log(events)
+    if (brokers === null || this.#sends.size >= SENDS_MAX) {
+      this.#log(events)
+      return
+    }
     const request = { method: 'POST', path: GATEWAY_PATHS.events, type: JSON_TYPE } as const
     const send = brokers
       .send({ ...request, body: JSON.stringify(events), isIdempotent: true, call: {} })

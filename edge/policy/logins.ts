@@ -1,6 +1,6 @@
 // Lets cluster users log in at a standalone gateway. Brokers check the credentials, so a gateway
-// holds no password hashes. It caches successful logins under a salted hash. A cached login ends with
-// its stamp or its expiry, and otherwise also serves while no broker answers.
+// holds no password hashes. It caches successful logins under a salted hash. A cached login ends
+// with its stamp or its expiry, and otherwise also serves while no broker answers.
 import { hex } from '../../src/base/bytes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'

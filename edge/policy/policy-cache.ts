@@ -134,7 +134,10 @@ export class PolicyCache {
     const { brokers, bucket, clock, snapshotAgeMsMax } = this.#deps
     const { bytes = null, madeMs = 0 } = (await bucket?.policy(call)) ?? {}
     if (bytes === null) {
-      if (brokers === null) return this.#checkNeverSecured()
+      if (brokers === null) {
+        this.#checkNeverSecured()
+        return
+      }
       throw refused("No broker answers, and the bucket's snapshot has no access rules")
     }
     if (clock.wallMs() - Math.max(madeMs, this.#knownAtMs) > snapshotAgeMsMax) {

@@ -9,8 +9,8 @@ import { isStreamTopic } from './names.ts'
 const ANCESTORS_MAX = 64
 
 /**
- * Throws a 403 problem unless the caller may read all inherited pieces. Under ACLs that takes Read on
- * each source. A grant on the fork is enough otherwise, if the sources have recorded the fork.
+ * Throws a 403 problem unless the caller may read all inherited pieces. Under ACLs that takes Read
+ * on each source. A grant on the fork is enough otherwise, if the sources have recorded the fork.
  */
 export async function checkInherited(
   streams: Streams,

@@ -67,7 +67,7 @@ export function streamRoutes(deps: GatewayDeps): Hono {
   const at = `${STREAMS_AT}*`
   const { guard } = deps
   if (guard !== undefined) {
-    app.use(at, async (context, next) => {
+    app.use(at, async (context: Context, next) => {
       const { method, path } = context.req
       // A CORS preflight carries no credentials and has no effect.
       if (method === 'OPTIONS') return next()

@@ -1,6 +1,7 @@
 // Registers the commands, runs one, and maps its outcome to an exit code. All errors of the CLI are
 // caught here and printed as one line on stderr. Usage errors exit with 2, interrupted commands
 // with 130, failed checks with 3, and other failures with 1.
+import { redactUrls } from '../base/redact.ts'
 import { Command, CommanderError } from 'commander'
 import { FormatError, KafkaError, OperatingError, UsageError } from '../base/errors.ts'
 import { errorName } from '../base/error-codes.ts'
@@ -121,12 +122,12 @@ async function reportError(error: unknown, io: Io, command: string): Promise<num
     return 2
   }
   if (error instanceof UsageError) {
-    await io.err.write(`stratalog: ${error.message}\n`)
+    await io.err.write(`stratalog: ${redactUrls(error.message)}\n`)
     return 2
   }
   // After an interrupt, aborts and connection errors are expected and not reported.
   if (io.stopped.aborted && (isAbort(error) || isRetriable(error))) return 130
-  await io.err.write(`stratalog: ${formatError(error)}\n`)
+  await io.err.write(`stratalog: ${redactUrls(formatError(error))}\n`)
   return error instanceof CheckFailedError ? 3 : 1
 }
 
@@ -137,7 +138,7 @@ function isAbort(error: unknown): boolean {
 /** Joins Commander's error and suggestion into one line. */
 function formatUsageError(message: string, command: string): string {
   // The value of an unknown flag may be a secret, as in `--password=...`.
-  const text = message.replace(/(unknown option '[^=]+)=.*'/, "$1'")
+  const text = redactUrls(message).replace(/(unknown option '[^=]+)=.*'/, "$1'")
   const [first = '', hint] = text.replace(/^error: /, '').split('\n')
   const suggestion = hint === undefined ? null : /^\(Did you mean (.*)\?\)$/.exec(hint)
   if (suggestion !== null) return `${first}; did you mean ${String(suggestion[1])}?`

@@ -1,5 +1,6 @@
 // Parsers for flag values. Each takes the text and the name of the flag. Invalid text throws a
 // UsageError that shows the expected form.
+import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 
 /** A host name or address, and a port. */
@@ -48,7 +49,8 @@ export function keyValue(
   example = 'retention.ms=60000',
 ): readonly [string, string] {
   const at = text.indexOf('=')
-  if (at < 1) throw new UsageError(`${name} takes key=value such as ${example}, not '${text}'`)
+  if (at < 1)
+    throw new UsageError(`${name} takes key=value such as ${example}, not '${redactName(text)}'`)
   return [text.slice(0, at), text.slice(at + 1)]
 }
 

@@ -1,5 +1,6 @@
 // Builds the rows for `config explain`: every broker setting with its value, source and
 // description.
+import { redactUrls } from '../base/redact.ts'
 import { settingsWithOverrides } from './broker-settings.ts'
 import type { LoadedSettings } from './load.ts'
 import { environmentName } from './load.ts'
@@ -7,7 +8,7 @@ import { environmentName } from './load.ts'
 /** One row of `config explain`. */
 export interface ExplainedSetting {
   readonly name: string
-  /** The value as text, or null if unset. Passwords are masked. */
+  /** The value as text, or null if unset. Passwords and the credentials in URLs are masked. */
   readonly value: string | null
   readonly source: 'default' | 'file' | 'environment' | 'flag'
   readonly default: string | null
@@ -29,7 +30,7 @@ export const explainSettings = (loaded: LoadedSettings): readonly ExplainedSetti
     const value = configured ?? setting.default
     return {
       name,
-      value: type === 'password' && value !== null ? '(hidden)' : value,
+      value: type === 'password' && value !== null ? '(hidden)' : value && redactUrls(value),
       source: loaded.origins.get(name)?.source ?? 'default',
       default: setting.default,
       type,

@@ -1,6 +1,7 @@
 // Translates Apache Kafka's server.properties into settings of this broker. It maps renamed
 // settings, drops controller listeners, and turns unsupported settings into warnings. All other
 // names pass through unchanged. The caller rejects the unknown ones.
+import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 import { brokerSetting } from './broker-settings.ts'
 import { ignoredReason } from './kafka-names.ts'
@@ -42,7 +43,7 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
     const { name, value } = entry
     const reason = brokerSetting(name) === undefined ? ignoredReason(name) : null
     if (reason !== null) {
-      notes.push({ ...entry, note: `Setting ${name} has no effect here: ${reason}` })
+      notes.push({ ...entry, note: `Setting ${redactName(name)} has no effect here: ${reason}` })
     } else if (name === 'broker.id') {
       // In Kafka, -1 requests a generated id.
       if (value.trim() !== '-1') rename(entry, 'node.id', value)

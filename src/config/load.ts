@@ -2,6 +2,7 @@
 // unknown name is an error that suggests the closest known name. Settings without effect, and
 // values that only earlier versions accepted, produce warnings. This module does no I/O. The caller
 // reads the file and the environment, and logs the warnings.
+import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
@@ -93,7 +94,7 @@ const unknownSettingError = (place: string, name: string, names: readonly string
     suggestion === null
       ? 'run "stratalog config explain" for all names'
       : `did you mean ${suggestion}?`
-  return new UsageError(`Unknown setting ${name} ${place}: ${hint}`)
+  return new UsageError(`Unknown setting ${redactName(name)} ${place}: ${hint}`)
 }
 
 const scalar = (value: unknown, name: string, path: string): string => {
@@ -108,7 +109,9 @@ const flatten = function* (
   path: string,
 ): Generator<readonly [string, string]> {
   if (value === null || value === undefined) return
-  if (typeof value !== 'object' || Array.isArray(value)) {
+  // An unquoted secret can parse as a map, whose keys must not be reported as names.
+  const isSecret = brokerSetting(prefix)?.type === 'password' && !Object.hasOwn(value, 'file')
+  if (typeof value !== 'object' || Array.isArray(value) || isSecret) {
     yield [prefix, scalar(value, prefix, path)]
     return
   }
@@ -226,7 +229,7 @@ const fromFlags = function* (flags: readonly string[]): Generator<RawSetting> {
   const origin = { source: 'flag', place: 'on the command line' } as const
   for (const flag of flags) {
     const at = flag.indexOf('=')
-    if (at < 1) throw new UsageError(`Cannot read --set ${flag}: write --set key=value`)
+    if (at < 1) throw new UsageError(`Cannot read --set ${redactName(flag)}: write --set key=value`)
     yield { name: flag.slice(0, at), value: flag.slice(at + 1), origin }
   }
 }

@@ -1,6 +1,7 @@
 // Defines the shape of a setting and validates its values. Values are text, as in the Kafka
 // protocol. Validation produces a canonical form, and only that form is ever parsed, so parsing a
 // valid value cannot fail. Validation accepts the same text as Kafka's ConfigDef.
+import { redactUrls } from '../base/redact.ts'
 import { assert } from '../base/assert.ts'
 
 /** The type codes in a DescribeConfigs response. */
@@ -199,7 +200,7 @@ export const settingFault = (setting: Setting, value: string): string | null => 
   const result = read(setting, value)
   if (!('fault' in result)) return null
   const shown = setting.type === 'password' ? '(hidden)' : value
-  return `Invalid value ${shown} for setting ${setting.name}: ${result.fault}`
+  return redactUrls(`Invalid value ${shown} for setting ${setting.name}: ${result.fault}`)
 }
 
 /**

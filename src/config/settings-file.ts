@@ -1,7 +1,7 @@
 // Decodes and parses a settings file in YAML, JSON or Java properties format. This module is
 // separate from load.ts so that a broker without a settings file never loads the YAML parser. The
 // caller reads the file.
-import { parseDocument } from 'yaml'
+import { parseDocument, type Document } from 'yaml'
 import { UsageError } from '../base/errors.ts'
 import { TextError, textOf } from '../base/text.ts'
 import { readProperties } from './properties.ts'
@@ -93,7 +93,7 @@ export const parseSettings = (file: SettingsFile): unknown => {
   const text = file.text.replaceAll(/\r\n?/g, '\n')
   const document = parseDocument(text, { intAsBigInt })
   const fault = document.errors[0]
-  const content: unknown = fault === undefined ? document.toJS() : undefined
+  const content: unknown = fault === undefined ? contentOf(path, document) : undefined
   const isMap = typeof content === 'object' && !Array.isArray(content)
   const isYaml = isMap && Object.keys(content ?? {}).every((name) => !name.includes('='))
   // A backslash in a properties file is a Java escape or line continuation.
@@ -102,9 +102,19 @@ export const parseSettings = (file: SettingsFile): unknown => {
   const properties = allowsProperties ? parseProperties(path, text) : null
   if (properties !== null) return properties
   if (fault !== undefined) {
-    const why = fault.message.split('\n')[0] ?? fault.code
-    throw new UsageError(`Cannot read settings from ${path}: ${why}`, { cause: fault })
+    // The parser quotes the line, which may hold a secret, after a colon and on further lines.
+    const why = (fault.message.split('\n')[0] ?? '').replace(/: .*(?= at line )/, '')
+    throw new UsageError(`Cannot read settings from ${path}: ${why}`)
   }
   if (isMap) return content
   throw new UsageError(`Cannot read settings from ${path}: it must hold names and values`)
+}
+
+function contentOf(path: string, document: Document): unknown {
+  try {
+    return document.toJS()
+  } catch {
+    // The parser's message names the alias, which may be a secret.
+    throw new UsageError(`Cannot read settings from ${path}: quote the values that begin with *`)
+  }
 }

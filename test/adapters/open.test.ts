@@ -55,7 +55,7 @@ describe('openObjectStore()', () => {
     ['s3://b?pathStyle=yes', 'pathStyle is true or false'],
     ['s3://b?endpoint=localhost:9000', 'its endpoint must be like https://host:port'],
     ['s3://b/a%20b', 'its prefix must be ASCII without blanks'],
-    ['s3://b#x', 'leave out #x'],
+    ['s3://b#x', 'leave out #'],
     ['gs://b?region=x', 'there are: endpoint'],
     ['az://account', 'it names no container'],
     ['memory:?a=b', 'it has no parameter a; there are: none'],

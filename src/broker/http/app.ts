@@ -28,7 +28,9 @@ export interface About {
   readonly clusterId: string | null
 }
 
-/** A request for a guarded route. It needs a login, Describe on the cluster, or a trusted gateway. */
+/**
+ * A request for a guarded route. It needs a login, Describe on the cluster, or a trusted gateway.
+ */
 export interface Admission {
   readonly method: string
   readonly path: string

@@ -1,5 +1,6 @@
 // Adapts the broker's settings for DescribeConfigs and CreateTopics responses and for the
 // controller's validation. Also warns about invalid stored settings.
+import { redactUrls } from '../../base/redact.ts'
 import type { ControllerPolicy } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { ResolvedSetting, Settings } from '../../config/settings.ts'
@@ -23,7 +24,8 @@ export const describedSetting = (
 ): DescribeConfigsResourceResult => {
   const { setting, source, layers } = resolved
   const isSensitive = setting.type === 'password'
-  const redact = (value: string | null): string | null => (isSensitive ? null : value)
+  const redact = (value: string | null): string | null =>
+    isSensitive ? null : value && redactUrls(value)
   const note = setting.noEffect === undefined ? '' : ` Has no effect: ${setting.noEffect}`
   return {
     name: setting.name,

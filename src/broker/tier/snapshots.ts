@@ -242,5 +242,6 @@ function fingerprint(
     crc = crypto.crc32c(key, crc)
     if (value !== null) crc = crypto.crc32c(value, crc)
   }
-  return `${crypto.sha256(metadata).join()} ${groups.length} ${crc} ${policy ? crypto.sha256(policy).join() : ''}`
+  const rules = policy ? crypto.sha256(policy).join() : ''
+  return `${crypto.sha256(metadata).join()} ${groups.length} ${crc} ${rules}`
 }

@@ -3,6 +3,7 @@
 // - Credentials in URLs, query strings and key=value text are redacted from every string.
 // - Binary data is replaced by its length.
 // - Depth, list length and string length are capped, because clients control many values.
+import { HIDDEN, redactUrls } from '../../base/redact.ts'
 import { OperatingError } from '../../base/errors.ts'
 
 /** Matches the names of fields to redact, ignoring case. */
@@ -14,17 +15,12 @@ const SECRET_NAME = new RegExp(
   'i',
 )
 
-/** The placeholder for redacted values. */
-const HIDDEN = '[hidden]'
-
 /** Limits of one line. */
 const DEPTH_MAX = 5
 const ITEMS_MAX = 50
 const TEXT_MAX = 4_000
 
 const SECRETS_IN_TEXT: readonly (readonly [pattern: RegExp, replacement: string])[] = [
-  // userinfo of a URL
-  [/\b([a-z][a-z0-9+.-]{0,20}:\/\/)[^\s/?#@]*@/gi, `$1${HIDDEN}@`],
   // query and form parameters, and key=value texts such as JAAS and connection strings
   [
     new RegExp(
@@ -48,7 +44,7 @@ export function loggable(fields: Readonly<Record<string, unknown>>): Record<stri
 /** Redacts known secret patterns from `text` and truncates it. */
 export function loggableText(text: string): string {
   // Redact before the final truncation, because a truncated secret may not match its pattern.
-  let clean = text.slice(0, 2 * TEXT_MAX)
+  let clean = redactUrls(text.slice(0, 2 * TEXT_MAX))
   for (const [pattern, replacement] of SECRETS_IN_TEXT) clean = clean.replace(pattern, replacement)
   return clean.length > TEXT_MAX ? `${clean.slice(0, TEXT_MAX)}… (${text.length})` : clean
 }

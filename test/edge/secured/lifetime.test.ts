@@ -1,5 +1,5 @@
-// Access over time: delegated credentials, open streams, quotas and the audit log, at a broker's own
-// gateway, a standalone one and a Worker.
+// Access over time: delegated credentials, open streams, quotas and the audit log, at a broker's
+// own gateway, a standalone one and a Worker.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Links } from '../../../edge/auth/links.ts'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'

@@ -93,8 +93,8 @@ describe('over HTTPS', () => {
   let stage: Stage
   let url: string
   beforeAll(async () => {
-    for (const name of ['ca', 'other']) makeCertificate(folder, name)
-    makeCertificate(folder, 'admin', { by: 'ca', ip: '127.0.0.1' })
+    for (const name of ['ca', 'other']) await makeCertificate(folder, name)
+    await makeCertificate(folder, 'admin', { by: 'ca', ip: '127.0.0.1' })
     const settings = {
       'http.tls.enable': 'true',
       'ssl.keystore.location': file('admin.crt'),

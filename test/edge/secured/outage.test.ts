@@ -117,7 +117,7 @@ it('a snapshot that is damaged, too new or without rules closes the gateway', as
   expect(await Promise.all(versions)).toEqual([2, 1])
 })
 
-it('a gateway that the cluster does not trust serves nothing, not even from the bucket', async () => {
+it('an untrusted gateway serves nothing, not even from the bucket', async () => {
   for (const options of [basic('gateway', 'wrong'), ADMIN]) {
     expect(await statusOf(stage.gateway(options)(key('robot'), READ))).toBe(503)
   }

@@ -1,5 +1,5 @@
-// A real secured broker with a bucket, and the gateways in front of it. The in-process gateways have
-// a clock that a test can advance, so nothing waits for a policy to expire.
+// A real secured broker with a bucket, and the gateways in front of it. The in-process gateways
+// have a clock that a test can advance, so nothing waits for a policy to expire.
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
