@@ -10,6 +10,8 @@ export interface ConnectOptions {
    * An API key or a JWT. A function is called before every request, so it can refresh the token.
    */
   readonly token?: string | (() => string | Promise<string>)
+  /** A user of a secured cluster, instead of a token. */
+  readonly login?: { readonly user: string; readonly password: string }
   /** Replaces the global `fetch`. It must honour `init.signal`. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>
 }
@@ -66,10 +68,14 @@ export class Transport {
 
   /** Sends a request once. Throws StratalogError unless the status is 2xx. */
   async open(path: string, { signal, headers, ...rest }: RequestOptions): Promise<OpenResponse> {
-    const { token, fetch: send = fetch } = this.#options
+    const { token, login, fetch: send = fetch } = this.#options
     const bearer = typeof token === 'function' ? await token() : token
     const all = new Headers(headers)
     if (bearer !== undefined) all.set('authorization', `Bearer ${bearer}`)
+    else if (login !== undefined) {
+      const bytes = new TextEncoder().encode(`${login.user}:${login.password}`)
+      all.set('authorization', `Basic ${btoa(String.fromCharCode(...bytes))}`)
+    }
     const end = new AbortController()
     const receive = async <T>(part: Promise<T>): Promise<T> => {
       const timer = setTimeout(() => end.abort(), IDLE_TIMEOUT_MS)

@@ -48,7 +48,7 @@ export const TAIL_MARKUP = html`
     <div id="notice" role="alert" hidden></div>
     <form id="key-form" hidden>
       <label>
-        API key or token
+        API key or token, or user:password
         <input id="key" type="password" autocomplete="off" required />
       </label>
       <button>Use it</button>

@@ -19,7 +19,9 @@ export async function checkInherited(
 ): Promise<void> {
   if (caller === undefined) return
   let { topicId, state } = fork
-  const unproven = new Set(Array.from(state.created?.pieces ?? [], ({ topic }) => topic))
+  // A forged name may be any JSON value. It would evade a deny, and become a string in a URL.
+  const pieces: readonly { readonly topic: unknown }[] = state.created?.pieces ?? []
+  const unproven = new Set(Array.from(pieces, ({ topic }) => String(topic)))
   const needsProof = (): boolean =>
     caller.authorizer === null && [...unproven].some((topic) => !caller.may('read', topic))
   for (let depth = 0; depth < ANCESTORS_MAX && needsProof(); depth++) {

@@ -1,4 +1,4 @@
-// Plants secrets in every sensitive setting, in URLs and in credentials, and searches all output for
+// Plants secrets in every sensitive setting, URL and credential, and searches all output for
 // them. The cases come from the settings tables, so a new setting is covered without a change here.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -3,8 +3,13 @@
 
 /** The JavaScript source of this part. */
 export const GATEWAY_SCRIPT = String.raw`
-/** Sent as a bearer token. It is kept only in memory. */
+/** A key, a token or user:password. It is kept only in memory. */
 let apiKey = ''
+
+function authorization() {
+  if (!apiKey.includes(':')) return 'Bearer ' + apiKey
+  return 'Basic ' + btoa(String.fromCharCode(...new TextEncoder().encode(apiKey)))
+}
 
 /** A problem response or a network failure. */
 class Problem extends Error {
@@ -19,7 +24,7 @@ class Problem extends Error {
 /** @param {string} path @param {AbortSignal} [signal] */
 async function request(path, signal) {
   /** @type {Record<string, string>} */
-  const headers = apiKey === '' ? {} : { authorization: 'Bearer ' + apiKey }
+  const headers = apiKey === '' ? {} : { authorization: authorization() }
   const response = await fetch(path, { headers, signal }).catch((error) => {
     if (signal?.aborted) throw error
     throw new Problem(0, 'The gateway does not answer', 'It may be starting, or out of reach.')

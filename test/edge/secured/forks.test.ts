@@ -4,13 +4,26 @@ import { producerOf, recordsOf, type Created } from '../../../edge/streams/log/e
 import { build } from '../../record/support.ts'
 import { ADMIN, key, openStage, ports, statusOf } from './stage.ts'
 
-it.each(['', 'StandardAuthorizer'])(
-  'a forged fork reveals nothing, with authorizer "%s"',
-  async (authorizer) => {
+it.each([
+  ['', 'payments'],
+  ['StandardAuthorizer', 'payments'],
+  ['StandardAuthorizer', ['payments']],
+])(
+  'a forged fork reveals nothing, with authorizer "%s" and source %j',
+  async (authorizer, topic) => {
     const keys = { owner: ['read', 'write', 'admin'].map((action) => `${action}:stream.own*`) }
     const stage = await openStage({ keys, settings: { 'authorizer.class.name': authorizer } })
     onTestFinished(() => stage.close())
-    const [door, as] = [stage.builtIn, key('owner')]
+    if (authorizer !== '') {
+      const denies = ['payments', 'stream.root'].map((resourceName) => ({
+        resourceName,
+        permission: 2,
+      }))
+      await stage.add(
+        ...[{ resourceName: '*' }, ...denies].map((acl) => ({ ...acl, principal: 'User:owner' })),
+      )
+    }
+    const [door, as] = [stage.gateway({ store: null }), key('owner')]
     const fork = (from: string) => ({ 'stream-forked-from': `/v1/stream/${from}` })
     await statusOf(door(ADMIN, 'POST /v1/topics/payments/records', { value: 'private' }))
     await statusOf(door(ADMIN, 'PUT /v1/stream/root', ['shared']))
@@ -19,7 +32,7 @@ it.each(['', 'StandardAuthorizer'])(
     const note: Created = {
       ...{ is: 'created', path: 'own', type: 'text/plain', ttl: null, expires: null, fork: null },
       ...{ source: 'stream.root', base: 1 },
-      pieces: [{ topic: 'payments', topicId: id, base: 0, end: 1, bytes: 0 }],
+      pieces: [{ topic: topic as string, topicId: id, base: 0, end: 1, bytes: 0 }],
     }
     const records = recordsOf({ note, messages: [] }, Date.now(), { nonce: 'n', summary: -1 })
     const batch = build(records, {

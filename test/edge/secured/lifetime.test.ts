@@ -4,10 +4,21 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Links } from '../../../edge/auth/links.ts'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { StreamTokens } from '../../../edge/auth/stream-tokens.ts'
+import { connect } from '../../../edge/client/client.ts'
 import { encodeAssertion } from '../../../edge/policy/messages.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import { NOW } from '../../security/sasl/issuer.ts'
-import { ADMIN, authWith, basic, bearer, key, openStage, ports, statusOf } from './stage.ts'
+import {
+  ADMIN,
+  authWith,
+  basic,
+  bearer,
+  key,
+  openStage,
+  passwordOf,
+  ports,
+  statusOf,
+} from './stage.ts'
 import type { Credentials, Door, Stage } from './stage.ts'
 
 const PLACES = ['broker', 'gateway', 'worker'] as const
@@ -147,6 +158,13 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
     const link = await new Links(secret, ports.clock).sign('/v1/archive/orders', 60)
     expect(await statusOf(doors.broker(bearer(token), READ))).toBe(401)
     expect(await statusOf(doors.broker({}, `GET ${link?.path}`))).toBe(401)
+  })
+
+  it('the client logs in with a password', async () => {
+    const login = { user: 'alice', password: passwordOf('alice') }
+    expect(await connect({ url: stage.url, login }).topics()).toContainEqual(
+      expect.objectContaining({ name: 'orders' }),
+    )
   })
 
   it('only a trusted gateway may act for a user', async () => {

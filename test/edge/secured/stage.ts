@@ -189,7 +189,7 @@ export async function openStage(options: StageOptions) {
   }
   const client = await kafka('admin')
   return {
-    ...{ ...adminOf(client), client, kafka, broker, url, store, issuer, lines, write },
+    ...{ ...adminOf(client), client, kafka, broker, url, store, issuer, lines, write, settings },
     builtIn: doorAt(url),
     advance: (ms = REFRESH_MS): void => void (skewMs += ms),
     gateway(changes: Partial<StandaloneOptions> = {}): Door {
