@@ -5,6 +5,7 @@ import type { MemberOptions } from '../cluster/member/context.ts'
 import type { MemberState, MemberStore, PeerAddress } from '../cluster/member/member-state.ts'
 import { addressText } from '../cluster/member/member-state.ts'
 import type { BrokerSettings } from '../config/broker-values.ts'
+import { authenticatesOnlyClients } from '../config/security/checks.ts'
 import { isLoopback } from '../peer/internal-listener.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import { controllerPolicy } from './metadata/config-view.ts'
@@ -43,13 +44,17 @@ export function memberOptions(
 ): MemberOptions {
   const { settings } = options
   const values = settings.broker
+  const listener = listenerOf(options, store.member)
+  // A peer bypasses all ACLs, so a secured broker that expects none uses a key that nobody knows.
+  const isClosed =
+    !listener.isChosen && !hasPeers(values) && authenticatesOnlyClients(values, settings.read)
   return {
     nodeId: values.nodeId,
     clusterId: values.clusterId,
-    key: options.clusterKey ?? null,
+    key: options.clusterKey ?? (isClosed ? crypto.randomBytes(32) : null),
     store,
     policy: controllerPolicy(settings, () => crypto.uuid()),
-    listener: listenerOf(options, store.member),
+    listener,
     listed: otherFounders(values),
     join: values.join,
     sessionMs: values.brokerSessionMs,

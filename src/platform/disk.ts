@@ -110,12 +110,14 @@ class PlatformDisk implements Disk {
     }
   }
 
-  async makeDirectory(path: string): Promise<void> {
+  async makeDirectory(path: string, access?: 'private'): Promise<void> {
     try {
       await makePath(this.#resolve(path))
     } catch (error) {
       throw diskError(`make the directory ${path}`, error)
     }
+    // This fails on a volume that another user owns, or that has no permissions.
+    if (access === 'private') await fsp.chmod(this.#resolve(path), 0o700).catch(() => undefined)
   }
 
   async list(path: string): Promise<readonly string[]> {

@@ -123,8 +123,11 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>
   /** Removes a file, or a directory recursively. Succeeds if the path does not exist. */
   remove(path: string): Promise<void>
-  /** Creates a directory and any missing parents. Succeeds if the directory exists. */
-  makeDirectory(path: string): Promise<void>
+  /**
+   * Creates a directory and any missing parents. Succeeds if the directory exists. `private` closes
+   * it to other users, if this process may change its permissions.
+   */
+  makeDirectory(path: string, access?: 'private'): Promise<void>
   /**
    * Returns the sorted entry names of a directory, or an empty list if it does not exist. Names of
    * subdirectories end with '/'.

@@ -100,7 +100,8 @@ export class RaftStorage {
       throw new OperatingError('refused', `Cannot format ${directory}: it holds a node already`)
     }
     await rejectOrphanedLog(options, names)
-    await disk.makeDirectory(directory)
+    // The metadata includes credentials.
+    await disk.makeDirectory(directory, 'private')
     for (const name of names) await disk.remove(`${directory}/${name}`)
     const snapshot = { index: 0, term: term(0), membership: first.members, data: new Uint8Array(0) }
     await writeWhole(options, snapshotName(snapshot), encodeSnapshot(crypto.crc32c, snapshot))

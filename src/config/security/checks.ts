@@ -46,9 +46,15 @@ export function misspelledSetting(read: SettingReader, names: readonly string[])
   return names.map((name) => nameFault(name, listeners)).find((fault) => fault !== null) ?? null
 }
 
+/** Whether every Kafka listener requires authentication, but the internal listener does not. */
+export const authenticatesOnlyClients = (values: BrokerSettings, read: SettingReader): boolean =>
+  values.clusterKeyFile === null &&
+  values.internalTls.ca === null &&
+  listenerSecurity(read).every((listener) => authenticates(read, listener))
+
 /** Yields a warning for each way around the security of the Kafka listeners. */
 export function* exposureWarnings(values: BrokerSettings, read: SettingReader): Generator<string> {
-  const { internal, internalTls, clusterKeyFile } = values
+  const { internal, internalTls, peers, join } = values
   const listeners = listenerSecurity(read)
   const usesTls = listeners.some((listener) => listener.usesTls)
   if (!usesTls && !read.boolean('http.tls.enable') && read.text('ssl.keystore.location') !== null) {
@@ -62,7 +68,8 @@ export function* exposureWarnings(values: BrokerSettings, read: SettingReader): 
     yield 'HTTP clients send their credentials in plain text: set http.tls.enable=true'
   }
   if (internalTls.ca !== null) return
-  if (clusterKeyFile === null && listeners.every((listener) => authenticates(read, listener))) {
+  const expectsPeers = internal.isChosen || peers.length + join.length > 0
+  if (expectsPeers && authenticatesOnlyClients(values, read)) {
     yield (
       'Any process on this machine can act as a broker on the internal port: ' +
       'set cluster.key.file'

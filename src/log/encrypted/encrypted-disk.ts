@@ -97,8 +97,8 @@ export class EncryptedDisk implements Disk {
     return this.#disk.remove(path)
   }
 
-  makeDirectory(path: string): Promise<void> {
-    return this.#disk.makeDirectory(path)
+  makeDirectory(path: string, access?: 'private'): Promise<void> {
+    return this.#disk.makeDirectory(path, access)
   }
 
   list(path: string): Promise<readonly string[]> {

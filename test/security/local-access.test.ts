@@ -1,0 +1,26 @@
+// Other users of a broker's machine must not get around its authentication.
+import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { startBroker } from '../../src/main.ts'
+
+const free = { host: '127.0.0.1', port: 0 }
+
+test('A secured broker without a cluster key admits no other broker', async () => {
+  const settings = { listeners: 'SASL_PLAINTEXT://127.0.0.1:0' }
+  const secured = await startBroker({ memory: true, settings })
+  onTestFinished(() => secured.close())
+  const joining = startBroker({
+    memory: true,
+    settings: { 'node.id': '2', 'cluster.join': `127.0.0.1:${secured.internal.port}` },
+  })
+  await expect(joining.then((broker) => broker.close())).rejects.toThrow('--cluster-key-file')
+})
+
+test('Only the owner can read the metadata, which holds credentials', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-private-'))
+  onTestFinished(() => rmSync(dataDir, { recursive: true }))
+  await (await startBroker({ dataDir, kafka: free, http: free })).close()
+  expect(statSync(join(dataDir, 'raft')).mode & 0o777).toBe(0o700)
+})
