@@ -260,8 +260,8 @@ async function loadHttpGuard(
   const file =
     access.authFile === null ? null : await readConfig(access.authFile, fs.readFileSync, 'access')
   const auth = file && parseAuthSettings(file.path, file.content)
-  return ({ httpSecurity }) =>
-    brokerGuard(must(httpSecurity, 'The broker is secured'), auth, { ...ports, fetch })
+  return ({ security }) =>
+    brokerGuard(must(security.http, 'The broker is secured'), auth, { ...ports, fetch })
 }
 
 /** Creates the HTTP app of a started broker, with its gateway. */

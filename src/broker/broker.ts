@@ -14,7 +14,6 @@ import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
-import type { BrokerSecurity } from '../security/gateway-policy.ts'
 import { readUnsynced } from '../replication/incomplete.ts'
 import { NO_AUDIT } from '../security/audit/audit-event.ts'
 import { servedApis } from './apis.ts'
@@ -38,11 +37,7 @@ import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-m
 import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
-import { listenerPolicies } from './security/listeners.ts'
-import { httpSecurity } from './security/http-security.ts'
-import { Authentication } from './security/authentication.ts'
-import { brokerGuard } from './security/authorization.ts'
-import { brokerQuotas } from './security/quotas.ts'
+import { createSecurity, type Security } from './security/security.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { Maintenance } from './partitions/maintenance.ts'
@@ -59,8 +54,7 @@ export class Broker {
   #store: LogStore | null = null
   #groups: GroupCoordinator | null = null
   #coordinators: Coordinators | null = null
-  #httpSecurity: BrokerSecurity | null = null
-  #authentication: Authentication | null = null
+  #security: Security | null = null
   #listener: KafkaListener | null = null
   #upstream: ClusterUpstream | null = null
   #partitions: Partitions | null = null
@@ -138,19 +132,13 @@ export class Broker {
     return this.#store
   }
 
-  /** The security for a gateway in the same process, or null if the broker is open. */
-  get httpSecurity(): BrokerSecurity | null {
-    return this.#httpSecurity
+  get security(): Security {
+    return must(this.#security, 'A broker that serves has its security components')
   }
 
   /** The upstream for a gateway in the same process. */
   get upstream(): Upstream {
     return must(this.#upstream, 'A broker that serves has an upstream')
-  }
-
-  /** Checks passwords and bearer tokens for a gateway in the same process. */
-  get authentication(): Authentication {
-    return must(this.#authentication, 'A broker that serves has authentication')
   }
 
   async #open(): Promise<void> {
@@ -231,26 +219,14 @@ export class Broker {
     const { clock, crypto, compression, telemetry, disk } = this.#ports
     const { settings, hostName, dataDirectory } = this.#options
     const { nodeId } = settings.broker
-    const audit = this.#audit?.log ?? NO_AUDIT
-    const guard = brokerGuard({
+    const security = createSecurity(this.#ports, {
       settings,
-      clock,
-      telemetry,
-      audit,
-      image: () => member.image(),
-    })
-    const quotas = brokerQuotas(this.#ports, settings.read, () => member.image())
-    const authentication = new Authentication({
-      ...this.#ports,
       member,
-      settings: settings.read,
-      audit,
+      audit: this.#audit?.log ?? NO_AUDIT,
       background: (name, work) => this.#background(name, work),
     })
-    this.#authentication = authentication
-    const checks = { guard, audit, quotas, authentication }
-    const security = httpSecurity(settings.read, { ...checks, member, crypto })
-    this.#httpSecurity = security
+    this.#security = security
+    const { authentication, guard, quotas, audit } = security
     const groups = new GroupCoordinator(groupLimits(settings), {
       clock,
       crypto,
@@ -323,11 +299,11 @@ export class Broker {
       ),
     })
     this.#listener = listener
-    const policies = listenerPolicies(this.#ports, settings.read, {
-      sessions: authentication,
-      audit,
-    })
-    const { address, endpoints } = await listener.open(policies, settings.broker, hostName)
+    const { address, endpoints } = await listener.open(
+      security.listeners,
+      settings.broker,
+      hostName,
+    )
     this.#address = address
     const { rack, hostLabel } = settings.broker
     await member.register({
@@ -344,7 +320,11 @@ export class Broker {
       member.image(),
     )
     this.#background('upkeep', this.#maintenance.start(settings))
-    this.#tiering?.start(partitions, { coordinators, security, upstream: this.#upstream.local })
+    this.#tiering?.start(partitions, {
+      coordinators,
+      security: security.http,
+      upstream: this.#upstream.local,
+    })
     this.#upstream.start()
     await authentication.start(this.#options.initialCredentials ?? [])
     this.#audit?.startShipping(controller, this.#upstream)
@@ -408,7 +388,7 @@ export class Broker {
     if (failure === null) await attempt(() => this.#partitions?.handOver())
     await attempt(() => this.#member?.leave())
     await attempt(() => this.#upstream?.close())
-    await attempt(() => this.#authentication?.close())
+    await attempt(() => this.#security?.authentication.close())
     await attempt(() => this.#listener?.close())
     await attempt(() => this.#tiering?.closeSnapshots(failure === null))
     this.#groups?.close()

@@ -147,7 +147,7 @@ test.each(['', `another-${SECRET}`])('The secret key %j invalidates existing tok
 test(
   'One user cannot exhaust the tokens of the cluster',
   secured({ settings }, async (cluster) => {
-    const { tokens } = cluster.machine(1).broker.authentication
+    const { tokens } = cluster.machine(1).broker.security.authentication
     const create = (owner: string) => tokens.create({ owner, requester: owner, renewers: [] }, -1)
     await Promise.all(Array.from({ length: TOKENS_PER_REQUESTER_MAX }, () => create('User:alice')))
     expect(await create('User:alice')).toBe(ErrorCode.POLICY_VIOLATION)

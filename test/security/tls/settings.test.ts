@@ -79,7 +79,7 @@ test('the internal listener of a lone broker stays on loopback without a key', (
 })
 
 test.each([
-  [[], 'can act as a broker'],
+  [['internal.listen=127.0.0.1:9'], 'can act as a broker'],
   [['cluster.key.file=k', 'internal.listen=192.0.2.1:9'], 'replicate in plain text'],
   [['listeners=PLAINTEXT://127.0.0.1:1'], 'replaces the secured listeners'],
 ])('%j warns', (flags, message) => {
