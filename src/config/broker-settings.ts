@@ -157,7 +157,7 @@ const network: readonly Setting[] = [
   ),
   int('socket.request.preauth.max.bytes', 65_536, 'Maximum request size before authentication.', {
     min: 1024,
-    noEffect: 'Listeners do not authenticate. Use socket.request.max.bytes instead.',
+    noEffect: 'Use sasl.server.max.receive.size instead.',
   }),
   int('max.connections', 10_000, 'Maximum number of client connections.', { min: 1 }),
   int('max.connections.per.ip', INT_MAX, 'Maximum connections from one IP address.', {
