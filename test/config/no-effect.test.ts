@@ -1,7 +1,7 @@
 // Every setting is either read by production code or marked with `noEffect`, and marked settings
 // warn at startup. A setting counts as read if changing it changes a field of the typed settings,
-// and the type checker finds a read of that field. Security settings are read by name, so one counts
-// as read if the code uses its name outside its definition.
+// and the type checker finds a read of that field. Security settings are read by name, so one
+// counts as read if the code uses its name outside its definition.
 import { fileURLToPath } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'
 import ts from 'typescript'

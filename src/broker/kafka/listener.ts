@@ -19,7 +19,7 @@ const SWEEP_MS = 1000
 const DRAIN_MS = 2000
 
 /** The limit on TLS connections that have not completed SASL. Each holds about 60 KiB. */
-const AWAITING_OVER_TLS_MAX = 768
+const AWAITING_OVER_TLS_MAX = 1024
 /** Minimum idle time before a connection can be evicted. */
 const EVICTION_IDLE_MS = 2000
 

@@ -20,7 +20,7 @@ import type { Crowd } from './crowd.ts'
 const BATCH = build([{ timestampMs: 1, key: null, value: new Uint8Array(100) }])
 const VERSIONS = frameOf(Api.apiVersions.request, 0, {})
 const P99_RATIO_MAX = 2
-const TLS_MIB_MAX = 100
+const HANDSHAKES_MIB_MAX = 100
 const CROWDS: Readonly<Record<string, Crowd>> = {
   'announce 100 MiB': { count: 5000, announced: 100 * MiB },
   'send a byte every 10 s': { count: 10_000, announced: 500 * KiB, byteEveryMs: 10_000 },
@@ -107,7 +107,7 @@ async function measure(name: string, crowd: Crowd, twin: HostileClient): Promise
   const open = String((await once(child, 'message'))[0])
   const what = `${crowd.count} ${name}`
   const limit =
-    crowd.tls === undefined ? Math.floor(64 + (crowd.count * 16 * KiB) / MiB) : TLS_MIB_MAX
+    crowd.tls === 'half' ? HANDSHAKES_MIB_MAX : Math.floor(64 + (crowd.count * 16 * KiB) / MiB)
   const grown = Math.round(peak - before)
   report(`${what}: ${open} open, peak memory +${grown} MiB of ${limit}`, grown <= limit)
   const latency = `p99 ${loaded.toFixed(2)} ms, undisturbed ${calm.toFixed(2)} ms`
