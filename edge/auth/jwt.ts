@@ -110,13 +110,14 @@ const keysUnavailable = (cause?: unknown): OperatingError =>
 
 function principalOf(issuer: string, payload: JWTPayload): Principal | null {
   const { sub, scope, exp = 0 } = payload
-  if (typeof sub !== 'string' || userNameProblem(sub) !== null) return null
+  if (typeof sub !== 'string' || sub === '') return null
   return {
     name: `${sub} of ${issuer}`,
     user: userPrincipal(sub),
     mechanism: 'jwt',
     grants: grantsOf(scope),
     expiresAtMs: (exp + TOLERANCE_S) * 1000,
+    ...(userNameProblem(sub) !== null && { isUnbound: true }),
   }
 }
 

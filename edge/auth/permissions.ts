@@ -48,7 +48,7 @@ export interface Principal {
   readonly keyStamp?: string
   /** Wall time at which the credential ends. */
   readonly expiresAtMs?: number | null
-  /** Marks a token or link that names no issuer. A secured cluster refuses it. */
+  /** Marks a token or link that names no valid user. A secured cluster refuses it. */
   readonly isUnbound?: boolean
   /** Whether a browser could send the credential for a page of another site. */
   readonly isAmbient?: boolean

@@ -109,12 +109,14 @@ test('Brokers and gateways accept none of the invalid tokens', async () => {
   const gateway = new JwtIssuers([{ ...trusted, algorithm: 'ES256' }], { fetch: vi.fn(), clock })
   const verdicts = async (token: string) => [
     await accepts(token),
-    (await gateway.verify(token)) !== null,
+    await gateway.verify(token).then((found) => found !== null && found.isUnbound !== true),
   ]
   for (const claims of [{}, { aud: ['x', 'logs'] }, { exp: NOW - 29 }, { nbf: NOW + 30 }]) {
     expect(await verdicts(ec.token(claims))).toEqual([true, true])
   }
   expect(await verdicts(rsa.token())).toEqual([true, false])
+  // Version 0.1.0 accepted any subject, so only a secured cluster refuses a reserved one.
+  expect(await gateway.verify(ec.token({ sub: 'ANONYMOUS' }))).toMatchObject({ isUnbound: true })
   const tokens = invalidTokens()
   expect(new Set(tokens).size).toBe(93)
   for (const token of tokens) expect(await verdicts(token), token).toEqual([false, false])
