@@ -1,5 +1,5 @@
 // A Disk that encrypts the files of a data directory that hold records or metadata. A file's path
-// selects its layout. All other files hold only offsets, epochs, ids and hashes, and pass through.
+// selects its layout. The audit log and the files that hold only offsets and ids pass through.
 //
 // Encrypted files use buffered I/O, because extents are not aligned. A file that should be
 // encrypted is never read as plaintext: convert.ts encrypts an existing directory before its use.
@@ -15,7 +15,7 @@ import { slottedFile } from './slotted-file.ts'
 export function layoutOf(path: string): 'recycled' | 'slotted' | 'append-only' | 'plain' {
   if (/^journal\/\d{8}\.wal(\.\w+)*$/.test(path)) return 'recycled'
   if (path === 'cache/blocks') return 'slotted'
-  return /\.(seg|cleaned|wal|snap)(\.\w+)*$/.test(path) ? 'append-only' : 'plain'
+  return /(\.(seg|cleaned|wal|snap)|\/archive)(\.\w+)*$/.test(path) ? 'append-only' : 'plain'
 }
 
 /** The plaintext view of an encrypted data directory. */

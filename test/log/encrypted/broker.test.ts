@@ -21,7 +21,7 @@ import { diskEncryption } from './support.ts'
 const crypto = createCrypto()
 const KEY = Buffer.from(new Prng(1).bytes(32)).toString('base64')
 /** The files without records or credentials. A new kind of file needs a decision in `layoutOf`. */
-const PLAIN = /(\.(json|pid|tail)|^(lock|store-life)|\/(index|state|ledger|log-start|archive))$/
+const PLAIN = /(\.(json|pid|tail)|^(lock|store-life)|\/(index|state|ledger|log-start))$/
 
 /** Lists the files of a data directory, without the bucket in it. */
 const filesOf = (root: string): string[] =>
@@ -86,6 +86,8 @@ test.each(GOLDEN)('A %s directory of the released version is encrypted whole', a
   expect(await offsetsOf(client, 'billing')).toEqual(golden.state.groups['billing'])
   await golden.stop()
   expect(foldersWith(path.join(golden.root, 'data'), 'billing')).toEqual(new Set())
+  // The copy of a manifest has the name of its topic.
+  expect(foldersWith(path.join(golden.root, 'data'), 'tiered')).toEqual(new Set())
 })
 
 test('A restore with a master key writes no plaintext', async () => {
