@@ -1,6 +1,7 @@
 // Access control for routes. Every route declares the right that it needs. The guard authenticates
 // the request, checks that right and the quotas, and leaves a Caller for the handler's own checks.
 import type { Context, MiddlewareHandler } from 'hono'
+import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { CLUSTER_NAME } from '../../src/security/acl/acl.ts'
 import { canonicalHost } from '../../src/security/acl/hosts.ts'
@@ -20,7 +21,7 @@ import type { Quotas } from './quota.ts'
 /** The request header in which a trusted gateway names its user. */
 export const ON_BEHALF_OF = 'stratalog-on-behalf-of'
 /** The request header that corresponds to Kafka's `client.id`. */
-export const CLIENT_ID = 'stratalog-client-id'
+const CLIENT_ID = 'stratalog-client-id'
 
 /** A user for whom a gateway acts. */
 export interface Assertion {
@@ -220,9 +221,12 @@ export function checkCanDelegate(context: Context, kind: string): void {
 
 function credentialsOf({ req, env }: Context): RequestCredentials {
   const connection = (env ?? {}) as Connection
+  const address = connection.remoteAddress?.()
+  // A reset socket has no address. Its last request must not evade the ACLs that deny its host.
+  if (address === null) throw new OperatingError('closed', 'The client has disconnected')
   const common = {
     header: (name: string): string | null => req.header(name) ?? null,
-    host: canonicalHost(connection.remoteAddress?.() ?? ''),
+    host: canonicalHost(address ?? ''),
     certificate: connection.peerCertificate ?? null,
   }
   if (req.method !== 'GET') return { ...common, urlToken: null, signedUrl: null }

@@ -44,7 +44,7 @@ let app: Hono | null = null
 async function handle(request: Request, environment: Environment): Promise<Response> {
   const keyring = app === null ? await openWebKeyring(environment) : null
   app ??= createGateway(createDeps(environment, request.url, keyring))
-  const remoteAddress = (): string | null => request.headers.get('cf-connecting-ip')
+  const remoteAddress = (): string => request.headers.get('cf-connecting-ip') ?? ''
   return app.fetch(request, { upgrade: upgradeInWorker, remoteAddress })
 }
 const worker = { fetch: handle }

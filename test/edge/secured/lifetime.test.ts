@@ -167,6 +167,14 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
     )
   })
 
+  it('a client cannot evade a deny for its host', async () => {
+    await stage.add({ host: '192.0.2.1', permission: 2 })
+    const reads = ['192.0.2.2', '::ffff:192.0.2.1', null].map((from) =>
+      statusOf(stage.gateway({}, from)(basic('alice'), READ)),
+    )
+    expect(await Promise.all(reads)).toEqual([200, 403, 503])
+  })
+
   it('only a trusted gateway may act for a user', async () => {
     const actingFor = (as: Credentials, user: string, extra = {}): Promise<number> => {
       const principal = {
@@ -176,7 +184,7 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
         grants: null,
         ...extra,
       }
-      const header = encodeAssertion({ principal, host: '192.0.2.1', clientId: '' })
+      const header = encodeAssertion({ principal, host: '192.0.2.2', clientId: '' })
       return statusOf(doors.broker({ ...as, 'stratalog-on-behalf-of': header }, READ))
     }
     expect(await actingFor(basic('gateway'), 'alice')).toBe(200)

@@ -192,7 +192,7 @@ export async function openStage(options: StageOptions) {
     ...{ ...adminOf(client), client, kafka, broker, url, store, issuer, lines, write, settings },
     builtIn: doorAt(url),
     advance: (ms = REFRESH_MS): void => void (skewMs += ms),
-    gateway(changes: Partial<StandaloneOptions> = {}): Door {
+    gateway(changes: Partial<StandaloneOptions> = {}, from: string | null = '127.0.0.1'): Door {
       const deps = standaloneDeps({
         ...{ ...ports, clock, store, fetch, brokers: [url], limits: GATEWAY_LIMITS },
         ...{ ...basic('gateway'), auth: parseAuthSettings('auth', auth), cacheBytes: 1 << 24 },
@@ -203,7 +203,7 @@ export async function openStage(options: StageOptions) {
       })
       cleanups.push(() => deps.close())
       const app = createGateway(deps)
-      return doorOf((path, init) => app.request(path, init, { remoteAddress: () => '127.0.0.1' }))
+      return doorOf((path, init) => app.request(path, init, { remoteAddress: () => from }))
     },
     async worker(): Promise<Door> {
       const login = { BROKER_USER: 'gateway', BROKER_PASSWORD: passwordOf('gateway') }
