@@ -37,7 +37,7 @@ export interface Restart {
   readonly incarnation: string
 }
 
-/** What did not survive since the previous process. */
+/** The storage that was lost since the previous process. */
 export type Damage = 'none' | 'memory' | 'page cache' | 'disk'
 
 /** Whether the damage can take records that were acknowledged at this level. */

@@ -28,7 +28,7 @@ import { addTopic, trackTopic } from './workload/topics.ts'
 
 /** The result of one seed. */
 export interface Report {
-  /** What went wrong, followed by the command that replays it. Null if all checks passed. */
+  /** The failure, followed by the command that replays it. Null if all checks passed. */
   readonly violation: string | null
   /** A hash of the history, the times of all log lines and the number of events. */
   readonly trace: string

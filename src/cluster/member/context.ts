@@ -43,7 +43,7 @@ export interface MemberOptions {
   onFailure(error: Error): void
 }
 
-/** What the parts of a member share. */
+/** The state that the parts of a member share. */
 export interface MemberContext extends MemberPorts {
   readonly options: MemberOptions
   readonly peers: Peers

@@ -1,4 +1,4 @@
-// What a broker stores about its cluster outside the metadata log. It needs the addresses of its
+// The cluster state that is stored outside the metadata log. A broker needs the addresses of its
 // peers before it can read that log. It also notes the latest process of each peer, which exposes a
 // peer that returns with an older copy of its disk.
 import { OperatingError } from '../../base/errors.ts'

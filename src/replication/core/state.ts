@@ -3,7 +3,7 @@
 // events.
 import type { Append, Baseline, EpochStart, Message, Position, Promised } from './messages.ts'
 
-/** What the metadata says about a partition. Replicas are identified by their broker ids. */
+/** The metadata of a partition. Replicas are identified by their broker ids. */
 export interface Assignment {
   /** The leader epoch. It is the replica's fence: messages of older epochs are rejected. */
   readonly epoch: number

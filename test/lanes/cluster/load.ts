@@ -34,7 +34,7 @@ export const QUICK_TIMEOUTS: Settings = {
   'enable.sparse.connections': 'false',
 }
 
-/** What the clients do. */
+/** The workload of the clients. */
 export interface LoadOptions {
   /** Names such as `orders-0`. Records with a key are bulk data and only enter a checksum. */
   readonly partitions: readonly string[]

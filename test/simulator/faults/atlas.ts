@@ -15,7 +15,7 @@ const LOST_LEVELS = {
   disk: ['memory', 'write', 'fsync'],
 }
 
-/** What a fault destroys. */
+/** The data that a fault destroys. */
 export type Damage = keyof typeof LOST_LEVELS
 
 /** Tracks the machines that may have forgotten acknowledged records. */
