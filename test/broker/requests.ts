@@ -115,13 +115,13 @@ export const Api = {
   offsetDelete: pair(m47.offsetDeleteRequest, m47.offsetDeleteResponse),
   describeClientQuotas: pair(m48.describeClientQuotasRequest, m48.describeClientQuotasResponse),
   alterClientQuotas: pair(m49.alterClientQuotasRequest, m49.alterClientQuotasResponse),
-  alterUserScramCredentials: pair(
-    m51.alterUserScramCredentialsRequest,
-    m51.alterUserScramCredentialsResponse,
-  ),
   describeUserScramCredentials: pair(
     m50.describeUserScramCredentialsRequest,
     m50.describeUserScramCredentialsResponse,
+  ),
+  alterUserScramCredentials: pair(
+    m51.alterUserScramCredentialsRequest,
+    m51.alterUserScramCredentialsResponse,
   ),
   describeQuorum: pair(m55.describeQuorumRequest, m55.describeQuorumResponse),
   updateFeatures: pair(m57.updateFeaturesRequest, m57.updateFeaturesResponse),

@@ -2,6 +2,7 @@
 import { Miniflare } from 'miniflare'
 import { expect, it } from 'vitest'
 import { openWebBlocks } from '../../../adapters/cache/web-blocks.ts'
+import { SHARED_BLOCK_BYTES_MAX } from '../../../src/ports/shared-cache.ts'
 import { keptBlocksContract, type KeptBlocksRig } from '../../contract/kept-blocks.ts'
 import { bundle } from '../../edge/bundle.ts'
 
@@ -44,7 +45,7 @@ it('openWebBlocks() misses and releases buffers while the cache fails', async ()
 })
 
 it('openWebBlocks() treats an empty or oversized block as a miss', async () => {
-  for (const length of [0, (1 << 20) + 1]) {
+  for (const length of [0, SHARED_BLOCK_BYTES_MAX + 1]) {
     const match = (): Promise<Response> => Promise.resolve(new Response(new Uint8Array(length)))
     const put = (): Promise<void> => Promise.resolve()
     const blocks = openWebBlocks({ match, put }, 'https://gateway.example/', () => undefined)

@@ -12,7 +12,10 @@ import { openBroker } from '../../broker/harness.ts'
 import { ADMIN, basic, openStage, ports, statusOf } from './stage.ts'
 
 it('a gateway discovers secured brokers and gets the policy from any of them', async () => {
-  const stage = await openStage({ users: ['alice'] })
+  const stage = await openStage({
+    users: ['alice'],
+    settings: { 'internal.listen': '127.0.0.1:0' },
+  })
   onTestFinished(() => stage.close())
   const other = await startBroker({
     memory: true,
