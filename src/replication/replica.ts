@@ -155,6 +155,8 @@ export class Replica implements LinkedEndpoint, LogListener {
     const isFromScratch = end > 0 && log.nextOffset < Math.max(localStart, 1)
     if (!isFromScratch || log.settings.archive === null || host.hasArchive()) return false
     if (from !== this.placement.leader || this.#archiveWaits++ >= ARCHIVE_WAITS_MAX) return false
+    // The leader has replaced any earlier stream.
+    events.disconnect(this.core, from)
     host.store.clock.after(ARCHIVE_WAIT_MS, () => {
       if (!this.isClosed && this.core.state.inbound === null) this.connect(from)
     })

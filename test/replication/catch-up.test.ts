@@ -1,7 +1,9 @@
 // Tests how replicas are added, moved and brought up to date.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
+import { beginStream } from '../../src/replication/core/sender.ts'
 import { scenario, type Scenario } from './scenario.ts'
 
 /** A segment holds three of the records that `fill` writes by default. */
@@ -226,5 +228,24 @@ test(
     await cluster.machine(2).start()
     await it.caughtUp(2)
     expect(it.metadata.leader).toBe(3)
+  }),
+)
+
+test(
+  'A stream that begins again before the follower has found the bucket still continues',
+  scenario({ configs: { 'remote.storage.enable': 'true' } }, async (it, cluster) => {
+    await cluster.sleep(1000)
+    const follower = must(it.replica(3), 'The replica is open')
+    const hasArchive = vi.spyOn(follower.host, 'hasArchive').mockReturnValue(false)
+    const receive = vi.spyOn(follower, 'receive').mockReturnValue()
+    await it.produce('missed')
+    await cluster.sleep(100)
+    receive.mockRestore()
+    // A leader does this when its retention overtakes a follower.
+    beginStream(must(it.replica(1), 'The replica is open').core, 3)
+    await cluster.sleep(50)
+    hasArchive.mockRestore()
+    await it.caughtUp(3)
+    expect(follower.log.nextOffset).toBe(1)
   }),
 )
