@@ -34,7 +34,9 @@ function passwordOf(source: TlsSource | undefined): string {
 }
 
 function pemOf({ label, der }: PemBlock): string {
-  const lines = Buffer.from(der).toString('base64').replaceAll(/.{1,64}/g, '$&\n')
+  const lines = Buffer.from(der)
+    .toString('base64')
+    .replaceAll(/.{1,64}/g, '$&\n')
   return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`
 }
 
