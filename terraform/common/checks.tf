@@ -1,0 +1,90 @@
+# Refuses at plan time the changes that would lose data or leave brokers unable to start.
+
+module "previous_broker_count" {
+  source = "./previous"
+  value  = var.cluster.broker_count
+  bits   = 6
+}
+
+module "previous_disk_size" {
+  source = "./previous"
+  value  = var.cluster.disk_size_gb
+  bits   = 16
+}
+
+module "previous_partitions" {
+  source   = "./previous"
+  for_each = var.cluster.topics
+  value    = each.value.partitions
+  bits     = 10
+}
+
+locals {
+  undrained = [
+    for id in range(1, module.previous_broker_count.value + 1) : id
+    if id > var.cluster.broker_count && !contains(var.cluster.drained_brokers, id)
+  ]
+  reduced_topics = [
+    for name, topic in var.cluster.topics : "${name} has ${module.previous_partitions[name].value}"
+    if topic.partitions < module.previous_partitions[name].value
+  ]
+  hosts_without_folder = [
+    for id, host in local.hosts : host
+    if try(local.folder_settings[id]["internal.advertised"], "") != "${host}:${local.ports.internal}" ||
+    !alltrue([for name in ["broker.pem", "ca.crt", "cluster.key", "credentials"] : fileexists("${local.folders[id]}/${name}")])
+  ]
+  overridden_settings = setintersection(keys(var.cluster.settings), local.managed_settings)
+  secret_settings = distinct([
+    for name in flatten([for settings in local.chosen_settings : keys(settings)]) : name
+    if can(regex("\\.(password|secret|key|jaas\\.config)$", name))
+  ])
+  cluster_key_hashes = distinct(compact([for folder in local.folders : try(filesha256("${folder}/cluster.key"), "")]))
+}
+
+resource "terraform_data" "checks" {
+  lifecycle {
+    precondition {
+      condition     = length(local.undrained) == 0
+      error_message = "A lower broker_count deletes the disk of broker ${join(", ", local.undrained)}. Run `stratalog cluster drain ID --wait` for each, then list them in drained_brokers."
+    }
+
+    precondition {
+      condition     = var.cluster.disk_size_gb >= module.previous_disk_size.value
+      error_message = "Disks cannot shrink. Set disk_size_gb to ${module.previous_disk_size.value} or more."
+    }
+
+    precondition {
+      condition     = length(local.reduced_topics) == 0
+      error_message = "Partitions cannot be reduced: ${join(", ", local.reduced_topics)}. Restore the count, or declare a new topic."
+    }
+
+    precondition {
+      condition     = length(local.overridden_settings) == 0
+      error_message = "The module sets ${join(", ", local.overridden_settings)}. Remove that from settings."
+    }
+
+    precondition {
+      condition     = length(local.secret_settings) == 0
+      error_message = "The value of ${join(", ", local.secret_settings)} would be stored in the state. Put it in a file in each broker's folder, and use the setting that names a file."
+    }
+  }
+}
+
+# A new folder from `secure init` would replace the keys of a running cluster.
+resource "terraform_data" "cluster_key" {
+  input = local.cluster_key_hashes
+
+  lifecycle {
+    ignore_changes = [input]
+
+    precondition {
+      condition     = length(local.hosts_without_folder) == 0
+      error_message = "${var.cluster.secure_dir} has no complete folder for ${join(", ", local.hosts_without_folder)}. For a new cluster, run `stratalog secure init --dir ${var.cluster.secure_dir} --broker ${join(",", [for id in range(1, var.cluster.broker_count + 1) : local.hosts[id]])}`. For a new broker, run `stratalog secure add-broker HOST`."
+    }
+
+    postcondition {
+      condition     = length(local.cluster_key_hashes) == 1 && join(",", self.input) == join(",", local.cluster_key_hashes)
+      error_message = "${var.cluster.secure_dir} holds the keys of another cluster. Set secure_dir to the folder that this cluster was created with."
+    }
+  }
+}
