@@ -1,5 +1,5 @@
 // `npm run release` builds the archive for Linux machines without Node or npm, its bill of
-// materials and their checksums. The same commit gives the same bytes.
+// materials, the Worker and their checksums. The same commit gives the same bytes.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
@@ -10,6 +10,7 @@ import { createGzip } from 'node:zlib'
 import { Command, Option } from 'commander'
 import { VERSION } from '../../src/base/version.ts'
 import { billOfMaterials, licenseTable } from './bill.ts'
+import { bundle } from './bundle.ts'
 import { projectEntries } from './files.ts'
 import { installPackages, type Arch } from './packages.ts'
 import { tar, type Entry } from './tar.ts'
@@ -33,7 +34,7 @@ async function writeArchive(file: string, entries: readonly Entry[]): Promise<vo
 
 /** Covers every release in the folder, so that builds for both architectures can share it. */
 function writeChecksums(out: string): void {
-  const names = fs.readdirSync(out).filter((name) => /^stratalog-.*\.(gz|json)$/.test(name))
+  const names = fs.readdirSync(out).filter((name) => /^stratalog-.*\.(gz|js|json)$/.test(name))
   const lines = names.sort().map((name) => {
     const hash = createHash('sha256').update(fs.readFileSync(join(out, name)))
     return `${hash.digest('hex')}  ${name}\n`
@@ -57,6 +58,8 @@ async function release(arch: Arch, out: string, stage: string): Promise<string> 
   const archive = join(out, `${name}.tar.gz`)
   await writeArchive(archive, entries)
   fs.writeFileSync(join(out, `${name}.cdx.json`), bill)
+  const worker = await bundle('edge/entry/workers.ts')
+  fs.writeFileSync(join(out, `stratalog-${VERSION}-worker.js`), worker.code)
   writeChecksums(out)
   return archive
 }

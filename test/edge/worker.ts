@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path'
 import { tmpdir } from 'node:os'
 import { Miniflare, type MiniflareOptions } from 'miniflare'
 import { must } from '../../src/base/assert.ts'
-import { bundle } from './bundle.ts'
+import { bundle } from '../../infra/release/bundle.ts'
 
 const CONFIG = 'edge/entry/wrangler.toml'
 const toml = fs.readFileSync(join(import.meta.dirname, '../..', CONFIG), 'utf8')

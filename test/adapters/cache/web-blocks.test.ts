@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { openWebBlocks } from '../../../adapters/cache/web-blocks.ts'
 import { SHARED_BLOCK_BYTES_MAX } from '../../../src/ports/shared-cache.ts'
 import { keptBlocksContract, type KeptBlocksRig } from '../../contract/kept-blocks.ts'
-import { bundle } from '../../edge/bundle.ts'
+import { bundle } from '../../../infra/release/bundle.ts'
 
 const code = bundle('test/adapters/cache/web-blocks-worker.ts')
 

@@ -7,7 +7,7 @@ import type { R2Binding } from '../../../adapters/object-store/r2.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { startFakeS3, type FakeS3 } from '../../fakes/s3-server.ts'
-import { bundle, type Bundle } from '../bundle.ts'
+import { bundle, type Bundle } from '../../../infra/release/bundle.ts'
 import { openMiniflare } from '../worker.ts'
 import { archiveTopic, PER_BATCH, STEP_MS, type Archived } from './stage.ts'
 

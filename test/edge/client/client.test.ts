@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { connect } from '../../../edge/client/client.ts'
-import { bundle } from '../bundle.ts'
+import { bundle } from '../../../infra/release/bundle.ts'
 import { openStage } from './stage.ts'
 
 it('weighs less than 5 KB in the bundle of a page', async () => {

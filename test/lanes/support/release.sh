@@ -1,0 +1,19 @@
+# shellcheck shell=bash
+# Gives lanes a release of the working tree, built once for all of them. Source it after lane.sh.
+
+# Prints the path of the archive for this machine. STRATALOG_RELEASE names one to use instead.
+lane_release() (
+  if [ -n "${STRATALOG_RELEASE:-}" ]; then exec echo "$STRATALOG_RELEASE"; fi
+  cd "${root:?}" || exit
+  local builds=${CACHE%/*}/release-builds out
+  out=$builds/$({
+    git rev-parse HEAD
+    git diff HEAD
+    git ls-files -oz --exclude-standard | xargs -0r sha256sum
+  } | sha256sum | cut -c1-16)
+  if [ ! -f "$out/SHA256SUMS" ]; then
+    npm run --silent release -- --arch "$(node -p process.arch)" --out "$out" >/dev/null || exit
+    find "$builds" -mindepth 1 -maxdepth 1 -mmin +60 -exec rm -rf {} +
+  fi
+  ls "$out"/*.tar.gz
+)
