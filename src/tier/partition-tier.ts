@@ -459,7 +459,11 @@ export class PartitionTier {
     try {
       return await this.#reader.read(from, limits)
     } catch (error) {
-      if (!(await this.#reloadAfterDamage(error))) throw error
+      const hasChanged = await this.#reloadAfterDamage(error)
+      // A previous leader may have deleted the records after it was cut off from this broker.
+      const start = this.#startFor(this.log.localStart)
+      if (from < start && this.#isWritable && !this.isGone) await this.log.advanceLogStart(start)
+      if (!hasChanged) throw error
       return this.#reader.read(from, limits)
     }
   }

@@ -1,6 +1,7 @@
 // Bugs that the seeded simulation has found. Any change of timing gives a seed another run, so each
 // bug is reduced to the steps that cause it.
 import { expect, test } from 'vitest'
+import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset as at } from '../../src/base/units.ts'
 import { planUpload } from '../../src/tier/upload/plan.ts'
 import { Api } from '../broker/requests.ts'
@@ -128,6 +129,38 @@ test(
       cluster.heal()
       await it.caughtUp(3)
       await cluster.until(() => [1, 2, 3].every((id) => counts(id) === 1))
+    },
+  ),
+)
+
+test(
+  'A new leader treats records that its predecessor trimmed from the archive as deleted',
+  scenario(
+    {
+      configs: { ...TIERED, 'local.retention.ms': '1' },
+      settings: { 'log.retention.check.interval.ms': '200', 'broker.session.timeout.ms': '9000' },
+    },
+    async (it, cluster) => {
+      await it.produce('a')
+      await cluster.until(async () => {
+        await cluster.sleep(500)
+        await it.produce('b')
+        return [1, 2, 3].every((id) => it.replica(id)?.log.localStart !== 0)
+      })
+      cluster.isolate([1])
+      const start = it.replica(1)?.log.localStart ?? 0
+      void deleteRecords(it, start).catch(() => null)
+      await cluster.until(() => it.replica(1)?.view.tier?.manifest?.logStart === start)
+      // The new leader's first write to the bucket hangs, so a read finds the new start first.
+      cluster.bucket.faults.plan(({ operation, key }) =>
+        operation === 'put' && key.endsWith('head') && it.metadata.leader === 2 ? 'mute' : null,
+      )
+      await cluster.until(() => it.replica(2)?.view.tier?.manifest?.logStart === start)
+      const limits = { maxBytes: 1000, atLeastOne: true, isolation: 0 } as const
+      const read = async () => (await it.replica(2)?.view.read(at(0), limits))?.code
+      const { OFFSET_OUT_OF_RANGE } = ErrorCode
+      expect(await Promise.all([read(), read()])).toEqual(Array(2).fill(OFFSET_OUT_OF_RANGE))
+      expect(cluster.logged('cannot read')).toEqual([])
     },
   ),
 )
