@@ -83,6 +83,8 @@ export class Leader implements Partition {
   readonly log: PartitionLog
   readonly view: PartitionView
   leaderEpoch: LeaderEpoch = leaderEpoch(-1)
+  /** When this broker took the partition over, or -Infinity if no other can have led before. */
+  readonly takeoverMs: number
   /** Set while an epoch opens or leadership is handed over. Producers wait for it. */
   pending: Promise<void> | null = null
   readonly #replica: LeadingReplica
@@ -116,6 +118,9 @@ export class Leader implements Partition {
     this.#store = replica.host.store
     this.#tools = replica.host.tools
     this.#rules = { ...rules }
+    const { copyset } = replica.core.state.assignment.sealing
+    const hasPredecessor = copyset.some((id) => id !== replica.host.selfId)
+    this.takeoverMs = hasPredecessor ? this.#store.clock.monotonicMs() : -Infinity
   }
 
   /** Whether the epoch is open. Until then `offsets` may be lower than what clients have seen. */

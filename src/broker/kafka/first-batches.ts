@@ -21,7 +21,6 @@ const sequenceOf = (batch: Uint8Array): number =>
 export class FirstBatches {
   readonly #clock: Clock
   readonly #rejectedMs = new Map<string, number>()
-  #latestMs = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -31,17 +30,15 @@ export class FirstBatches {
   rejected(batch: Uint8Array, partition: number): void {
     if (sequenceOf(batch) !== 0) return
     if (this.#rejectedMs.size >= ENTRIES_MAX) this.#rejectedMs.clear()
-    this.#latestMs = this.#clock.monotonicMs()
-    this.#rejectedMs.set(keyOf(batch, partition), this.#latestMs)
+    this.#rejectedMs.set(keyOf(batch, partition), this.#clock.monotonicMs())
   }
 
-  /** Whether `batch` would overtake its producer's rejected first batch. */
+  /** Whether `batch` may overtake a first batch that this broker or the last leader rejected. */
   overtakes(batch: Uint8Array, leader: Leader): boolean {
-    if (this.#rejectedMs.size === 0) return false
-    const sinceMs = this.#clock.monotonicMs() - MEMORY_MS
-    if (this.#latestMs < sinceMs) this.#rejectedMs.clear()
     if (sequenceOf(batch) <= 0) return false
-    if (leader.log.state.producers.has(header.uncheckedProducerId(batch, 0))) return false
-    return (this.#rejectedMs.get(keyOf(batch, leader.index)) ?? -Infinity) >= sinceMs
+    const producerId = header.uncheckedProducerId(batch, 0)
+    if (producerId < 0 || leader.log.state.producers.has(producerId)) return false
+    const rejectedMs = this.#rejectedMs.get(keyOf(batch, leader.index)) ?? -Infinity
+    return Math.max(rejectedMs, leader.takeoverMs) >= this.#clock.monotonicMs() - MEMORY_MS
   }
 }

@@ -19,6 +19,7 @@ import type { ResponseSlot } from './response-queue.ts'
 import { perResource, type DeclaredApi } from '../handlers/shared/access-rule.ts'
 import { FirstBatches } from './first-batches.ts'
 import { leaderEndpoints, type Reach } from './leader-endpoints.ts'
+import { SequenceGaps } from './sequence-gaps.ts'
 
 /**
  * The Produce API. It is advertised from version 0 because older librdkafka otherwise disables
@@ -70,6 +71,7 @@ export class ProducePath {
   readonly #metrics: ProduceMetrics
   readonly #reach: Reach
   readonly #firstBatches: FirstBatches
+  readonly #gaps = new SequenceGaps()
   readonly #cursor = new ProduceRequestCursor()
   /** Caches the last topic, since consecutive requests usually share it. */
   #lastTopic: TopicEntry | null = null
@@ -183,12 +185,12 @@ export class ProducePath {
         const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
         const code = denied || this.#validate(frame, topic, leader, batch)
         if (code !== 0 || leader === undefined || topic === null) {
-          this.#rejectSingle(source, frame, this.#error(topic, partition, code))
+          this.#rejectSingle(source, frame, this.#error(source, topic, partition, code))
           return
         }
         const outcome = leader.append(batch, frame.version, acks === -1)
         if (outcome.code !== 0) {
-          this.#rejectSingle(source, frame, partitionResult(partition, outcome, leader))
+          this.#rejectSingle(source, frame, this.#rejection(source, topic, partition, outcome))
           return
         }
         if (acks === 0) return
@@ -223,7 +225,7 @@ export class ProducePath {
     const done = (code: number): void => {
       if (source.closed) return
       if (code === 0) slot.state = 1
-      else this.#fillOne(source, slot, key, this.#error(topic, to.partition, code))
+      else this.#fillOne(source, slot, key, this.#error(source, topic, to.partition, code))
       source.responseReady()
     }
     if (to.acks === 1) leader.appended(outcome.endOffset, done)
@@ -260,12 +262,32 @@ export class ProducePath {
   }
 
   /** An error result. It names the current leader if that is another broker. */
-  #error(topic: TopicEntry | null, index: number, code: number): ProducedPartition {
-    const result = partitionError(index, code)
-    if (topic === null || code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
+  #error(
+    source: RequestSource,
+    topic: TopicEntry | null,
+    index: number,
+    code: number,
+  ): ProducedPartition {
+    if (topic === null) return partitionError(index, code)
+    const result = partitionError(index, this.#gaps.codeFor(source.id, topic, index, code))
+    if (code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
     const known = this.#partitions.describe(topic.id, index)
     if (known === undefined || known.leader < 0 || topic.leaders[index] !== undefined) return result
     return { ...result, currentLeader: { leaderId: known.leader, leaderEpoch: known.leaderEpoch } }
+  }
+
+  /** The result of a batch that the leader rejected. */
+  #rejection(
+    source: RequestSource,
+    topic: TopicEntry | null,
+    index: number,
+    { code, message, badRecordIndexes }: AppendOutcome,
+  ): ProducedPartition {
+    const recordErrors = badRecordIndexes.map((batchIndex) => ({
+      batchIndex,
+      batchIndexErrorMessage: message,
+    }))
+    return { ...this.#error(source, topic, index, code), recordErrors, errorMessage: message }
   }
 
   /** Remembers that the cursor's batch was rejected, if the client will retry it. */
@@ -344,22 +366,23 @@ export class ProducePath {
         const batch = frame.bytes.subarray(cursor.recordsAt, cursor.recordsEnd)
         const code = denied || this.#validate(frame, topic, leader, batch)
         if (code !== 0 || leader === undefined) {
-          partitions.push(this.#error(topic, index, code))
+          partitions.push(this.#error(source, topic, index, code))
           this.#noteRejection(frame, code)
           failed = true
           settle()
           continue
         }
         const outcome = leader.append(batch, frame.version, acks === -1)
-        partitions.push(partitionResult(index, outcome, leader))
         if (outcome.code !== 0) {
+          partitions.push(this.#rejection(source, topic, index, outcome))
           this.#noteRejection(frame, outcome.code)
           failed = true
           settle()
           continue
         }
+        partitions.push(partitionResult(index, outcome, leader))
         const done = (ackCode: number): void => {
-          if (ackCode !== 0) partitions[at] = this.#error(topic, index, ackCode)
+          if (ackCode !== 0) partitions[at] = this.#error(source, topic, index, ackCode)
           settle()
         }
         if (acks === 1) leader.appended(outcome.endOffset, done)
@@ -403,15 +426,12 @@ function partitionError(index: number, code: number): ProducedPartition {
 function partitionResult(index: number, outcome: AppendOutcome, leader: Leader): ProducedPartition {
   return {
     index,
-    errorCode: outcome.code,
+    errorCode: ErrorCode.NONE,
     baseOffset: outcome.baseOffset,
     logAppendTimeMs: outcome.logAppendTimeMs,
-    logStartOffset: outcome.code === 0 ? leader.log.logStart : -1,
-    recordErrors: outcome.badRecordIndexes.map((batchIndex) => ({
-      batchIndex,
-      batchIndexErrorMessage: outcome.message,
-    })),
-    errorMessage: outcome.message,
+    logStartOffset: leader.log.logStart,
+    recordErrors: [],
+    errorMessage: null,
     currentLeader: null,
   }
 }

@@ -1,6 +1,7 @@
 # librdkafka clients for the cluster lanes. They run until standard input closes and then read every
 # partition once more. Each output line is an operation of test/history/history.ts, an error that the
 # application saw, or the checksum of the bulk records. The argument is `LoadOptions` of load.ts.
+import faulthandler
 import itertools
 import json
 import os
@@ -179,6 +180,8 @@ for thread in threads:
     thread.start()
 sys.stdin.read()
 stopping.set()
+# If a client hangs, the log shows which.
+faulthandler.dump_traceback_later(40)
 for thread in threads:
     thread.join()
 read_all()
