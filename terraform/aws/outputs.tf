@@ -35,8 +35,8 @@ output "broker_security_group_id" {
   value       = aws_security_group.broker.id
 }
 
-output "role_names" {
-  description = "IAM role of each broker, for additional policies such as a KMS master key."
+output "identities" {
+  description = "IAM role name of each broker, for additional policies such as a KMS master key."
   value       = { for id, role in aws_iam_role.broker : id => role.name }
 }
 
@@ -50,12 +50,7 @@ output "metrics_srv_name" {
   value       = aws_route53_record.metrics.name
 }
 
-output "edge_dns_name" {
+output "edge_address" {
   description = "Address of the load balancer, if any. Point the certificate's name at it."
   value       = one(aws_lb.edge[*].dns_name)
-}
-
-output "identities" {
-  description = "Role ARN of each broker, for trust and resource policies."
-  value       = { for id, role in aws_iam_role.broker : id => role.arn }
 }

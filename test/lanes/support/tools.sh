@@ -4,6 +4,7 @@
 #   conda_tool NAME=VERSION [micromamba's flags]   adds the package's programs to PATH
 #   terraform_tools [PROVIDER...]                  installs terraform, and aws, azurerm or google
 #   terraform_copy                                 copies terraform/ to $WORK/terraform
+#   terraform_inputs DIR NAME [BROKERS]            writes a secure folder and a release to DIR
 TOOLS=$(dirname "$CACHE")/tools
 TERRAFORM_VERSION=${TERRAFORM_VERSION:-1.15.5}
 declare -A provider_versions=([aws]=6.46.0 [azurerm]=4.74.0 [google]=7.33.0)
@@ -39,4 +40,12 @@ terraform_tools() {
 terraform_copy() {
   cp -r "$root/terraform" "$WORK/terraform"
   ln -s "$root/infra" "$WORK/infra"
+}
+
+# Writes a module's local inputs for the cluster NAME: DIR/secure and a stand-in for the release.
+terraform_inputs() {
+  local dir=$1 name=$2 archive=stratalog-0.0.0-linux-x64.tar.gz
+  "$root/bin/stratalog" secure init --dir "$dir/secure" \
+    --broker "$(seq -s , -f "broker-%g.$name.internal" "${3:-3}")" >/dev/null
+  (cd "$dir" && echo release >"$archive" && sha256sum "$archive" >SHA256SUMS)
 }
