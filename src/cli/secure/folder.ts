@@ -23,7 +23,7 @@ import {
   bootstrapOf,
   brokerFolder,
   ownSettings,
-  parseHost,
+  parseCertifiedName,
   planBrokers,
   SETTINGS_FILE,
   settingsFile,
@@ -206,7 +206,7 @@ async function readAuthority(dir: string): Promise<Authority> {
   }
   try {
     const brokers = JSON.parse(await read(BROKERS_FILE)) as PlannedBroker[]
-    for (const { hosts } of brokers) hosts.forEach(parseHost)
+    for (const { hosts } of brokers) hosts.forEach(parseCertifiedName)
     return { brokers, brokerCa: await readCa('broker-ca'), clientCa: await readCa('client-ca') }
   } catch (cause) {
     if (cause instanceof UsageError) throw cause

@@ -72,7 +72,7 @@ export function planBrokers(
     const hosts = [
       host,
       ...(isLocal ? ['localhost', '127.0.0.1'] : []),
-      ...otherHosts.map(parseHost),
+      ...otherHosts.map(parseCertifiedName),
     ]
     brokers.push({ id: (brokers.at(-1)?.id ?? 0) + 1, host, port, hosts: [...new Set(hosts)] })
   }
@@ -80,13 +80,19 @@ export function planBrokers(
 }
 
 /** Normalizes a DNS name or an IP address. Throws UsageError if clients cannot dial it. */
-export function parseHost(text: string): string {
+function parseHost(text: string): string {
   const host = text.toLowerCase().replace(/^\[(.*)\]$/, '$1')
   const isValid = isIP(host) === 0 ? DNS_NAME.test(host) : !isWildcard(host) && !host.includes('%')
   if (isValid) return host
   throw new UsageError(
     `A certificate needs the DNS name or IP address that clients dial, not '${text}'`,
   )
+}
+
+/** Also accepts a wildcard such as `*.example.com`. TLS clients reject one with fewer labels. */
+export function parseCertifiedName(text: string): string {
+  const [, domain = ''] = /^\*\.(.+\..+)$/.exec(text.toLowerCase()) ?? []
+  return DNS_NAME.test(domain) ? `*.${domain}` : parseHost(text)
 }
 
 /** A public address may belong to a NAT gateway, so such a broker listens on all interfaces. */

@@ -55,6 +55,8 @@ test.each([
   ['init --broker 192.0.2.300', 'that clients dial'],
   ['init --broker a.example,', 'that clients dial'],
   ['init --san bücher.example', 'that clients dial'],
+  ['init --san *.example', 'that clients dial'],
+  ['init --broker *.a.example', 'that clients dial'],
   ['init --broker a.example,localhost', 'loopback'],
   ['init --broker a.example:9092,a.example:9192', 'choose another port'],
   ['init --broker localhost:9092,127.0.0.1:9092', 'choose another port'],
@@ -89,6 +91,12 @@ test('certificates name their hosts, and clients have their own CA', async () =>
   expect(client.ca).toBe(false)
   expect(client.verify(certificate('broker-1/client-ca.crt').publicKey)).toBe(true)
   expect(client.verify(certificate('ca.crt').publicKey)).toBe(false)
+})
+
+test('a wildcard name survives a renewal', async () => {
+  await stage.ok('secure init --dir ~/secure --broker a.example --san *.a.example')
+  await stage.ok('secure renew --dir ~/secure')
+  expect(certificate('broker-1/broker.pem').checkHost('b.a.example')).toBe('*.a.example')
 })
 
 test.each(['deno', 'bun'])(

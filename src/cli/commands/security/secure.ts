@@ -38,7 +38,8 @@ interface InitFlags extends BrokerFlags {
 }
 
 const DAYS = { min: 1, max: 3650 }
-const SAN_HELP = "another name for the certificates, such as a load balancer's; repeatable"
+const SAN_HELP =
+  "another name for the certificates, such as a load balancer's or *.DOMAIN; repeatable"
 
 /** The `secure` command with its subcommands. */
 export function secureCommand(io: Io): Command {
