@@ -301,6 +301,7 @@ function servingApp(
     about: () => ({ ...deps.about(), clusterId: broker.clusterId }),
     health: () => broker.health,
     cluster: broker.member,
+    probes: broker.probes,
   })
   // The gateway handles all other routes.
   app.notFound((context) => gateway.fetch(context.req.raw, context.env))

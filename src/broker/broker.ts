@@ -31,6 +31,7 @@ import { offsetsLog } from './groups/offsets-log.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
+import { SyncProbes } from './partitions/sync-probes.ts'
 import { openingSettings } from './partitions/topic-rules.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
@@ -58,6 +59,7 @@ export class Broker {
   #listener: KafkaListener | null = null
   #upstream: ClusterUpstream | null = null
   #partitions: Partitions | null = null
+  #probes: SyncProbes | null = null
   #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
   #audit: BrokerAudit | null = null
@@ -122,6 +124,10 @@ export class Broker {
       notReady: this.#ready ? (this.member.isFenced ? 'fenced' : null) : closing,
       diskFull: this.#store?.full ?? false,
     }
+  }
+
+  get probes(): SyncProbes {
+    return must(this.#probes, 'A broker that serves has its probes')
   }
 
   get partitions(): Partitions | null {
@@ -328,6 +334,8 @@ export class Broker {
     this.#upstream.start()
     await authentication.start(this.#options.initialCredentials ?? [])
     this.#audit?.startShipping(controller, this.#upstream)
+    this.#probes = new SyncProbes(member, partitions, clock)
+    this.#probes.start()
     listener.serve()
     this.#ready = true
   }

@@ -49,6 +49,11 @@ export interface HttpDeps {
   health(): Health
   /** Absent while the broker starts. */
   readonly cluster?: ClusterView
+  /** Absent while the broker starts. Each probe returns the reason to wait, or null. */
+  readonly probes?: {
+    whyNotSynced(): Promise<string | null>
+    whyNotStop(): Promise<string | null>
+  }
   /** All metrics as text. */
   metrics(format: MetricsFormat): string
   /** Reports an unhandled route exception. The client gets a generic 500. */
@@ -103,6 +108,11 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
   })
   app.get('/healthz', (context) => healthz(context, health()))
   app.get('/readyz', (context) => readyz(context, health()))
+  app.get('/syncz', async (context) => {
+    const { failure, notReady } = health()
+    return verdict(context, failure ?? notReady ?? (await deps.probes?.whyNotSynced()) ?? null)
+  })
+  app.get('/stopz', async (context) => verdict(context, (await deps.probes?.whyNotStop()) ?? null))
   for (const [path, needs] of [
     ['/brokers', 'login'],
     ['/metrics', 'monitor'],
@@ -117,7 +127,7 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
     context.header('vary', 'accept')
     return context.body(deps.metrics(format), 200, { 'content-type': METRICS_TYPES[format] })
   })
-  for (const path of ['/', '/healthz', '/readyz', '/brokers', '/metrics']) {
+  for (const path of ['/', '/healthz', '/readyz', '/syncz', '/stopz', '/brokers', '/metrics']) {
     app.all(path, (context) => {
       context.header('allow', 'GET, HEAD')
       return jsonError(context, 405, 'method_not_allowed', 'This path takes GET and HEAD only.')
@@ -144,6 +154,8 @@ function index(context: Context, deps: HttpDeps): Response {
     paths: {
       '/healthz': '200 while the process is healthy, else 503',
       '/readyz': '200 while it serves clients, else 503 with the reason',
+      '/syncz': '200 once it has caught up and another broker may stop, else 503',
+      '/stopz': '200 while the other brokers are in sync, else 503',
       '/brokers': 'The brokers of the cluster and their HTTP addresses',
       '/metrics': 'Prometheus text, or OpenMetrics if the Accept header prefers it',
     },
@@ -154,6 +166,12 @@ function index(context: Context, deps: HttpDeps): Response {
 function healthz(context: Context, health: Health): Response {
   if (health.failure === null) return context.json({ status: 'ok' })
   return context.json({ status: 'failed', reason: health.failure }, 503)
+}
+
+function verdict(context: Context, reason: string | null): Response {
+  if (reason === null) return context.json({ status: 'ok' })
+  context.header('retry-after', '1')
+  return context.json({ status: 'waiting', reason }, 503)
 }
 
 /** Readiness probe. A broker with a full disk stays ready because reads still work. */

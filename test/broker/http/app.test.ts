@@ -53,6 +53,12 @@ describe('createHttpApp()', () => {
     )
   })
 
+  test('a broker that is starting is not in sync and may stop', async () => {
+    const app = appOf({ ...WELL, notReady: 'starting' })
+    expect((await get(app, '/syncz')).status).toBe(503)
+    expect((await get(app, '/stopz')).status).toBe(200)
+  })
+
   test('health is asked at every request', async () => {
     let health: Health = { ...WELL, notReady: 'starting' }
     const app = createHttpApp({

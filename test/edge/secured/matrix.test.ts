@@ -89,6 +89,8 @@ const BROKER: typeof SHARED = {
   ...SHARED,
   'GET /healthz': ['public'],
   'GET /readyz': ['public'],
+  'GET /syncz': ['public'],
+  'GET /stopz': ['public'],
   'GET /brokers': ['login'],
   'GET /metrics': ['monitor'],
   'GET /v1/gateway/policy': ['trusted'],
@@ -96,9 +98,16 @@ const BROKER: typeof SHARED = {
   'POST /v1/gateway/events': ['trusted', []],
 }
 /** Middleware, and the handlers that only respond with 405. */
-const WITHOUT_DATA = ['/*', '/', '/healthz', '/readyz', '/brokers', '/metrics'].map(
-  (path) => `ALL ${path}`,
-)
+const WITHOUT_DATA = [
+  '/*',
+  '/',
+  '/healthz',
+  '/readyz',
+  '/syncz',
+  '/stopz',
+  '/brokers',
+  '/metrics',
+].map((path) => `ALL ${path}`)
 
 let stage: Stage
 const principals = new Map<string, Credentials>(Object.entries(STRANGERS))
