@@ -1,0 +1,54 @@
+{{/* The name of the headless Service. Broker N is RELEASE-N below it. */}}
+{{- define "stratalog.domain" -}}
+{{ .Release.Name }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The Secret whose ca.crt verifies the brokers. */}}
+{{- define "stratalog.caSecret" -}}
+{{ .Values.brokers.tlsSecret | default .Values.secret | quote }}
+{{- end }}
+
+{{/* Takes the root and a component. Selectors use these labels, so they must never change. */}}
+{{- define "stratalog.labels" -}}
+app.kubernetes.io/name: stratalog
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* Takes the root, a suffix for the name, and a component. */}}
+{{- define "stratalog.metadata" -}}
+name: {{ print (first .).Release.Name (index . 1) | quote }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels: {{- include "stratalog.labels" . | nindent 2 }}
+{{- end }}
+
+{{/* The fields that all pods share. Takes the root and the component's values. */}}
+{{- define "stratalog.pod" -}}
+automountServiceAccountToken: false
+# Service links would look like STRATALOG_* settings.
+enableServiceLinks: false
+securityContext: {{ toJson (first .).Values.podSecurityContext }}
+{{- with (first .).Values.imagePullSecrets }}
+imagePullSecrets: {{ toJson . }}
+{{- end }}
+{{- range $name, $value := pick (last .) "nodeSelector" "tolerations" "priorityClassName" }}
+{{- if $value }}
+{{ $name }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "stratalog.container" -}}
+image: {{ .Values.image | quote }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* Continues a list or a map with the user's entries, if there are any. */}}
+{{- define "stratalog.more" -}}
+{{ with . }}{{ toYaml . }}{{ end }}
+{{- end }}

@@ -1,0 +1,100 @@
+# docs/deploy/kubernetes.md shows how to install, upgrade and grow a cluster.
+
+# Required. The image that you built from infra/docker, with its tag or digest.
+image: ''
+imagePullSecrets: []
+
+# Required. The bucket: s3://BUCKET?region=REGION, gs://BUCKET or az://ACCOUNT/CONTAINER.
+store: ''
+
+# Required. The Secret with the folder broker-1 of `stratalog secure init`.
+secret: ''
+
+clusterDomain: cluster.local
+
+brokers:
+  count: 3
+  # The ids of drained brokers. A lower count may remove only these.
+  drained: []
+  # Broker settings, such as `num.partitions: 6`. They are visible in the pod's command line.
+  settings: {}
+  # A Secret with tls.crt, tls.key and ca.crt. It replaces the certificate of `secure init`.
+  tlsSecret: ''
+  storage:
+    size: 100Gi
+    # Empty selects the default class. Use SSDs and volumeBindingMode WaitForFirstConsumer.
+    className: ''
+  zones:
+    # Spreads the brokers over zones, and sets each broker's rack to its zone.
+    enabled: true
+    label: topology.kubernetes.io/zone
+    # Pods stay pending rather than use fewer zones.
+    min: 3
+  onePerNode: true
+  # A stopping broker keeps serving for up to this long while another one is out of sync.
+  stopWaitSeconds: 540
+  # There is no CPU limit, because a throttled broker can miss its heartbeats.
+  resources:
+    requests: { cpu: 1, memory: 2Gi }
+    limits: { memory: 2Gi }
+  serviceAccountAnnotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  env: []
+  envFrom: []
+  volumes: []
+  volumeMounts: []
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ''
+
+# Stateless HTTP gateways. They need the key gateway.password in the brokers' Secret.
+gateway:
+  enabled: false
+  count: 2
+  # A Secret with tls.crt and tls.key. Without it, gateways use the brokers' certificate.
+  tlsSecret: ''
+  # More flags of `stratalog gateway`.
+  args: []
+  service:
+    type: ClusterIP
+    annotations: {}
+    # Required for the type LoadBalancer.
+    sourceRanges: []
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+    limits: { memory: 1Gi }
+  serviceAccountAnnotations: {}
+  podLabels: {}
+  podAnnotations: {}
+  env: []
+  envFrom: []
+  volumes: []
+  volumeMounts: []
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ''
+
+admin:
+  # The Secret with the folder admin of `secure init`. It adds an idle pod for `kubectl exec`.
+  secret: ''
+
+monitoring:
+  # PodMonitors and a PrometheusRule for the Prometheus Operator.
+  enabled: false
+  # A Secret with the username and password of a user who may describe the cluster.
+  secret: ''
+  # The labels by which your Prometheus selects these objects.
+  labels: {}
+  # The alerts cover all clusters of one Prometheus, so one release is enough to install them.
+  alerts: true
+  # A ConfigMap for Grafana's dashboard sidecar.
+  dashboards: false
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
