@@ -1,0 +1,1 @@
+../common/contract/variables.tf

@@ -1,0 +1,112 @@
+# The variables whose rules depend on Azure. shared-variables.tf holds the others.
+
+variable "network_id" {
+  description = "Id of an existing virtual network in the region. By default the module creates one."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = (var.network_id == null) == (var.subnet_ids == null)
+    error_message = "Set both network_id and subnet_ids to use an existing network, or neither."
+  }
+}
+
+variable "subnet_ids" {
+  description = "One subnet of network_id. It must reach Blob Storage and Key Vault."
+  type        = list(string)
+  default     = null
+
+  validation {
+    condition     = var.subnet_ids == null ? true : length(var.subnet_ids) == 1
+    error_message = "List one subnet in subnet_ids. An Azure subnet spans all zones."
+  }
+}
+
+variable "network_cidr" {
+  description = "IPv4 range of the network that the module creates. The brokers take its first sixteenth."
+  type        = string
+  default     = "10.42.0.0/16"
+  nullable    = false
+
+  validation {
+    condition     = can(regex("^[0-9.]+/(1[6-9]|2[0-2])$", var.network_cidr)) && try(cidrsubnet(var.network_cidr, 0, 0), "") == var.network_cidr
+    error_message = "Set network_cidr to an IPv4 range from /16 to /22, such as 10.42.0.0/16."
+  }
+}
+
+variable "nat_gateways" {
+  description = "Gives the new network outbound internet access, for an OAuth issuer or a mirror on another cloud."
+  type        = bool
+  default     = false
+  nullable    = false
+
+  validation {
+    condition     = !var.nat_gateways || var.subnet_ids == null
+    error_message = "The module does not change the routes of an existing network. Remove nat_gateways."
+  }
+}
+
+variable "dns_network_ids" {
+  description = "Other networks that resolve the brokers' names."
+  type        = list(string)
+  default     = []
+  nullable    = false
+}
+
+variable "edge" {
+  description = "Publishes the HTTP API to cidrs through a load balancer. It needs tls_secret_id."
+  type        = object({ cidrs = list(string) })
+  default     = null
+
+  validation {
+    condition     = var.edge == null ? true : length(var.edge.cidrs) > 0 && alltrue([for cidr in var.edge.cidrs : can(cidrnetmask(cidr))])
+    error_message = "List the IPv4 ranges of your gateways in edge.cidrs."
+  }
+
+  validation {
+    condition     = var.edge == null || var.tls_secret_id != null
+    error_message = "The load balancer passes TLS through. Set tls_secret_id to a certificate that also covers the public name."
+  }
+}
+
+variable "image_id" {
+  description = "Image of new machines. It needs cloud-init, curl and Python 3. The default is Debian 13."
+  type        = string
+  default     = null
+}
+
+variable "disk_iops" {
+  description = "Provisioned IOPS of each PremiumV2_LRS data disk."
+  type        = number
+  default     = 3000
+  nullable    = false
+
+  validation {
+    condition     = var.disk_iops >= 3000 && var.disk_iops <= min(80000, 500 * var.disk_size_gb)
+    error_message = "Set disk_iops to between 3000 and 80000, and to at most 500 for each GiB of disk_size_gb."
+  }
+}
+
+variable "disk_throughput_mib" {
+  description = "Throughput of each PremiumV2_LRS data disk. Azure counts it in MB/s."
+  type        = number
+  default     = 250
+  nullable    = false
+
+  validation {
+    condition     = var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(1200, var.disk_iops / 4)
+    error_message = "Set disk_throughput_mib to between 125 and 1200, and to at most a quarter of disk_iops."
+  }
+}
+
+variable "version_retention_days" {
+  description = "Days for which the bucket keeps deleted and overwritten objects."
+  type        = number
+  default     = 7
+  nullable    = false
+
+  validation {
+    condition     = contains(range(1, 366), var.version_retention_days)
+    error_message = "Set version_retention_days to a whole number from 1 to 365."
+  }
+}

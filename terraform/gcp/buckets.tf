@@ -1,0 +1,73 @@
+# The data bucket holds the records. The deploy bucket holds the release and the update scripts.
+# Root runs those, so brokers cannot write to it.
+
+locals {
+  suffix       = substr(sha256("${local.project}/${var.name}"), 0, 12)
+  bucket_name  = coalesce(var.bucket_name, "${local.prefix}-${local.suffix}")
+  store_prefix = "data"
+}
+
+resource "google_storage_bucket" "data" {
+  name                        = local.bucket_name
+  location                    = upper(var.region)
+  uniform_bucket_level_access = true
+  public_access_prevention    = "enforced"
+  force_destroy               = module.common.destroy_confirmed
+  labels                      = local.labels
+
+  versioning {
+    enabled = true
+  }
+
+  # The brokers apply retention, so no rule may expire or archive a current object.
+  lifecycle_rule {
+    action {
+      type = "Delete"
+    }
+
+    condition {
+      with_state                 = "ARCHIVED"
+      days_since_noncurrent_time = var.version_retention_days
+    }
+  }
+
+  # The right to delete objects includes their old versions, but not soft-deleted ones.
+  soft_delete_policy {
+    retention_duration_seconds = 7 * 24 * 3600
+  }
+
+  depends_on = [terraform_data.checks]
+}
+
+resource "google_storage_bucket" "deploy" {
+  name                        = "stratalog-deploy-${terraform_data.checks.id}"
+  location                    = upper(var.region)
+  uniform_bucket_level_access = true
+  public_access_prevention    = "enforced"
+  force_destroy               = true
+  labels                      = local.labels
+}
+
+resource "google_storage_bucket_object" "release" {
+  bucket       = google_storage_bucket.deploy.name
+  name         = module.common.release.key
+  source       = module.common.release.path
+  content_type = "application/octet-stream"
+
+  timeouts {
+    create = "30m"
+  }
+}
+
+resource "google_storage_bucket_object" "script" {
+  for_each = local.brokers
+  bucket   = google_storage_bucket.deploy.name
+  name     = module.common.scripts[each.key].key
+  content  = module.common.scripts[each.key].content
+
+  depends_on = [
+    google_secret_manager_secret_iam_member.certificate,
+    google_secret_manager_secret_version.broker,
+    google_storage_bucket_object.release,
+  ]
+}
