@@ -3,6 +3,7 @@
 import type { R2Binding } from '../../adapters/object-store/r2.ts'
 import type { StoreSecrets } from '../../adapters/object-store/open-web.ts'
 import type { Keyring } from '../../src/encryption/keyring.ts'
+import type { ProgramTelemetry } from '../../src/platform/telemetry.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import type { AuthSettings } from '../auth/settings.ts'
 import type { GatewayDeps } from '../gateway.ts'
@@ -17,6 +18,12 @@ export interface GatewaySecurity {
   readonly httpsKey?: string
 }
 
+/** The address and the registry of a gateway's metrics. */
+export interface GatewayMetrics {
+  readonly address: { readonly host: string; readonly port: number }
+  readonly telemetry: ProgramTelemetry
+}
+
 /** The options of a standalone gateway server. */
 export interface GatewayOptions {
   readonly http: { readonly host: string; readonly port: number }
@@ -29,6 +36,7 @@ export interface GatewayOptions {
   /** Whether to also use the addresses that the brokers advertise. Defaults to true. */
   readonly discovery?: boolean
   readonly security?: GatewaySecurity
+  readonly metrics?: GatewayMetrics
   /** Null disables authentication, unless the gateway has credentials for a secured cluster. */
   readonly auth: AuthSettings | null
   /** Whether a gateway without `auth` also serves remote clients. */

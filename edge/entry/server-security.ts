@@ -50,7 +50,7 @@ export async function openSecurity(options: GatewayOptions, clock: Clock): Promi
 }
 
 async function openListener(
-  { security: { httpsCert, httpsKey } = {}, log }: GatewayOptions,
+  { security: { httpsCert, httpsKey } = {}, log, metrics }: GatewayOptions,
   clock: Clock,
 ): Promise<Pick<ServerSecurity, 'tls' | 'close'> | null> {
   if (httpsCert === undefined) {
@@ -58,8 +58,11 @@ async function openListener(
     throw new UsageError('--https-key needs --https-cert')
   }
   const { ServerCertificates } = await import('../../src/platform/tls/certificates.ts')
-  // A standalone gateway publishes no metrics.
-  const telemetry = { log, counter: () => ({ value: 0 }), gauge: () => undefined }
+  const telemetry = metrics?.telemetry ?? {
+    log,
+    counter: () => ({ value: 0 }),
+    gauge: () => undefined,
+  }
   const certificates = new ServerCertificates(telemetry, clock)
   const keystore = { setting: '--https-cert', path: httpsCert }
   const key = httpsKey === undefined ? undefined : { setting: '--https-key', path: httpsKey }

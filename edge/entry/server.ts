@@ -9,10 +9,17 @@ import { serve, type HttpServer } from '../../src/platform/http-server.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
+import { measured, serveMetrics } from './server-metrics.ts'
 import { openSecurity } from './server-security.ts'
 
+/** A listening gateway. */
+export interface GatewayServer extends HttpServer {
+  /** The bound address of the metrics, if they are served. */
+  readonly metrics?: GatewayOptions['http']
+}
+
 /** Starts a gateway. Resolves once it is listening. */
-export async function startGateway(options: GatewayOptions): Promise<HttpServer> {
+export async function startGateway(options: GatewayOptions): Promise<GatewayServer> {
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const store = url === null ? null : await openObjectStore(url, environment)
@@ -42,5 +49,16 @@ export async function startGateway(options: GatewayOptions): Promise<HttpServer>
     shared?.close()
     await store?.close()
   }
-  return serve(createGateway(deps), { ...http, limits, release, tls: security.tls })
+  const app = createGateway(deps)
+  const served = { ...http, limits, release, tls: security.tls }
+  const { metrics } = options
+  if (metrics === undefined) return serve(app, served)
+  const main = await serve({ fetch: measured(app.fetch, metrics.telemetry, ports.clock) }, served)
+  try {
+    const second = await serveMetrics(metrics, deps.topology)
+    return { ...main, metrics: second, close: () => second.close().finally(() => main.close()) }
+  } catch (error) {
+    await main.close()
+    throw error
+  }
 }

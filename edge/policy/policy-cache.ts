@@ -170,7 +170,7 @@ export class PolicyCache {
     const guard = new Guard({
       authorizer: new Authorizer(document.access, () => document),
       audit,
-      // A standalone gateway publishes no metrics.
+      // A standalone gateway counts refusals only by their HTTP status.
       telemetry: { log, counter: () => ({ value: 0 }) },
       clock,
     })

@@ -89,6 +89,11 @@ export class Topology {
     }
   }
 
+  /** The number of peers in a state. */
+  count(state: Peer['state']): number {
+    return [...this.#peers.values()].filter((peer) => peer.state === state).length
+  }
+
   /** Records that `peer` served a request, and learns from the response's headers. */
   served(peer: Peer, route: string, headers: Headers): void {
     if (peer.state === 'unverified') return

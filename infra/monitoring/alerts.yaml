@@ -277,6 +277,12 @@ groups:
         annotations:
           summary: Process {{ $labels.instance }} stalls for over 100 ms.
           runbook: docs/deploy/runbook.md#stratalogeventloopblocked
+      - alert: StratalogMetricsTruncated
+        expr: increase(stratalog_telemetry_gauge_truncations_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Broker {{ $labels.instance }} omits some partitions or groups.
+          runbook: docs/deploy/runbook.md#stratalogmetricstruncated
       - alert: StratalogLogLinesDropped
         expr: increase(stratalog_telemetry_log_dropped_total[10m]) > 0
         labels: { severity: warning }

@@ -28,6 +28,7 @@ import { Coordinators, isDeletedTopic } from './groups/coordinators.ts'
 import { groupLimits } from './groups/group-limits.ts'
 import type { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
+import { registerBrokerGauges, registerStateGauges } from './telemetry/state-gauges.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
@@ -151,6 +152,7 @@ export class Broker {
     const { clock, crypto, compression, telemetry } = this.#ports
     const { settings } = this.#options
     const { nodeId, clusterId } = settings.broker
+    registerBrokerGauges(telemetry, nodeId, () => this.health.notReady === null)
     const directory = await DataDirectory.open(this.#ports.disk, {
       nodeId,
       clusterId,
@@ -248,6 +250,8 @@ export class Broker {
       }),
     })
     this.#groups = groups
+    const seriesMax = settings.broker.metricsSeriesMax
+    registerStateGauges(telemetry, { partitions, groups, seriesMax })
     const { peers } = member
     const coordinators = new Coordinators({ groups, peers, clock, image: () => member.image() })
     const creator = new TopicCreator({

@@ -96,6 +96,7 @@ export interface TierTools {
 /** The parsed flags of `gateway`. */
 export interface GatewayStart {
   readonly http: HostPort
+  readonly metrics?: HostPort
   readonly store: string | null
   readonly brokers: readonly string[]
   readonly discovery?: boolean
@@ -108,7 +109,9 @@ export interface GatewayStart {
 
 /** Dependencies of the `gateway` commands. */
 export interface GatewayTools {
-  startGateway(options: GatewayStart): Promise<HostPort & { close(): Promise<void> }>
+  startGateway(
+    options: GatewayStart,
+  ): Promise<HostPort & { readonly metrics?: HostPort; close(): Promise<void> }>
   /** Generates an API key and its hash. Throws UsageError for an invalid grant. */
   makeKey(grants: readonly string[]): { readonly key: string; readonly sha256: string }
 }

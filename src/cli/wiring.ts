@@ -31,23 +31,24 @@ export const services: Services = {
     const entry = import('../../edge/entry/server.ts')
     const [{ startGateway }] = await Promise.all([entry, prepareServer()])
     const { createCrypto } = await import('../platform/crypto.ts')
-    const { createLogger } = await import('../platform/logger.ts')
+    const { createTelemetry } = await import('../platform/telemetry.ts')
     const { parseAuthSettings } = await import('../../edge/auth/settings.ts')
     const { openKeyring } = await import('./master-keys.ts')
     const { parseGrant } = await import('../../edge/auth/permissions.ts')
     return {
-      startGateway: async ({ authFile, keyFile, ...rest }) => {
+      startGateway: async ({ authFile, keyFile, metrics, ...rest }) => {
         if (rest.store !== null) await checkStoreExists(rest.store)
         const file = authFile === null ? null : await readSettings(authFile, 'access')
-        const logger = createLogger({ level: 'info' })
+        const telemetry = createTelemetry({ level: 'info', processMetrics: metrics !== undefined })
         return startGateway({
           ...rest,
+          ...(metrics && { metrics: { address: metrics, telemetry } }),
           keyring: await openKeyring(keyFile),
           environment: process.env,
           auth: file && parseAuthSettings(file.path, file.content),
-          log: (...line) => logger.log(...line),
+          log: (...line) => telemetry.log(...line),
           failed: (error, method, path) => {
-            logger.log('error', 'http request failed', { method, path, error: String(error) })
+            telemetry.log('error', 'http request failed', { method, path, error: String(error) })
           },
         })
       },

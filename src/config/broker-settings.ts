@@ -103,6 +103,9 @@ const processSettings: readonly Setting[] = [
       max: 1024,
     },
   ),
+  int('metrics.series.max', 5000, 'Maximum series of each gauge of topics, partitions or groups.', {
+    min: 0,
+  }),
   long(
     'disk.reserve.bytes',
     256 * MiB,

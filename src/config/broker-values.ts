@@ -45,6 +45,7 @@ export interface BrokerSettings {
   readonly journalFileBytes: number
   readonly journalFilesMax: number
   readonly diskReserveBytes: number
+  readonly metricsSeriesMax: number
   readonly listeners: readonly NamedAddress[]
   /** Defaults to `listeners`. */
   readonly advertisedListeners: readonly NamedAddress[]
@@ -189,6 +190,7 @@ export const brokerValues = (
     journalFileBytes: number('journal.file.bytes'),
     journalFilesMax: number('journal.files.max'),
     diskReserveBytes: number('disk.reserve.bytes'),
+    metricsSeriesMax: number('metrics.series.max'),
     listeners: parseListeners(text('listeners')),
     advertisedListeners: parseListeners(lookup('advertised.listeners') ?? text('listeners')),
     httpAdvertised:

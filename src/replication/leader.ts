@@ -241,7 +241,11 @@ export class Leader implements Partition {
     } else if (this.#verdict.maxTimestampDiffers) {
       header.setMaxTimestamp(stored, 0, this.#verdict.maxTimestamp)
     }
-    return this.#accept(this.log.append(stored, nowMs))
+    const base = this.log.append(stored, nowMs)
+    const { traffic } = this.view
+    traffic.producedBytes.value += batch.length
+    traffic.producedRecords.value += this.log.nextOffset - base
+    return this.#accept(base)
   }
 
   #accept(base: Offset): AppendOutcome {

@@ -8,6 +8,8 @@ export interface ReplicationMetrics {
   readonly truncations: Counter
   readonly losses: Counter
   readonly lag: Histogram
+  /** Returns a topic's counters, which its replicas share. */
+  trafficOf(topic: string): TopicTraffic
 }
 
 /** Registers the metrics. */
@@ -29,4 +31,21 @@ export const replicationMetrics = (telemetry: Telemetry): ReplicationMetrics => 
     "Time from a sampled append to each follower's acknowledgement.",
     LATENCY_BUCKETS_S,
   ),
+  trafficOf: (topic) => topicTraffic(telemetry, topic),
 })
+
+/** The client traffic of one topic on this broker. */
+export interface TopicTraffic {
+  readonly producedBytes: Counter
+  readonly producedRecords: Counter
+  readonly fetchedBytes: Counter
+}
+
+function topicTraffic(telemetry: Telemetry, topic: string): TopicTraffic {
+  const counter = (name: string, help: string): Counter => telemetry.counter(name, help, { topic })
+  return {
+    producedBytes: counter('stratalog_topic_produced_bytes_total', 'Batch bytes appended.'),
+    producedRecords: counter('stratalog_topic_produced_records_total', 'Records appended.'),
+    fetchedBytes: counter('stratalog_topic_fetched_bytes_total', 'Batch bytes sent to clients.'),
+  }
+}

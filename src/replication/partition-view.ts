@@ -18,6 +18,7 @@ import type { ColdLimits } from '../tier/read/cold-reader.ts'
 import type { ReplicaState } from './core/state.ts'
 import { hasRecords } from './empty-batches.ts'
 import type { ReplicaHost } from './host.ts'
+import type { TopicTraffic } from './metrics.ts'
 import type {
   AbortedTransaction,
   FetchLimits,
@@ -33,6 +34,7 @@ const ARCHIVED_BYTES = 2 ** 31
 /** Serves the reads of one replica. See Partition for the contracts of its methods. */
 export class PartitionView {
   readonly log: PartitionLog
+  readonly traffic: TopicTraffic
   /** The archive. Null on a follower, and while the topic is not tiered. */
   tier: PartitionTier | null = null
   /** Resolves once `tier` is set. Null unless an archive is being opened. */
@@ -49,7 +51,14 @@ export class PartitionView {
   #seenEpoch = -1
   #wasServing = false
 
-  constructor(host: ReplicaHost, log: PartitionLog, reader: PartitionReader, state: ReplicaState) {
+  constructor(
+    host: ReplicaHost,
+    log: PartitionLog,
+    reader: PartitionReader,
+    state: ReplicaState,
+    traffic: TopicTraffic,
+  ) {
+    this.traffic = traffic
     this.log = log
     this.#store = host.store
     this.#tools = host.tools

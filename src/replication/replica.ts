@@ -70,7 +70,8 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.log = log
     this.identity = log.identity
     this.reader = new PartitionReader(log, host.store.diskReader, host.store.cursor)
-    this.view = new PartitionView(host, log, this.reader, state)
+    const traffic = host.metrics.trafficOf(options.topicName)
+    this.view = new PartitionView(host, log, this.reader, state, traffic)
     this.view.onReadError = (error) => this.readFailed(error)
     this.#replicaLog = new ReplicaLog(host, this.view, this)
     const send = (to: number, message: Message): void =>

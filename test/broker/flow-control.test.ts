@@ -69,6 +69,7 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
     limits: { requestBytesMax: MiB, requestsInFlightMax: 10, queuedBytesMax: 100 * KiB },
     frames: new FrameMemory(MiB),
     responseMemory: new ResponseMemory(4 * MiB),
+    latency: { produce: { observe: () => undefined }, fetch: { observe: () => undefined } },
     coarseNowMs: 0,
     log: {
       get pressed() {
@@ -271,7 +272,7 @@ describe('ResponseQueue', () => {
     }
     const drained = (): number[] => {
       const parts: Uint8Array[] = []
-      queue.drain(parts, [])
+      queue.drain(parts, [], 0)
       return parts.map((part) => part[0] ?? -1)
     }
     fill(1)

@@ -8,7 +8,7 @@ const NAME = /\b(?:stratalog|process)_[a-z0-9_]+\b/g
 
 const registered = new Set(
   readTree(root)
-    .filter((file) => file.path.startsWith('src/'))
+    .filter((file) => /^(src|edge)\//.test(file.path))
     .flatMap((file) =>
       file.lines.flatMap((line) => line.match(/'(?:stratalog|process)_\w+'/g) ?? []),
     )
@@ -30,7 +30,7 @@ test('docs/metrics.md lists exactly the _total metrics as counters', () => {
   for (const row of rows) expect(/_total/.test(row)).toBe(/\| counter \|/.test(row))
 })
 
-test('docs/metrics.md alerts on metrics that exist', () => {
+test('docs/metrics.md mentions only metrics that exist', () => {
   for (const name of text.match(NAME) ?? []) {
     expect(registered).toContain(name.replace(/_bucket$/, ''))
   }

@@ -3,6 +3,7 @@ import type { Reader } from '../../base/reader.ts'
 import type { SecurityProtocol } from '../../config/security/listeners.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Connection, Network } from '../../ports/network.ts'
+import type { Histogram } from '../../ports/telemetry.ts'
 import type { Identity } from '../../security/identity.ts'
 import type { ClientQuotas } from '../../security/quota/client-quotas.ts'
 import type { RequestHeader } from '../../wire/headers.ts'
@@ -96,6 +97,8 @@ export interface ConnectionHost {
   readonly responseMemory: ResponseMemory
   /** Monotonic time, updated about once a second. */
   readonly coarseNowMs: number
+  /** The latency of the requests that bypass `dispatch`, which times the others. */
+  readonly latency: { readonly produce: Histogram; readonly fetch: Histogram }
   readonly log: { readonly pressed: boolean; onRelief(run: () => void): void }
   readonly produce: {
     /** Handles a Produce frame. Returns a promise if partitions must be opened first. */

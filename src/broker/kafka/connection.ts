@@ -165,6 +165,7 @@ export class KafkaConnection implements ConnectionHandler {
 
   onBytes(view: Uint8Array): void {
     if (this.#closed || this.#ending) return
+    this.responses.receivedMs = this.#host.clock.monotonicMs()
     if (this.#input.stopped) this.#connection.pause()
     try {
       this.#input.push(view)
@@ -247,7 +248,7 @@ export class KafkaConnection implements ConnectionHandler {
     if (this.#closed) return
     const parts: Uint8Array[] = []
     const releases: (() => void)[] = []
-    this.responses.drain(parts, releases)
+    this.responses.drain(parts, releases, this.#host.clock.monotonicMs())
     this.#unsentBytes = 0
     if (parts.length > 0) {
       for (const part of parts) this.#writtenBytes += part.length
@@ -334,6 +335,9 @@ export class KafkaConnection implements ConnectionHandler {
     this.lastRequestMs = this.#host.coarseNowMs
     const hasHeader = end - at >= FIXED_HEADER_BYTES
     const apiKey = hasHeader ? ((bytes[at] as number) << 8) | (bytes[at + 1] as number) : -1
+    const { latency } = this.#host
+    this.responses.latency =
+      apiKey === PRODUCE ? latency.produce : apiKey === FETCH ? latency.fetch : null
     const sasl = this.#sasl
     if (sasl !== null) {
       if (sasl.intercepts(apiKey)) {

@@ -5,7 +5,7 @@ import { UnservedError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import type { Histogram, Telemetry } from '../../ports/telemetry.ts'
-import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
+import { requestLatency } from '../telemetry/path-metrics.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { decode, hasLongList } from '../../wire/codec.ts'
 import { writeLongResponseFrame, writeResponseFrame } from '../../wire/frame.ts'
@@ -81,15 +81,7 @@ export class Dispatch {
     this.#pause = () => new Promise((resolve) => void clock.after(0, resolve))
     for (const api of apis) {
       this.#apis.set(api.key, api)
-      this.#seconds.set(
-        api.key,
-        telemetry.histogram(
-          'stratalog_request_seconds',
-          'Request latency by API key.',
-          LATENCY_BUCKETS_S,
-          { api: String(api.key) },
-        ),
-      )
+      this.#seconds.set(api.key, requestLatency(telemetry, api.key))
     }
   }
 

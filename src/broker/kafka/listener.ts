@@ -11,6 +11,9 @@ import type { Address, Connection, ConnectionHandler, Listener } from '../../por
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Identity } from '../../security/identity.ts'
 import type { ConnectionHost, ListenerPolicy, Rejection, RequestSource } from './connection-host.ts'
+import { requestLatency } from '../telemetry/path-metrics.ts'
+import { fetchApi } from './fetch/fetch-path.ts'
+import { produceApi } from './produce-path.ts'
 import { KafkaConnection } from './connection.ts'
 import { UnservedLog } from './unserved-log.ts'
 
@@ -49,6 +52,7 @@ export class KafkaListener implements ConnectionHost {
   readonly log: ConnectionHost['log']
   readonly produce: ConnectionHost['produce']
   readonly fetch: ConnectionHost['fetch']
+  readonly latency: ConnectionHost['latency']
   readonly dispatch: ConnectionHost['dispatch']
   coarseNowMs: number
   readonly #unserved = new UnservedLog()
@@ -82,6 +86,10 @@ export class KafkaListener implements ConnectionHost {
     this.produce = paths.produce
     this.fetch = paths.fetch
     this.dispatch = paths.dispatch
+    this.latency = {
+      produce: requestLatency(telemetry, produceApi.key),
+      fetch: requestLatency(telemetry, fetchApi.key),
+    }
     this.#telemetry = telemetry
     this.#acceptLimits = acceptLimits
     this.#failures = telemetry.counter(

@@ -3,6 +3,7 @@
 // Consecutive Produce acknowledgements share one buffer, and records are sent without copying.
 // Slots are pooled, so an acknowledgement allocates only its bytes.
 import { assert, must } from '../../base/assert.ts'
+import type { Histogram } from '../../ports/telemetry.ts'
 import type { ProduceAck } from '../../wire/fast/produce-response.ts'
 import { produceAckBytes, writeProduceAck } from '../../wire/fast/produce-response.ts'
 
@@ -25,6 +26,9 @@ export class ResponseSlot implements ProduceAck {
   parts: readonly Uint8Array[] = []
   /** Releases the memory of `parts` after they are sent or dropped. */
   release: (() => void) | null = null
+  /** Receives the time from `receivedMs` until the response is sent. */
+  latency: Histogram | null = null
+  receivedMs = 0
 }
 
 /** Size of the slot pool that all connections share. */
@@ -33,6 +37,9 @@ const pool: ResponseSlot[] = []
 
 /** The queue of one connection. */
 export class ResponseQueue {
+  /** The histogram and the monotonic arrival time of the request that takes the next slot. */
+  latency: Histogram | null = null
+  receivedMs = 0
   #slots: ResponseSlot[] = []
   #head = 0
 
@@ -47,6 +54,8 @@ export class ResponseQueue {
     slot.state = 0
     slot.version = version
     slot.correlationId = correlationId
+    slot.latency = this.latency
+    slot.receivedMs = this.receivedMs
     this.#slots.push(slot)
     return slot
   }
@@ -60,13 +69,14 @@ export class ResponseQueue {
    * Moves the filled prefix of the queue into `parts`. The caller must run the functions added to
    * `releases` after sending.
    */
-  drain(parts: Uint8Array[], releases: (() => void)[]): void {
+  drain(parts: Uint8Array[], releases: (() => void)[], nowMs: number): void {
     let acks = 0
     let from = this.#head
     let at = this.#head
     for (; at < this.#slots.length; at++) {
       const slot = must(this.#slots[at], 'slot')
       if (slot.state === 0) break
+      slot.latency?.observe((nowMs - slot.receivedMs) / 1000)
       if (slot.state === 1) {
         acks += produceAckBytes(slot.version, slot.end - slot.start)
         continue

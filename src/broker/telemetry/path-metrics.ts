@@ -1,6 +1,7 @@
 // Produce and fetch counters, shared by the Kafka listener and the gateway. Background work watches
 // the produce counter to yield to producers on either port.
-import type { Counter, Telemetry } from '../../ports/telemetry.ts'
+import type { Counter, Histogram, Telemetry } from '../../ports/telemetry.ts'
+import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 
 /** Request and byte counters of one path. */
 export interface PathMetrics {
@@ -24,6 +25,15 @@ export const produceMetrics = (
     'Produce requests with a refused partition.',
   ),
 })
+
+/** Returns the latency histogram of a Kafka API. */
+export const requestLatency = (telemetry: Telemetry, apiKey: number): Histogram =>
+  telemetry.histogram(
+    'stratalog_request_seconds',
+    'Request latency by API key.',
+    LATENCY_BUCKETS_S,
+    { api: String(apiKey) },
+  )
 
 /** Returns the counter of calls that the gateway forwards to other brokers. */
 export const forwardedMetric = (telemetry: Telemetry): Counter =>

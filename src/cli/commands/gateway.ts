@@ -12,6 +12,7 @@ const SECURITY_FLAGS = ['user', 'passwordFile', 'apiKeyFile', 'tlsCa', 'httpsCer
 
 interface Flags extends GatewaySecurity {
   readonly http: string
+  readonly metrics?: string
   readonly store?: string
   readonly brokers?: string
   readonly auth?: string
@@ -26,6 +27,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
   const command = new Command('gateway')
     .description('run an HTTP gateway over brokers, a bucket, or both')
     .option('--http <host:port>', 'HTTP listen address', '127.0.0.1:8080')
+    .option('--metrics <host:port>', 'serve /metrics and /healthz there, without authentication')
     .option('--store <url>', 'object store for archive reads and for writes without a broker')
     .option('--brokers <urls>', 'HTTP addresses of brokers, such as http://broker-1:8080,…')
     .option('--no-discovery', 'use only --brokers, not the addresses that the brokers advertise')
@@ -63,6 +65,7 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
       const { startGateway } = await services()
       const server = await startGateway({
         http,
+        ...(flags.metrics !== undefined && { metrics: hostPort(flags.metrics, '--metrics') }),
         store: flags.store ?? null,
         brokers,
         ...(!flags.discovery && { discovery: false }),
@@ -72,7 +75,8 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         open: flags.open,
         cache: flags.cache ?? null,
       })
-      await io.out.write(`ready http=${hostPortText(server)}\n`)
+      const metrics = server.metrics ? ` metrics=${hostPortText(server.metrics)}` : ''
+      await io.out.write(`ready http=${hostPortText(server)}${metrics}\n`)
       await waitForStop(io.stopped)
       await server.close()
     })

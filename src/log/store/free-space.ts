@@ -33,6 +33,7 @@ export class FreeSpace {
   /** Maps each waiting writer to whether its retry requires free space. */
   readonly #waiting = new Map<RetryableWriter, boolean>()
   #full = false
+  #freeBytes = NaN
   #stopped = false
   #cancel: Cancel = () => undefined
 
@@ -49,11 +50,17 @@ export class FreeSpace {
     return this.#full
   }
 
+  /** The free space at the last poll, or NaN before the first. */
+  get freeBytes(): number {
+    return this.#freeBytes
+  }
+
   /** Starts polling. */
   start(): void {
     this.#disk.freeBytes().then(
       (free) => {
         if (this.#stopped) return
+        this.#freeBytes = free
         this.#full = free < this.#reserveBytes
         this.#retry()
         this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())

@@ -227,6 +227,7 @@ export class LogStore implements LogHost {
       () => this.journal.bytesWritten,
     )
     gauge('stratalog_log_partitions', 'Open partition logs.', () => this.openLogs)
+    gauge('stratalog_log_disk_free_bytes', 'Free disk space.', () => this.#space.freeBytes)
     gauge('stratalog_log_disk_full', '1 while the disk is too full for producers.', () =>
       this.full ? 1 : 0,
     )
