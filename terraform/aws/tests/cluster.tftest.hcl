@@ -1,0 +1,118 @@
+# Applies the module to a mocked account. test/lanes/terraform/run.sh creates the local inputs.
+
+mock_provider "aws" {
+  source = "./tests/mocks"
+}
+
+variables {
+  name            = "events"
+  region          = "eu-west-1"
+  release         = "stratalog-0.0.0-linux-x64.tar.gz"
+  secure_dir      = "secure"
+  client_cidrs    = ["10.1.0.0/16"]
+  confirm_destroy = "delete all data of events"
+}
+
+run "defaults_are_closed_and_durable" {
+  variables {
+    confirm_destroy = null
+  }
+
+  assert {
+    condition     = [for disk in aws_ebs_volume.data : disk.availability_zone] == ["eu-west-1a", "eu-west-1b", "eu-west-1c"]
+    error_message = "The disks must be in the first three zones."
+  }
+
+  assert {
+    condition     = [for nic in aws_network_interface.broker : nic.subnet_id] == aws_subnet.private[*].id
+    error_message = "Each broker must be in the subnet of its zone."
+  }
+
+  assert {
+    condition     = alltrue([for disk in aws_ebs_volume.data : disk.encrypted && disk.final_snapshot]) && !aws_s3_bucket.data.force_destroy
+    error_message = "The data must be encrypted, and must survive the removal of the module."
+  }
+
+  assert {
+    condition     = length(aws_internet_gateway.public) + length(aws_lb.edge) == 0
+    error_message = "The VPC must have no path to or from the internet."
+  }
+
+  assert {
+    condition = toset([for rule in aws_vpc_security_group_ingress_rule.client_cidr : "${rule.cidr_ipv4} ${rule.from_port}-${rule.to_port}"]) == toset([
+      "10.1.0.0/16 9092-9092", "10.1.0.0/16 9292-9292", "10.1.0.0/16 9392-9392",
+    ])
+    error_message = "Clients must reach exactly the three client ports."
+  }
+
+  assert {
+    condition     = alltrue([for policy in aws_iam_role_policy.store : policy.policy == module.permissions.aws.broker])
+    error_message = "Brokers must have exactly the tested bucket permissions."
+  }
+
+  assert {
+    condition     = startswith(output.store_url, "s3://${output.bucket}/data?") && strcontains(module.permissions.aws.broker, ":::${output.bucket}/data/*")
+    error_message = "The policy must cover the store's prefix."
+  }
+
+  assert {
+    condition = [for statement in jsondecode(aws_iam_role_policy.update["2"].policy).Statement : [statement.Action, statement.Resource]] == [
+      ["s3:GetObject", "${aws_s3_bucket.deploy.arn}/*"],
+      ["secretsmanager:GetSecretValue", [aws_secretsmanager_secret.broker["2"].arn]],
+    ]
+    error_message = "A broker may read only the deploy bucket and its own secret."
+  }
+
+  assert {
+    condition = alltrue([
+      for statement in [for name in ["data", "deploy"] : one(jsondecode(aws_s3_bucket_policy.tls_only[name].policy).Statement)] :
+      statement.Effect == "Deny" && statement.Condition == { Bool = { "aws:SecureTransport" = "false" } }
+    ])
+    error_message = "Both buckets must refuse plain HTTP."
+  }
+
+  assert {
+    condition     = one(aws_s3_bucket_lifecycle_configuration.data.rule).noncurrent_version_expiration[0].noncurrent_days == 7
+    error_message = "Old versions must expire."
+  }
+
+  assert {
+    condition     = alltrue([for machine in aws_instance.broker : machine.metadata_options[0].http_tokens == "required"])
+    error_message = "The machines must require IMDSv2."
+  }
+
+  assert {
+    condition     = length(aws_instance.broker["1"].user_data) < 16384 && !strcontains(aws_instance.broker["1"].user_data, trimspace(file("secure/broker-1/cluster.key")))
+    error_message = "The user data must fit EC2's limit and hold no key."
+  }
+}
+
+run "growth_and_options_keep_the_machines" {
+  variables {
+    broker_count  = 4
+    machine_type  = "m7i.xlarge"
+    nat_gateways  = true
+    tls_secret_id = "arn:aws:secretsmanager:eu-west-1:123456789012:secret:kafka-AbCdEf"
+    edge          = { certificate_arn = "arn:aws:acm:eu-west-1:123456789012:certificate/1", cidrs = ["192.0.2.0/24"] }
+  }
+
+  assert {
+    condition     = [for machine in aws_instance.broker : machine.instance_type] == ["m7i.large", "m7i.large", "m7i.large", "m7i.xlarge"]
+    error_message = "Only the new machine may take the new type."
+  }
+
+  assert {
+    condition     = contains(aws_route53_record.metrics.records, "0 0 9392 broker-4.events.internal") && length(aws_lb_target_group_attachment.edge) == 4
+    error_message = "Prometheus and the load balancer must find the new broker."
+  }
+
+  assert {
+    condition     = one(aws_security_group.edge[0].ingress).cidr_blocks == tolist(["192.0.2.0/24"])
+    error_message = "Only the listed ranges may reach the load balancer."
+  }
+
+  assert {
+    condition     = strcontains(aws_iam_role_policy.update["1"].policy, var.tls_secret_id) && strcontains(aws_s3_object.script["1"].content, var.tls_secret_id)
+    error_message = "An existing broker must be able to fetch the certificate."
+  }
+}
