@@ -124,6 +124,20 @@ describe('an operator', { timeout: 60_000 }, () => {
     await exits(0, 'cluster undrain 3')
   })
 
+  it('gives the lock to one holder at a time', async () => {
+    await exits(0, 'topic create __stratalog_lock') // as a client may do automatically
+    const results = await Promise.all([0, 1, 2].map((id) => cli(`cluster lock ${id}`)))
+    const codes = results.map(({ code }) => code)
+    expect(codes.toSorted()).toEqual([0, 3, 3])
+    const holder = codes.indexOf(0)
+    await exits(0, `cluster lock ${holder}`)
+    expect(await exits(0, 'cluster unlock 3')).toContain('does not hold')
+    expect(await exits(3, 'cluster lock 3')).toContain(`cluster unlock ${holder}`)
+    await exits(0, `cluster unlock ${holder}`)
+    await exits(0, 'cluster lock 3')
+    await exits(0, 'cluster unlock 3')
+  })
+
   it('rebalances onto a fourth broker, and replaces it after it has stopped', async () => {
     await start(4)
     expect(await exits(0, 'cluster rebalance --dry-run')).toContain('would move')

@@ -126,6 +126,11 @@ export const createTopics: OperationOf<typeof createTopicsRequest, typeof create
 /** DeleteTopics, by name. */
 export const deleteTopics: OperationOf<typeof deleteTopicsRequest, typeof deleteTopicsResponse> =
   operation(deleteTopicsRequest, deleteTopicsResponse, 5)
+/** DeleteTopics, by id. */
+export const deleteTopicsById: typeof deleteTopics = operation(
+  deleteTopicsRequest,
+  deleteTopicsResponse,
+)
 /** InitProducerId. */
 export const initProducerId: OperationOf<
   typeof initProducerIdRequest,

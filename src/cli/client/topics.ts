@@ -7,6 +7,7 @@ import {
   createPartitions,
   createTopics,
   deleteTopics,
+  deleteTopicsById,
   describeConfigs,
   incrementalAlterConfigs,
 } from './apis.ts'
@@ -153,4 +154,18 @@ export async function deleteTopic(client: Client, name: string): Promise<void> {
   if (code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) check(code, `There is no topic ${name}`)
   check(code, `Cannot delete topic ${name}`, result?.errorMessage)
   client.invalidate(name)
+}
+
+/** Deletes a topic if it still exists, but never a newer topic with the same name. */
+export async function deleteTopicById(
+  client: Client,
+  { id, name }: { readonly id: string; readonly name: string },
+): Promise<void> {
+  const response = await client.callController(deleteTopicsById, {
+    topics: [{ name: null, topicId: id }],
+    timeoutMs: TIMEOUT_MS,
+  })
+  const [result] = response.responses
+  if (result?.errorCode === ErrorCode.UNKNOWN_TOPIC_ID) return
+  check(result?.errorCode ?? 0, `Cannot delete topic ${name}`, result?.errorMessage)
 }

@@ -15,6 +15,7 @@ import { CheckFailedError } from '../../io.ts'
 import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
 import { electCommand } from './elect.ts'
+import { lockCommand, unlockCommand } from './lock.ts'
 import { durabilityCommand, maintenanceCheckCommand, statusCommand } from './reports.ts'
 import type { PartitionFilter, WaitFlags } from './shared.ts'
 import { awaitMoves, brokerId, countPartitions, printJson, printTable, withWait } from './shared.ts'
@@ -31,6 +32,8 @@ export function clusterCommand(io: Io): Command {
     .addCommand(statusCommand(io))
     .addCommand(durabilityCommand(io))
     .addCommand(maintenanceCheckCommand(io))
+    .addCommand(lockCommand(io))
+    .addCommand(unlockCommand(io))
     .addCommand(drainCommand(io))
     .addCommand(undrainCommand(io))
     .addCommand(replaceCommand(io))
