@@ -40,7 +40,7 @@ locals {
   managed_settings = [
     "node.id", "broker.id", "broker.rack", "host.label", "data.dir", "log.dir", "log.dirs", "store.url",
     "cluster.peers", "cluster.join", "listeners", "advertised.listeners", "http.listen", "internal.listen",
-    "internal.advertised", "sasl.initial.credentials.file",
+    "internal.advertised", "sasl.initial.credentials.file", "http.tls.enable", "delete.topic.enable",
   ]
 
   chosen_settings = {
@@ -58,7 +58,10 @@ locals {
         "host.label"  = broker.name
         "data.dir"    = "/var/lib/stratalog/data"
         "store.url"   = var.store_url
-        "super.users" = join(";", compact([try(local.chosen_settings[id]["super.users"], ""), "User:stratalog-update"]))
+
+        # The update script is a super user, and releases its lock by deleting a topic.
+        "delete.topic.enable" = true
+        "super.users"         = join(";", compact([try(local.chosen_settings[id]["super.users"], ""), "User:stratalog-update"]))
       },
       broker.id <= 3
       ? { "cluster.peers" = join(",", [for peer, address in local.founders : "${peer}@${address}"]) }
@@ -70,13 +73,15 @@ locals {
   script_variables = {
     for id, broker in local.brokers : id => {
       BROKER_ID       = id
+      BROKER_HOST     = broker.host
       BOOTSTRAP       = join(",", [for host in local.hosts : "${host}:${local.ports.sasl}"])
       HTTPS_PORT      = local.ports.https
       RELEASE_KEY     = local.release_key
       RELEASE_SHA256  = local.release_sha256
       SECRETS_SHA256  = sha256(local.secrets[id])
       SETTINGS        = yamlencode(local.settings[id])
-      ENVIRONMENT     = join("\n", [for name, value in var.environment : "${name}=\"${replace(value, "/[\"\\\\]/", "\\$0")}\""])
+      ENVIRONMENT     = join("\n", [for name, value in merge(var.environment, var.cluster.environment) : "${name}=\"${replace(value, "/[\"\\\\]/", "\\$0")}\""])
+      FILES           = jsonencode(var.cluster.files)
       HAS_CERTIFICATE = var.cluster.tls_secret_id != null
       CERTIFICATE_CA  = var.cluster.tls_ca_pem == null ? "" : var.cluster.tls_ca_pem
       TOPICS = join("\n", [

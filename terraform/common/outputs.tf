@@ -67,4 +67,7 @@ output "secret_versions" {
 output "destroy_confirmed" {
   description = "Whether the operator has agreed to delete the data."
   value       = var.cluster.confirm_destroy == "delete all data of ${var.cluster.name}"
+
+  # The guard uses this output, so a refused destroy keeps the values that the checks remember.
+  depends_on = [terraform_data.checks, terraform_data.cluster_key]
 }

@@ -11,6 +11,8 @@ variable "cluster" {
     domain          = string
     disk_size_gb    = number
     settings        = map(string)
+    environment     = map(string)
+    files           = map(string)
     topics          = map(object({ partitions = number, config = map(string) }))
     tls_secret_id   = string
     tls_ca_pem      = string

@@ -25,3 +25,21 @@ output "store_url" {
   description = "The brokers' object store, for gateways and `stratalog tier`."
   value       = module.common.store_url
 }
+
+output "prometheus_config" {
+  description = "A Prometheus configuration for these brokers. See docs/deploy/monitoring.md."
+  value = yamlencode({
+    global     = { scrape_interval = "15s", evaluation_interval = "15s" }
+    rule_files = ["alerts.yaml"]
+    scrape_configs = [{
+      job_name   = "stratalog"
+      scheme     = "https"
+      tls_config = { ca_file = "ca.crt" }
+      basic_auth = { username = "prometheus", password_file = "prometheus.password" }
+      static_configs = [{
+        targets = [for broker in module.common.brokers : "${broker.host}:${module.common.ports.https}"]
+        labels  = { cluster_name = var.name }
+      }]
+    }]
+  })
+}

@@ -119,6 +119,30 @@ variable "settings" {
   nullable    = false
 }
 
+variable "environment" {
+  description = "Environment variables of the brokers, without secrets."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for name in keys(var.environment) : can(regex("^[a-zA-Z_]\\w*$", name))])
+    error_message = "Use only letters, digits and underscores for the names in environment."
+  }
+}
+
+variable "files" {
+  description = "Text files for /etc/stratalog by name, without secrets."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for name in keys(var.files) : can(regex("^\\w[\\w.-]*\\.\\w+$", name))])
+    error_message = "Give each entry of files a name with an extension and no folder, such as federation.json."
+  }
+}
+
 variable "topics" {
   description = "Topics to create, each with three replicas. Removing an entry keeps the topic."
   type        = map(object({ partitions = number, config = optional(map(string), {}) }))
@@ -181,6 +205,8 @@ locals {
     domain          = var.domain
     disk_size_gb    = var.disk_size_gb
     settings        = var.settings
+    environment     = var.environment
+    files           = var.files
     topics          = var.topics
     tls_secret_id   = var.tls_secret_id
     tls_ca_pem      = var.tls_ca_pem
