@@ -1,0 +1,60 @@
+#!/usr/bin/env bash
+# Checks the refusals of terraform/common against a real state, without machines.
+# shellcheck source=test/lanes/machines/steps.sh
+source "$(dirname "$0")/steps.sh"
+mkdir "$WORK/plans" && cd "$WORK/plans" || exit 1
+release=stratalog-1-linux-x64.tar.gz
+
+refused() { prints "$1" fails terraform plan -no-color "${@:2}"; }
+
+first_apply() {
+  echo archive >"$release"
+  sha256sum "$release" >SHA256SUMS
+  configure "$release"
+  fails apply -var machine_command=false -var region=wrong
+  apply
+  terraform plan -no-color -detailed-exitcode
+  fails grep -e 'PRIVATE KEY' -e "$(cat secure/broker-1/cluster.key)" terraform.tfstate
+}
+
+bad_input() {
+  refused 'one or two brokers' -var broker_count=2
+  refused 'three distinct zones' -var 'zones=["a","b"]'
+  refused 'whole internet' -var 'client_cidrs=["0.0.0.0/0"]'
+  refused 'no complete folder for broker-4.lane.internal\.' -var broker_count=4
+  refused 'secure init --dir none --broker broker-1' -var secure_dir=none
+  refused 'module sets node.id.*stored in the state' -var 'settings={"node.id"=1,"ssl.key.password"="x"}'
+  echo damaged >"damaged-$release"
+  refused 'does not match the SHA256SUMS' -var "release=damaged-$release"
+}
+
+bad_changes() {
+  refused 'Changing region would replace' -var region=there
+  secure_init --dir other
+  refused 'keys of another cluster' -var secure_dir=other
+  stratalog secure add-broker broker-4.lane.internal
+  variable broker_count 4
+  variable disk_size_gb 300
+  variable topics '{ orders = { partitions = 12 } }'
+  terraform plan -out saved
+  apply saved
+  refused 'cannot be reduced: orders has 12\.' -var 'topics={orders={partitions=11}}'
+  refused 'disk_size_gb to 300 or more' -var disk_size_gb=256
+  variable broker_count 3
+  refused 'deletes the disk of broker 4\.'
+  apply -var 'drained_brokers=[4]'
+  terraform plan -no-color -detailed-exitcode
+}
+
+destruction() {
+  prints 'This would delete all data' fails apply -destroy
+  prints 'broker\["1"\].*broker\["2"\].*broker\["3"\]' terraform state list
+  refused 'cannot be reduced' -var 'topics={orders={partitions=1}}'
+  apply -var 'confirm_destroy=delete all data of lane'
+  apply -destroy
+}
+
+step 'a half-done apply is finished, a second changes nothing, and the state has no keys' first_apply
+step 'the plan refuses bad input' bad_input
+step 'the plan refuses changes that lose data' bad_changes
+step 'destroy needs the confirmation' destruction

@@ -1,0 +1,282 @@
+#!/usr/bin/env bash
+# The life of one cluster, under load from librdkafka. run.sh starts it in new namespaces.
+# shellcheck source=test/lanes/machines/steps.sh
+source "$(dirname "$0")/steps.sh"
+[ "$$" = 1 ] && mkdir "$WORK/cluster" && cd "$WORK/cluster" || exit 1
+export STRATALOG_PROFILE=$PWD/secure/admin/profile.yaml
+
+machine() { bash "$here/machine.sh" "$@"; }
+on() { machine run "$@"; }
+journal() { on "$1" journalctl --no-pager --output cat --unit stratalog-update; }
+runs() { for id in "$@"; do on "$id" systemctl show --value --property InvocationID stratalog; done; }
+healthy() { eventually stratalog cluster status; }
+replace() { apply -replace="terraform_data.broker[\"$1\"]"; }
+
+# Runs the updates at the same moment, which is the worst that the timers can do.
+update() {
+  local id pid pids=() code=0
+  for id in "$@"; do
+    on "$id" systemctl reset-failed stratalog-update
+    on "$id" systemctl start stratalog-update &
+    pids+=($!)
+  done
+  for pid in "${pids[@]}"; do wait "$pid" || code=1; done
+  return "$code"
+}
+
+# The first call may join a run of the timer that began before the last change.
+converge() {
+  update "$@" || true
+  eventually update "$@"
+}
+
+update_fails() {
+  update "$1" || true
+  fails update "$1"
+  eventually prints "$2" journal "$1"
+}
+
+print_journals() {
+  for id in 1 2 3; do
+    on "$id" journalctl --no-pager --lines 15 --unit 'stratalog*' | cut -c1-300
+  done
+}
+trap '[ $? = 0 ] || print_journals' EXIT
+
+create_network() {
+  mount -t tmpfs tmpfs /run
+  ip link set lo up
+  ip link add name br0 address 02:00:00:00:00:fe up type bridge
+  ip address add 10.77.0.254/24 dev br0
+  echo '127.0.0.1 localhost' >hosts
+  for id in 1 2 3 4; do
+    ip netns add "machine-$id"
+    ip link add "veth$id" master br0 up type veth peer name eth0 netns "machine-$id"
+    ip -n "machine-$id" address add "10.77.0.$id/24" dev eth0
+    ip -n "machine-$id" link set eth0 up
+    echo "10.77.0.$id broker-$id.lane.internal" >>hosts
+  done
+  mount --bind hosts /etc/hosts
+}
+
+founding() {
+  create_network
+  mkdir -m 777 "$WORK/bucket"
+  # An encrypted cloud disk can start with random bytes.
+  openssl enc -aes-128-ctr -K 00 -iv 00 -in <(head -c 8M /dev/zero) -out "$WORK/disk-2"
+  configure "$ARCHIVE"
+  secure_init --dir company --san=broker-{2,3,4}.lane.internal
+  cat secure/ca.crt company/ca.crt | tee trusted.crt >secure/admin/ca.crt
+  variable machine_command "\"bash $here/machine.sh\""
+  apply
+  for id in 1 2 3; do eventually prints 'runs revision' journal "$id"; done
+  healthy
+  prints 'orders 3 3' stratalog topic list
+}
+
+start_load() {
+  local options
+  options=$(printf '{"bootstrap": "%s", "partitions": ["orders-0", "orders-1", "orders-2"], "rate": 10,
+    "settings": {"security.protocol": "SASL_SSL", "ssl.ca.location": "trusted.crt", "reconnect.backoff.max.ms": 500,
+    "sasl.mechanism": "SCRAM-SHA-256", "sasl.username": "admin", "sasl.password": "%s"}}' \
+    "$(terraform output -raw bootstrap_servers)" "$(cat secure/admin/password)")
+  until [ -e stop-load ]; do sleep 0.2; done |
+    "$LANE_PYTHON" "$here/../cluster/clients.py" "$options" >history.jsonl 2>librdkafka.log &
+}
+
+units() {
+  on 1 cp /opt/stratalog/current/infra/systemd/stratalog-gateway.service /etc/systemd/system/
+  prints '^ $' on 1 systemd-analyze verify --man=no stratalog{,-gateway,-update}.service stratalog-update.timer
+  on 1 systemd-analyze security --threshold=17 stratalog.service stratalog-gateway.service
+  prints 'Permission denied' fails on 1 runuser -u stratalog-gateway cat /etc/stratalog/cluster.key
+}
+
+repetition() {
+  local before
+  before=$(runs 1)
+  on 1 bash /user-data
+  on 1 rm /opt/stratalog/state/finished
+  converge 1
+  [ "$(runs 1)" = "$before" ]
+}
+
+upgrade() {
+  local next=next/${ARCHIVE##*/} since=$EPOCHSECONDS
+  mkdir next
+  # An empty gzip member gives the same build another checksum.
+  gzip </dev/null | cat "$ARCHIVE" - >"$next"
+  sha256sum "$next" >next/SHA256SUMS
+  variable release "\"$next\""
+  variable settings '{ "num.partitions" = 7, "http.trusted.gateways" = "User:gateway" }'
+  apply
+  converge 1 2 3
+  for id in 1 2 3; do
+    prints "$(cut -c1-64 next/SHA256SUMS)" on "$id" systemctl status --full --lines 0 stratalog
+    on "$id" journalctl --output short-unix --since "@$since" --unit stratalog >>restarts
+  done
+  sort -n restarts -o restarts
+  prints '^(Stopping ready kafka ){3}$' grep -oE 'Stopping|ready kafka' restarts
+  stratalog topic create defaults
+  prints 'defaults 7 3' stratalog topic list
+}
+
+old_disk() {
+  healthy
+  WAIT_SECONDS=120 ../terraform/common/replace-machines.sh terraform_data.broker 2
+  prints 'Starting revision' journal 2
+  fails prints Formatting journal 2
+}
+
+empty_disk() {
+  rm "$WORK/disk-1"
+  replace 1
+  healthy
+  prints Formatting journal 1
+}
+
+# Gives machine 4 the disk that the command writes, and expects it to stay unchanged.
+keeps_disk() {
+  local before
+  on 4 dd if=/dev/zero of=/dev/data bs=1M count=8 conv=fsync
+  on 4 sh -ec "$1"
+  before=$(on 4 head -c 8M /dev/data | cksum)
+  update_fails 4 'left unchanged'
+  [ "$(on 4 head -c 8M /dev/data | cksum)" = "$before" ]
+}
+
+growth() {
+  local before
+  before=$(runs 1 2 3)
+  stratalog secure add-broker broker-4.lane.internal
+  echo 'data without a file system' >"$WORK/disk-4"
+  variable broker_count 4
+  apply
+  update_fails 4 'left unchanged'
+  on 4 systemctl stop stratalog-update.timer
+  keeps_disk 'mkfs.ext4 -q -L other /dev/data'
+  keeps_disk 'mkfs.ext4 -q -L stratalog /dev/data; dd if=/dev/zero of=/dev/data bs=1M count=8'
+  on 4 blkdiscard --force /dev/data
+  truncate --size +1 cloud/deploy/releases/*
+  update_fails 4 'wrong checksum'
+  truncate --size -1 cloud/deploy/releases/*
+  converge 1 2 3 4
+  stratalog cluster rebalance --timeout 2m
+  stratalog cluster drain 4 --timeout 2m
+  eventually stratalog cluster maintenance-check 4
+  variable broker_count 3
+  apply -var 'drained_brokers=[4]'
+  eventually stratalog cluster remove 4
+  [ "$(runs 1 2 3)" = "$before" ]
+}
+
+failed_updates() {
+  local before
+  converge 1 2 3
+  for id in 1 2 3; do on "$id" systemctl stop stratalog-update.timer; done
+  before=$(runs 2 3)
+  apply -var 'settings={"num.partitions"="it'\''s many"}'
+  update_fails 2 'settings are invalid'
+  stratalog topic create single --partitions 6 --replicas 1
+  apply -var 'settings={"ssl.truststore.location"="missing.crt"}'
+  update_fails 1 'can stop safely'
+  stratalog topic delete single
+  update_fails 1 'did not start'
+  healthy
+  update_fails 2 '1 holds the lock'
+  apply
+  converge 1 2 3
+  fails prints __stratalog_lock stratalog topic list
+  [ "$(runs 2 3)" = "$before" ]
+}
+
+# `serves ID FILE` checks that the broker presents the certificate in FILE.
+serves() {
+  [ "$(openssl s_client -connect "10.77.0.$1:9092" </dev/null | openssl x509)" = "$(openssl x509 -in "$2")" ]
+}
+
+certificates() {
+  local before
+  before=$(runs 1 2 3)
+  stratalog secure renew
+  variable topics '{ defaults = { partitions = 9, config = { "retention.ms" = 123456 } } }'
+  apply
+  converge 1 2 3
+  eventually serves 2 secure/broker-2/broker.pem
+  prints 'defaults 9 3' stratalog topic list
+  prints 'retention.ms 123456' stratalog topic describe defaults
+  cp secure/broker-1/broker.pem cloud/certificate
+  variable tls_secret_id '"certificate"'
+  variable tls_ca_pem "<<PEM"$'\n'"$(cat company/ca.crt)"$'\nPEM'
+  variable files '{ "note.txt" = "hello" }'
+  variable environment '{ NOTE = "a \"b\"" }'
+  apply
+  update_fails 2 'tls_secret_id must hold'
+  [ "$(runs 1 2 3)" = "$before" ]
+  # Some secret stores put the key first.
+  { openssl pkey -in company/broker-1/broker.pem && openssl x509 -in company/broker-1/broker.pem; } >cloud/certificate
+  converge 1 2 3
+  for id in 1 2 3; do serves "$id" cloud/certificate; done
+  prints hello on 1 cat /etc/stratalog/note.txt
+  on 1 grep -zx 'NOTE=a "b"' "/proc/$(on 1 systemctl show --value --property MainPID stratalog)/environ"
+}
+
+restart_machine() {
+  healthy
+  mv cloud/deploy cloud/away
+  machine crash 3
+  machine boot 3
+  healthy
+  mv cloud/away cloud/deploy
+}
+
+gateway() {
+  stratalog user create gateway --save-password cloud/password
+  cp trusted.crt cloud/ca.crt
+  echo 'GATEWAY_FLAGS=--brokers https://broker-1.lane.internal:9392 --tls-ca ca.crt --user gateway' \
+    '--password-file password --http 0.0.0.0:8443 --https-cert certificate' >cloud/environment
+  on 3 install -D -m 640 -g stratalog-gateway -t /etc/stratalog-gateway /cloud/{environment,password,ca.crt,certificate}
+  on 3 systemctl enable --now /opt/stratalog/current/infra/systemd/stratalog-gateway.service
+  echo "user = admin:$(cat secure/admin/password)" >login
+  eventually prints orders curl -fsS --noproxy '*' --config login --cacert trusted.crt https://broker-3.lane.internal:8443/v1/topics
+}
+
+by_hand() {
+  mkdir cloud/by-hand
+  cp "$ARCHIVE" "${ARCHIVE%/*}/SHA256SUMS" cloud/by-hand
+  stratalog secure init --dir lone --broker broker-4.lane.internal >/dev/null
+  cp -r lone/broker-1 cloud/by-hand
+  USER_DATA="set -e; cd /cloud/by-hand
+    $(awk '/^```$/ { on = 0 } on; /^```sh/ { on = ++blocks <= 2 }' "$here/../../../docs/deploy/systemd.md" |
+    sed "s/^archive=.*/archive=${ARCHIVE##*/}/")" machine create 4
+  eventually stratalog cluster status --profile lone/admin/profile.yaml
+  machine destroy 4
+}
+
+verdict() {
+  # The replaced brokers must serve everything without the third.
+  eventually stratalog cluster maintenance-check 3
+  on 3 systemctl stop stratalog
+  prints success on 3 systemctl show --property Result stratalog
+  touch stop-load
+  eventually grep -q '"bulk"' history.jsonl || fails tail librdkafka.log
+  stratalog secure client admin >/dev/null
+  node --no-warnings "$here/verdict.ts"
+}
+
+step 'the start-up script founds a cluster' founding
+start_load
+step 'systemd-analyze accepts the units' units
+step 'a second run restarts nothing' repetition
+step 'a new release and new settings restart one broker at a time' upgrade
+step 'replace-machines.sh gives a new machine the old disk' old_disk
+step 'a new machine with an empty disk rejoins' empty_disk
+if [ "${1:-}" = --long ]; then
+  step 'a fourth broker refuses used disks and a damaged release, joins and leaves' growth
+  step 'invalid, unsafe and failed updates stop at the first broker' failed_updates
+  step 'certificates and topics change without a restart, and another CA rolls out' certificates
+  step 'a crashed machine boots without its script' restart_machine
+  step "the gateway's unit serves HTTPS" gateway
+  step 'the commands of docs/deploy/systemd.md start a broker' by_hand
+fi
+step 'librdkafka and kafkajs find every acknowledged record' verdict
+tail -n 1 "$WORK/step.out"
