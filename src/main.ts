@@ -67,6 +67,9 @@ import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import { loadKeyring } from './encryption/key-list.ts'
 import type { Keyring } from './encryption/keyring.ts'
 import { createCipher, yieldingCipher } from './platform/cipher.ts'
+import { inspectLimits } from './platform/machine/limits.ts'
+import { inspectVolume } from './platform/machine/volume.ts'
+import type { MachineFacts } from './ports/machine.ts'
 import { encryptedStore } from './tier/encryption/encrypted-store.ts'
 
 export { VERSION }
@@ -175,6 +178,8 @@ async function assemble(
       diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
       hashing: createHashing(),
       readUrl,
+      inspectMachine: () =>
+        inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
       network: createNetwork(),
       ...tls?.ports,
       telemetry,
@@ -376,6 +381,19 @@ function divideDescriptors(
   const advice = smallLimitWarning(limit, shares, requested)
   if (advice !== null) telemetry.log('warn', 'few file descriptors', { advice })
   return shares
+}
+
+async function inspectMachine(
+  values: BrokerSettings,
+  directory: string | null,
+  tls: BrokerTls | null,
+): Promise<MachineFacts> {
+  const options = { reserveBytes: values.diskReserveBytes, measuresThroughput: false }
+  return {
+    volume: directory === null ? null : await inspectVolume(directory, options),
+    limits: inspectLimits(values, tls?.descriptors),
+    certificates: tls?.certificates() ?? [],
+  }
 }
 
 /** Opens the configured object stores, the main store first. */

@@ -6,12 +6,15 @@ import { join, relative } from 'node:path'
 import type { Entry } from './tar.ts'
 
 const SOURCE_FOLDERS = ['src', 'adapters', 'edge']
-const COPIED_FOLDERS = ['bin', 'docs', 'infra/systemd', 'infra/monitoring']
+const COPIED_FOLDERS = ['docs', 'infra/systemd', 'infra/monitoring']
+/** Other files in those folders could be an operator's keys or passwords. */
+const COPIED_KINDS = /\.(md|png|svg|service|timer|conf|yaml|json)$/
 const COPIED_FILES = [
   'CHANGELOG.md',
   'LICENSE',
   'README.md',
   'adapters/README.md',
+  'bin/stratalog',
   'deno.json',
   'package.json',
 ]
@@ -46,6 +49,7 @@ export function projectEntries(root: string): Entry[] {
       path: `dist/${path.replace(/\.ts$/, '.js')}`,
       bytes: Buffer.from(toJavaScript(readFileSync(join(root, path), 'utf8'))),
     }))
-  const copied = [...COPIED_FILES, ...COPIED_FOLDERS.flatMap((folder) => listFiles(root, folder))]
+  const found = COPIED_FOLDERS.flatMap((folder) => listFiles(root, folder))
+  const copied = [...COPIED_FILES, ...found.filter((path) => COPIED_KINDS.test(path))]
   return [...modules, ...copied.map((path) => readEntry(root, path))]
 }

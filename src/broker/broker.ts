@@ -16,6 +16,7 @@ import type { Address } from '../ports/network.ts'
 import type { Upstream } from '../ports/upstream.ts'
 import { readUnsynced } from '../replication/incomplete.ts'
 import { NO_AUDIT } from '../security/audit/audit-event.ts'
+import type { Diagnostics } from '../wire/diagnostics.ts'
 import { servedApis } from './apis.ts'
 import { openAudit, type BrokerAudit } from './audit/broker-audit.ts'
 import { warnInvalidSettings } from './metadata/config-view.ts'
@@ -29,6 +30,7 @@ import { groupLimits } from './groups/group-limits.ts'
 import type { KafkaListener } from './kafka/listener.ts'
 import { offsetsLog } from './groups/offsets-log.ts'
 import { registerBrokerGauges, registerStateGauges } from './telemetry/state-gauges.ts'
+import { serveDiagnostics } from './telemetry/diagnostics.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
@@ -301,6 +303,7 @@ export class Broker {
           image: () => member.image(),
           nowMs: () => clock.wallMs(),
           describeQuorum: () => member.describeQuorum(),
+          diagnose: this.#serveDiagnostics(member, partitions),
           volume: async () => ({ totalBytes: -1, usableBytes: await disk.freeBytes() }),
           archivingError: (topic) => this.#tiering?.errorOf(topic, partitions) ?? null,
         }),
@@ -342,6 +345,17 @@ export class Broker {
     this.#probes.start()
     listener.serve()
     this.#ready = true
+  }
+
+  #serveDiagnostics(member: ClusterMember, partitions: Partitions): () => Promise<Diagnostics> {
+    return serveDiagnostics({
+      clock: this.#ports.clock,
+      inspectMachine: this.#ports.inspectMachine,
+      settings: this.#options.settings,
+      peers: member.peers,
+      image: () => member.image(),
+      unarchivableTopics: () => this.#tiering?.failingTopics(partitions) ?? [],
+    })
   }
 
   /** Forwards committed metadata changes to the other components. */

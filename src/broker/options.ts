@@ -5,6 +5,7 @@ import type { Compression } from '../ports/compression.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { Hashing } from '../ports/hashing.ts'
+import type { MachineFacts } from '../ports/machine.ts'
 import type { InitialCredential } from '../security/sasl/initial-credentials.ts'
 import type { Address, Network } from '../ports/network.ts'
 import type { NamedStore } from '../tier/tier-store.ts'
@@ -27,6 +28,8 @@ export interface BrokerPorts {
   readonly hashing: Hashing
   /** Reads the keys of a token issuer. Without it, all bearer tokens are rejected. */
   readonly readUrl?: (url: string, signal: AbortSignal) => Promise<string>
+  /** Gathers facts for `stratalog doctor`. */
+  readonly inspectMachine?: () => Promise<MachineFacts>
   readonly compression: Compression
   readonly telemetry: Telemetry
   /**

@@ -41,6 +41,7 @@ const loaders: Readonly<Record<string, Loader>> = {
   },
   topic: async (io) => (await import('./commands/topic.ts')).topicCommand(io),
   cluster: async (io) => (await import('./commands/cluster/cluster.ts')).clusterCommand(io),
+  doctor: async (io) => (await import('./commands/doctor.ts')).doctorCommand(io),
   group: async (io) => (await import('./commands/group.ts')).groupCommand(io),
   produce: async (io, { recordTools }) => {
     if (recordTools === undefined) return null

@@ -1,6 +1,7 @@
 // Stratalog's own APIs on the Kafka listener. The `cluster` commands use them where Kafka has no
 // API. They have Kafka's framing and headers, and keys far above Kafka's. ApiVersions omits them,
 // because some clients fail on unknown keys. Add new fields as tagged fields.
+import { diagnosticsFields, type Diagnostics } from './diagnostics.ts'
 import {
   alterRolesRequest,
   alterRolesResponse,
@@ -19,6 +20,8 @@ export interface DescribeReplicasRequest {
   readonly includeMetadata: boolean
   /** Opens the partitions that have not been used since startup, so that they are reported too. */
   readonly includeUnused: boolean
+  /** Makes the broker test its machine and its connections, which can take several seconds. */
+  readonly includeDiagnostics: boolean
 }
 
 /** The state of one replica, as its broker reports it. */
@@ -55,6 +58,8 @@ export interface DescribeReplicasResponse {
   readonly metadata: Uint8Array
   readonly topics: readonly TopicReport[]
   readonly replicas: readonly ReplicaReport[]
+  /** Null unless requested, and from older brokers. */
+  readonly diagnostics: Diagnostics | null
 }
 
 /** The actions of AlterCluster. */
@@ -137,6 +142,7 @@ export const describeReplicasRequest: Schema<DescribeReplicasRequest> = {
   fields: [
     ['includeMetadata', 'bool'],
     ['includeUnused', 'bool'],
+    ['includeDiagnostics', 'bool', { tag: 0 }],
   ],
 }
 
@@ -150,6 +156,7 @@ export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
     ['replicas', '[]struct', { fields: replicaFields }],
     ['errorCode', 'int16', { tag: 0 }],
     ['errorMessage', 'string', { tag: 1, nullFrom: 0, default: null }],
+    ['diagnostics', 'struct', { tag: 2, fields: diagnosticsFields, nullFrom: 0, default: null }],
   ],
 }
 

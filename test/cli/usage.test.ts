@@ -86,6 +86,7 @@ describe('help', () => {
         'start',
         'topic',
         'cluster',
+        'doctor',
         'group',
         'produce',
         'consume',

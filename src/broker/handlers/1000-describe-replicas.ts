@@ -1,6 +1,6 @@
-// DescribeReplicas returns the state of this broker's replicas and, on request, its metadata. It
-// contacts no other broker, so it works during any outage. Settings and security metadata are left
-// out because they hold secrets. This is Stratalog's own API and is not advertised.
+// DescribeReplicas returns the state of this broker's replicas and, on request, its metadata and
+// diagnostics. It needs no other broker, so it works during any outage. Settings and security
+// metadata are left out because they hold secrets. This API is Stratalog's own and not advertised.
 import { encodeEntry } from '../../cluster/records.ts'
 import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { imageRecords } from '../../cluster/snapshot.ts'
@@ -21,8 +21,9 @@ export const describeReplicasApi: Api = defineApi({
   response: describeReplicasResponse,
   access: onCluster(Operation.DESCRIBE, (_, denial) => denial),
   handler:
-    ({ image, partitions, settings, selfId }) =>
-    async ({ includeMetadata, includeUnused }) => {
+    ({ image, partitions, settings, selfId, diagnose }) =>
+    async ({ includeMetadata, includeUnused, includeDiagnostics }) => {
+      const diagnostics = includeDiagnostics ? await diagnose() : null
       const broken = []
       for (const { id: topicId, partitions: all } of image().allTopics()) {
         for (const { index, leader } of all.values()) {
@@ -34,7 +35,7 @@ export const describeReplicasApi: Api = defineApi({
         }
       }
       const replicas = [...partitions.status(), ...broken]
-      if (!includeMetadata) return { replicas }
+      if (!includeMetadata) return { replicas, diagnostics }
       const records = [...imageRecords(image())].filter(
         (record) => record.kind !== 'config' && !isSecurityRecord(record),
       )
@@ -42,6 +43,6 @@ export const describeReplicasApi: Api = defineApi({
         const { replicationMode, minInsyncReplicas, ackAfter } = settings.topic(configs)
         return { topicId: id, replicationMode, minInsyncReplicas, ackAfter }
       })
-      return { metadata: encodeEntry(records), topics, replicas }
+      return { metadata: encodeEntry(records), topics, replicas, diagnostics }
     },
 })

@@ -194,6 +194,15 @@ export class Tiering {
     return errors.length < 2 ? first : `${String(first)} (${errors.length} partitions have errors)`
   }
 
+  /** Returns the names of the topics that have an archiving error. */
+  failingTopics(partitions: Partitions): string[] {
+    const names = new Set<string>()
+    for (const { tier } of tieredPartitions(partitions)) {
+      if (this.tier.errorOf(tier) !== null) names.add(tier.owner.topicName)
+    }
+    return [...names]
+  }
+
   /** Follows a change of the metadata. */
   applied(delta: ImageDelta): void {
     this.#snapshots.applied(delta)

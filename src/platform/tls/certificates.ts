@@ -9,6 +9,7 @@ import { stat } from 'node:fs/promises'
 import type { SecureContextOptions } from 'node:tls'
 import { UsageError, asError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
+import type { CertificateFacts } from '../../ports/machine.ts'
 import type { Labels, Telemetry } from '../../ports/telemetry.ts'
 import type { RejectionReporter, ServerTls } from '../../ports/tls.ts'
 import { contextOptions } from './context.ts'
@@ -40,6 +41,25 @@ interface Entry extends TlsEndpoint {
 }
 
 const expiryMs = ({ validTo }: X509Certificate): number => Date.parse(validTo)
+const subjectOf = ({ subject }: X509Certificate): string => (subject || '').replaceAll('\n', ', ')
+
+function renewAfterMs(certificate: X509Certificate): number {
+  const lifetimeMs = expiryMs(certificate) - Date.parse(certificate.validFrom)
+  return expiryMs(certificate) - Math.min(WARNING_MS, lifetimeMs / 5)
+}
+
+/** Describes certificates for `stratalog doctor`. */
+export const certificateFacts = (
+  usedBy: string,
+  certificates: readonly X509Certificate[],
+): CertificateFacts[] =>
+  certificates.map((certificate) => ({
+    usedBy,
+    subject: subjectOf(certificate),
+    notBeforeMs: Date.parse(certificate.validFrom),
+    renewAfterMs: renewAfterMs(certificate),
+    notAfterMs: expiryMs(certificate),
+  }))
 
 /** Returns why a certificate is invalid at `nowMs`, or null. */
 function invalidity({ validFrom, validTo }: X509Certificate, nowMs: number): string | null {
@@ -48,11 +68,10 @@ function invalidity({ validFrom, validTo }: X509Certificate, nowMs: number): str
 }
 
 function expiryAdvice(certificate: X509Certificate, nowMs: number): string[] {
-  const name = `The certificate '${(certificate.subject || '').replaceAll('\n', ', ')}'`
+  const name = `The certificate '${subjectOf(certificate)}'`
   const why = invalidity(certificate, nowMs)
   if (why !== null) return [`${name} ${why}: replace it, or correct this machine's clock`]
-  const lifetimeMs = expiryMs(certificate) - Date.parse(certificate.validFrom)
-  const isNear = expiryMs(certificate) - nowMs < Math.min(WARNING_MS, lifetimeMs / 5)
+  const isNear = nowMs > renewAfterMs(certificate)
   return isNear ? [`${name} expires on ${certificate.validTo}: replace it before then`] : []
 }
 
@@ -101,6 +120,13 @@ export class ServerCertificates {
     this.#warnOfExpiry(entry)
     if (this.#cancel === null) this.#schedule()
     return entry
+  }
+
+  /** Describes the certificates in use, which can differ from the files. */
+  facts(): CertificateFacts[] {
+    return this.#entries.flatMap(({ options, current }) =>
+      certificateFacts(options.listener, [...current.chain, ...current.trusted]),
+    )
   }
 
   /** Stops watching. Idempotent. */

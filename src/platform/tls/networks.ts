@@ -3,6 +3,7 @@
 import { isIP } from 'node:net'
 import { UsageError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { CertificateFacts } from '../../ports/machine.ts'
 import type { Network } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { RejectionReporter, TlsPlan, TlsTransport } from '../../ports/tls.ts'
@@ -30,6 +31,7 @@ export interface BrokerTls {
   readonly httpLimits: { readonly handshakesMax: number }
   /** The file descriptors that the pending handshakes of clients can hold. */
   readonly descriptors: number
+  certificates(): CertificateFacts[]
   close(): void
 }
 
@@ -110,6 +112,7 @@ export async function openBrokerTls(plan: TlsPlan, deps: BrokerTlsDeps): Promise
       http,
       httpLimits: { handshakesMax },
       descriptors: handshakesMax * listeners,
+      certificates: () => certificates.facts(),
       close: () => certificates.close(),
     }
   } catch (error) {

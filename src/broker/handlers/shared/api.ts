@@ -9,6 +9,7 @@ import type { Clock } from '../../../ports/clock.ts'
 import type { Telemetry } from '../../../ports/telemetry.ts'
 import type { Guard } from '../../../security/acl/guard.ts'
 import type { Audit } from '../../../security/audit/audit-event.ts'
+import type { Diagnostics } from '../../../wire/diagnostics.ts'
 import type { Input, Schema } from '../../../wire/schema.ts'
 import { audited } from '../../audit/audited-handler.ts'
 import type { Coordinators } from '../../groups/coordinators.ts'
@@ -47,6 +48,7 @@ export interface ApiDeps {
   /** Returns the wall-clock time. */
   readonly nowMs: () => number
   readonly describeQuorum: () => Promise<QuorumStatus>
+  readonly diagnose: () => Promise<Diagnostics>
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
   /** Returns the topic's current archiving error, or null. */
   readonly archivingError: (topic: string) => string | null

@@ -1,0 +1,141 @@
+#!/usr/bin/env bash
+# Builds the release, unpacks it and uses it without Node on the PATH. `--all` adds a second build
+# that must have the same bytes, and the arm64 archive. Needs the npm registry, PyPI and the git
+# history. Running arm64 needs Debian's qemu-user and libstdc++6-arm64-cross.
+# shellcheck source=/dev/null disable=SC2154,SC2317
+set -euo pipefail
+CHECK_SECONDS=${CHECK_SECONDS:-300}
+source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/release.sh"
+export PATH="$root/node_modules/.bin:$PATH"
+archive=$(lane_release)
+built=${archive%/*}
+cd "$WORK"
+mkdir tools
+ln -s "$(command -v readlink)" tools/
+
+# The launcher is reached through two links, and finds only readlink on its PATH.
+bare() { exec env -i PATH="$WORK/tools" TMPDIR="$WORK" "$WORK/tools/stratalog" "$@"; }
+client() (bare "$@" --bootstrap "$(sed -n 's/^ready kafka=\([^ ]*\).*/\1/p' out)")
+
+serve() {
+  : >out
+  bare start --kafka 127.0.0.1:0 --http 127.0.0.1:0 "$@" >out &
+  pid=$!
+  trap 'kill "$pid" 2>/dev/null || true' EXIT
+  until grep -q '^ready ' out; do
+    kill -0 "$pid"
+    sleep 0.1
+  done
+}
+
+stop() {
+  kill "$pid"
+  wait "$pid"
+}
+
+unpack() {
+  (cd "$built" && sha256sum --check SHA256SUMS)
+  mkdir new
+  tar -xzf "$archive" -C new --strip-components=1
+  ln -s new current
+  ln -s ../current/bin/stratalog tools/
+  [ -z "$(find new ! -type l \( -perm /022 -o ! -perm -004 \))" ]
+  ls new/{LICENSE,infra/systemd/stratalog.service,infra/monitoring/alerts.yaml}
+}
+
+validate_bill() {
+  if [ ! -f "$CACHE/venv/done-1" ]; then
+    python3 -m venv "$CACHE/venv"
+    "$CACHE/venv/bin/pip" install --quiet 'cyclonedx-python-lib[json-validation]==11.14.0'
+    touch "$CACHE/venv/done-1"
+  fi
+  cmp new/bom.cdx.json "${archive%.tar.gz}.cdx.json"
+  "$CACHE/venv/bin/python" "$lane_dir/bill.py" new
+}
+
+# Entry points are left out, because importing one runs it.
+import_modules() {
+  cd new
+  node_modules/.bin/node --input-type=module -e "
+    import * as fs from 'node:fs'
+    const files = fs.globSync('dist/**/*.js')
+    const modules = files.filter((file) => !/cli.main|threaded.thread|entry.workers/.test(file))
+    for (const file of modules) await import('./' + file)
+    for (const name in JSON.parse(fs.readFileSync('package.json')).dependencies) await import(name)"
+}
+
+use() {
+  serve --data-dir cores --cores 2 --store "file://$WORK/bucket"
+  client topic create orders --config remote.storage.enable=true --config tier.upload.max.lag.ms=1000
+  seq 100 | client produce orders
+  client consume orders --from start --until-end | sort -n | cmp - <(seq 100)
+  until client cluster durability | grep 'unarchivedBytes: *0$'; do sleep 0.5; done
+  stop
+  (bare tier verify --store "file://$WORK/bucket")
+  (bare secure init)
+}
+
+upgrade_and_roll_back() {
+  mkdir old
+  git -C "$root" archive 7e9ea9d | tar -x -C old
+  ln -s "$root/node_modules" old/
+  ln -sfn old current
+  serve
+  client topic create events --partitions 1
+  echo 1 | client produce events
+  ln -sfn new current
+  (client doctor cluster 2>&1 || true) | grep 'upgrade it'
+  stop
+  cp -a data backup
+  serve
+  echo 2 | client produce events
+  client consume events --from start --until-end | cmp - <(seq 2)
+  stop
+  ln -sfn old current
+  serve --data-dir backup
+  client consume events --from start --until-end | cmp - <(seq 1)
+  stop
+}
+
+# The second build has another path, umask, time zone and file times, and a stray password.
+rebuild() {
+  umask 077
+  git clone --quiet "$root" clone
+  git -C "$root" diff --binary HEAD | git -C clone apply --index --allow-empty
+  ln -s "$root/node_modules" clone/
+  echo secret >clone/infra/monitoring/prometheus.password
+  (cd clone && TZ=Asia/Tokyo npm run --silent release -- --arch "$(node -p process.arch)")
+  diff clone/release/SHA256SUMS "$built/SHA256SUMS"
+}
+
+run_arm64() {
+  (cd "$root" && npm run --silent release -- --arch arm64 --out "$WORK/arm64")
+  cd arm64
+  tar -xzf ./*.tar.gz --strip-components=1
+  qemu-aarch64 -L /usr/aarch64-linux-gnu node_modules/.bin/node --input-type=module -e "
+    import '@node-rs/crc32'
+    import { startBroker } from './dist/src/main.js'
+    await (await startBroker({ memory: true })).close()"
+}
+
+export root lane_dir WORK CACHE archive built
+export -f bare client serve stop
+step() {
+  export -f "${2?}"
+  check "$1" bash -euo pipefail -c "$2"
+}
+step 'checksums, contents and modes' unpack
+step 'the bill is valid and lists exactly the packages of the archive' validate_bill
+step 'every module and dependency loads' import_modules
+step 'two cores produce, consume and archive' use
+step 'an upgrade from 0.1.0, and back' upgrade_and_roll_back
+if [ "${1:-}" = --all ]; then
+  step 'a second build has the same bytes' rebuild
+  if command -v qemu-aarch64 >/dev/null && [ -e /usr/aarch64-linux-gnu/lib/libstdc++.so.6 ]; then
+    step 'the arm64 archive starts a broker' run_arm64
+  else
+    skip arm64 'needs qemu-user and libstdc++6-arm64-cross'
+  fi
+fi
+lane_end
