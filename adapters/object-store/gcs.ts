@@ -13,13 +13,15 @@ import type { ObjectSource, ObjectStore } from '../../src/ports/object-store.ts'
 import { Storage, type Bucket, type File } from '@google-cloud/storage'
 import { gcsFailure, type GcsApi, type GcsObject } from './gcs/api.ts'
 import { responseFailure, type GcsLocation } from './gcs/rest.ts'
-import { signedSeconds } from './gcs/sign.ts'
+import { signedSeconds, signedUrl } from './gcs/sign.ts'
 import { gcsStore, type GcsStoreOptions } from './gcs/store.ts'
 import { putResumably } from './gcs/upload.ts'
 import { ResponseError, redactedCause } from './shared/failure.ts'
 import {
   encodeStrictly,
+  pathOf,
   rangeHeader,
+  unbase64,
   type HttpResponse,
   type HttpRequest,
   type ReadTarget,
@@ -35,6 +37,8 @@ export interface GcsOptions extends GcsLocation, GcsStoreOptions {
    * GOOGLE_APPLICATION_CREDENTIALS, then the machine's service account.
    */
   readonly isAnonymous?: boolean
+  /** URL of the IAM Credentials API, which signs for an identity without a key. */
+  readonly iamEndpoint?: string
 }
 
 const TYPE = 'application/octet-stream'
@@ -53,7 +57,7 @@ class SdkApi implements GcsApi {
   readonly #http = nodeHttp()
 
   constructor(options: GcsOptions, crc32c: Crc32c) {
-    const { bucket, endpoint, isAnonymous = false } = options
+    const { bucket, endpoint, iamEndpoint, isAnonymous = false } = options
     this.crc32c = crc32c
     this.#isAnonymous = isAnonymous
     this.#storage = new Storage({
@@ -62,7 +66,7 @@ class SdkApi implements GcsApi {
       retryOptions: { autoRetry: false, maxRetries: 0, retryableErrorFn: () => false },
     })
     this.#bucket = this.#storage.bucket(bucket)
-    if (!isAnonymous) this.sign = (key, seconds) => this.#signUrl(key, seconds)
+    if (!isAnonymous) this.sign = (key, seconds) => this.#signUrl(key, seconds, iamEndpoint)
   }
 
   async putWhole(
@@ -146,15 +150,16 @@ class SdkApi implements GcsApi {
     this.#http.close()
   }
 
-  #signUrl(key: string, seconds: number): Promise<string> {
-    return this.#mapAuthErrors(async () => {
-      const client = await this.#storage.authClient.getClient()
-      const accessibleAt = Math.floor(Date.now() / 1000) * 1000
-      const expires = accessibleAt + signedSeconds(client, seconds) * 1000
-      const options = { version: 'v4', action: 'read', accessibleAt, expires } as const
-      const [url] = await this.#bucket.file(key).getSignedUrl(options)
-      return url
-    })
+  /** The SDK's own URL signer would hide the status with which signBlob has failed. */
+  async #signUrl(key: string, seconds: number, iamEndpoint: string | undefined): Promise<string> {
+    const { authClient, apiEndpoint } = this.#storage
+    const { client_email: account } = await this.#mapAuthErrors(() => authClient.getCredentials())
+    if (account === undefined) throw new ResponseError({ status: 401, code: 'CannotAuthenticate' })
+    const accounts = iamEndpoint?.replace(/\/?$/, '/v1/projects/-/serviceAccounts/')
+    const sign = async (text: string): Promise<Uint8Array> =>
+      unbase64(await this.#mapAuthErrors(() => authClient.sign(text, accounts), [403]))
+    const url = `${apiEndpoint}/${this.#bucket.name}/${pathOf(key)}`
+    return signedUrl({ account, sign }, url, signedSeconds(await authClient.getClient(), seconds))
   }
 
   /** Sends a request through our HTTP client with the SDK's credentials. */
@@ -193,12 +198,19 @@ class SdkApi implements GcsApi {
     }
   }
 
-  /** Runs a credentials operation and classifies a failure as a network or authentication error. */
-  async #mapAuthErrors<T>(task: () => Promise<T>): Promise<T> {
+  /** Runs a credentials operation and classifies a failure. The `kept` statuses pass through. */
+  async #mapAuthErrors<T>(task: () => Promise<T>, kept: readonly number[] = []): Promise<T> {
     try {
       return await task()
     } catch (error) {
-      const { code } = (error ?? {}) as { readonly code?: unknown }
+      const { code, status = 0 } = (error ?? {}) as {
+        readonly code?: unknown
+        readonly status?: number
+      }
+      if (status === 429 || status >= 500) {
+        throw new ResponseError({ status, code: 'NoTokenNow' }, redactedCause(error))
+      }
+      if (kept.includes(status)) throw new ResponseError({ status, code: '' }, redactedCause(error))
       const isSystem = typeof code === 'string' && /^E[A-Z]+$/.test(code)
       if (isSystem && code !== 'ENOENT' && code !== 'EACCES') {
         throw new ResponseError({ status: 0, code }, redactedCause(error))

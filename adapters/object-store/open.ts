@@ -37,7 +37,7 @@ const SCHEMES: Readonly<
     form: 's3://bucket/prefix',
     open: openS3,
   },
-  'gs:': { parameters: ['endpoint'], form: 'gs://bucket/prefix', open: openGs },
+  'gs:': { parameters: ['endpoint', 'iamEndpoint'], form: 'gs://bucket/prefix', open: openGs },
   'az:': { parameters: ['endpoint'], form: 'az://account/container/prefix', open: openAz },
 }
 
@@ -83,10 +83,11 @@ function parseStoreUrl(url: string): StoreUrl {
     }
     parameters.set(name, value)
   }
-  const endpoint = parameters.get('endpoint')
-  if (endpoint !== undefined && !/^https?:\/\/[^/?#@]+(\/[^?#]*)?$/.test(endpoint)) {
+  for (const name of ['endpoint', 'iamEndpoint']) {
+    const endpoint = parameters.get(name)
+    if (endpoint === undefined || /^https?:\/\/[^/?#@]+(\/[^?#]*)?$/.test(endpoint)) continue
     throw new UsageError(
-      `Cannot use ${redact(url)} as a store: its endpoint must be like https://host:port`,
+      `Cannot use ${redact(url)} as a store: its ${name} must be like https://host:port`,
     )
   }
   const path = pathname.split('/').filter((segment) => segment !== '')
@@ -165,12 +166,17 @@ export function checkGoogleCredentials(environment: Environment): boolean {
 async function openGs(parsed: StoreUrl, environment: Environment): Promise<ObjectStore> {
   const bucket = requireName(parsed, parsed.host, 'bucket')
   const endpoint = parsed.parameters.get('endpoint')
-  const hasCredentials = checkGoogleCredentials(environment)
+  const iamEndpoint = parsed.parameters.get('iamEndpoint')
+  const hasCredentials = checkGoogleCredentials(environment) || iamEndpoint !== undefined
+  // Regional and private endpoints are Google's too. Other servers get no token unless told.
+  const isGoogle =
+    endpoint === undefined || /^https:\/\/[\w.-]+\.googleapis\.com\/?$/.test(endpoint)
   const { openGcsStore } = await import('./gcs.ts')
   const store = await openGcsStore({
     bucket,
     ...(endpoint === undefined ? {} : { endpoint }),
-    isAnonymous: endpoint !== undefined && !hasCredentials,
+    ...(iamEndpoint === undefined ? {} : { iamEndpoint }),
+    isAnonymous: !isGoogle && !hasCredentials,
   })
   return prefixed(store, prefixOf(parsed, parsed.path))
 }

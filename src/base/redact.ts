@@ -8,7 +8,7 @@ export const HIDDEN = '[hidden]'
 const USER_INFO = /:\/\/(?:[^\s/?@:[]{0,256}:(?!\d{1,5}[/,])\S{0,1024}|[^\s/?]{0,1024})@/g
 const QUERY = /(:\/\/[^\s?#]{0,2048})([?#][^\s'"]*)/g
 /** All parameters but those of a store's URL. */
-const PARAMETER = /([?&](?!(?:endpoint|region|pathStyle)=)[^=&#?]*=|#)[^&]+/g
+const PARAMETER = /([?&](?!(?:endpoint|iamEndpoint|region|pathStyle)=)[^=&#?]*=|#)[^&]+/g
 
 /** Hides the user info, the parameter values and the fragment of every URL in `text`. */
 export const redactUrls = (text: string): string =>

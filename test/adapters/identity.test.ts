@@ -9,6 +9,7 @@ import { credentialsOf } from '../../adapters/object-store/azure/identity.ts'
 import { openFetchAzureStore } from '../../adapters/object-store/fetch-azure.ts'
 import { openFetchGcsStore } from '../../adapters/object-store/fetch-gcs.ts'
 import { openGcsStore } from '../../adapters/object-store/gcs.ts'
+import { openObjectStore } from '../../adapters/object-store/open.ts'
 import type { ResponseError } from '../../adapters/object-store/shared/failure.ts'
 import { nodeHttp } from '../../adapters/object-store/shared/node-http.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
@@ -37,7 +38,10 @@ async function listen(): Promise<{ readonly server: Server; readonly endpoint: s
       asked.push(one)
       const reply = answer(one)
       if (reply === null) return
-      response.writeHead(reply.status, { 'content-type': 'application/json' })
+      response.writeHead(reply.status, {
+        'content-type': 'application/json',
+        'metadata-flavor': 'Google',
+      })
       response.end(JSON.stringify(reply.body))
     })
   })
@@ -241,14 +245,14 @@ describe('service accounts of Google', () => {
   })
 
   /** Verifies a URL with an independent implementation of Google's documented algorithm. */
-  const isSigned = (signed: string, host = new URL(signed).host): boolean => {
+  const isSigned = (signed: string): boolean => {
     const url = new URL(signed)
     const signature = url.searchParams.get('X-Goog-Signature') ?? ''
     const query = url.search.replace(/&X-Goog-Signature=.*/, '').replace('?', '')
     const date = url.searchParams.get('X-Goog-Date') ?? ''
     const account = 'robot@project/'
     const scope = (url.searchParams.get('X-Goog-Credential') ?? '').replace(account, '')
-    const request = `GET\n${url.pathname}\n${query}\nhost:${host}\n\nhost\nUNSIGNED-PAYLOAD`
+    const request = `GET\n${url.pathname}\n${query}\nhost:${url.host}\n\nhost\nUNSIGNED-PAYLOAD`
     const digest = createHash('sha256').update(request).digest('hex')
     const text = `GOOG4-RSA-SHA256\n${date}\n${scope}\n${digest}`
     const bytes = Buffer.from(signature, 'hex')
@@ -291,15 +295,44 @@ describe('service accounts of Google', () => {
     const store = await openGcsStore({ bucket: 'bucket', endpoint })
     try {
       const url = (await store.sign?.('a/b', 60_000)) ?? ''
-      // Google's SDK leaves out a port.
-      expect(isSigned(url, '127.0.0.1')).toBe(true)
-      expect(isSigned(url.replace('a/b', 'a/c'), '127.0.0.1')).toBe(false)
+      expect(isSigned(url)).toBe(true)
+      expect(isSigned(url.replace('a/b', 'a/c'))).toBe(false)
       expect(url).toContain('X-Goog-Expires=60&')
     } finally {
       await store.close()
       delete process.env['GOOGLE_APPLICATION_CREDENTIALS']
       fs.rmSync(directory, { recursive: true })
     }
+  })
+
+  it("openGcsStore() retries a busy metadata service, and then sends the machine's token", async () => {
+    vi.stubEnv('GCE_METADATA_IP', new URL(endpoint).host)
+    vi.stubEnv('METADATA_SERVER_DETECTION', 'assume-present')
+    vi.stubEnv('GOOGLE_CLOUD_PROJECT', 'tests')
+    vi.stubEnv('GOOGLE_APPLICATION_CREDENTIALS', undefined)
+    for (const name of ['HOME', 'CLOUDSDK_CONFIG']) vi.stubEnv(name, '/nowhere')
+    const store = await openGcsStore({ bucket: 'bucket', endpoint })
+    try {
+      const healthy = answer
+      answer = () => ({ status: 503, body: {} })
+      expect(await kindOf(store.get('k'))).toBe('retry')
+      answer = healthy
+      await store.get('k')
+      expect(asked.at(-1)?.headers['authorization']).toBe('Bearer token')
+    } finally {
+      await store.close()
+      vi.unstubAllEnvs()
+    }
+  })
+
+  it.each([
+    ['https://storage.europe-west3.rep.googleapis.com', true],
+    ['https://storage.googleapis.com.example.test', false],
+  ])('uses the identity at %s: %s', async (url, isUsed) => {
+    // Opening a store sends no request, and only a store with an identity can sign.
+    const store = await openObjectStore(`gs://bucket?endpoint=${url}`, {})
+    expect(store.sign !== undefined).toBe(isUsed)
+    await store.close()
   })
 
   it('rejects an invalid key with a clear error', async () => {

@@ -9,6 +9,8 @@ import {
 } from '@azure/storage-blob'
 import { withSdkTimeout } from './tokens.ts'
 
+/** The SDK defaults to its newest signature format, which Azurite cannot verify. */
+const SAS_VERSION = '2020-12-06'
 const KEY_TTL_MS = 7 * 86_400_000
 /** A key younger than this is not renewed, even if a URL would outlive it. */
 const RENEW_AGE_MS_MIN = 3_600_000
@@ -53,7 +55,7 @@ export class Delegation {
     const { account, container } = this.#location
     const query = generateBlobSASQueryParameters(
       {
-        ...{ containerName: container, blobName: key },
+        ...{ containerName: container, blobName: key, version: SAS_VERSION },
         permissions: BlobSASPermissions.parse('r'),
         expiresOn: new Date(Math.min(wantedMs, expiresMs)),
         protocol: url.startsWith('https:') ? SASProtocol.Https : SASProtocol.HttpsAndHttp,

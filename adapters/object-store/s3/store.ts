@@ -26,7 +26,7 @@ import {
   type PutTarget,
   type StoreDriver,
 } from '../shared/driver.ts'
-import { ResponseError, hasErrorClass, type ErrorHints } from '../shared/failure.ts'
+import { ResponseError, hasErrorClass, storeError, type ErrorHints } from '../shared/failure.ts'
 import { rangeHeader, type ReadTarget } from '../shared/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { S3Api, S3Conditions, S3Part, S3UploadId } from './api.ts'
@@ -146,7 +146,12 @@ class S3Driver implements StoreDriver {
     for (;;) {
       for (const upload of page.uploads) {
         if (upload.begunMs >= beforeMs || !upload.key.startsWith(prefix)) continue
-        await this.#api.abortUpload(upload, signal).catch(ignoreNotFound)
+        await this.#api
+          .abortUpload(upload, signal)
+          .catch(ignoreNotFound)
+          .catch((error: unknown) => {
+            throw storeError(this.hints, 'write', upload.key, error)
+          })
         count++
       }
       if (page.next === null) return count
