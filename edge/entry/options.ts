@@ -57,6 +57,9 @@ export interface Environment extends StoreSecrets {
   readonly BROKER_USER?: string
   readonly BROKER_PASSWORD?: string
   readonly BROKER_API_KEY?: string
+  /** A service token, if Cloudflare Access protects the URLs in BROKERS. */
+  readonly CF_ACCESS_CLIENT_ID?: string
+  readonly CF_ACCESS_CLIENT_SECRET?: string
   /** `off` restricts the Worker to the URLs in BROKERS. */
   readonly DISCOVERY?: string
   /** The content of the key file, if the bucket is encrypted. */

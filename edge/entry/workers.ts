@@ -16,6 +16,7 @@ import { standaloneDeps } from '../standalone-gateway.ts'
 import { parseAuthVariable } from '../auth/settings.ts'
 import { GATEWAY_LIMITS, createGateway, type GatewayDeps } from '../gateway.ts'
 import { authorizationOf } from '../policy/remote-security.ts'
+import { withServiceToken } from './service-token.ts'
 import type { Environment } from './options.ts'
 import { openWebKeyring } from './web-keyring.ts'
 
@@ -30,6 +31,7 @@ function createDeps(environment: Environment, url: string, keyring: Keyring | nu
     ...{ compression: createScriptCompression(), limits: LIMITS, cacheBytes: 16 * MiB },
     store: BUCKET === undefined ? bucket : openR2Store(BUCKET, 'BUCKET'),
     keyring,
+    brokerFetch: withServiceToken(fetch.bind(globalThis), environment),
     sharedBlocks: openDataCentreBlocks(url, waitUntil),
     ...{ brokers: BROKERS.split(',').filter(Boolean), auth: parseAuthVariable(AUTH) },
     ...(DISCOVERY !== 'off' && { discovery: { probesMax: 4, background: waitUntil } }),

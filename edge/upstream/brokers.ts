@@ -27,6 +27,7 @@ const WRITE_EXTRA_MISSES = 2
  * Share of the remaining time passed to the broker, so that its error arrives before the deadline.
  */
 const TIME_SHARE = 0.9
+const BAD_GATEWAY = 502
 
 /** A request that any broker can serve. */
 export interface BrokerRequest {
@@ -73,6 +74,8 @@ export class Brokers {
   readonly topology: Topology
   readonly #fetch: Fetch
   readonly #clock: Clock
+  /** Peers whose last response was a proxy's 502. */
+  readonly #badGateways = new WeakSet<Peer>()
 
   constructor(options: TopologyOptions) {
     this.topology = new Topology(options)
@@ -95,7 +98,11 @@ export class Brokers {
     let reports = 0
     for (const peer of this.topology.candidates(route)) {
       try {
+        if (method !== 'GET' && this.#badGateways.has(peer))
+          await this.#check(peer, call, deadlineMs)
         const response = await this.#sendTo(peer, attempt, deadlineMs)
+        if (response.status === BAD_GATEWAY) this.#badGateways.add(peer)
+        else this.#badGateways.delete(peer)
         if (response.status >= 400) throw errorOf(response, method !== 'GET')
         this.topology.served(peer, route, response.headers)
         return response
@@ -119,6 +126,19 @@ export class Brokers {
       }
     }
     throw unknownOutcome ?? failure
+  }
+
+  /**
+   * Throws `retry` unless the broker answers. A tunnel reports a stopped broker with 502, which
+   * would leave the outcome of every write unknown and keep it from the intake.
+   */
+  async #check(peer: Peer, call: Call, deadlineMs: number): Promise<void> {
+    const { status } = await this.#sendTo(
+      peer,
+      { method: 'GET', path: '/healthz', call },
+      deadlineMs,
+    )
+    if (status === BAD_GATEWAY) throw unavailable(peer.url, 'is unreachable')
   }
 
   async #sendTo(

@@ -22,9 +22,9 @@ export interface RelayRule {
   readonly expectedHeader: readonly [string, string]
 }
 
-/** Connection-specific and CORS headers, which are not forwarded to the client. */
+/** Connection-specific and CORS headers. A cookie could hold the gateway's session at a proxy. */
 const DROPPED_HEADERS =
-  /^(connection|keep-alive|transfer-encoding|content-length|date|vary|access-control-.*)$/
+  /^(connection|keep-alive|transfer-encoding|content-length|date|vary|access-control-.*)$|cookie/
 /** Routing headers reveal internal addresses. */
 const ROUTING_HEADERS: readonly string[] = Object.values(ROUTING)
 

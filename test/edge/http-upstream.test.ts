@@ -135,6 +135,22 @@ describe('HttpUpstream', () => {
     expect(asked).toEqual(['a', 'b'])
   })
 
+  test('checks an address before a write if its proxy has just failed', async () => {
+    let isDown = true
+    const sent: string[] = []
+    const fetch: Fetch = async (url, { method }) => {
+      sent.push(`${method} ${new URL(url).pathname.split('/').at(-1)}`)
+      return isDown ? new Response('Bad gateway', { status: 502 }) : appended()
+    }
+    const upstream = new HttpUpstream(new Brokers({ urls: ['http://tunnel'], fetch, clock }))
+    await expect(append(upstream)).rejects.toMatchObject({ kind: 'fenced' })
+    await expect(append(upstream)).rejects.toMatchObject({ kind: 'retry' })
+    isDown = false
+    await append(upstream)
+    await append(upstream)
+    expect(sent.join()).toBe('POST records,GET healthz,GET healthz,POST records,POST records')
+  })
+
   test('prevents path traversal through topic names', async () => {
     const { asked, upstream } = over({ a: appended })
     for (const topic of ['..', 'a/b', 'a?b', '%2e%2e', '']) {
