@@ -10,8 +10,8 @@ const ACCOUNT = 'devstoreaccount1'
 const KEY =
   'Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=='
 
-/** Starts Azurite with one container. */
-export async function startAzurite(): Promise<StoreServer> {
+/** Starts Azurite with one container. With a PEM file for TLS, it also accepts OAuth tokens. */
+export async function startAzurite(pem?: string): Promise<StoreServer> {
   const require = createRequire(import.meta.url)
   const main = join(dirname(require.resolve('azurite/package.json')), 'dist/src/blob/main.js')
   const directory = scratch('azurite')
@@ -20,10 +20,11 @@ export async function startAzurite(): Promise<StoreServer> {
     [
       ...[process.execPath, main, '--blobHost', '127.0.0.1', '--blobPort', String(port)],
       ...['--inMemoryPersistence', '--disableTelemetry', '--skipApiVersionCheck', '--silent'],
+      ...(pem === undefined ? [] : ['--oauth', 'basic', '--cert', pem, '--key', pem]),
     ] as [string, ...string[]],
     { port, directory },
   )
-  const endpoint = `http://127.0.0.1:${String(port)}/${ACCOUNT}`
+  const endpoint = `${pem === undefined ? 'http' : 'https'}://127.0.0.1:${String(port)}/${ACCOUNT}`
   const environment = { AZURE_STORAGE_KEY: KEY }
   const { createContainer } = await import('./azure-container.ts')
   await createContainer({ endpoint, account: ACCOUNT, key: KEY, container: 'container' })

@@ -2,15 +2,16 @@
 // ignores credentials and signatures. It must be on the PATH; test/lanes/stores builds it.
 import { freePort, startChild, type StoreServer } from './child.ts'
 
-/** Starts fake-gcs-server with one bucket. */
-export async function startFakeGcs(): Promise<StoreServer> {
+/** Starts fake-gcs-server with one bucket. Clients may reach it through a proxy's port. */
+export async function startFakeGcs(proxyPort?: number): Promise<StoreServer> {
   const port = await freePort()
   const endpoint = `http://127.0.0.1:${String(port)}`
+  const publicHost = `127.0.0.1:${String(proxyPort ?? port)}`
   const child = await startChild(
     [
       ...['fake-gcs-server', '-scheme', 'http', '-host', '127.0.0.1', '-port', String(port)],
-      ...['-backend', 'memory', '-external-url', endpoint, '-log-level', 'error'],
-      ...['-public-host', `127.0.0.1:${String(port)}`],
+      ...['-backend', 'memory', '-external-url', `http://${publicHost}`, '-log-level', 'error'],
+      ...['-public-host', publicHost],
     ] as [string, ...string[]],
     { port },
   )

@@ -6,6 +6,11 @@ import type { StoreRig } from '../contract/object-store.ts'
 import { startTamperer, type Tamperer } from './tamper.ts'
 import { startStoreServer, type StoreServer, type StoreServerName } from './server.ts'
 
+const VERSITY: Omit<StoreRig, 'open' | 'close'> = {
+  ...{ joinsConditionally: true, tokensAlwaysChange: false, signed: 'checked' },
+  foldersAreFiles: true,
+}
+
 /** The expected behaviour of each server. */
 const KNOWN: Readonly<Record<StoreServerName, Omit<StoreRig, 'open' | 'close'>>> = {
   azurite: { joinsConditionally: true, tokensAlwaysChange: true, signed: 'checked' },
@@ -18,10 +23,8 @@ const KNOWN: Readonly<Record<StoreServerName, Omit<StoreRig, 'open' | 'close'>>>
     ...{ joinsConditionally: false, tokensAlwaysChange: false, signed: 'checked' },
     swapsMayBeBusy: true,
   },
-  versitygw: {
-    ...{ joinsConditionally: true, tokensAlwaysChange: false, signed: 'checked' },
-    foldersAreFiles: true,
-  },
+  versitygw: VERSITY,
+  'versitygw-iam': VERSITY,
 }
 
 /** Opens a store at a URL with an environment. */
@@ -47,7 +50,7 @@ export function rigOn(
   const { url, environment, wrongEnvironment } = server
   const below = url.replace('?', `/in/${crypto.randomUUID()}?`)
   let tamperer: Tamperer | null = null
-  const absent = url.replace(/(bucket|container)(?=\?)/, 'absent-$1')
+  const absent = url.replace(/(bucket|container)(?=[/?])/, 'absent-$1')
   return {
     ...KNOWN[name],
     open: () => open(below, environment),

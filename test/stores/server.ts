@@ -6,6 +6,7 @@ import type { StoreServer } from './child.ts'
 import { startFakeGcs } from './fake-gcs.ts'
 import { startFakeS3Server } from './fake-s3.ts'
 import { startRgw } from './rgw.ts'
+import { startVersityIam } from './versitygw-iam.ts'
 import { startVersityGw } from './versitygw.ts'
 
 export type { StoreServer }
@@ -16,6 +17,7 @@ const SERVERS = {
   'fake-gcs-server': startFakeGcs,
   rgw: startRgw,
   versitygw: startVersityGw,
+  'versitygw-iam': () => startVersityIam(process.env['STORE_POLICY']),
 }
 
 /** The stores that can be started. */

@@ -16,6 +16,14 @@ install_ceph() {
   $as_root apt-get install --yes --no-install-recommends radosgw ceph-mon ceph-osd
 }
 
+install_faketime() {
+  if command -v faketime; then return; fi
+  as_root=
+  if [ "$(id -u)" != 0 ]; then as_root='sudo -n'; fi
+  DEBIAN_FRONTEND=noninteractive $as_root apt-get install --yes --no-install-recommends faketime
+}
+export -f install_faketime
+
 # Builds are cached per version.
 install_go() {
   local name=$1 package=$2
@@ -25,9 +33,22 @@ install_go() {
 }
 
 install_stores() {
-  mkdir -p "$STORES/bin"
-  export -f install_ceph install_go
+  export -f install_ceph
   check 'Ceph is installed' bash -euc install_ceph
+  install_go_stores
+}
+
+install_go_stores() {
+  mkdir -p "$STORES/bin"
+  export -f install_go
   check 'versitygw is built' bash -euc "install_go versitygw $VERSITYGW"
   check 'fake-gcs-server is built' bash -euc "install_go fake-gcs-server $FAKE_GCS"
+}
+
+# Exports the outputs of terraform/permissions as PERMISSIONS. Call it after terraform_copy.
+export_permissions() {
+  local module=-chdir=$WORK/terraform/permissions
+  terraform "$module" apply -auto-approve -var bucket=bucket -var prefix=data/ >/dev/null
+  PERMISSIONS=$(terraform "$module" output -json)
+  export PERMISSIONS
 }

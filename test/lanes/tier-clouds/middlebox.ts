@@ -5,9 +5,11 @@ import {
   createServer,
   request,
   type IncomingHttpHeaders,
+  type RequestListener,
   type Server,
   type ServerResponse,
 } from 'node:http'
+import * as https from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
 
 /** A request passing through the proxy. */
@@ -24,6 +26,7 @@ export interface StubResponse {
   readonly status: number
   readonly type: string
   readonly text: string
+  readonly headers?: Readonly<Record<string, string>>
 }
 
 /** Returns either the request to forward or a stub response. */
@@ -36,17 +39,20 @@ export class Middlebox {
   /** The current rule. The default forwards requests unchanged. */
   rule: Rule = (proxied) => proxied
   readonly #targetPort: number
+  readonly #tls: https.ServerOptions | undefined
   readonly #sockets = new Set<Socket>()
   #server: Server | null = null
   #port = 0
 
-  constructor(targetPort: number) {
+  /** With `tls`, both sides of the proxy use TLS. */
+  constructor(targetPort: number, tls?: https.ServerOptions) {
+    this.#tls = tls
     this.#targetPort = targetPort
   }
 
   /** Listens, on the same port each time. */
-  async up(): Promise<number> {
-    const server = createServer((incoming, response) => {
+  async up(port: number = this.#port): Promise<number> {
+    const listener: RequestListener = (incoming, response) => {
       const chunks: Uint8Array[] = []
       incoming.on('data', (chunk: Uint8Array) => chunks.push(chunk))
       incoming.on('error', () => response.destroy())
@@ -55,13 +61,16 @@ export class Middlebox {
         const proxied = { method, url, headers, body: Buffer.concat(chunks) }
         this.#pass(proxied, response).catch(() => response.destroy())
       })
-    })
+    }
+    const server: Server = this.#tls
+      ? https.createServer(this.#tls, listener)
+      : createServer(listener)
     server.on('connection', (socket) => {
       this.#sockets.add(socket)
       socket.on('error', () => undefined)
       socket.on('close', () => this.#sockets.delete(socket))
     })
-    server.listen(this.#port, '127.0.0.1')
+    server.listen(port, '127.0.0.1')
     await once(server, 'listening')
     this.#port = (server.address() as AddressInfo).port
     this.#server = server
@@ -82,12 +91,15 @@ export class Middlebox {
   async #pass(proxied: ProxiedRequest, response: ServerResponse): Promise<void> {
     const ruled = await this.rule(proxied)
     if ('status' in ruled) {
-      response.writeHead(ruled.status, { 'content-type': ruled.type }).end(ruled.text)
+      response
+        .writeHead(ruled.status, { ...ruled.headers, 'content-type': ruled.type })
+        .end(ruled.text)
       return
     }
     const { method, url: path, body } = ruled
     const { 'transfer-encoding': _, expect: __, connection: ___, ...headers } = ruled.headers
-    const out = request({ host: '127.0.0.1', port: this.#targetPort, method, path, headers })
+    const send = this.#tls ? https.request : request
+    const out = send({ host: '127.0.0.1', port: this.#targetPort, method, path, headers })
     response.on('close', () => out.destroy())
     out.on('error', () => response.destroy())
     out.on('response', (upstream) => {

@@ -19,13 +19,6 @@ run_script() {
   node --disable-warning=TimeoutNegativeWarning "test/lanes/tier-clouds/$1.ts" "${@:2}"
 }
 
-install_faketime() {
-  if command -v faketime; then return; fi
-  as_root=
-  if [ "$(id -u)" != 0 ]; then as_root='sudo -n'; fi
-  DEBIAN_FRONTEND=noninteractive $as_root apt-get install --yes --no-install-recommends faketime
-}
-
 # Runs a part if it fits into the remaining time, or if there is no limit.
 part() { # PART STORE SECONDS
   [[ " $PARTS " = *" $1 "* ]] || return 0
@@ -37,7 +30,7 @@ part() { # PART STORE SECONDS
 }
 
 export root
-export -f run_script install_faketime
+export -f run_script
 install_stores
 check 'faketime is installed' bash -euc install_faketime
 for store in ${STORY_STORES:-azurite versitygw fake-gcs-server rgw}; do
