@@ -1,0 +1,65 @@
+# The gateway as a Cloudflare Worker on a custom domain. The module owns no data.
+
+terraform {
+  required_version = ">= 1.11"
+
+  required_providers {
+    cloudflare = { source = "cloudflare/cloudflare", version = "~> 5.14" }
+  }
+}
+
+locals {
+  resource_name = "stratalog-${var.name}"
+  secret_names  = nonsensitive(keys(var.secrets))
+
+  variables = {
+    BROKERS     = join(",", var.tunnel ? formatlist("https://%s", local.tunnel_hosts) : var.brokers)
+    BROKER_USER = contains(local.secret_names, "BROKER_PASSWORD") ? var.broker_user : null
+    # Brokers advertise their private addresses.
+    DISCOVERY = "off"
+    STORE     = var.store_url
+  }
+
+  secrets = merge(
+    { AUTH = jsonencode(var.auth) },
+    # A value from file() ends in a line break.
+    { for name in local.secret_names : name => chomp(var.secrets[name]) },
+    local.access_secrets,
+  )
+}
+
+resource "cloudflare_workers_script" "gateway" {
+  account_id         = var.account_id
+  script_name        = local.resource_name
+  main_module        = "worker.js"
+  content_file       = var.bundle
+  content_sha256     = filesha256(var.bundle)
+  compatibility_date = "2026-06-01"
+
+  bindings = concat(
+    [for name, text in local.variables : { type = "plain_text", name = name, text = text } if text != null && text != ""],
+    [for name, text in local.secrets : { type = "secret_text", name = name, text = text }],
+    [for bucket in var.r2_bucket[*] : { type = "r2_bucket", name = "BUCKET", bucket_name = bucket.name, jurisdiction = bucket.jurisdiction }],
+  )
+
+  # Invocation logs would record URLs, which can hold tokens.
+  observability = {
+    enabled = true
+    logs    = { enabled = true, invocation_logs = false }
+  }
+}
+
+resource "cloudflare_workers_custom_domain" "gateway" {
+  account_id = var.account_id
+  zone_id    = var.zone_id
+  hostname   = "${var.name}.${var.zone_name}"
+  service    = cloudflare_workers_script.gateway.script_name
+}
+
+# An address under workers.dev would bypass the zone's firewall rules.
+resource "cloudflare_workers_script_subdomain" "gateway" {
+  account_id       = var.account_id
+  script_name      = cloudflare_workers_script.gateway.script_name
+  enabled          = false
+  previews_enabled = false
+}
