@@ -29,6 +29,8 @@ export interface StoreRig {
   readonly signed?: 'checked' | 'unchecked'
   /** Whether an object and a folder cannot share a name, as in a file system. */
   readonly foldersAreFiles?: boolean
+  /** Whether the server wrongly checks conditions against the version behind a delete marker. */
+  readonly conditionsIgnoreDeletes?: boolean
   /** The number of keys in the listing test. Defaults to 1,200. Slow stores use fewer. */
   readonly manyKeys?: number
   close(): Promise<void>
@@ -207,6 +209,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       const second = await store.put(`${at}a`, patterned(64, 2), { condition })
       expect(second).toEqual({ outcome: 'exists' })
       expect(await store.get(`${at}a`)).toEqual({ bytes: patterned(64, 1), token })
+      if (rig.conditionsIgnoreDeletes === true) return
       await store.delete([`${at}a`])
       expect((await store.put(`${at}a`, patterned(64, 3), { condition })).outcome).toBe('ok')
     })
@@ -233,6 +236,7 @@ export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRi
       expect(await swap(first, 3)).toEqual({ outcome: 'conflict' })
       expect(await store.get(`${at}a`)).toEqual({ bytes: patterned(64, 2), token: second })
       const third = tokenOf(await swap(must((await store.head(`${at}a`))?.token, 'there'), 4))
+      if (rig.conditionsIgnoreDeletes === true) return
       await store.delete([`${at}a`])
       expect(await swap(third, 5)).toEqual({ outcome: 'conflict' })
       expect(await store.head(`${at}a`)).toBeNull()

@@ -24,7 +24,7 @@ const KNOWN: Readonly<Record<StoreServerName, Omit<StoreRig, 'open' | 'close'>>>
     swapsMayBeBusy: true,
   },
   versitygw: VERSITY,
-  'versitygw-iam': VERSITY,
+  'versitygw-iam': { ...VERSITY, conditionsIgnoreDeletes: true },
 }
 
 /** Opens a store at a URL with an environment. */
