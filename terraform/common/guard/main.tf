@@ -30,10 +30,29 @@ resource "terraform_data" "fixed" {
   }
 }
 
+resource "terraform_data" "created" {
+  input      = plantimestamp()
+  depends_on = [terraform_data.fixed]
+
+  lifecycle {
+    ignore_changes = [input]
+  }
+}
+
+# Terraform skips a condition on an unknown value, but replaces resources for it. An unknown count
+# stops such a plan, and the error quotes the line with its comment.
+locals {
+  zero_if_known = terraform_data.created.input == plantimestamp() ? 0 : 0 * length(sha256(jsonencode(var.fixed)))
+}
+
+resource "terraform_data" "known" {
+  count = local.zero_if_known # This plan could replace all brokers. Remove depends_on from the module, and keep its subnets.
+}
+
 # prevent_destroy cannot depend on a variable, so a provisioner refuses instead.
 resource "terraform_data" "destroy" {
   input      = { name = var.name, confirmed = var.destroy_confirmed }
-  depends_on = [terraform_data.fixed]
+  depends_on = [terraform_data.created]
 
   provisioner "local-exec" {
     when    = destroy

@@ -8,8 +8,8 @@ is_blank() {
   local code=0 bytes=4194304
   blkid --probe "$1" >/dev/null || code=$?
   [ "$code" = 2 ] || return 1
-  # A file system with a damaged start still has a backup superblock.
-  if dumpe2fs -h -o superblock=32768 -o blocksize=4096 "$1" 2>/dev/null | grep UUID >/dev/null; then return 1; fi
+  # A file system with a damaged start still has a backup superblock. dumpe2fs prints it, then fails.
+  [[ $(dumpe2fs -h -o superblock=32768 -o blocksize=4096 "$1" 2>&1) != *UUID* ]] || return 1
   head -c "$bytes" "$1" >"$SCRATCH/disk" || return 1
   [ "$(tr -d '\0' <"$SCRATCH/disk" | wc -c)" = 0 ] || [ "$(gzip <"$SCRATCH/disk" | wc -c)" -ge "$bytes" ]
 }

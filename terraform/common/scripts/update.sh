@@ -47,18 +47,18 @@ await_ready() {
 
 # Replaces the running revision with $1.
 roll() {
-  local fallback=''
+  local fallback
+  fallback=$(recall started)
   if systemctl is-active --quiet stratalog && retry 30 may_serve; then
     [ "$(recall failed)" != "$1" ] ||
       fail "Revision $1 did not start. Apply a correction, or delete $STATE/failed to try it again."
     cli cluster lock "$BROKER_ID" || fail "Revision $1 waits for the lock."
     retry 10 cli cluster maintenance-check "$BROKER_ID" || fail "Revision $1 waits until this broker can stop safely."
-    fallback=$(recall started)
   fi
   echo "Starting revision $1."
   start_revision "$1"
   if ! await_ready; then
-    if [ -n "$fallback" ]; then
+    if [ -n "$fallback" ] && [ "$fallback" != "$1" ]; then
       remember failed "$1"
       start_revision "$fallback"
       await_ready || true

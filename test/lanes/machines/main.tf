@@ -22,6 +22,8 @@ module "common" {
   }
 }
 
+resource "terraform_data" "subnet" {}
+
 resource "terraform_data" "objects" {
   for_each         = module.common.scripts
   triggers_replace = each.value.content
@@ -59,6 +61,6 @@ module "guard" {
   source            = "../terraform/common/guard"
   name              = var.name
   destroy_confirmed = module.common.destroy_confirmed
-  fixed             = { region = var.region }
+  fixed             = { region = var.region, subnet = terraform_data.subnet.id }
   depends_on        = [terraform_data.broker]
 }

@@ -40,6 +40,8 @@ bad_changes() {
   apply saved
   refused 'cannot be reduced: orders has 12\.' -var 'topics={orders={partitions=11}}'
   refused 'disk_size_gb to 300 or more' -var disk_size_gb=256
+  terraform plan -var disk_size_gb=256 -replace=module.common.module.previous_disk_size.terraform_data.recorded
+  refused 'could replace all brokers' -replace=terraform_data.subnet
   variable broker_count 3
   refused 'deletes the disk of broker 4\.'
   apply -var 'drained_brokers=[4]'

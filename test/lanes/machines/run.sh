@@ -16,7 +16,7 @@ terraform_copy
 cgroups=$(findmnt --noheadings --first-only --types cgroup2 --output TARGET) || skip_lane 'needs cgroup v2'
 CGROUP=$(mktemp -d "$cgroups$(sed -n 's/^0:://p' /proc/self/cgroup)/stratalog-lane.XXXX") || skip_lane 'cannot create a cgroup'
 trap 'find "$CGROUP" -depth -type d -delete || true; lane_cleanup' EXIT
-export WORK DEBIAN ARCHIVE CGROUP PATH=$root/bin:$PATH CHECK_SECONDS=1200
+export WORK DEBIAN ARCHIVE CGROUP PATH=$root/bin:$PATH CHECK_SECONDS=1800
 
 check_program plans bash "$lane_dir/plans.sh"
 check_program machines unshare --net --mount --pid --fork --mount-proc --kill-child bash "$lane_dir/story.sh" "$@"

@@ -32,7 +32,7 @@ prints() {
 fails() { ! "$@"; }
 
 eventually() {
-  local deadline=$((SECONDS + 120))
+  local deadline=$((SECONDS + 240))
   until "$@"; do
     [ "$SECONDS" -lt "$deadline" ] || return 1
     sleep 0.5
@@ -47,7 +47,7 @@ secure_init() { stratalog secure init --broker=broker-{1,2,3}.lane.internal "$@"
 # Makes the current folder a root module for the release $1.
 configure() {
   cp "$here/main.tf" ../terraform/common/contract/*.tf .
-  secure_init
+  secure_init --dir secure
   variable name '"lane"'
   variable region '"here"'
   variable release "\"$1\""

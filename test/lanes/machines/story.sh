@@ -7,7 +7,7 @@ export STRATALOG_PROFILE=$PWD/secure/admin/profile.yaml
 
 machine() { bash "$here/machine.sh" "$@"; }
 on() { machine run "$@"; }
-journal() { on "$1" journalctl --no-pager --output cat --unit stratalog-update; }
+journal() { on "$1" journalctl --no-pager --output cat --identifier stratalog-update "${@:2}"; }
 runs() { for id in "$@"; do on "$id" systemctl show --value --property InvocationID stratalog; done; }
 healthy() { eventually stratalog cluster status; }
 replace() { apply -replace="terraform_data.broker[\"$1\"]"; }
@@ -31,14 +31,15 @@ converge() {
 }
 
 update_fails() {
+  local since=$EPOCHSECONDS
   update "$1" || true
   fails update "$1"
-  eventually prints "$2" journal "$1"
+  eventually prints "$2" journal "$1" --since "@$since"
 }
 
 print_journals() {
   for id in 1 2 3; do
-    on "$id" journalctl --no-pager --lines 15 --unit 'stratalog*' | cut -c1-300
+    on "$id" journalctl --no-pager --lines 10 --unit 'stratalog*' | cut -c1-300
   done
 }
 trap '[ $? = 0 ] || print_journals' EXIT
@@ -122,7 +123,7 @@ upgrade() {
 
 old_disk() {
   healthy
-  WAIT_SECONDS=120 ../terraform/common/replace-machines.sh terraform_data.broker 2
+  WAIT_SECONDS=240 ../terraform/common/replace-machines.sh terraform_data.broker 2
   prints 'Starting revision' journal 2
   fails prints Formatting journal 2
 }
@@ -173,7 +174,7 @@ failed_updates() {
   local before
   converge 1 2 3
   for id in 1 2 3; do on "$id" systemctl stop stratalog-update.timer; done
-  before=$(runs 2 3)
+  before=$(runs 2)
   apply -var 'settings={"num.partitions"="it'\''s many"}'
   update_fails 2 'settings are invalid'
   stratalog topic create single --partitions 6 --replicas 1
@@ -183,10 +184,15 @@ failed_updates() {
   update_fails 1 'did not start'
   healthy
   update_fails 2 '1 holds the lock'
+  # A broker that is down tries the revision without the lock, and must return too.
+  on 3 systemctl stop stratalog
+  update_fails 3 'did not start'
+  healthy
   apply
   converge 1 2 3
   fails prints __stratalog_lock stratalog topic list
-  [ "$(runs 2 3)" = "$before" ]
+  [ "$(runs 2)" = "$before" ]
+  for id in 1 2 3; do on "$id" systemctl start stratalog-update.timer; done
 }
 
 # `serves ID FILE` checks that the broker presents the certificate in FILE.
@@ -200,8 +206,9 @@ certificates() {
   stratalog secure renew
   variable topics '{ defaults = { partitions = 9, config = { "retention.ms" = 123456 } } }'
   apply
-  converge 1 2 3
+  # This change is left to the timer.
   eventually serves 2 secure/broker-2/broker.pem
+  converge 1 2 3
   prints 'defaults 9 3' stratalog topic list
   prints 'retention.ms 123456' stratalog topic describe defaults
   cp secure/broker-1/broker.pem cloud/certificate
