@@ -33,7 +33,7 @@ deepStrictEqual(
   new Map(
     operations
       .filter((one) => one.kind === 'final-read')
-      .map(({ partition, records }) => [partition, records.at(-1)?.offset]),
+      .map(({ partition, records }) => [partition, records?.at(-1)?.offset]),
   ),
 )
 console.log(`${acknowledged.length} acknowledged records`)
