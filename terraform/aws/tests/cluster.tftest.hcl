@@ -19,6 +19,11 @@ run "defaults_are_closed_and_durable" {
   }
 
   assert {
+    condition     = one(aws_route53_zone.cluster.vpc).vpc_id == output.network_id
+    error_message = "The DNS zone must be private to the VPC."
+  }
+
+  assert {
     condition     = [for disk in aws_ebs_volume.data : disk.availability_zone] == ["eu-west-1a", "eu-west-1b", "eu-west-1c"]
     error_message = "The disks must be in the first three zones."
   }

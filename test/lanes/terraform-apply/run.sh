@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Applies, changes and destroys the AWS examples against moto on loopback. Needs micromamba and
+# python3 with venv. Most of the time goes to the provider's fixed waits.
+#
+#   run.sh [aws-minimal | aws-existing-network]    runs one example instead of both
+set -euo pipefail
+CHECK_SECONDS=${CHECK_SECONDS:-3000}
+source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/tools.sh"
+
+venv=$CACHE/moto-5.2.7
+install_moto() {
+  if [ -f "$venv/installed" ]; then return; fi
+  python3 -m venv "$venv" &&
+    "$venv/bin/pip" install --quiet --no-compile 'moto[ec2,s3,ssm]==5.2.7' flask==3.1.3 \
+      flask-cors==6.0.5 awscli==1.46.3 &&
+    touch "$venv/installed"
+}
+if ! { terraform_tools aws && install_moto; }; then
+  skip 'terraform apply' 'terraform or moto cannot be installed'
+  lane_end
+fi
+PATH=$venv/bin:$root/bin:$PATH
+
+terraform_copy
+cp "$lane_dir/override.tf" "$WORK/terraform/aws"
+examples=$WORK/terraform/examples
+terraform_inputs "$examples/aws-minimal" events
+terraform_inputs "$examples/aws-existing-network" shop
+if [ $# = 0 ]; then set -- aws-minimal aws-existing-network; fi
+export PYTHONPYCACHEPREFIX=$CACHE/bytecode
+check_program 'terraform apply' python -u "$lane_dir/scenarios.py" "$examples" "$@"
+lane_end
