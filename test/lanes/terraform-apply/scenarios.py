@@ -203,7 +203,7 @@ def existing_network(folder: Path) -> Iterator[str]:
     yield "a subnet that is unknown at plan time is refused"
     example.write("late.tf.json", {"resource": {"terraform_data": {"late": {"input": subnets[0]}}}})
     late = ["${terraform_data.late.output}", *subnets[1:]]
-    example.refuses(["could replace the disks"], "plan", subnet_ids=late)
+    example.refuses(["This plan could replace"], "plan", subnet_ids=late)
     (folder / "late.tf.json").unlink()
 
     yield "disks grow in place"
