@@ -20,7 +20,7 @@ import type { AuditedBytes, ScrubbedArchive } from './audit/scrubber.ts'
 import { readLocalManifest, saveLocalManifest } from './bucket/local-manifest.ts'
 import { lineageOf } from './manifest/change.ts'
 import type { SegmentEntry } from './manifest/entry.ts'
-import { archiveEnd, archiveSize, type Manifest } from './manifest/manifest.ts'
+import { archiveEnd, segmentsAfter, type Manifest } from './manifest/manifest.ts'
 import type { Mirror } from './mirror/mirror.ts'
 import { ArchiveReplicaSet } from './mirror/replica-set.ts'
 import type { Sweep } from './mirror/sweep.ts'
@@ -238,9 +238,9 @@ export class PartitionTier {
     const { manifest } = this.archive
     for (const { replica } of this.#replicas.mirrors()) {
       const copy = replica.archive.manifest
-      const all = manifest === null ? 0 : archiveSize(manifest).segments
-      const mirrored = copy === null ? 0 : archiveSize(copy).segments
-      yield [replica.tierStore.name, Math.max(all - mirrored, 0)]
+      // Merges and retention change the number of segments, so only offsets are comparable.
+      const mirroredEnd = copy === null ? 0 : archiveEnd(copy)
+      yield [replica.tierStore.name, manifest === null ? 0 : segmentsAfter(manifest, mirroredEnd)]
     }
   }
 

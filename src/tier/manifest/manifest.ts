@@ -93,3 +93,9 @@ export const emptyManifest = (
   entries: [],
   lineage: [],
 })
+
+/** The number of segments that end after `at`. A page that contains `at` counts in full. */
+export function segmentsAfter({ pages, entries }: Manifest, at: number): number {
+  const paged = pages.reduce((sum, { end, count }) => (end > at ? sum + count : sum), 0)
+  return paged + entries.filter(({ end }) => end > at).length
+}

@@ -50,6 +50,20 @@ describe('a mirror', () => {
     expect(await faultsIn(bed, 'cold')).toEqual([])
   })
 
+  it('reports its lag after retention has shortened the primary', async () => {
+    const bed = await Bed.fresh(two)
+    for (let i = 0; i < 3; i++) await bed.segment()
+    await bed.quiesce()
+    expect([...bed.tier.lags()]).toEqual([['cold', 0]])
+    const log = bed.harness.at(0)
+    const mirroredEnd = log.nextOffset
+    await bed.segment()
+    await bed.run(log.advanceLogStart(mirroredEnd))
+    await bed.step()
+    await bed.step()
+    expect([...bed.tier.lags()]).toEqual([['cold', 1]])
+  })
+
   it('counts towards tier.ack.stores', async () => {
     const bed = await Bed.fresh({
       stores: ['main', 'cold'],
