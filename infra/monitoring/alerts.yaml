@@ -167,7 +167,10 @@ groups:
           summary: Requests from {{ $labels.instance }} to store {{ $labels.store }} time out.
           runbook: docs/deploy/runbook.md#stratalogstoretimeouts
       - alert: StratalogMirrorBehind
-        expr: stratalog_tier_mirror_lag_segments > 100
+        expr: |-
+          stratalog_tier_mirror_lag_segments > 100
+          or stratalog_tier_mirror_lag_segments > 0
+            and ignoring (store) rate(stratalog_tier_mirrored_segments_total[5m]) == 0
         for: 15m
         labels: { severity: warning }
         annotations:

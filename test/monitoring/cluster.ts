@@ -70,15 +70,15 @@ export class SecuredCluster {
     return cli(`${command} --profile ${this.folder}/admin/profile.yaml`, input)
   }
 
-  /** A KafkaJS client of the super user. */
-  kafka(): Kafka {
+  /** A KafkaJS client. The file is relative to the folder. */
+  kafka(username = 'admin', passwordFile = 'admin/password'): Kafka {
     return new Kafka({
       brokers: this.#brokers,
       ssl: { ca: this.#text('ca.crt') },
       sasl: {
         mechanism: 'scram-sha-256',
-        username: 'admin',
-        password: this.#text('admin/password'),
+        username,
+        password: this.#text(passwordFile),
       },
       connectionTimeout: 10_000,
       logLevel: logLevel.NOTHING,

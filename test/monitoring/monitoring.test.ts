@@ -63,7 +63,7 @@ function select(selector: string, among: readonly Sample[] = samples): Sample[] 
 const total = (selector: string, among?: readonly Sample[]): number =>
   select(selector, among).reduce((sum, { value }) => sum + value, 0)
 
-const GROUPING = /\b(?:by|on|without|group_left|group_right) \(([^)]*)\)/g
+const GROUPING = /\b(?:by|on|ignoring|without|group_left|group_right) \(([^)]*)\)/g
 const KEYWORDS = new Set(['and', 'or', 'unless', 'offset'])
 
 /** Returns the selectors and labels of a query that the cluster lacks. */

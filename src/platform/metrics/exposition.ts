@@ -16,7 +16,7 @@ export function exposition(
   const out: string[] = []
   for (const family of families) {
     const lines = samples(family, format, onError)
-    if (lines !== null) out.push(...heading(family, format), ...lines)
+    if (lines !== null) out.push(heading(family, format).concat(lines).join('\n'))
   }
   if (format === 'openmetrics') out.push('# EOF')
   return out.length === 0 ? '' : `${out.join('\n')}\n`
@@ -111,4 +111,5 @@ function formatLabels(labels: LabelPairs): string {
 
 const escapeHelp = (text: string): string => text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')
 
-const escapeValue = (text: string): string => escapeHelp(text).replaceAll('"', '\\"')
+const escapeValue = (text: string): string =>
+  /[\\\n"]/.test(text) ? escapeHelp(text).replaceAll('"', '\\"') : text
