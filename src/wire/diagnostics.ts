@@ -6,9 +6,9 @@ import type { Field } from './schema.ts'
 /** A test of the internal connection to another broker. */
 export interface LinkReport {
   readonly to: number
-  /** The median time of an empty call, or -1 if one failed. */
+  /** The shortest time of an empty call, or -1 if one failed. */
   readonly roundTripMs: number
-  /** The time of a call with `BULK_BYTES`, or -1 if it failed. */
+  /** The shortest time of a call with `BULK_BYTES`, or -1 if it failed. */
   readonly bulkMs: number
   readonly error: string | null
 }

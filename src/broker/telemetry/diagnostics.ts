@@ -84,19 +84,20 @@ async function testLink({ clock, peers }: DiagnosticsDeps, to: number): Promise<
     }
     return clock.monotonicMs() - startMs
   }
-  const medianMs = async (payload: Uint8Array): Promise<number> => {
+  // The fastest sample includes the least waiting for a busy event loop.
+  const fastestMs = async (payload: Uint8Array): Promise<number> => {
     const endMs = clock.monotonicMs() + SAMPLING_MS_MAX
     const times = [await ping(payload)]
     while (times.length < SAMPLES_MAX && clock.monotonicMs() < endMs)
       times.push(await ping(payload))
-    return times.sort((a, b) => a - b)[(times.length - 1) >> 1] ?? -1
+    return Math.min(...times)
   }
   let roundTripMs = -1
   try {
     // The first call may have to connect.
     await ping(new Uint8Array(0))
-    roundTripMs = await medianMs(new Uint8Array(0))
-    return { to, roundTripMs, bulkMs: await medianMs(new Uint8Array(BULK_BYTES)), error: null }
+    roundTripMs = await fastestMs(new Uint8Array(0))
+    return { to, roundTripMs, bulkMs: await fastestMs(new Uint8Array(BULK_BYTES)), error: null }
   } catch (error) {
     return { to, roundTripMs, bulkMs: -1, error: asError(error).message }
   }

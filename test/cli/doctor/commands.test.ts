@@ -3,7 +3,10 @@
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { afterEach, assert, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { Client } from '../../../src/cli/client/client.ts'
+import { judgeCluster, type BrokerFacts } from '../../../src/cli/doctor/cluster-checks.ts'
+import { gatherCluster } from '../../../src/cli/doctor/cluster-facts.ts'
 import type { Finding } from '../../../src/cli/doctor/finding.ts'
 import { issueCertificate } from '../../../src/cli/secure/certificates.ts'
 import { startBroker, type StartBrokerOptions } from '../../../src/main.ts'
@@ -151,6 +154,25 @@ describe('doctor cluster', { timeout: 90_000 }, () => {
     onTestFinished(() => watcher.close())
     await Promise.all([1, 2, 3].map(() => cli('doctor cluster')))
     await expect.poll(() => files.size).toBe(1)
+  })
+
+  it('tells the causes of a missing report apart', async () => {
+    const { kafka } = await start(1, { memory: true })
+    const client = await Client.connect(kafka, new AbortController().signal)
+    const facts = await gatherCluster(client).finally(() => client.close())
+    const [first] = facts.brokers
+    assert(first?.state === 'examined')
+    const links = [{ to: 1, roundTripMs: 1, bulkMs: 1, error: null }]
+    const other = { ...first, id: 2, version: '99.0.0', links }
+    const silent = { ...facts.survey, reports: new Map() }
+    const judge = (brokers: BrokerFacts[], survey = facts.survey): string =>
+      judgeCluster({ ...facts, survey, brokers })
+        .map(({ verdict, text }) => `${verdict} ${text}`)
+        .join('\n')
+    expect(judge([{ id: 1, state: 'failed', error: '' }])).toContain('fail did not finish')
+    expect(judge([first], silent)).toContain('fail responded late')
+    expect(judge([other], silent)).toContain('fail runs but is fenced')
+    expect(judge([first, other])).toMatch(/warn .*, 99.0.0 at feature level/)
   })
 
   it('reports a broker without a disk', async () => {

@@ -29,6 +29,13 @@ serve() {
   done
 }
 
+# The link moves on while the old broker runs, as it does in an upgrade.
+serve_old() {
+  ln -sfn old current
+  serve "$@"
+  ln -sfn new current
+}
+
 stop() {
   kill "$pid"
   wait "$pid"
@@ -62,7 +69,9 @@ import_modules() {
     const files = fs.globSync('dist/**/*.js')
     const modules = files.filter((file) => !/cli.main|threaded.thread|entry.workers/.test(file))
     for (const file of modules) await import('./' + file)
-    for (const name in JSON.parse(fs.readFileSync('package.json')).dependencies) await import(name)"
+    const { dependencies } = JSON.parse(fs.readFileSync('package.json'))
+    delete dependencies['@noble/hashes'] // it has only submodules
+    for (const name in dependencies) await import(name)"
 }
 
 use() {
@@ -80,11 +89,9 @@ upgrade_and_roll_back() {
   mkdir old
   git -C "$root" archive 7e9ea9d | tar -x -C old
   ln -s "$root/node_modules" old/
-  ln -sfn old current
-  serve
+  serve_old
   client topic create events --partitions 1
   echo 1 | client produce events
-  ln -sfn new current
   (client doctor cluster 2>&1 || true) | grep 'upgrade it'
   stop
   cp -a data backup
@@ -92,8 +99,7 @@ upgrade_and_roll_back() {
   echo 2 | client produce events
   client consume events --from start --until-end | cmp - <(seq 2)
   stop
-  ln -sfn old current
-  serve --data-dir backup
+  serve_old --data-dir backup
   client consume events --from start --until-end | cmp - <(seq 1)
   stop
 }
@@ -120,7 +126,7 @@ run_arm64() {
 }
 
 export root lane_dir WORK CACHE archive built
-export -f bare client serve stop
+export -f bare client serve serve_old stop
 step() {
   export -f "${2?}"
   check "$1" bash -euo pipefail -c "$2"
