@@ -1,6 +1,9 @@
 # shellcheck shell=bash
 # Gives lanes a release of the working tree, built once for all of them. Source it after lane.sh.
 
+# A broker would take this variable for an unknown setting.
+export -n STRATALOG_RELEASE
+
 # Prints the path of the archive for this machine. STRATALOG_RELEASE names one to use instead.
 lane_release() (
   if [ -n "${STRATALOG_RELEASE:-}" ]; then exec echo "$STRATALOG_RELEASE"; fi
