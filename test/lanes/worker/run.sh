@@ -23,6 +23,11 @@ example=$WORK/terraform/examples/edge
 node "$lane_dir/stand-in.ts" "$WORK"/terraform/worker/*.tf "$example/main.tf"
 check_tests test/lanes/worker/worker.test.ts
 
+cp -r "$lane_dir/first-apply" "$WORK"
+terraform -chdir="$WORK/first-apply" init >/dev/null
+check 'the module applies together with its bucket' \
+  terraform -chdir="$WORK/first-apply" apply -auto-approve -no-color
+
 mkdir -p "$example/secure"
 touch "$example"/secure/{ca.crt,gateway.password}
 check 'the example initializes' terraform -chdir="$example" init
