@@ -17,7 +17,6 @@ install_go_stores
 terraform_copy
 export_permissions
 archive=$(lane_release)
-unset STRATALOG_RELEASE
 cp "${archive%-linux-*}-worker.js" "$WORK/stratalog-0.0.0-worker.js"
 example=$WORK/terraform/examples/edge
 node "$lane_dir/stand-in.ts" "$WORK"/terraform/worker/*.tf "$example/main.tf"
