@@ -58,6 +58,22 @@ test(
 )
 
 test(
+  'A follower that lags for a moment stays in sync',
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    await synced(cluster, 3)
+    cluster.machine(3).pause()
+    await it.produce('b')
+    await cluster.sleep(400)
+    expect(it.replica(1)?.monitor?.hasCaughtUp(3)).toBe(false)
+    const reason = notStop(cluster, 1)
+    await cluster.sleep(100)
+    cluster.machine(3).resume()
+    expect(await reason).toBeNull()
+  }),
+)
+
+test(
   'A failed broker holds back stops and restarted brokers, and the others stay in sync',
   scenario({}, async (_, cluster) => {
     await synced(cluster, 2)

@@ -9,13 +9,18 @@ import type { ClusterImage, PartitionImage } from '../../cluster/image.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { QuorumStatus } from '../../cluster/member/methods.ts'
 import { VOTERS } from '../../cluster/member/voter-plan.ts'
+import { sleep } from '../../flow/backoff.ts'
 import { methodBuilder, type PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { heldBy } from '../../replication/core/quorum.ts'
 import { promiseOf } from '../../replication/core/receiver.ts'
+import type { EpochMonitor } from '../../replication/epoch-monitor.ts'
 import type { Replica } from '../../replication/replica.ts'
 import type { Partitions } from './partitions.ts'
 
-const SURVEY_MS_MAX = 2000
+const SURVEY_MS_MAX = 3000
+/** A follower is in sync if it reaches a high watermark within this time. */
+const LAG_MS_MAX = 1000
 /** The probes are public, so requests share a survey until this long after its end. */
 const REUSE_MS = 250
 const VOTER_LAG_MS_MAX = 2000
@@ -38,23 +43,29 @@ const SYNC_REPORT: PeerMethod<object, Report> = methodBuilder('calls')(
   ],
 )
 
+/** The earlier high watermark of each epoch that this broker leads. */
+type Marks = ReadonlyMap<EpochMonitor, number>
+
+const lags = ({ monitor, core }: Replica, id: number, marks: Marks): boolean =>
+  monitor?.hasCaughtUp(id) === false && heldBy(core, id) < (marks.get(monitor) ?? Infinity)
+
 /** The members of a partition that are out of sync, as far as broker `self` can tell. */
 function replicasBehind(
   image: ClusterImage,
   partition: PartitionImage,
   self: number,
   replica: Replica | undefined,
+  marks: Marks,
 ): number[] {
   const { copyset, replicas, previousReplicas, leader } = partition
   const kept = replicas.filter((id) => previousReplicas?.includes(id) ?? true)
   const members = [...new Set([...copyset, ...kept])]
   if (members.length === 1) return []
-  const monitor = replica?.monitor
   return members.filter((id) => {
     if (!image.isLive(id) || !copyset.includes(id)) return true
-    if (id !== self) return monitor?.hasCaughtUp(id) === false
+    if (id !== self) return replica !== undefined && lags(replica, id, marks)
     if (replica === undefined || !promiseOf(replica.core).isWhole) return true
-    return leader === self ? monitor?.lead.stage !== 'open' : leader === -1
+    return leader === self ? replica.monitor?.lead.stage !== 'open' : leader === -1
   })
 }
 
@@ -136,16 +147,22 @@ export class SyncProbes {
     if (!member.isClustered) return []
     const { peers } = member
     const limits = { deadlineMs: this.#clock.monotonicMs() + SURVEY_MS_MAX }
-    const reports = new Map<number, Report | null>([[peers.selfId, await this.#report()]])
-    const image = member.image()
+    const reports = new Map<number, Report | null>()
     await Promise.all(
-      image.liveBrokers().map(async ({ id }) => {
-        if (id === peers.selfId) return
-        reports.set(id, await peers.call(SYNC_REPORT, id, {}, limits).catch(unreachable))
-      }),
+      member
+        .image()
+        .liveBrokers()
+        .map(async ({ id }) => {
+          const report =
+            id === peers.selfId
+              ? this.#report()
+              : peers.call(SYNC_REPORT, id, {}, limits).catch(unreachable)
+          reports.set(id, await report)
+        }),
     )
+    const image = member.image()
     const behind = new Set([
-      ...[...reports].flatMap(([id, report]) => report?.behind ?? [id]),
+      ...image.liveBrokers().flatMap(({ id }) => reports.get(id)?.behind ?? [id]),
       ...votersBehind(image, await member.describeQuorum(), reports),
     ])
     return [...behind].sort((a, b) => a - b)
@@ -155,13 +172,24 @@ export class SyncProbes {
     const member = this.#member
     // With an outdated image, a leader could vouch for the previous process of a follower.
     await member.catchUp(this.#clock.monotonicMs() + SURVEY_MS_MAX)
-    const image = member.image()
+    const marks = new Map<EpochMonitor, number>()
+    if (this.#observe(marks).length === 0) return { disk: member.diskId, behind: [] }
+    // Under load some follower is always a moment behind, which must not stall a rollout.
+    for (const { monitor, core } of this.#partitions.replicas()) {
+      if (monitor?.lead.stage === 'open') marks.set(monitor, core.state.highWatermark)
+    }
+    await sleep(this.#clock, LAG_MS_MAX)
+    return { disk: member.diskId, behind: this.#observe(marks) }
+  }
+
+  #observe(marks: Marks): number[] {
+    const image = this.#member.image()
+    const { selfId } = this.#member.peers
     const behind = new Set<number>()
     image.forEachPartition((partition, topic) => {
       const replica = this.#partitions.byId(topic.id)?.replicas[partition.index]
-      for (const id of replicasBehind(image, partition, member.peers.selfId, replica))
-        behind.add(id)
+      for (const id of replicasBehind(image, partition, selfId, replica, marks)) behind.add(id)
     })
-    return { disk: member.diskId, behind: [...behind] }
+    return [...behind]
   }
 }
