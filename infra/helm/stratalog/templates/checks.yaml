@@ -18,6 +18,11 @@
 {{- if lt $count 3 }}
   {{- fail "Set brokers.count to 3 or more. A smaller cluster stops when one broker fails or restarts." }}
 {{- end }}
+{{- range $brokers.drained }}
+  {{- if le (int .) $count }}
+    {{- fail (printf "Remove %d from brokers.drained, or lower brokers.count. The list names only brokers above the count." (int .)) }}
+  {{- end }}
+{{- end }}
 {{- if regexMatch "^[1-4]Gi$" $brokers.storage.size }}
   {{- fail "Set brokers.storage.size to 5Gi or more. The journal and the block cache alone take 2 GiB." }}
 {{- end }}
