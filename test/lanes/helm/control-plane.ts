@@ -1,0 +1,94 @@
+// Starts Kubernetes' control plane on the lane's private network, with nodes and volumes to
+// schedule on. The namespace enforces the restricted Pod Security Standard.
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { openSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { until } from '../cluster/brokers.ts'
+import { addressOf, CLIENTS } from '../cluster/network.ts'
+import { succeeds } from '../image/container.ts'
+import { exported } from '../image/image.ts'
+
+/** The address of the API server and the bucket. */
+export const SERVER_HOST: string = addressOf(CLIENTS)
+/** The API path of the release's namespace. */
+export const NAMESPACE = 'namespaces/streams'
+
+const SERVER = `https://${SERVER_HOST}:6443`
+const TOKEN = randomUUID()
+/** Most nodes share a zone, so only a constraint spreads the brokers. */
+const ZONES = ['a', 'a', 'a', 'a', 'b', 'c']
+const CONTROLLERS =
+  'statefulset,deployment,replicaset,disruption,garbagecollector,serviceaccount,endpoint,' +
+  'persistentvolume-binder,pvc-protection,root-ca-cert-publisher'
+
+/** Calls the core API as an administrator. Throws the server's message. */
+export async function api<T>(method: string, path: string, body?: object): Promise<T> {
+  const type = method === 'PATCH' ? 'merge-patch+json' : 'json'
+  const response = await fetch(`${SERVER}/api/v1/${path}`, {
+    method,
+    headers: { authorization: `Bearer ${TOKEN}`, 'content-type': `application/${type}` },
+    ...(body && { body: JSON.stringify(body) }),
+  })
+  if (!response.ok) throw new Error(await response.text())
+  return (await response.json()) as T
+}
+
+/** Starts a server that ends with the lane, and logs to `directory`. */
+export function daemon(directory: string, program: string, args: readonly string[]): void {
+  const log = openSync(join(directory, `${program}.log`), 'a')
+  spawn(program, args, { cwd: exported('WORK'), stdio: ['ignore', log, log] }).on('exit', () => {
+    throw new Error(`${program} has exited`)
+  })
+}
+
+/** Resolves once Helm can install. */
+export async function startControlPlane(directory: string): Promise<void> {
+  const name = 'lane'
+  const config = {
+    clusters: [{ name, cluster: { server: SERVER, 'certificate-authority': 'api.crt' } }],
+    users: [{ name, user: { token: TOKEN } }],
+    contexts: [{ name, context: { cluster: name, user: name, namespace: 'streams' } }],
+    'current-context': name,
+  }
+  writeFileSync(exported('KUBECONFIG'), JSON.stringify(config), { mode: 0o600 })
+  writeFileSync(join(exported('WORK'), 'tokens'), `${TOKEN},lane,lane,system:masters\n`)
+  daemon(directory, 'etcd', ['--data-dir=/run/etcd'])
+  daemon(directory, 'kube-apiserver', [
+    ...['--etcd-servers=http://127.0.0.1:2379', `--advertise-address=${SERVER_HOST}`],
+    ...['--tls-cert-file=api.crt', '--tls-private-key-file=api.key', '--token-auth-file=tokens'],
+    ...['--service-account-key-file=api.key', '--service-account-signing-key-file=api.key'],
+    ...[`--service-account-issuer=${SERVER}`, '--service-cluster-ip-range=198.51.100.0/24'],
+    ...['--authorization-mode=RBAC', '--disable-admission-plugins=TaintNodesByCondition'],
+  ])
+  await until(
+    'the API server',
+    succeeds(async () => assert((await fetch(`${SERVER}/readyz`)).ok)),
+  )
+  const client = ['--kubeconfig=kubeconfig', '--leader-elect=false', '--secure-port=0']
+  daemon(directory, 'kube-scheduler', client)
+  daemon(directory, 'kube-controller-manager', [
+    ...client,
+    `--controllers=${CONTROLLERS}`,
+    '--root-ca-file=api.crt',
+  ])
+  await api('POST', 'namespaces', {
+    metadata: { name: 'streams', labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } },
+  })
+  for (const [index, zone] of ZONES.entries()) await addNode(`node-${index}`, `zone-${zone}`)
+}
+
+async function addNode(name: string, zone: string): Promise<void> {
+  const labels = { 'kubernetes.io/hostname': name, 'topology.kubernetes.io/zone': zone }
+  const capacity = { cpu: '8', memory: '32Gi', pods: '20' }
+  await api('POST', 'nodes', { metadata: { name, labels }, status: { capacity } })
+  await api('POST', 'persistentvolumes', {
+    metadata: { generateName: 'volume-' },
+    spec: {
+      capacity: { storage: '100Gi' },
+      accessModes: ['ReadWriteOnce'],
+      hostPath: { path: '/unused' },
+    },
+  })
+}

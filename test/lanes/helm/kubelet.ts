@@ -1,0 +1,192 @@
+// Stands in for the kubelet and the cluster's DNS. It runs scheduled pods, reports their readiness,
+// and stops deleted ones after their hook. Each pod gets a new address, which DNS learns late. A
+// container that exits by itself fails the lane.
+import assert from 'node:assert/strict'
+import * as http from 'node:http'
+import * as https from 'node:https'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { must } from '../../../src/base/assert.ts'
+import type { Brokers } from '../cluster/brokers.ts'
+import { addressOf } from '../cluster/network.ts'
+import { type Container, publishNames, startContainer, unplug } from '../image/container.ts'
+import type { Image } from '../image/image.ts'
+import { api, NAMESPACE } from './control-plane.ts'
+import type { Pod, PodContainer, Probe } from './pod.ts'
+import { createVolumes, environmentOf, expand } from './pod.ts'
+
+const POLL_MS = 500
+/** A pod that is not ready is probed at every poll, to catch a premature success. */
+const READY_PROBE_MS = 5000
+const DNS_DELAY_MS = 2000
+
+interface Endpoints {
+  readonly metadata: { name: string }
+  readonly subsets?: { addresses?: { ip: string; hostname?: string }[] }[]
+}
+
+/** A pod on a node. */
+export interface RunningPod {
+  pod: Pod
+  container?: Container
+  isReady: boolean
+  isSignalled: boolean
+}
+
+function passes(host: number, { ports }: PodContainer, probe: Probe | undefined): Promise<boolean> {
+  if (probe === undefined) return Promise.resolve(true)
+  const { scheme, port: name, path } = probe.httpGet
+  const port = must(
+    ports?.find((one) => one.name === name),
+    'The port exists',
+  ).containerPort
+  // The kubelet does not verify certificates either.
+  const options = { host: addressOf(host), port, path, rejectUnauthorized: false }
+  const client = scheme === 'HTTPS' ? https : http
+  return new Promise((resolve) => {
+    client
+      .get(options, (response) => resolve(response.resume().statusCode === 200))
+      .on('error', () => resolve(false))
+  })
+}
+
+/** Runs the pods of all nodes. */
+export class Kubelet {
+  /** The pods by uid. */
+  readonly pods: Map<string, RunningPod> = new Map()
+  /** Runs between a pod's hook and its SIGTERM. */
+  beforeSignal: (name: string) => Promise<unknown> = () => Promise.resolve()
+  readonly #frame: Brokers
+  readonly #image: Image
+  readonly #seen = new Set<string>()
+
+  constructor(frame: Brokers, image: Image) {
+    this.#frame = frame
+    this.#image = image
+  }
+
+  /** Returns the newest pod whose name has this prefix. */
+  find(prefix: string): RunningPod | undefined {
+    return [...this.pods.values()].findLast(({ pod }) => pod.metadata.name.startsWith(prefix))
+  }
+
+  exec(prefix: string, ...command: string[]): Promise<string> {
+    return must(this.find(prefix)?.container, 'The pod runs').exec(...command)
+  }
+
+  /** Kills a pod's process. The pod stays down until it is deleted. */
+  crash(name: string): void {
+    const running = must(this.find(name), 'The pod runs')
+    running.isSignalled = true
+    running.container?.signal('SIGKILL')
+  }
+
+  async run(): Promise<never> {
+    for (; ; await pause(POLL_MS)) {
+      for (const pod of (await api<{ items: Pod[] }>('GET', `${NAMESPACE}/pods`)).items) {
+        const { uid } = pod.metadata
+        const running = this.pods.get(uid)
+        if (running !== undefined) running.pod = pod
+        if (this.#seen.has(uid) || pod.spec.nodeName === undefined) continue
+        void this.#runPod(pod, this.#seen.add(uid).size)
+      }
+      setTimeout(publishNames, DNS_DELAY_MS, await this.#names())
+    }
+  }
+
+  /** Every Service resolves straight to its endpoints, because no proxy runs. */
+  async #names(): Promise<(readonly [string, number])[]> {
+    const { items } = await api<{ items: Endpoints[] }>('GET', `${NAMESPACE}/endpoints`)
+    return items.flatMap(({ metadata, subsets }) =>
+      (subsets?.[0]?.addresses ?? []).flatMap(({ ip, hostname }) => {
+        const host = must(
+          this.#frame.ids.find((id) => addressOf(id) === ip),
+          'The host exists',
+        )
+        const service = `${metadata.name}.streams.svc.cluster.local`
+        const names = hostname ? [service, `${hostname}.${service}`] : [service]
+        return names.map((name) => [name, host] as const)
+      }),
+    )
+  }
+
+  async #runPod(pod: Pod, host: number): Promise<void> {
+    const { name, uid } = pod.metadata
+    const path = `${NAMESPACE}/pods/${name}`
+    const running: RunningPod = { pod, isReady: false, isSignalled: false }
+    const report = async (isReady: boolean): Promise<void> => {
+      const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False' }]
+      const status = { phase: 'Running', podIP: addressOf(host), conditions }
+      await api('PATCH', `${path}/status`, { status })
+      this.#frame.note(`${name} at ${addressOf(host)} is ${isReady ? 'ready' : 'not ready'}`)
+      running.isReady = isReady
+    }
+    this.pods.set(uid, running)
+    await report(false)
+    const volumes = await createVolumes(pod, this.#frame.directory)
+    for (const init of pod.spec.initContainers ?? [])
+      assert.equal(await (await this.#start(pod, init, host, volumes)).exited, 0, name)
+    const [main] = pod.spec.containers
+    const container = await this.#start(pod, main, host, volumes)
+    running.container = container
+    void container.exited.then((code) => assert(running.isSignalled, `${name} exited: ${code}`))
+    for (let dueMs = 0; !running.pod.metadata.deletionTimestamp; await pause(POLL_MS)) {
+      if (running.isReady && performance.now() < dueMs) continue
+      dueMs = performance.now() + READY_PROBE_MS
+      const probes = [main.startupProbe, main.livenessProbe, main.readinessProbe]
+      const isReady = (await Promise.all(probes.map((one) => passes(host, main, one)))).every(
+        Boolean,
+      )
+      if (isReady !== running.isReady) await report(isReady)
+    }
+    if (!running.isSignalled) await this.#stop(running, container)
+    await unplug(host)
+    await api('DELETE', path, { gracePeriodSeconds: 0 })
+    this.pods.delete(uid)
+  }
+
+  async #stop(running: RunningPod, container: Container): Promise<void> {
+    const { spec, metadata } = running.pod
+    const hook = spec.containers[0].lifecycle?.preStop.exec
+    if (hook) await container.exec(...hook.command)
+    await this.beforeSignal(metadata.name)
+    running.isSignalled = true
+    container.signal('SIGTERM')
+    const kill = setTimeout(
+      () => container.signal('SIGKILL'),
+      spec.terminationGracePeriodSeconds * 1000,
+    )
+    const code = await container.exited
+    clearTimeout(kill)
+    if (hook) assert.equal(code, 0, `${metadata.name} did not stop cleanly`)
+  }
+
+  async #start(
+    pod: Pod,
+    spec: PodContainer,
+    host: number,
+    volumes: Record<string, string>,
+  ): Promise<Container> {
+    const { runAsUser, runAsGroup } = pod.spec.securityContext
+    const { root, WorkingDir } = this.#image
+    const env = await environmentOf(pod, spec)
+    return startContainer({
+      image: {
+        root,
+        User: `${runAsUser}:${runAsGroup}`,
+        WorkingDir: spec.workingDir ?? WorkingDir,
+      },
+      host,
+      hostname: pod.metadata.name,
+      command: [...spec.command, ...(spec.args ?? [])].map((word) => expand(word, env)),
+      env,
+      mounts: spec.volumeMounts.map(({ name, mountPath, readOnly = false }) => ({
+        source: must(volumes[name], 'The volume exists'),
+        target: mountPath,
+        isReadOnly: readOnly,
+      })),
+      isReadOnly: spec.securityContext.readOnlyRootFilesystem,
+      log: join(this.#frame.directory, `${pod.metadata.name}.log`),
+    })
+  }
+}

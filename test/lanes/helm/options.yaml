@@ -1,0 +1,22 @@
+# The remaining options. The lane only validates the objects that they render.
+imagePullSecrets: [{ name: registry }]
+brokers:
+  <<: &pod
+    tlsSecret: tls
+    serviceAccountAnnotations: { azure.workload.identity/client-id: example }
+    podLabels: { azure.workload.identity/use: 'true' }
+    podAnnotations: { team: streams }
+    env: [{ name: TZ, value: UTC }]
+    volumes: [{ name: auth, secret: { secretName: auth } }]
+    volumeMounts: [{ name: auth, mountPath: /etc/auth }]
+    nodeSelector: { pool: streams }
+    tolerations: [{ key: streams, operator: Exists }]
+    priorityClassName: high
+  zones: { enabled: false }
+  onePerNode: false
+  storage: { className: ssd }
+gateway:
+  <<: *pod
+  args: [--auth=/etc/auth/auth.yaml]
+  service: { type: LoadBalancer, sourceRanges: [192.0.2.0/24] }
+monitoring: { secret: prometheus, labels: { release: prometheus }, dashboards: true }
