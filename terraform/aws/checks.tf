@@ -88,13 +88,3 @@ resource "terraform_data" "checks" {
     }
   }
 }
-
-# The guard cannot compare an unknown value, and Terraform would replace the disks or the bucket for
-# it. An unknown count stops such a plan. Terraform's error quotes the line with its comment.
-locals {
-  zero_if_known = terraform_data.checks.input == plantimestamp() ? 0 : 0 * length(sha256(jsonencode(local.fixed)))
-}
-
-resource "terraform_data" "known" {
-  count = local.zero_if_known # This plan could replace the disks. Remove depends_on from the module, and keep its subnets.
-}

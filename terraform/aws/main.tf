@@ -39,7 +39,11 @@ module "common" {
   }
 }
 
-locals {
+module "guard" {
+  source            = "../common/guard"
+  name              = var.name
+  destroy_confirmed = module.common.destroy_confirmed
+
   fixed = {
     region       = var.region
     zones        = join(",", local.zones)
@@ -49,13 +53,6 @@ locals {
     network_cidr = local.creates_network ? var.network_cidr : ""
     subnet_ids   = local.creates_network ? "" : join(",", var.subnet_ids)
   }
-}
-
-module "guard" {
-  source            = "../common/guard"
-  name              = var.name
-  destroy_confirmed = module.common.destroy_confirmed
-  fixed             = local.fixed
 
   # All other resources are dependencies of these, so a refused destroy deletes nothing.
   depends_on = [

@@ -8,9 +8,23 @@ import subprocess
 from pathlib import Path
 
 import boto3
+from moto.ec2.models.instances import Instance
 from moto.server import ThreadedMotoServer
 
 REGION = "eu-west-1"
+
+
+def release_interfaces_on_termination() -> None:
+    """Adds a behaviour of EC2 that moto lacks: a terminated machine frees its interfaces."""
+    terminate = Instance.terminate
+
+    def terminate_and_release(machine: Instance):
+        previous_state = terminate(machine)
+        for interface in machine.nics.values():
+            interface.instance, interface.attachment_id, interface.status = None, None, "available"
+        return previous_state
+
+    Instance.terminate = terminate_and_release
 
 
 def start_moto() -> None:
@@ -19,6 +33,7 @@ def start_moto() -> None:
         if name.startswith("AWS_") or name.lower().endswith("_proxy"):
             del os.environ[name]
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
+    release_interfaces_on_termination()
     server = ThreadedMotoServer("127.0.0.1", 0, verbose=False)
     server.start()
     url = f"http://127.0.0.1:{server.get_host_and_port()[1]}"

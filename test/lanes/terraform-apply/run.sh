@@ -22,6 +22,8 @@ if ! { terraform_tools aws && install_moto; }; then
 fi
 PATH=$venv/bin:$root/bin:$PATH
 
+# Each command loads the provider's schema several times. Fewer garbage collections save CPU.
+export GOGC=400
 terraform_copy
 cp "$lane_dir/override.tf" "$WORK/terraform/aws"
 examples=$WORK/terraform/examples

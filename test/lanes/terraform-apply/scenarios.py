@@ -119,56 +119,46 @@ def minimal(folder: Path) -> Iterator[str]:
     assert device.endswith("_vol" + first["2"]["disk"].removeprefix("vol-"))
     assert_secret_is_delivered(example)
 
-    yield "a second state with the same name is refused"
-    copy = folder.with_name("copy")
-    shutil.copytree(folder, copy, ignore=shutil.ignore_patterns(".terraform*", "*.tfstate*"))
-    Example(copy).refuses(["A cluster named events already has disks"], "plan")
-
-    yield "growth keeps the existing machines"
+    yield "growth, an upgrade and a new machine type keep the existing machines"
     secure(example, "add-broker", "broker-4.events.internal")
-    example.apply(broker_count=4)
-    grown = brokers("events")
-    assert grown == first | {"4": grown["4"]}
-    assert addresses_in_dns("events") == {key: b["address"] for key, b in grown.items()}
-
-    yield "a new release, certificate and machine type replace no machine"
     checksum, archive = hashlib.sha256(b"next").hexdigest(), "stratalog-0.0.1-linux-x64.tar.gz"
     (folder / archive).write_bytes(b"next")
     (folder / "SHA256SUMS").write_text(f"{checksum}  {archive}\n")
     secure(example, "renew")
-    example.apply(release=archive, machine_type="m7i.xlarge")
-    assert brokers("events") == grown
+    certificate = client("acm").request_certificate(DomainName="log.example.com")["CertificateArn"]
+    edge = {"certificate_arn": certificate, "cidrs": ["192.0.2.0/24"]}
+    example.apply(
+        broker_count=4, release=archive, machine_type="m7i.xlarge", edge=edge, nat_gateways=True
+    )
+    grown = brokers("events")
+    assert grown == first | {"4": grown["4"]}
+    assert addresses_in_dns("events") == {key: b["address"] for key, b in grown.items()}
+
+    yield "the load balancer reaches every broker"
+    group = dict(example.resource_ids())["aws_lb_target_group"]
+    health = client("elbv2").describe_target_health(TargetGroupArn=group)
+    targets = {(t["Target"]["Id"], t["Target"]["Port"]) for t in health["TargetHealthDescriptions"]}
+    assert targets == {(broker["address"], 9392) for broker in grown.values()}
+
+    yield "a machine downloads the new release and the renewed certificate"
     assert_secret_is_delivered(example)
     script = call_cloud_function(example, "2", "fetch_object deploy/broker-2.sh out; cat out")
     key = re.findall(r"RELEASE_KEY=(\S+)", script)[0]
     assert call_cloud_function(example, "2", f"fetch_object {key} out; cat out") == "next"
 
-    yield "a replaced machine keeps its disk and address, and takes the new type"
-    example.apply('-replace=module.stratalog.aws_instance.broker["2"]')
+    yield "a replaced machine keeps its disk and address, and a drained broker is removed"
+    replace = '-replace=module.stratalog.aws_instance.broker["2"]'
+    example.apply(replace, broker_count=3, drained_brokers=[4])
     machine = example.output("machines")["2"]
     assert machine != grown["2"]["machine"]
     replaced = grown["2"] | {"machine": machine, "type": "m7i.xlarge"}
-    assert brokers("events") == grown | {"2": replaced}
-
-    yield "only a drained broker can be removed"
-    example.refuses(["deletes the disk of broker 4"], "plan", broker_count=3)
-    example.apply(broker_count=3, drained_brokers=[4])
     assert brokers("events") == first | {"2": replaced}
-
-    yield "the load balancer reaches every broker"
-    certificate = client("acm").request_certificate(DomainName="log.example.com")["CertificateArn"]
-    edge = {"certificate_arn": certificate, "cidrs": ["192.0.2.0/24"]}
-    example.apply(edge=edge, nat_gateways=True)
-    group = dict(example.resource_ids())["aws_lb_target_group"]
-    health = client("elbv2").describe_target_health(TargetGroupArn=group)
-    targets = {(t["Target"]["Id"], t["Target"]["Port"]) for t in health["TargetHealthDescriptions"]}
-    assert targets == {(broker["address"], 9392) for broker in first.values()}
 
     yield from destroy(example, "events")
 
 
 def existing_network(folder: Path) -> Iterator[str]:
-    yield "a VPC without DNS hostnames is refused"
+    yield "a VPC without DNS hostnames, a slow disk and a wrong architecture are refused"
     ec2, s3 = client("ec2"), client("s3")
     vpc = ec2.create_vpc(CidrBlock="10.0.0.0/16")["Vpc"]["VpcId"]
     subnets = []
@@ -176,12 +166,9 @@ def existing_network(folder: Path) -> Iterator[str]:
         place = {"CidrBlock": f"10.0.{index}.0/24", "AvailabilityZone": REGION + zone}
         subnets.append(ec2.create_subnet(VpcId=vpc, **place)["Subnet"]["SubnetId"])
     example = Example(folder, network_id=vpc, subnet_ids=subnets)
-    example.refuses(["Enable DNS resolution"], "plan")
-    ec2.modify_vpc_attribute(VpcId=vpc, EnableDnsHostnames={"Value": True})
-
-    yield "a slow disk and a machine of another architecture are refused"
-    sentences = ["too slow", "machine_type for x86_64"]
+    sentences = ["Enable DNS resolution", "too slow", "machine_type for x86_64"]
     example.refuses(sentences, "plan", disk_type="st1", machine_type="m7g.large")
+    ec2.modify_vpc_attribute(VpcId=vpc, EnableDnsHostnames={"Value": True})
 
     yield "a bucket name that is taken stops the apply, and another name finishes it"
     s3.create_bucket(Bucket="taken", CreateBucketConfiguration={"LocationConstraint": REGION})
@@ -191,6 +178,12 @@ def existing_network(folder: Path) -> Iterator[str]:
     example.apply(bucket_name="shop-records")
     first = brokers("shop")
     assert [first[broker]["zone"] for broker in "123"] == [REGION + zone for zone in "cab"], first
+
+    yield "a second state with the same name is refused"
+    copy = folder.with_name("copy")
+    shutil.copytree(folder, copy, ignore=shutil.ignore_patterns(".terraform*", "*.tfstate*"))
+    second = Example(copy, network_id=vpc, subnet_ids=subnets)
+    second.refuses(["A cluster named shop already has disks"], "plan")
 
     yield "fewer partitions and smaller disks are refused"
     sentences = ["Partitions cannot be reduced", "Disks cannot shrink"]

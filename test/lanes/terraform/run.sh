@@ -9,6 +9,8 @@ if ! terraform_tools aws; then
   skip terraform 'terraform cannot be installed'
   lane_end
 fi
+# Each command loads the provider's schema several times. Fewer garbage collections save CPU.
+export GOGC=400
 terraform_copy
 cd "$WORK/terraform"
 check 'all files are formatted' terraform fmt -check -diff -recursive
