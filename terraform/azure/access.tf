@@ -79,8 +79,9 @@ resource "azurerm_private_dns_a_record" "broker" {
   records             = [azurerm_network_interface.broker[each.key].private_ip_address]
 }
 
-# Prometheus discovers the brokers through this record.
+# Prometheus discovers the brokers through this record. An Azure record set holds at most 20 entries.
 resource "azurerm_private_dns_srv_record" "metrics" {
+  count               = var.broker_count <= 20 ? 1 : 0
   name                = "_metrics._tcp"
   resource_group_name = local.group
   zone_name           = azurerm_private_dns_zone.cluster.name
@@ -94,13 +95,6 @@ resource "azurerm_private_dns_srv_record" "metrics" {
       weight   = 1
       port     = local.ports.https
       target   = record.value.host
-    }
-  }
-
-  lifecycle {
-    precondition {
-      condition     = var.broker_count <= 20
-      error_message = "An Azure DNS record set holds 20 records. Set broker_count to 20 or less."
     }
   }
 }

@@ -37,8 +37,8 @@ output "gateway_policy" {
 }
 
 output "metrics_srv_name" {
-  description = "SRV record of all brokers, for Prometheus's dns_sd_configs."
-  value       = "${azurerm_private_dns_srv_record.metrics.name}.${module.common.domain}"
+  description = "SRV record of all brokers, for Prometheus's dns_sd_configs. It is null above 20 brokers."
+  value       = one([for record in azurerm_private_dns_srv_record.metrics : "${record.name}.${module.common.domain}"])
 }
 
 output "edge_address" {
