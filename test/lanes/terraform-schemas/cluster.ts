@@ -1,0 +1,132 @@
+// The scenarios and tests that the Azure and Google Cloud modules share. Mocked providers never
+// plan a replacement, so the tests require that existing machines and disks do not change at all.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { WORK, column, instances, release, runScenarios } from './terraform.ts'
+import type { Outcome, Step, Values } from './terraform.ts'
+
+/** The inputs and addresses that differ between clouds. */
+export interface Cloud {
+  readonly module: string
+  readonly region: string
+  readonly zones: readonly string[]
+  readonly machine: string
+  readonly disk: string
+  readonly script: string
+  /** New values for a running cluster, including a machine type and a certificate. */
+  readonly changes: Values
+  readonly otherDiskType: string
+  readonly existingNetwork: Values
+  readonly twoZones: Record<string, Values>
+  /** Lists a bucket named "taken" with these tags. */
+  readonly listing: (tags: Values) => Record<string, Values>
+  readonly bad: Omit<Step, 'command'>
+  /** A part of each error that `bad` causes. */
+  readonly refusals: readonly string[]
+}
+
+/** The outcomes of the shared scenarios. The states of `life` are the new and the grown cluster. */
+export type Outcomes = Record<'life' | 'existing' | 'bad' | 'inputs' | 'zones' | 'twice', Outcome>
+
+/** Runs the shared scenarios. */
+export function runCluster(cloud: Cloud): Promise<Outcomes> {
+  const required = {
+    name: 'events',
+    region: cloud.region,
+    release: release('x64'),
+    secure_dir: join(WORK, 'secure'),
+    client_cidrs: ['10.1.0.0/16'],
+  }
+  const edge = { cidrs: ['192.0.2.0/24'] }
+  const grown = { ...cloud.changes, broker_count: 4, nat_gateways: true, edge }
+  const own = cloud.listing({ 'stratalog-cluster': 'events' })
+  const moved = { zones: cloud.zones.toReversed(), disk_type: cloud.otherDiskType }
+  const existing = {
+    ...cloud.existingNetwork,
+    release: release('arm64'),
+    client_cidrs: [],
+    confirm_destroy: 'delete all data of events',
+  }
+  return runScenarios(cloud.module, required, {
+    life: [
+      { command: 'apply' },
+      { command: 'plan', data: own },
+      { command: 'apply', variables: grown },
+      {
+        command: 'plan',
+        variables: { ...grown, ...moved, disk_size_gb: 512, bucket_name: 'other' },
+      },
+    ],
+    existing: [{ command: 'apply', variables: existing }],
+    bad: [
+      {
+        command: 'plan',
+        variables: { ...cloud.bad.variables, bucket_name: 'taken' },
+        data: { ...cloud.bad.data, ...cloud.listing({}) },
+      },
+    ],
+    inputs: [{ command: 'plan', variables: { broker_count: 2, edge, network_id: 'n' } }],
+    zones: [{ command: 'plan', data: cloud.twoZones }],
+    twice: [{ command: 'plan', data: own }],
+  })
+}
+
+/** Requires an error for each of `parts`, and no other error. */
+export function expectErrors(errors: readonly string[], parts: readonly string[]): void {
+  const found = errors.map((error) => parts.find((part) => error.includes(part)) ?? error)
+  expect(new Set(found)).toEqual(new Set(parts))
+}
+
+/** Registers the shared tests. */
+export function clusterTests(cloud: Cloud, outcomes: Outcomes): void {
+  const { life, existing } = outcomes
+  const [first, grown] = life.states
+
+  test('five variables give three brokers and disks in three zones', () => {
+    expect(column(first, cloud.machine, 'zone')).toEqual(cloud.zones)
+    expect(column(first, cloud.disk, 'zone')).toEqual(cloud.zones)
+  })
+
+  test('a second plan is empty', () => {
+    expect(life.plans[0]).toEqual([])
+  })
+
+  test('growth, a machine type and an image leave existing machines and disks unchanged', () => {
+    for (const address of [cloud.machine, cloud.disk]) {
+      expect(instances(grown, address)).toEqual([...instances(first, address), expect.anything()])
+    }
+    expect(instances(grown, cloud.script)[0]).not.toEqual(instances(first, cloud.script)[0])
+  })
+
+  test('the state holds no key', () => {
+    const state = JSON.stringify([...(grown ?? [])])
+    expect(state).toContain('fetch_secrets')
+    expect(state).not.toContain('BEGIN PRIVATE KEY')
+    expect(state).not.toContain(readFileSync(`${WORK}/secure/broker-1/cluster.key`, 'utf8').trim())
+  })
+
+  test('changes that would lose data are refused', () => {
+    const fixed = ['zones', 'disk_type', 'bucket_name'].map((name) => `Changing ${name} would`)
+    expectErrors(life.errors, [...fixed, 'This would delete all data'])
+  })
+
+  test('an unconfirmed destroy deletes no cloud resource', () => {
+    const created = [...(grown?.keys() ?? [])].filter((key) => !key.includes('terraform_data'))
+    expect(created.length).toBeGreaterThan(40)
+    expect(created.filter((address) => !life.left.includes(address))).toEqual([])
+  })
+
+  test('a confirmed destroy deletes everything', () => {
+    expect(existing).toMatchObject({ errors: [], left: [], states: [expect.anything()] })
+  })
+
+  test.each([
+    ['unsuitable disks, machines and names', 'bad', [...cloud.refusals, 'taken is taken']],
+    ['two brokers and incomplete options', 'inputs', ['two brokers', 'passes TLS', 'Set both']],
+    ['a region with two zones', 'zones', ['three distinct zones']],
+    ['a second cluster of the same name', 'twice', ['named events already exists']],
+  ] as const)('the plan refuses %s', (_, name, parts) => {
+    expectErrors(outcomes[name].errors, parts)
+  })
+}
