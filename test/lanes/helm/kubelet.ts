@@ -82,7 +82,8 @@ export class Kubelet {
   }
 
   async run(): Promise<never> {
-    for (; ; await pause(POLL_MS)) {
+    for (;;) {
+      await pause(POLL_MS)
       for (const pod of (await api<{ items: Pod[] }>('GET', `${NAMESPACE}/pods`)).items) {
         const { uid } = pod.metadata
         const running = this.pods.get(uid)
@@ -130,7 +131,8 @@ export class Kubelet {
     const container = await this.#start(pod, main, host, volumes)
     running.container = container
     void container.exited.then((code) => assert(running.isSignalled, `${name} exited: ${code}`))
-    for (let dueMs = 0; !running.pod.metadata.deletionTimestamp; await pause(POLL_MS)) {
+    for (let dueMs = 0; !running.pod.metadata.deletionTimestamp;) {
+      await pause(POLL_MS)
       if (running.isReady && performance.now() < dueMs) continue
       dueMs = performance.now() + READY_PROBE_MS
       const probes = [main.startupProbe, main.livenessProbe, main.readinessProbe]
