@@ -46,11 +46,11 @@ boot() {
   device=$(losetup --find --show "$WORK/disk-$id")
   group=$(mktemp -d "$CGROUP/machine-$id.XXXX")
   (
-    echo "$BASHPID" >"$home/pid"
-    echo "$BASHPID" >"$group/cgroup.procs"
     # The kernel detaches an open loop device when its last user ends.
     exec 8<"$device"
     losetup --detach "$device"
+    echo "$BASHPID" >"$home/pid"
+    echo "$BASHPID" >"$group/cgroup.procs"
     exec nsenter --net="/run/netns/machine-$id" unshare --mount --pid --uts --ipc --cgroup --kill-child \
       bash "$0" init "$id" "$device"
   ) >"$home/console" 2>&1 </dev/null &
