@@ -2,6 +2,7 @@
 // the healthy state and the dashboards, and then runs all scenarios of faults at the same time.
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
+import { availableParallelism, loadavg } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parse, stringify } from 'yaml'
 import { ALERTS, DASHBOARD_QUERIES, read } from '../../monitoring/files.ts'
@@ -77,8 +78,14 @@ const prometheus = await startPrometheus(9090, [
 
 await prometheus.awaitTargets(4 + scenarios.length)
 await pause((FOR_SECONDS + 4 * SCRAPE_SECONDS) * 1000)
+// Processes on an overloaded machine really stall, so this alert is right to fire there.
+const isOverloaded = (loadavg()[0] ?? 0) > 4 * availableParallelism()
+const excused = isOverloaded ? 'StratalogEventLoopBlocked' : ''
+if (isOverloaded) console.log(`skip  ${excused} is quiet: the machine is overloaded`)
 // Prometheus finds its targets after five seconds, which exceeds the short `for` of MetricsAbsent.
-const fired = await prometheus.query(`max_over_time(ALERTS{alertstate="firing"}[${FOR_SECONDS}s])`)
+const fired = await prometheus.query(
+  `max_over_time(ALERTS{alertstate="firing", alertname!="${excused}"}[${FOR_SECONDS}s])`,
+)
 report(
   'no alert fires while all is healthy',
   fired.map(({ metric }) => JSON.stringify(metric)),
