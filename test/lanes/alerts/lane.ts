@@ -99,8 +99,8 @@ report('the dashboard shows the lag of a group', shown === '3' ? [] : [JSON.stri
 
 async function misnameJob(): Promise<void> {
   const other = await startPrometheus(9091, [{ ...shipped.scrape_configs[0], job_name: 'kafka' }])
-  const alerts = new Alerts(other, '')
-  await alerts.after(['MetricsAbsent'], () => other.awaitTargets(3))
+  await other.awaitTargets(3)
+  await new Alerts(other, '').fire(['MetricsAbsent'])
   other.stop()
 }
 

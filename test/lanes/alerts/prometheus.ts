@@ -115,8 +115,13 @@ export class Alerts {
   /** Checks that the alerts do not fire before the fault, and that all fire after it. */
   async after(names: readonly string[], fault: () => unknown): Promise<void> {
     await this.#prometheus.awaitData(`absent(${this.#firing(names.join('|'))})`)
-    const startMs = performance.now()
     await fault()
+    await this.fire(names)
+  }
+
+  /** Checks that all the alerts fire. */
+  async fire(names: readonly string[]): Promise<void> {
+    const startMs = performance.now()
     const checks = names.map(async (name) => {
       const { shown = [] } = ALERT_QUERIES.find((one) => one.name === `Stratalog${name}`) ?? {}
       const problems = await this.#prometheus.problemsOf({ name, expr: this.#firing(name), shown })
