@@ -345,13 +345,18 @@ export class Leader implements Partition {
 
   /**
    * Checks with `read.quorum` members that no newer epoch has opened. A read that follows is
-   * linearizable. Returns null if the topic needs no check.
+   * linearizable. Returns null if no check is needed.
+   *
+   * A client whose position is beyond this log always causes a check. It may have read from a
+   * successor, and would skip or repeat records if it were told to reset its position.
    */
-  confirm(): Promise<boolean> | null {
-    if (this.#rules.readQuorum <= 1) return null
-    if (!this.isOpen) return Promise.resolve(false)
+  confirm(seenOffset = -1, seenEpoch = -1): Promise<boolean> | null {
     const core = this.#core
     const { epoch, copyset, write } = core.state.assignment
+    const isAhead = seenOffset > this.log.nextOffset || seenEpoch > epoch
+    const mayReset = isAhead && write > 1 && this.isOpen
+    if (this.#rules.readQuorum <= 1 && !mayReset) return null
+    if (!this.isOpen) return Promise.resolve(false)
     const needed = Math.min(Math.max(this.#rules.readQuorum, write), copyset.length)
     this.#replica.activate()
     const round = ++this.#round

@@ -47,7 +47,9 @@ const offsetForLeaderEpoch =
         }
         if (!leader.isOpen) return result(ErrorCode.OFFSET_NOT_AVAILABLE, -1, -1)
         const found = leader.endOfEpoch(leaderEpoch(query.leaderEpoch))
-        return found === null ? result(0, -1, -1) : result(0, found.epoch, found.end)
+        if (found !== null) return result(0, found.epoch, found.end)
+        const isDoubtful = (await leader.confirm(-1, query.leaderEpoch)) === false
+        return result(isDoubtful ? ErrorCode.NOT_LEADER_OR_FOLLOWER : 0, -1, -1)
       })
       return { topic, partitions: await Promise.all(results) }
     })

@@ -116,7 +116,8 @@ def follow():
                     polled.setdefault(name, []).append(seen(message))
         for name, records in polled.items():
             record('poll', name, invoked, records=records)
-    reader.close()
+    # close() has hung after many failovers, which must not keep the history from its check.
+    threading.Thread(target=reader.close, daemon=True).start()
 
 
 def read_commit(member, **fields):
@@ -185,3 +186,4 @@ faulthandler.dump_traceback_later(40)
 for thread in threads:
     thread.join()
 read_all()
+os._exit(0)

@@ -70,7 +70,7 @@ export class FetchTask {
   #targets: readonly FetchTarget[]
   /** Results for unknown and refused partitions. They come last in the response. */
   #absent: readonly PartitionFetch[] = []
-  /** Partitions whose `read.quorum` did not confirm this leader. */
+  /** Partitions whose replicas did not confirm this leader. */
   #unconfirmed: Set<FetchTarget> | null = null
   /** Bytes reserved in ResponseMemory. The caller of `run` must release them. */
   reservedBytes = 0
@@ -108,7 +108,7 @@ export class FetchTask {
   }
 
   /**
-   * Opens closed partitions, starts `read.quorum` checks and moves unknown partitions to `#absent`.
+   * Opens closed partitions, starts leadership checks and moves unknown partitions to `#absent`.
    * Returns null if there is nothing to wait for.
    */
   #open(): Promise<unknown> | null {
@@ -125,7 +125,7 @@ export class FetchTask {
         // A new partition opens within milliseconds. Until then it has no offsets to report.
         const isNew = leader.leaderEpoch === 0 && !leader.isOpen
         if (isNew && leader.pending !== null) (opening ??= []).push(leader.pending)
-        const confirming = leader.confirm()
+        const confirming = leader.confirm(target.fetchOffset, target.lastFetchedEpoch)
         if (confirming === null) continue
         opening ??= []
         opening.push(this.#awaitConfirmation(target, confirming))
