@@ -4,7 +4,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario } from './scenario.ts'
 
-const { NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER } = ErrorCode
+const { KAFKA_STORAGE_ERROR, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER } = ErrorCode
 
 async function send(it: Scenario, broker: number, ...sequences: number[]): Promise<number[]> {
   const codes = sequences.map((baseSequence) => {
@@ -83,4 +83,20 @@ test(
     await it.produce('other')
     expect(await send(it, 1, 2)).toEqual([OUT_OF_ORDER_SEQUENCE_NUMBER])
   }),
+)
+
+// A producer whose state has expired is unknown too, and continues at a later sequence.
+test.each([0, 7])(
+  'An unknown producer cannot overtake its batch %i that a full disk rejected',
+  (first) =>
+    scenario({ brokers: 1, replicas: [1] }, async (it, cluster) => {
+      await it.produce('other')
+      const free = cluster.machine(1).disk.faults.fill('')
+      await it.codeOfProduce(1, ['delayed'])
+      expect(await send(it, 1, first)).toEqual([KAFKA_STORAGE_ERROR])
+      free()
+      await cluster.sleep(1500)
+      expect(await send(it, 1, first + 1, first + 2)).toEqual(Array(2).fill(NOT_ENOUGH_REPLICAS))
+      expect(await send(it, 1, first, first + 1, first + 2)).toEqual([0, 0, 0])
+    })(),
 )

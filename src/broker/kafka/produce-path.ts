@@ -17,9 +17,8 @@ import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
 import type { ResponseSlot } from './response-queue.ts'
 import { perResource, type DeclaredApi } from '../handlers/shared/access-rule.ts'
-import { FirstBatches } from './first-batches.ts'
 import { leaderEndpoints, type Reach } from './leader-endpoints.ts'
-import { SequenceGaps } from './sequence-gaps.ts'
+import { ProducerOrder } from './producer-order.ts'
 
 /**
  * The Produce API. It is advertised from version 0 because older librdkafka otherwise disables
@@ -37,13 +36,6 @@ export const FIRST_PRODUCE_VERSION = 3
 const FIRST_TOPIC_ID = 13
 /** Maximum topics plus partitions per request. Even unknown ones need a response entry. */
 export const PRODUCE_ENTRIES_MAX = 100_000
-/** The errors of a partition that is about to become available. */
-const TRANSIENT: ReadonlySet<number> = new Set([
-  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
-  ErrorCode.UNKNOWN_TOPIC_ID,
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.NOT_ENOUGH_REPLICAS,
-])
 const ADMIN_CLIENT = '__admin_client'
 const decoder = new TextDecoder()
 
@@ -70,8 +62,7 @@ export class ProducePath {
   readonly #clock: Clock
   readonly #metrics: ProduceMetrics
   readonly #reach: Reach
-  readonly #firstBatches: FirstBatches
-  readonly #gaps = new SequenceGaps()
+  readonly #order: ProducerOrder
   readonly #cursor = new ProduceRequestCursor()
   /** Caches the last topic, since consecutive requests usually share it. */
   #lastTopic: TopicEntry | null = null
@@ -82,7 +73,7 @@ export class ProducePath {
     this.#clock = deps.clock
     this.#metrics = deps.metrics
     this.#reach = deps.reach
-    this.#firstBatches = new FirstBatches(deps.clock)
+    this.#order = new ProducerOrder(deps.clock)
   }
 
   /**
@@ -258,7 +249,7 @@ export class ProducePath {
     if (recordsAt < 0) return ErrorCode.INVALID_RECORD
     // No transaction can be open: transactional producers get no id from this broker.
     if (this.#cursor.transactionalIdAt >= 0) return ErrorCode.INVALID_TXN_STATE
-    return this.#firstBatches.overtakes(batch, leader) ? ErrorCode.NOT_ENOUGH_REPLICAS : 0
+    return this.#order.overtakes(batch, leader) ? ErrorCode.NOT_ENOUGH_REPLICAS : 0
   }
 
   /** An error result. It names the current leader if that is another broker. */
@@ -269,7 +260,7 @@ export class ProducePath {
     code: number,
   ): ProducedPartition {
     if (topic === null) return partitionError(index, code)
-    const result = partitionError(index, this.#gaps.codeFor(source.id, topic, index, code))
+    const result = partitionError(index, this.#order.codeFor(source.id, topic, index, code))
     if (code !== ErrorCode.NOT_LEADER_OR_FOLLOWER) return result
     const known = this.#partitions.describe(topic.id, index)
     if (known === undefined || known.leader < 0 || topic.leaders[index] !== undefined) return result
@@ -290,11 +281,11 @@ export class ProducePath {
     return { ...this.#error(source, topic, index, code), recordErrors, errorMessage: message }
   }
 
-  /** Remembers that the cursor's batch was rejected, if the client will retry it. */
+  /** Remembers that the cursor's batch was rejected. */
   #noteRejection(frame: ProduceFrame, code: number): void {
     const { recordsAt, recordsEnd, partition } = this.#cursor
-    if (recordsAt < 0 || !TRANSIENT.has(code)) return
-    this.#firstBatches.rejected(frame.bytes.subarray(recordsAt, recordsEnd), partition)
+    if (recordsAt < 0) return
+    this.#order.rejected(frame.bytes.subarray(recordsAt, recordsEnd), partition, code)
   }
 
   /** Rejects a single-partition request. With acks=0 it closes the connection instead. */

@@ -1,0 +1,100 @@
+// Keeps the pipelined batches of an idempotent producer in order when one of them fails with a
+// retriable error. The batches behind it get a retriable error too, in two cases.
+//
+// A partition accepts any sequence from a producer that it does not know. If it accepted the second
+// batch, the retry of the first would be out of order, which is fatal for most clients.
+//
+// A known producer's later batches leave a gap. librdkafka answers OUT_OF_ORDER_SEQUENCE_NUMBER by
+// raising its epoch and resending the unacknowledged batches of all partitions, which duplicates
+// the stored ones. It can also reach a new leader before it has requeued a batch that failed.
+import { ErrorCode } from '../../base/error-codes.ts'
+import type { Clock } from '../../ports/clock.ts'
+import * as header from '../../record/header.ts'
+import type { Leader } from '../../replication/leader.ts'
+import type { TopicEntry } from '../partitions/partitions.ts'
+
+/** How long the later batches of an unknown producer wait for the retry of the first. */
+const MEMORY_MS = 3000
+/** An idempotent producer has at most five batches of a partition in flight. */
+const IN_FLIGHT_MAX = 5
+/** Limit of each table. A full table is cleared. */
+const ENTRIES_MAX = 50_000
+
+/** The errors after which a client sends the same batch again. */
+const RETRIABLE: ReadonlySet<number> = new Set([
+  ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.NOT_ENOUGH_REPLICAS,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+])
+
+const sequenceOf = (batch: Uint8Array): number =>
+  batch.length < header.HEADER_BYTES ? header.NONE : header.baseSequence(batch, 0)
+
+/** The topic is not part of the key, because this broker may not know it yet. */
+const keyOf = (batch: Uint8Array, partition: number): string =>
+  `${header.uncheckedProducerId(batch, 0)}/${partition}`
+
+/** The recent retriable failures of one broker's produce requests. */
+export class ProducerOrder {
+  readonly #clock: Clock
+  /** For each producer and partition, the earliest batch that was recently rejected. */
+  readonly #rejected = new Map<string, { readonly sequence: number; readonly atMs: number }>()
+  /** For each connection and partition, the gaps that are still excused under one leader. */
+  readonly #excused = new Map<string, { left: number; readonly takeoverMs: number }>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /**
+   * Whether `batch` is from an unknown producer and may overtake a batch that this broker or the
+   * last leader rejected. It allocates nothing if the producer is known or not idempotent.
+   */
+  overtakes(batch: Uint8Array, leader: Leader): boolean {
+    const sequence = sequenceOf(batch)
+    if (sequence <= 0) return false
+    const producerId = header.uncheckedProducerId(batch, 0)
+    if (producerId < 0 || leader.log.state.producers.has(producerId)) return false
+    return (
+      this.#isRecent(leader.takeoverMs) || this.#awaitsEarlier(keyOf(batch, leader.index), sequence)
+    )
+  }
+
+  /** Records that `batch` was rejected with `code` before its append. */
+  rejected(batch: Uint8Array, partition: number, code: number): void {
+    const sequence = sequenceOf(batch)
+    if (sequence < 0 || !RETRIABLE.has(code)) return
+    const key = keyOf(batch, partition)
+    if (this.#awaitsEarlier(key, sequence)) return
+    if (this.#rejected.size >= ENTRIES_MAX) this.#rejected.clear()
+    this.#rejected.set(key, { sequence, atMs: this.#clock.monotonicMs() })
+  }
+
+  /** Records that a batch failed with `code`, and returns the code for the response. */
+  codeFor(connection: number, topic: TopicEntry, partition: number, code: number): number {
+    const isGap = code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER
+    if (!isGap && !RETRIABLE.has(code)) return code
+    const key = `${connection}/${topic.id}/${partition}`
+    const takeoverMs = topic.leaders[partition]?.takeoverMs ?? -Infinity
+    if (!isGap || takeoverMs > (this.#excused.get(key)?.takeoverMs ?? -Infinity)) {
+      if (this.#excused.size >= ENTRIES_MAX) this.#excused.clear()
+      this.#excused.set(key, { left: IN_FLIGHT_MAX, takeoverMs })
+    }
+    const excused = this.#excused.get(key)
+    if (!isGap || excused === undefined || excused.left === 0) return code
+    excused.left--
+    return ErrorCode.NOT_ENOUGH_REPLICAS
+  }
+
+  #awaitsEarlier(key: string, sequence: number): boolean {
+    const earliest = this.#rejected.get(key)
+    return earliest !== undefined && earliest.sequence < sequence && this.#isRecent(earliest.atMs)
+  }
+
+  #isRecent(atMs: number): boolean {
+    return atMs >= this.#clock.monotonicMs() - MEMORY_MS
+  }
+}
