@@ -11,10 +11,14 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Arena } from '../cache/arena.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
 
-/** Fractions of the cache that are unevictable when producers pause and resume. */
+/**
+ * Fractions of the cache that are unevictable when producers pause and resume. A pause lasts until
+ * the disk has written the difference, so the difference is less than one large segment write.
+ */
 const PAUSE_AT = 0.7
-const RESUME_AT = 0.5
-/** Reclaiming stops below this fraction. The margin keeps it from restarting immediately. */
+const RESUME_AT = 0.695
+/** Reclaiming starts above the first fraction and stops below the second. */
+const RECLAIM_AT = 0.5
 const RECLAIM_TO = 0.4
 /** Delay before retrying a reclaim that freed too little. */
 const RECLAIM_RETRY_MS = 5
@@ -60,6 +64,11 @@ export class Backpressure {
     return this.#paused && !this.#host.rejecting()
   }
 
+  /** Bytes that can be appended before producers pause. */
+  get roomBytes(): number {
+    return Math.max(0, this.#pauseBytes - this.#arena.heldBytes)
+  }
+
   /** Calls `run` when backpressure ends, or immediately if there is none. */
   onRelief(run: () => void): void {
     if (this.paused) this.#waiters.push(run)
@@ -69,14 +78,14 @@ export class Backpressure {
   /** Calls `update` only if usage is high. The common case costs two comparisons. */
   updateIfHigh(): void {
     const { heldBytes, capacityBytes } = this.#arena
-    if (heldBytes > capacityBytes * RESUME_AT || this.#host.journalBacklogged()) this.update()
+    if (heldBytes > capacityBytes * RECLAIM_AT || this.#host.journalBacklogged()) this.update()
   }
 
   /** Re-evaluates cache and journal usage, and resumes producers if possible. */
   update(): void {
     const { heldBytes, capacityBytes } = this.#arena
     const journalPressed = this.#host.journalBacklogged()
-    if (heldBytes > capacityBytes * RESUME_AT) this.#reclaim()
+    if (heldBytes > capacityBytes * RECLAIM_AT) this.#reclaim()
     if (journalPressed) this.#host.checkpoint()
     if (!this.#paused) this.#paused = heldBytes > this.#pauseBytes || journalPressed
     else if (heldBytes <= capacityBytes * RESUME_AT && !journalPressed) this.#paused = false

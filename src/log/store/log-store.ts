@@ -284,6 +284,11 @@ export class LogStore implements LogHost {
     return this.#pressure.paused
   }
 
+  /** Bytes that can be appended before the write cache pauses producers. */
+  get roomBytes(): number {
+    return this.#pressure.roomBytes
+  }
+
   /** Calls `run` when backpressure ends, or immediately if there is none. */
   onRelief(run: () => void): void {
     this.#pressure.onRelief(run)

@@ -2,8 +2,9 @@
 // directions. The messages and records of one turn leave in one frame.
 //
 // Flow control uses credits. A broker sends batches only within the window that its peer has
-// granted, and a peer whose log is under pressure grants no more. Neither side stops reading, so
-// acknowledgements and seals still pass. Unsent records wait in the log, not in a queue.
+// granted. The window shrinks with the room in the peer's write cache, so a slow disk paces the
+// stream instead of stopping it. Neither side stops reading, so acknowledgements and seals still
+// pass. Unsent records wait in the log, not in a queue.
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { KiB, MiB } from '../../base/units.ts'
@@ -14,9 +15,9 @@ import type { Message } from '../core/messages.ts'
 import { readEntry } from './codec.ts'
 import { FrameBuilder } from './frame-builder.ts'
 
-/** Bytes of batches that a peer may have in flight. One batch may exceed it. */
-const WINDOW_BYTES = 8 * MiB
-/** Credit is returned in steps of this size. */
+/** Maximum bytes of batches that a peer may have in flight. One batch may exceed it. */
+const WINDOW_BYTES_MAX = 8 * MiB
+/** The smallest grant, which is also the smallest window. */
 const CREDIT_BYTES = MiB
 /** A frame is sent once it has this size, so that the peer can start to work on it. */
 const FRAME_BYTES = 256 * KiB
@@ -41,7 +42,7 @@ export interface Source {
 
 /** Dependencies of a link. */
 export interface LinkHost {
-  readonly store: Pick<LogStore, 'clock' | 'pressed' | 'full' | 'onRelief'>
+  readonly store: Pick<LogStore, 'clock' | 'roomBytes' | 'pressed' | 'full' | 'onRelief'>
   /** Whether this broker should not be given leadership. */
   isUnfit(): boolean
   find(identity: PartitionIdentity): Endpoint | undefined
@@ -66,8 +67,8 @@ export class Link {
   /** Sources in round-robin order. */
   #sources: Source[] = []
   #credit = 0
-  /** Credit that the peer has used, or has not received yet. */
-  #owed = WINDOW_BYTES
+  /** Credit that the peer has received and not used. It is negative after a large batch. */
+  #granted = 0
   #wasUnfit = false
   #awaitsRelief = false
   #isScheduled = false
@@ -123,11 +124,17 @@ export class Link {
         if (slot >= SLOTS_MAX) throw new FormatError('A peer names too many partitions')
         this.#bindings.set(slot, { identity: { topicId, index }, endpoint: undefined })
       } else {
-        if (entry.kind === 'append') this.#owed += entry.parts[0]?.length ?? 0
+        if (entry.kind === 'append') this.#granted -= entry.parts[0]?.length ?? 0
         this.#endpoint(entry.slot)?.receive(this.#link.peerId, entry)
       }
     }
     if (this.#owed >= CREDIT_BYTES) this.grant()
+  }
+
+  /** The credit that would fill the peer's window. */
+  get #owed(): number {
+    const window = Math.min(Math.floor(this.#host.store.roomBytes), WINDOW_BYTES_MAX)
+    return Math.max(window, CREDIT_BYTES) - this.#granted
   }
 
   #endpoint(slot: number): Endpoint | undefined {
@@ -153,7 +160,7 @@ export class Link {
     const bytes = isDue && !isPressed ? this.#owed : 0
     const isUnfit = this.#host.isUnfit()
     if (bytes === 0 && isUnfit === this.#wasUnfit) return
-    this.#owed -= bytes
+    this.#granted += bytes
     this.#wasUnfit = isUnfit
     this.#frame.add(0, { kind: 'credit', bytes, isUnfit })
     this.#schedule()
