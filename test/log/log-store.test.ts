@@ -66,6 +66,19 @@ describe('LogStore', () => {
     },
   )
 
+  it('reuses three journal files while a single partition is written', async () => {
+    const journal = { fileBytes: 1024 * KIB, filesTarget: 4, filesMax: 16 }
+    const harness = await Harness.fresh({
+      settings: [{ ackAfter: 'write', segmentBytes: 64 * 1024 * KIB }],
+      options: { journal },
+    })
+    for (let i = 0; i < 150; i++) {
+      harness.append(0, { size: 50_000 })
+      await harness.scheduler.advance(2)
+    }
+    expect(harness.disk.paths().filter((path) => path.endsWith('.wal'))).toHaveLength(3)
+  })
+
   it('runs on a disk in memory', async () => {
     const scheduler = new Scheduler()
     const disk = createMemoryDisk(64 * 1024 * KIB)

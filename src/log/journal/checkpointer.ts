@@ -86,10 +86,6 @@ export class Checkpointer {
 function isDue(journal: Journal, oldest: JournalFile, options: JournalOptions): boolean {
   const waiting = journal.full.length
   if (journal.needsFreeFile) return true
-  if (
-    waiting + 1 >= options.filesTarget &&
-    waiting * options.fileBytes >= JOURNAL_BYTES_PER_SYNC * oldest.owners.size
-  )
-    return true
+  if (waiting * options.fileBytes >= JOURNAL_BYTES_PER_SYNC * oldest.owners.size) return true
   return waiting * 2 >= options.filesMax || waiting + 2 >= options.filesMax
 }
