@@ -3,6 +3,7 @@
 // assembles it in a buffer that it reuses. Neither direction allocates memory for a large payload.
 import { assert } from '../base/assert.ts'
 import { FormatError } from '../base/errors.ts'
+import { Slab } from '../base/slab.ts'
 import { GiB, KiB, alignUp } from '../base/units.ts'
 
 /** The size limit of a frame between authenticated peers. */
@@ -13,7 +14,6 @@ const LENGTH_BYTES = 4
 const DIRECT_BYTES_MIN = 32 * KiB
 /** Frames up to this size are copied behind their length, which avoids a vectored write. */
 const INLINE_BYTES_MAX = 512
-const SLAB_BYTES = 16 * KiB
 const EMPTY = new Uint8Array(0)
 
 /** An encoded ping. */
@@ -90,10 +90,9 @@ export class FrameReader {
   }
 }
 
-/** Prefixes frames with their length. The prefixes are cut from a slab that is never rewritten. */
+/** Prefixes frames with their length. */
 export class FrameWriter {
-  #slab = EMPTY
-  #at = 0
+  readonly #slab = new Slab()
 
   /** Returns the parts of one socket write that sends `parts` as a frame. */
   frame(parts: readonly Uint8Array[]): Uint8Array[] {
@@ -101,7 +100,7 @@ export class FrameWriter {
     for (const part of parts) length += part.length
     assert(length > 0, 'Only a ping is empty')
     const isInline = length <= INLINE_BYTES_MAX
-    const head = this.#take(LENGTH_BYTES + (isInline ? length : 0))
+    const head = this.#slab.take(LENGTH_BYTES + (isInline ? length : 0))
     head[0] = length >>> 24
     head[1] = length >>> 16
     head[2] = length >>> 8
@@ -113,13 +112,5 @@ export class FrameWriter {
       at += part.length
     }
     return [head]
-  }
-
-  #take(count: number): Uint8Array {
-    if (this.#at + count > this.#slab.length) {
-      this.#slab = new Uint8Array(SLAB_BYTES)
-      this.#at = 0
-    }
-    return this.#slab.subarray(this.#at, (this.#at += count))
   }
 }

@@ -5,6 +5,9 @@
 import type { Clock } from '../ports/clock.ts'
 import { after } from './web-clock.ts'
 
+/** Node's global is an accessor, which costs as much as reading the time. */
+const { performance } = globalThis
+
 /** Creates a clock backed by the runtime's timers. */
 export const createClock = (): Clock => new PlatformClock()
 

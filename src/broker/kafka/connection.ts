@@ -269,6 +269,7 @@ export class KafkaConnection implements ConnectionHandler {
     const queued = this.#connection.queuedBytes
     if (queued !== this.#countedBytes) this.#host.responseMemory.queued(queued - this.#countedBytes)
     this.#countedBytes = queued
+    this.responses.isBacklogged = queued > 0
   }
 
   /** Returns true if the next request may be processed. */

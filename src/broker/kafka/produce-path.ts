@@ -92,7 +92,7 @@ export class ProducePath {
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
     source.meter?.throttleBytes('produce', frame.end - frame.at)
-    cursor.reset(frame.bytes, frame.body, frame.end, frame.version)
+    cursor.rewind()
     if (cursor.partitionCount === 1) this.#appendSingle(source, frame)
     else this.#appendMany(source, frame)
     return null

@@ -3,11 +3,13 @@
 // Consecutive Produce acknowledgements share one buffer, and records are sent without copying.
 // Slots are pooled, so an acknowledgement allocates only its bytes.
 import { assert, must } from '../../base/assert.ts'
+import { Slab } from '../../base/slab.ts'
 import type { Histogram } from '../../ports/telemetry.ts'
 import type { ProduceAck } from '../../wire/fast/produce-response.ts'
 import { produceAckBytes, writeProduceAck } from '../../wire/fast/produce-response.ts'
 
 const EMPTY = new Uint8Array(0)
+const NO_PARTS: readonly Uint8Array[] = []
 
 /** Holds one response. */
 export class ResponseSlot implements ProduceAck {
@@ -23,7 +25,7 @@ export class ResponseSlot implements ProduceAck {
   logAppendTimeMs = -1
   logStartOffset = -1
   throttleTimeMs = 0
-  parts: readonly Uint8Array[] = []
+  parts: readonly Uint8Array[] = NO_PARTS
   /** Releases the memory of `parts` after they are sent or dropped. */
   release: (() => void) | null = null
   /** Receives the time from `receivedMs` until the response is sent. */
@@ -34,12 +36,15 @@ export class ResponseSlot implements ProduceAck {
 /** Size of the slot pool that all connections share. */
 const POOL_MAX = 4096
 const pool: ResponseSlot[] = []
+const slab = new Slab()
 
 /** The queue of one connection. */
 export class ResponseQueue {
   /** The histogram and the monotonic arrival time of the request that takes the next slot. */
   latency: Histogram | null = null
   receivedMs = 0
+  /** Whether earlier responses are still unsent. Each further one would then retain a slab. */
+  isBacklogged = false
   #slots: ResponseSlot[] = []
   #head = 0
 
@@ -113,7 +118,7 @@ export class ResponseQueue {
   }
 
   #writeAcks(from: number, to: number, size: number): Uint8Array {
-    const bytes = new Uint8Array(size)
+    const bytes = this.isBacklogged ? new Uint8Array(size) : slab.take(size)
     let at = 0
     for (let i = from; i < to; i++) {
       at = writeProduceAck(bytes, at, must(this.#slots[i], 'slot'))
@@ -124,7 +129,7 @@ export class ResponseQueue {
 }
 
 function recycle(slot: ResponseSlot): void {
-  slot.parts = []
+  slot.parts = NO_PARTS
   slot.release = null
   slot.source = EMPTY
   if (pool.length < POOL_MAX) pool.push(slot)

@@ -54,7 +54,7 @@ export class SegmentBytes implements ChunkOwner {
   readonly #appendOnly: boolean
   #inFlight = 0
   #flushableTo = Infinity
-  /** How many of the oldest chunks the arena may evict. */
+  /** How many of the oldest chunks the arena may evict. They are completely flushed. */
   #evictableCount = 0
   #forcedTo = 0
   #failure: unknown = undefined
@@ -92,7 +92,8 @@ export class SegmentBytes implements ChunkOwner {
 
   /** Exclusive end of the bytes written to the file. They are not necessarily synced. */
   get flushed(): number {
-    for (const chunk of this.chunks) {
+    for (let i = this.#evictableCount; i < this.chunks.length; i++) {
+      const chunk = this.chunks[i] as Chunk
       if (chunk.flushed < chunk.fill) return chunk.position + chunk.flushed
     }
     return this.length
@@ -105,6 +106,17 @@ export class SegmentBytes implements ChunkOwner {
 
   /** Appends a copy of `bytes`. */
   append(bytes: Uint8Array): void {
+    const last = this.chunks.at(-1)
+    if (last !== undefined && !last.retired && bytes.length < last.room) {
+      last.bytes.set(bytes, last.fill)
+      last.fill += bytes.length
+      this.length += bytes.length
+      this.appended += bytes.length
+      this.host.arena.account(bytes.length)
+    } else this.#appendAcrossChunks(bytes)
+  }
+
+  #appendAcrossChunks(bytes: Uint8Array): void {
     let from = 0
     const added: Chunk[] = []
     let chunk = this.chunks.at(-1)
@@ -386,7 +398,8 @@ export class SegmentBytes implements ChunkOwner {
 
   #issueWrites(): void {
     if (this.#failure !== undefined || this.#closed) return
-    for (const chunk of this.chunks) {
+    for (let i = this.#evictableCount; i < this.chunks.length; i++) {
+      const chunk = this.chunks[i] as Chunk
       if (this.#inFlight >= (this.#appendOnly ? 1 : WRITES_IN_FLIGHT_MAX)) return
       const forced = Math.min(this.#forcedTo - chunk.position, chunk.fill)
       const needed = chunk.retired ? chunk.fill : forced

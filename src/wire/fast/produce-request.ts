@@ -38,6 +38,7 @@ export class ProduceRequestCursor {
   #bytes: Uint8Array = new Uint8Array(0)
   #at = 0
   #end = 0
+  #topicsAt = 0
   #flexible = false
   #inTopic = false
   #topicsLeft = 0
@@ -67,16 +68,22 @@ export class ProduceRequestCursor {
     this.acks = this.#int16()
     this.timeoutMs = this.#int32()
     this.topicCount = this.#count(version >= FIRST_TOPIC_ID ? 18 : this.#flexible ? 3 : 6)
-    const topicsAt = this.#at
+    this.#topicsAt = this.#at
     const bodyEnd = this.#check()
-    this.#at = topicsAt
-    this.#topicsLeft = this.topicCount
+    this.rewind()
     return bodyEnd
   }
 
-  #check(): number {
+  /** Positions the cursor before the first topic again. */
+  rewind(): void {
+    this.#at = this.#topicsAt
     this.#inTopic = false
     this.#topicsLeft = this.topicCount
+    this.#partitionsLeft = 0
+  }
+
+  #check(): number {
+    this.rewind()
     this.partitionCount = 0
     this.recordsBytes = 0
     while (this.nextTopic()) {
