@@ -42,6 +42,7 @@ const NODE_FLAGS = [
   '--disable-warning=ExperimentalWarning',
   '--max-semi-space-size=16',
   '--no-allocation-site-pretenuring',
+  '--max-inlined-bytecode-size-cumulative=2000',
 ]
 
 /** Starts the smallest app. */
