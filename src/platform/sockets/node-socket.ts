@@ -16,6 +16,7 @@ import type {
   Listener,
 } from '../../ports/network.ts'
 import { addressText, connectError, listenError } from '../network-error.ts'
+import { descriptorOf, writeDirectly } from './direct-write.ts'
 
 /** The maximum read size. Larger reads measured no faster, and 64 KiB was 10% slower. */
 const RECEIVE_BYTES = 256 * KiB
@@ -202,6 +203,8 @@ class SocketConnection implements Connection {
   /** True if 'drain' may not fire, so each write callback must check for an empty queue. */
   readonly #needsDrainCheck: boolean
   readonly #isTls: boolean
+  /** The descriptor for direct writes, or -1. It is valid until the socket is destroyed. */
+  readonly #fd: number
   /** The callbacks of the newest unfinished write that has a drain check. */
   #lastCallbacks: (() => void)[] | null = null
 
@@ -210,6 +213,7 @@ class SocketConnection implements Connection {
     this.#socket = prepared.socket
     this.#receiver = prepared.receiver
     this.#isTls = 'encrypted' in this.#socket
+    this.#fd = this.#isTls || this.#receiver === null ? -1 : descriptorOf(this.#socket)
     this.#needsDrainCheck = this.#socket.writableHighWaterMark > 1
     this.peer = addressText(this.#socket.remoteAddress, this.#socket.remotePort)
   }
@@ -256,6 +260,15 @@ class SocketConnection implements Connection {
       if (written !== undefined) queueMicrotask(written)
       return
     }
+    if (this.#fd < 0 || socket.writableLength > 0) return this.#enqueue(parts, written)
+    const rest = writeDirectly(this.#fd, parts)
+    if (rest.length > 0) this.#enqueue(rest, written)
+    else if (written !== undefined) process.nextTick(written)
+  }
+
+  /** Writes through the stream, which queues what the OS does not accept. */
+  #enqueue(parts: readonly Uint8Array[], written: (() => void) | undefined): void {
+    const socket = this.#socket
     if (this.#isTls && parts.every(({ length }) => length === 0)) {
       // An empty TLS write also delivers pending input, which would reenter the handler.
       if (written === undefined) return
