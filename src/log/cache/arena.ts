@@ -24,6 +24,9 @@ const NO_BYTES = new Uint8Array(0)
 /** Fraction of the memory that readers may pin. Further reads are copied. */
 const PINNED_SHARE_MAX = 1 / 4
 
+/** Fraction of the memory that may be freed in search of a chunk of the preferred size. */
+const MERGING_SHARE_MAX = 1 / 8
+
 /** The writer of a chunk, which is notified of evictions. */
 export interface ChunkOwner {
   /** Called after the owner's oldest chunk was evicted. */
@@ -130,17 +133,24 @@ export class Arena {
    * null if every chunk is open, unflushed or pinned. The memory is not zeroed.
    */
   take(preferredClass: number, owner: ChunkOwner): Chunk | null {
-    for (;;) {
-      for (let sizeClass = preferredClass; sizeClass >= 0; sizeClass--) {
-        const at = this.#takeFree(sizeClass)
-        if (at >= 0) {
-          const size = must(CHUNK_SIZES[sizeClass], 'class')
-          this.#freeBytes -= size
-          return this.#newChunk(this.#memory.subarray(at, at + size), at, sizeClass, owner)
-        }
-      }
-      if (!this.#evictOldest()) return null
+    let chunk = this.#takeOf(preferredClass, owner)
+    // Small chunks of the same age are mostly neighbours, so their memory merges into large ones.
+    const freeBytesMax = this.capacityBytes * MERGING_SHARE_MAX
+    while (chunk === null && this.#freeBytes < freeBytesMax && this.#evictOldest()) {
+      chunk = this.#takeOf(preferredClass, owner)
     }
+    for (let smaller = preferredClass - 1; chunk === null && smaller >= 0; smaller--) {
+      chunk = this.#takeOf(smaller, owner)
+    }
+    return chunk
+  }
+
+  #takeOf(sizeClass: number, owner: ChunkOwner): Chunk | null {
+    const at = this.#takeFree(sizeClass)
+    if (at < 0) return null
+    const size = must(CHUNK_SIZES[sizeClass], 'class')
+    this.#freeBytes -= size
+    return this.#newChunk(this.#memory.subarray(at, at + size), at, sizeClass, owner)
   }
 
   /** Allocates a chunk outside the budget, for admitted data when `take` returns null. */

@@ -13,6 +13,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { KiB, alignDown } from '../../base/units.ts'
 import { DIRECT_ALIGNMENT, pageAlignedPiece } from '../../ports/disk.ts'
 import type { Arena, Chunk, ChunkOwner } from './arena.ts'
+import type { ChunkSizes } from './chunk-sizes.ts'
 import { SegmentFile } from '../segment/segment-file.ts'
 import type { SmallWrites } from './small-writes.ts'
 import type { SegmentFileHost, SegmentFileLocation } from '../segment/segment-file.ts'
@@ -27,8 +28,7 @@ const SMALL_BYTES = 16 * KiB
 export interface SegmentHost extends SegmentFileHost {
   readonly arena: Arena
   readonly smallWrites: SmallWrites
-  /** Chooses the size class of the next chunk, for an append with `bytes` left to copy. */
-  chunkClass(segment: SegmentBytes, bytes: number): number
+  readonly chunkSizes: ChunkSizes
   /** Called when a write fails. The host retries transient failures with `retryWrites`. */
   onWriteFailure(segment: SegmentBytes, error: unknown): void
   /** Called after a write has completed. */
@@ -151,7 +151,7 @@ export class SegmentBytes implements ChunkOwner {
 
   #newChunk(first: boolean, bytes: number): Chunk {
     const { arena } = this.host
-    const sizeClass = this.host.chunkClass(this, bytes)
+    const sizeClass = this.host.chunkSizes.next({ appended: this.appended, left: bytes })
     const chunk = arena.take(sizeClass, this) ?? arena.takeOverflow(sizeClass, this)
     const stub = first ? this.#partialBlock : null
     if (stub !== null) {
@@ -477,11 +477,3 @@ export class SegmentBytes implements ChunkOwner {
 
 const closedError = (path: string): OperatingError =>
   new OperatingError('closed', `Cannot use ${path}: it is closed`)
-
-/** Returns the chunk size class for a partition that recently appended `bytes`. */
-export function chunkClassFor(bytes: number): number {
-  if (bytes >= 2048 * KiB) return 4
-  if (bytes >= 256 * KiB) return 3
-  if (bytes >= 32 * KiB) return 2
-  return bytes >= 4 * KiB ? 1 : 0
-}

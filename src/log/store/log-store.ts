@@ -14,8 +14,9 @@ import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
-import { Arena, CHUNK_SIZES } from '../cache/arena.ts'
+import { Arena } from '../cache/arena.ts'
 import { BatchCursor } from '../cache/batch-cursor.ts'
+import { ChunkSizes } from '../cache/chunk-sizes.ts'
 import { DiskReader } from '../cache/disk-reader.ts'
 import { Checkpointer } from '../journal/checkpointer.ts'
 import { Directories } from './directories.ts'
@@ -40,7 +41,6 @@ import type { RetryableWriter } from './free-space.ts'
 import { FreeSpace, ignoreTransient, isTransient } from './free-space.ts'
 import { IndexCache } from '../segment/sealed-segment.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
-import { chunkClassFor } from '../cache/segment-bytes.ts'
 
 /** Maximum number of logs closed concurrently. */
 const CLOSE_CONCURRENCY = 16
@@ -84,6 +84,7 @@ export class LogStore implements LogHost {
   readonly clock: Clock
   readonly crypto: Crypto
   readonly arena: Arena
+  readonly chunkSizes: ChunkSizes
   readonly ledger: Ledger
   readonly truncations: Semaphore = new Semaphore({
     unitsMax: TRUNCATION_CONCURRENCY,
@@ -136,6 +137,7 @@ export class LogStore implements LogHost {
     this.#options = options
     this.#onFailure = onFailure
     this.arena = new Arena(options.cacheBytes)
+    this.chunkSizes = new ChunkSizes(this.arena, deps.clock)
     this.indexes = new IndexCache(options.indexCacheBytes)
     this.diskReader = new DiskReader(deps.crypto, options.readCacheBytes)
     this.#readErrors = deps.telemetry.counter(
@@ -407,16 +409,6 @@ export class LogStore implements LogHost {
 
   markDirty(log: DirtyLog): void {
     this.#commits.markDirty(log)
-  }
-
-  chunkClass(segment: SegmentBytes, bytes: number): number {
-    // Cap the size so that unused space in open chunks cannot dominate the cache. A chunk that this
-    // append fills wastes nothing, so it is exempt.
-    const share = this.arena.capacityBytes / (2 * Math.max(1, this.arena.openChunks))
-    const sizeMax = Math.max(share, bytes)
-    let sizeClass = chunkClassFor(segment.appended + bytes)
-    while (sizeClass > 0 && (CHUNK_SIZES[sizeClass] ?? 0) > sizeMax) sizeClass--
-    return sizeClass
   }
 
   background(name: string, work: Promise<void>, retryWrites?: () => void): void {
