@@ -78,7 +78,17 @@ export default defineConfig(
   {
     // Production code declares its types. Tests may infer them.
     files: ['src/**/*.ts', 'adapters/**/*.ts', 'edge/**/*.ts'],
-    rules: { '@typescript-eslint/explicit-module-boundary-types': 'error' },
+    rules: {
+      '@typescript-eslint/explicit-module-boundary-types': 'error',
+      'no-restricted-syntax': [
+        'error',
+        {
+          selector:
+            "CallExpression[callee.object.name='Uint8Array'][callee.property.name='from'][arguments.length=1]",
+          message: 'Copy with new Uint8Array(bytes). Uint8Array.from is five times slower.',
+        },
+      ],
+    },
   },
   {
     // Tests inspect untyped library results and JSON.

@@ -59,4 +59,4 @@ function unzstd(bytes: Uint8Array, limit: number): Uint8Array {
 
 /** Returns the first `length` bytes. Copies them if a view would pin a mostly unused buffer. */
 const trim = (out: Uint8Array, length: number): Uint8Array =>
-  length * 2 < out.length ? Uint8Array.from(out.subarray(0, length)) : out.subarray(0, length)
+  length * 2 < out.length ? new Uint8Array(out.subarray(0, length)) : out.subarray(0, length)

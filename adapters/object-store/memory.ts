@@ -94,7 +94,7 @@ class MemoryStore implements ObjectStore {
       const stored = this.#objects.get(key)
       if (stored === undefined) return null
       const { from, to } = clampRange(options.range, stored.bytes.length)
-      return { bytes: Uint8Array.from(stored.bytes.subarray(from, to)), token: stored.info.token }
+      return { bytes: new Uint8Array(stored.bytes.subarray(from, to)), token: stored.info.token }
     })
   }
 

@@ -94,7 +94,7 @@ function read(
       throw new OperatingError('retry', asError(error).message, error)
     })
     try {
-      const parts = batches.parts.map((part) => Uint8Array.from(part))
+      const parts = batches.parts.map((part) => new Uint8Array(part))
       if (batches.nextOffset > from) return { parts, next: batches.nextOffset }
       // Compaction may have removed the rest of the range. A shorter log must have been recreated.
       if (batches.end >= to) return { parts, next: to }

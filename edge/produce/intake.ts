@@ -110,7 +110,7 @@ export class Intake {
       const text = `The batch exceeds the topic's limit of ${topic.batchBytesMax} bytes`
       return Promise.reject(new KafkaError(ErrorCode.MESSAGE_TOO_LARGE, text))
     }
-    const bytes = Uint8Array.from(batch)
+    const bytes = new Uint8Array(batch)
     if (header.producerId(bytes, 0) < 0) {
       const view = new DataView(bytes.buffer)
       view.setBigInt64(header.Field.producerId, BigInt(this.#randomProducerId()))
@@ -132,7 +132,7 @@ export class Intake {
       batch.reset()
       at = records.fill(batch, at, batchBytesMax)
       const sender = { producerId: this.#randomProducerId(), producerEpoch: 0, baseSequence: 0 }
-      if (batch.count > 0) batches.push({ partition, bytes: Uint8Array.from(batch.finish(sender)) })
+      if (batch.count > 0) batches.push({ partition, bytes: new Uint8Array(batch.finish(sender)) })
     }
     return batches
   }
@@ -147,7 +147,7 @@ export class Intake {
     const batches: IntakeBatch[] = []
     const upstream: Pick<Upstream, 'append' | 'read'> = {
       append: (_, bytes) => {
-        batches.push({ partition, bytes: Uint8Array.from(bytes) })
+        batches.push({ partition, bytes: new Uint8Array(bytes) })
         return Promise.resolve({ baseOffset: 0, endOffset: 0, isDuplicate: false })
       },
       read: () => Promise.reject(new OperatingError('retry', 'No broker answers')),

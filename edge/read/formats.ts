@@ -140,7 +140,7 @@ class RawFormat implements Format {
   #value: Uint8Array | null = null
 
   record({ value, headers }: BatchRecord): void {
-    this.#value = value === null ? null : Uint8Array.from(value)
+    this.#value = value === null ? null : new Uint8Array(value)
     const stored = headers.find(({ key }) => latin1.decode(key) === 'content-type')?.value
     const type = stored === null || stored === undefined ? '' : latin1.decode(stored)
     if (type.length < 200 && SAFE_TYPE.test(type)) this.type = type

@@ -75,7 +75,7 @@ const invalidUtf8Error = (bytes: Uint8Array, at: number): TextError => {
 }
 
 const fromUtf16 = (bytes: Uint8Array, isBigEndian: boolean): Uint8Array => {
-  const units = Uint8Array.from(bytes.subarray(2))
+  const units = new Uint8Array(bytes.subarray(2))
   if (units.length % 2 !== 0) {
     throw new TextError('it is UTF-16 and ends within a character', bytes.length - 1)
   }

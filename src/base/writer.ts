@@ -24,7 +24,7 @@ export class Writer {
 
   /** Returns a copy of the output, which the caller owns. */
   copy(): Uint8Array {
-    return Uint8Array.from(this.bytes())
+    return new Uint8Array(this.bytes())
   }
 
   /** Discards the output and keeps the buffer for reuse. */

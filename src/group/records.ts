@@ -142,8 +142,8 @@ function decodeGroup(groupId: string, bytes: Uint8Array): StoredGroup {
         member.rebalanceTimeout === -1 ? member.sessionTimeout : member.rebalanceTimeout,
       sessionTimeoutMs: member.sessionTimeout,
       // Copy these, because the group outlives the batch's buffer.
-      subscription: Uint8Array.from(member.subscription),
-      assignment: Uint8Array.from(member.assignment),
+      subscription: new Uint8Array(member.subscription),
+      assignment: new Uint8Array(member.assignment),
     })),
   }
 }

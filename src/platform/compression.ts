@@ -49,7 +49,7 @@ function compress(codec: Codec, bytes: Uint8Array): Uint8Array {
       return xerialFrame(bytes, (chunk) => snappyCompress(asBuffer(chunk)))
     case 'lz4':
       return bytes.length === 0
-        ? Uint8Array.from(LZ4_EMPTY)
+        ? new Uint8Array(LZ4_EMPTY)
         : asUint8Array(lz4Compress(asBuffer(bytes)))
     case 'zstd':
       return asUint8Array(zstdCompressSync(bytes))
@@ -126,7 +126,7 @@ function gunzipAll(bytes: Uint8Array, limit: number): Uint8Array {
   if (first !== null) return first
   const second = sizeHint < limit ? inflate(bytes, limit) : null
   if (second === null) throw new FormatError('Gzip content is larger than allowed')
-  return second.length * 2 < limit ? Uint8Array.from(second) : second
+  return second.length * 2 < limit ? new Uint8Array(second) : second
 }
 
 /** Returns the decompressed gzip data, or null if it exceeds `limit` bytes. */

@@ -18,7 +18,7 @@ export function createCrypto(options: { readonly native?: boolean } = {}): Crypt
     crc32c: native === null ? crc32cInScript : chooseBySize(native),
     sha256,
     digest: onePerTurn(sha256),
-    randomBytes: (count) => Uint8Array.from(nodeCrypto.randomBytes(count)),
+    randomBytes: (count) => new Uint8Array(nodeCrypto.randomBytes(count)),
     random: Math.random,
     uuid: nodeCrypto.randomUUID,
   }
@@ -43,8 +43,8 @@ function onePerTurn(sha256: Crypto['sha256']): Crypto['digest'] {
 /** Prefers the one-shot API, which is faster than a Hash object for short inputs. */
 const sha256: Crypto['sha256'] =
   typeof nodeCrypto.hash === 'function'
-    ? (bytes) => Uint8Array.from(nodeCrypto.hash('sha256', bytes, 'buffer'))
-    : (bytes) => Uint8Array.from(nodeCrypto.createHash('sha256').update(bytes).digest())
+    ? (bytes) => new Uint8Array(nodeCrypto.hash('sha256', bytes, 'buffer'))
+    : (bytes) => new Uint8Array(nodeCrypto.createHash('sha256').update(bytes).digest())
 
 function chooseBySize(native: Crc32c): Crc32c {
   return (bytes, seed = 0) =>

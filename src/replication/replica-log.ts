@@ -218,7 +218,7 @@ export class ReplicaLog implements CoreLog {
 
   reset(to: Baseline): void {
     // The message's bytes are borrowed from its frame.
-    const owned = { ...to, producers: Uint8Array.from(to.producers) }
+    const owned = { ...to, producers: new Uint8Array(to.producers) }
     this.#rewrite(async () => {
       if (to.logStart < to.base && !this.hasArchive) {
         throw new OperatingError(

@@ -51,7 +51,7 @@ function readClientId(reader: Reader, cache: ClientIdCache | undefined): string 
   const at = reader.at
   if (!equalBytes(cache.bytes, reader.raw(length))) {
     reader.at = at
-    cache.bytes = Uint8Array.from(reader.raw(length))
+    cache.bytes = new Uint8Array(reader.raw(length))
     reader.at = at
     cache.text = reader.text(length)
   }

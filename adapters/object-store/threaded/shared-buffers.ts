@@ -32,7 +32,7 @@ export class SentBuffers {
   encode(bytes: Uint8Array): MessageBytes {
     const { buffer, byteOffset: from, length } = bytes
     if (!(buffer instanceof SharedArrayBuffer)) {
-      return length === buffer.byteLength ? bytes : Uint8Array.from(bytes)
+      return length === buffer.byteLength ? bytes : new Uint8Array(bytes)
     }
     const known = this.#ids.get(buffer)
     if (known !== undefined) return { piece: known, from, length, buffer: null }

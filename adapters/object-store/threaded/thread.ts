@@ -82,7 +82,7 @@ function post(message: FromThread, transfer: readonly Uint8Array[] = []): void {
 }
 
 const sha256 = (bytes: Uint8Array): Uint8Array =>
-  Uint8Array.from(crypto.createHash('sha256').update(bytes).digest())
+  new Uint8Array(crypto.createHash('sha256').update(bytes).digest())
 
 function runCall(call: number, work: (state: Running) => Promise<unknown>): void {
   const state: Running = { abort: new AbortController(), reads: new Map() }

@@ -30,7 +30,7 @@ export const joinGroupHandler =
       protocolType: request.protocolType,
       protocols: request.protocols.map(({ name, metadata }) => ({
         name,
-        metadata: Uint8Array.from(metadata),
+        metadata: new Uint8Array(metadata),
       })),
       memberIdRequired: version >= MEMBER_ID_REQUIRED_FROM,
       canSkipAssignment: version >= SKIP_ASSIGNMENT_FROM,

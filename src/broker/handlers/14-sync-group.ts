@@ -22,7 +22,7 @@ export const syncGroupHandler =
       assignments: new Map(
         request.assignments.map(({ memberId, assignment }) => [
           memberId,
-          Uint8Array.from(assignment),
+          new Uint8Array(assignment),
         ]),
       ),
     })

@@ -46,7 +46,7 @@ export function serve<Request, Response>(
     ...api,
     handle({ header, reader, context, pause }) {
       // Copy the body. Handlers may retain decoded bytes, and the receive buffer is reused.
-      const copy = new Reader(Uint8Array.from(reader.raw(reader.left)))
+      const copy = new Reader(new Uint8Array(reader.raw(reader.left)))
       copy.elementsLeft = reader.elementsLeft
       // Ignore trailing bytes, as Kafka does. librdkafka 2.16 sends some in Metadata.
       const body = decode(request, header.apiVersion, copy)

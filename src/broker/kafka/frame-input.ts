@@ -248,7 +248,7 @@ export class FrameInput {
     }
     if (this.#backlog === null) {
       // The backlog is already a private copy. Avoid copying it again for every frame.
-      this.#backlog = bytes === this.#draining ? left : Uint8Array.from(left)
+      this.#backlog = bytes === this.#draining ? left : new Uint8Array(left)
       return
     }
     this.#backlog = concatBytes([this.#backlog, left])

@@ -298,7 +298,7 @@ export class ProducePath {
       return
     }
     const slot = source.responses.take(frame.version, frame.correlationId)
-    this.#fillOne(source, slot, Uint8Array.from(frame.bytes.subarray(topicAt, topicEnd)), partition)
+    this.#fillOne(source, slot, new Uint8Array(frame.bytes.subarray(topicAt, topicEnd)), partition)
     source.responseReady()
   }
 
@@ -348,7 +348,7 @@ export class ProducePath {
       const topic = this.#topic(frame)
       const denied = refused || this.#authorizeTopic(source, frame, topic)
       const partitions: ProducedPartition[] = []
-      const key = Uint8Array.from(frame.bytes.subarray(cursor.topicAt, cursor.topicEnd))
+      const key = new Uint8Array(frame.bytes.subarray(cursor.topicAt, cursor.topicEnd))
       topics.push({ source: key, start: 0, end: key.length, partitions })
       while (cursor.nextPartition()) {
         const index = cursor.partition

@@ -133,7 +133,7 @@ async function produceAll(
     onAck: (ms) => ackMs.push(ms),
   })
   // Slices of one random block give distinct values cheaply.
-  const payload = Uint8Array.from(randomBytes(PAYLOAD_BYTES))
+  const payload = new Uint8Array(randomBytes(PAYLOAD_BYTES))
   let from = 0
   for (let record = 0; record < plan.records; record++) {
     if (from + plan.recordBytes > payload.length) from = record % 64

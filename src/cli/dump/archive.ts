@@ -77,7 +77,7 @@ async function* dumpFile(
     const bytes =
       bytesMax === 0
         ? new Uint8Array(0)
-        : Uint8Array.from(await window.view(0, Math.min(window.size, bytesMax)))
+        : new Uint8Array(await window.view(0, Math.min(window.size, bytesMax)))
     const rows = await tryDecode(() => decode(bytes, window.size))
     if (isDamage(rows)) yield damageRow(0, window.size, rows.message)
     else yield* rows

@@ -50,7 +50,7 @@ export async function issueCertificate(
   const parent =
     issuer === null
       ? certificate
-      : pki.Certificate.fromBER(Uint8Array.from(new X509Certificate(issuer.cert).raw))
+      : pki.Certificate.fromBER(new Uint8Array(new X509Certificate(issuer.cert).raw))
   certificate.issuer = parent.subject
   const parentId = new pki.AuthorityKeyIdentifier({ keyIdentifier: await keyId(parent) })
   certificate.extensions = [
@@ -114,7 +114,7 @@ function time(ms: number): pki.Time {
 }
 
 function signingKey({ key }: KeyedCertificate): Promise<CryptoKey> {
-  const der = Uint8Array.from(createPrivateKey(key).export({ type: 'pkcs8', format: 'der' }))
+  const der = new Uint8Array(createPrivateKey(key).export({ type: 'pkcs8', format: 'der' }))
   return crypto.subtle.importKey('pkcs8', der, ALGORITHM, false, ['sign'])
 }
 

@@ -259,7 +259,7 @@ export function decodeBatch(
       const entryTerm = term(readNonNegative(input))
       const kind = KINDS[input.uint8()]
       if (kind === undefined) throw new FormatError('An entry has an unknown kind')
-      const data = Uint8Array.from(input.raw(input.uint32()))
+      const data = new Uint8Array(input.raw(input.uint32()))
       entries.push({ index, term: entryTerm, kind, data })
     }
     if (input.left !== 0) throw new FormatError('A batch has bytes after its entries')

@@ -140,7 +140,7 @@ export class DiskReader {
     const bytes = end - start
     const view = window.memory.subarray(start, end)
     if (this.#pinnedResponses >= this.#budget >> 2 && !window.oversized) {
-      const copy = Uint8Array.from(view)
+      const copy = new Uint8Array(view)
       this.#unpin(window)
       return { parts: [copy], bytes, nextOffset, endPosition, release: () => undefined }
     }

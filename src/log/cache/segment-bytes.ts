@@ -378,7 +378,7 @@ export class SegmentBytes implements ChunkOwner {
     }
     const from = alignDown(last.fill, DIRECT_ALIGNMENT)
     this.#partialBlock =
-      from === last.fill ? null : Uint8Array.from(last.bytes.subarray(from, last.fill))
+      from === last.fill ? null : new Uint8Array(last.bytes.subarray(from, last.fill))
     for (const chunk of this.chunks) this.host.arena.release(chunk)
     this.chunks.length = 0
     this.#evictableCount = 0

@@ -67,7 +67,7 @@ export class CleanedFile {
   async append(batch: Uint8Array): Promise<void> {
     this.#builder.append(batch, 0, batch.length)
     if (this.#filled + batch.length > BUFFER_BYTES) await this.#flush()
-    if (batch.length > BUFFER_BYTES) return this.#write(Uint8Array.from(batch))
+    if (batch.length > BUFFER_BYTES) return this.#write(new Uint8Array(batch))
     this.#buffer.set(batch, this.#filled)
     this.#filled += batch.length
   }
@@ -100,7 +100,7 @@ export class CleanedFile {
       producers: await last.producers(limits),
       compacted: { endOffset: this.end, cleanedTo, maxEpoch },
     })
-    await this.#write(Uint8Array.from(trailer))
+    await this.#write(new Uint8Array(trailer))
     const file = must(this.#file, 'The cleaned file is open')
     await file.sync()
     await this.#close()

@@ -93,7 +93,7 @@ export function horizonOf(bytes: Uint8Array, at: number): number | null {
 
 /** Returns an empty, uncompressed batch that preserves the offsets and the producer sequence. */
 function emptyBatch(bytes: Uint8Array, at: number, tools: RecordTools): Uint8Array {
-  const batch = Uint8Array.from(bytes.subarray(at, at + header.HEADER_BYTES))
+  const batch = new Uint8Array(bytes.subarray(at, at + header.HEADER_BYTES))
   const drop = header.Attribute.codecMask | header.Attribute.deleteHorizon
   const view = new DataView(batch.buffer)
   view.setInt16(header.Field.attributes, header.attributes(bytes, at) & ~drop)

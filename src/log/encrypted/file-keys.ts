@@ -78,7 +78,7 @@ export class FileKeys {
   /** Returns the data key in the first bytes of a file, or null if they fail authentication. */
   open(path: string, bytes: Uint8Array): FileKey | null {
     if (bytes.length < KEY_HEADER_BYTES) return null
-    const header = Uint8Array.from(bytes.subarray(0, KEY_HEADER_BYTES))
+    const header = new Uint8Array(bytes.subarray(0, KEY_HEADER_BYTES))
     const directoryKey = this.#keys[new Reader(header, MAGIC.length).uint32()]
     if (directoryKey === undefined) return null
     const key = new Uint8Array(KEY_BYTES)

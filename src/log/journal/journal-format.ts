@@ -88,7 +88,7 @@ export function uuidText(bytes: Uint8Array, at: number): string {
   let same = 0
   while (same < 16 && bytes[at + same] === lastText.bytes[same]) same++
   if (same < 16) {
-    lastText = { text: formatUuid(bytes, at), bytes: Uint8Array.from(bytes.subarray(at, at + 16)) }
+    lastText = { text: formatUuid(bytes, at), bytes: new Uint8Array(bytes.subarray(at, at + 16)) }
   }
   return lastText.text
 }

@@ -109,7 +109,7 @@ export async function rereadJournal(
 
 /** Generates the uint32 salt for the frame checksums of one broker run. */
 export const randomSalt = (crypto: Crypto): number =>
-  new DataView(Uint8Array.from(crypto.randomBytes(4)).buffer).getUint32(0)
+  new DataView(new Uint8Array(crypto.randomBytes(4)).buffer).getUint32(0)
 
 /** Returns the files that recovery needs, in write order. */
 function liveFiles(found: readonly FoundFile[]): readonly FoundFile[] {

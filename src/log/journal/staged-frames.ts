@@ -62,7 +62,7 @@ export class StagedFrames {
     this.#closeRun()
     const parts = this.#parts
     for (let i = this.#owned; i < parts.length; i++) {
-      parts[i] = Uint8Array.from(parts[i] as Uint8Array)
+      parts[i] = new Uint8Array(parts[i] as Uint8Array)
     }
     this.#owned = parts.length
     this.#at = 0

@@ -89,7 +89,7 @@ export class StopFile implements StopFrames {
       }
       memoryBytes += payload.length
       const isCached = memoryBytes <= MEMORY_BYTES_MAX
-      entry.frames.push({ frame, at, payload: isCached ? Uint8Array.from(payload) : null })
+      entry.frames.push({ frame, at, payload: isCached ? new Uint8Array(payload) : null })
       return null
     })
     const file = await deps.disk.open(STOP_FILE_PATH, { mode: 'read' })

@@ -128,7 +128,7 @@ function decodeEntry(from: Reader): LedgerEntry {
   const seed =
     seedBytes === 0
       ? null
-      : { base: decodeOffset(from), producers: Uint8Array.from(from.raw(seedBytes)) }
+      : { base: decodeOffset(from), producers: new Uint8Array(from.raw(seedBytes)) }
   return { topicId, index, generation, validEnds, lineage, seed, change: decodeChange(from), files }
 }
 

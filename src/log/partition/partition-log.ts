@@ -473,7 +473,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /** Durably empties the log and restarts it at `to.base`, with the guarantees of `truncate`. */
   reset(to: LogReset): Promise<void> {
-    const producers = to.producers === null ? null : Uint8Array.from(to.producers)
+    const producers = to.producers === null ? null : new Uint8Array(to.producers)
     return this.#truncate(() => Promise.resolve(prepareReset(this, { ...to, producers })))
   }
 

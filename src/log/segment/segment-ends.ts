@@ -53,5 +53,5 @@ export async function readPartialBlock(file: DiskFile, length: number): Promise<
   const memory = pageAlignedPiece(DIRECT_ALIGNMENT)
   const bytesRead = await file.read(from, file.direct ? memory : memory.subarray(0, length - from))
   assert(bytesRead >= length - from, 'A partial block is in the file')
-  return Uint8Array.from(memory.subarray(0, length - from))
+  return new Uint8Array(memory.subarray(0, length - from))
 }

@@ -90,8 +90,8 @@ export function encodeHashes(hashes: SegmentHashes): Uint8Array {
 export function decodeHashes(from: Reader, dataLength: number): SegmentHashes {
   const count = Math.ceil(dataLength / HASH_BLOCK_BYTES)
   if (from.left !== (count + 1) * HASH_BYTES) throw new FormatError('A hash section is cut short')
-  const root = Uint8Array.from(from.raw(HASH_BYTES))
+  const root = new Uint8Array(from.raw(HASH_BYTES))
   const blocks: Uint8Array[] = []
-  for (let i = 0; i < count; i++) blocks.push(Uint8Array.from(from.raw(HASH_BYTES)))
+  for (let i = 0; i < count; i++) blocks.push(new Uint8Array(from.raw(HASH_BYTES)))
   return { blocks, root }
 }

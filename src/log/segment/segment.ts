@@ -142,7 +142,7 @@ export class Segment {
     const builder = must(this.#builder, 'An active segment has its builder')
     assert(this.#trailer === null, 'A segment is finished once')
     this.bytes.finish()
-    this.#trailer = Uint8Array.from(
+    this.#trailer = new Uint8Array(
       sealTrailer(this.#host.crypto, {
         builder,
         aborted: this.aborted,

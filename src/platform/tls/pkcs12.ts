@@ -12,7 +12,7 @@ export interface PemBlock {
 /** Returns the file's entries. Keys stay encrypted. Throws if it cannot be decrypted. */
 export async function readPkcs12(bytes: Uint8Array, passphrase: string): Promise<PemBlock[]> {
   const password = new TextEncoder().encode(passphrase).buffer
-  const pfx = pki.PFX.fromBER(Uint8Array.from(bytes))
+  const pfx = pki.PFX.fromBER(new Uint8Array(bytes))
   await pfx.parseInternalValues({ password, checkIntegrity: pfx.macData !== undefined })
   const safe = pfx.parsedValue?.authenticatedSafe
   if (safe === undefined) return []

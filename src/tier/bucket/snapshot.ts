@@ -66,7 +66,7 @@ function encodeClusterSnapshot(crypto: Crypto, snapshot: ClusterSnapshot): Uint8
  */
 export function decodeClusterSnapshot(crypto: Crypto, bytes: Uint8Array): ClusterSnapshot {
   const from = decodeEnvelope(crypto, FORMAT, bytes)
-  const readCopy = (length: number): Uint8Array => Uint8Array.from(from.raw(length))
+  const readCopy = (length: number): Uint8Array => new Uint8Array(from.raw(length))
   const madeMs = from.int64()
   const clusterId = from.text(from.uvarint())
   const metadata = readCopy(from.uvarint())

@@ -126,7 +126,7 @@ export class DiskCache implements BlockCache {
 
   async get(key: string): Promise<Uint8Array | null> {
     const pending = this.#writeQueue.get(key)
-    const found = pending === undefined ? await this.#read(key) : Uint8Array.from(pending.bytes)
+    const found = pending === undefined ? await this.#read(key) : new Uint8Array(pending.bytes)
     if (found === null) {
       this.#counts.misses.value++
       return null

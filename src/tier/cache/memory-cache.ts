@@ -75,7 +75,7 @@ export class MemoryCache implements BlockCache {
       this.#counts.evictions.value++
     }
     const mustCopy = isBorrowed || bytes.buffer.byteLength > bytes.length + SPARE_BYTES
-    this.#blocks.set(key, mustCopy ? Uint8Array.from(bytes) : bytes)
+    this.#blocks.set(key, mustCopy ? new Uint8Array(bytes) : bytes)
     assert(this.#blocks.size === this.#queues.count, 'Every block is in a queue')
   }
 

@@ -82,7 +82,7 @@ export class SlotFile {
         try {
           const into = buffer.subarray(0, alignUp(length, DIRECT_ALIGNMENT))
           const count = await this.#file.read(at, into)
-          return Uint8Array.from(into.subarray(0, Math.min(count, length)))
+          return new Uint8Array(into.subarray(0, Math.min(count, length)))
         } finally {
           this.#readBuffers.push(buffer)
         }

@@ -20,7 +20,7 @@ export async function checkLarge(context: ProbeContext): Promise<Verdict> {
   const body = largeBody(context.randomBytes(MiB))
   const source = {
     size: SIZE,
-    read: (from: number, to: number) => Promise.resolve(Uint8Array.from(body.subarray(from, to))),
+    read: (from: number, to: number) => Promise.resolve(new Uint8Array(body.subarray(from, to))),
   }
   const [, upMs] = await timed(clock, () =>
     withRetry(context, LARGE_MS, (call) => store.put(key, source, call)),

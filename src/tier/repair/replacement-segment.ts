@@ -75,7 +75,7 @@ export async function buildReplacementSegment(
     ...{ builder, aborted, lineage, producers },
     ...(isCompacted && { compacted: trailer.footer }),
   })
-  return new SplicedFile(object.path, [...splices, Uint8Array.from(sealed)], object)
+  return new SplicedFile(object.path, [...splices, new Uint8Array(sealed)], object)
 }
 
 const inOrder = ({ kept, lost }: Survey): readonly (KeptRange | OffsetRange)[] =>

@@ -147,7 +147,7 @@ async function mergedParts(crypto: Crypto, fetched: readonly Fetched[]): Promise
     new IndexCache(MiB),
     last.footer,
   ).producers({ producersMax: Number.MAX_SAFE_INTEGER, expirationMs: 1 })
-  const trailer = Uint8Array.from(sealTrailer(crypto, { builder, aborted, lineage, producers }))
+  const trailer = new Uint8Array(sealTrailer(crypto, { builder, aborted, lineage, producers }))
   return [...fetched.map(({ data }) => data), trailer]
 }
 

@@ -112,7 +112,7 @@ export class SegmentObject implements ObjectSource {
       const sections: Section[] = []
       for (const location of footer.sections) {
         if (location.kind === SectionKind.hashes) continue
-        const bytes = Uint8Array.from(await readRange(file, location.position, location.length))
+        const bytes = new Uint8Array(await readRange(file, location.position, location.length))
         checkSection(crypto, location, bytes)
         sections.push({ kind: location.kind, bytes })
       }
@@ -133,7 +133,7 @@ export class SegmentObject implements ObjectSource {
     const { dataLength } = this.#footer
     if (from >= dataLength) {
       await this.#checkRest()
-      return Uint8Array.from(this.#finish().subarray(from - dataLength, to - dataLength))
+      return new Uint8Array(this.#finish().subarray(from - dataLength, to - dataLength))
     }
     const bytes = (await this.#readData(from, to)).subarray(0, to - from)
     if (to <= dataLength) return bytes
@@ -282,7 +282,7 @@ export class SegmentObject implements ObjectSource {
     const { dataLength } = footer
     this.#root = hashRoot(this.#crypto, this.#hashes, dataLength)
     const hashes = encodeHashes({ blocks: this.#hashes, root: this.#root })
-    this.#trailer = Uint8Array.from(
+    this.#trailer = new Uint8Array(
       encodeTrailer(this.#crypto, {
         state: footer,
         compacted: footer.compacted,
