@@ -11,6 +11,7 @@ import { heldBy, wantsSettle } from './core/quorum.ts'
 import type { Core, Leadership } from './core/state.ts'
 import type { Change, Placement, ReplicaHost } from './host.ts'
 import type { Leader, Refusal } from './leader.ts'
+import { Watchdog } from './watchdog.ts'
 
 /** How long produce requests wait for an epoch to open. They block their connections meanwhile. */
 const HOLD_MS = 1500
@@ -55,6 +56,7 @@ export class EpochMonitor {
   isDamaged = false
   readonly #replica: Monitored
   readonly #leader: Leader
+  readonly #watchdog: Watchdog
   readonly #startedMs: number
   #nextRequestMs = 0
   /** The last time at which nothing waited for a commit, or something was committed. */
@@ -71,6 +73,7 @@ export class EpochMonitor {
     this.#replica = replica
     this.#leader = leader
     this.lead = lead
+    this.#watchdog = new Watchdog(replica.host, replica.core, leader.log.identity)
     this.#startedMs = this.#nowMs
     this.#progressMs = this.#startedMs
     this.#connectedMs = this.#startedMs
@@ -91,7 +94,7 @@ export class EpochMonitor {
   get isIdle(): boolean {
     const { core, host } = this.#replica
     if (this.lead.stage !== 'open' || this.#handover !== null || !this.#isPlaced) return false
-    if (this.isDamaged || host.isUnfit()) return false
+    if (this.isDamaged || host.isUnfit() || !this.#watchdog.isIdle) return false
     return this.#olderMark === core.log.end && this.#isConnected
   }
 
@@ -156,6 +159,7 @@ export class EpochMonitor {
     this.#olderMark = this.#newerMark
     this.#newerMark = highWatermark
     this.checkReach(nowMs)
+    this.#watchdog.tick()
     if (nowMs - this.#connectedMs >= ISOLATED_MS) this.#passOn()
     if (isOpen) this.plan(nowMs)
     else this.#tickOpening(nowMs - this.#startedMs)

@@ -33,6 +33,13 @@ export interface EpochRequests {
   change(partition: PartitionIdentity, epoch: number, change: Change): void
 }
 
+/** A connected replica that does not respond to its leader. */
+export interface Stall extends PartitionIdentity {
+  readonly broker: number
+  /** The message that the leader waits for. */
+  readonly awaits: 'promised' | 'append' | 'at' | 'ack'
+}
+
 /** The broker as a replica sees it. */
 export interface ReplicaHost {
   readonly selfId: number
@@ -52,6 +59,8 @@ export interface ReplicaHost {
   isUnfit(): boolean
   /** Whether this broker can read the cluster's bucket. */
   hasArchive(): boolean
+  /** Reports a stall to the operator. */
+  stalled(stall: Stall): void
   /** Opens the archive for a leader. Returns null if the partition has none. */
   openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null
 }

@@ -47,7 +47,7 @@ export function soleLeader(
   epoch = 0,
 ): Leader {
   const unexpected = (): never => {
-    throw new Error('A sole replica has no requests for the controller')
+    throw new Error('A sole replica has no peers and no requests for the controller')
   }
   const host: ReplicaHost = {
     selfId: 1,
@@ -63,6 +63,7 @@ export function soleLeader(
     hasLease: () => true,
     isUnfit: () => false,
     hasArchive: () => false,
+    stalled: unexpected,
     openTier: () => null,
   }
   const replica = new Replica(host, {

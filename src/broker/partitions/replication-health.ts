@@ -1,6 +1,7 @@
-// Reports the state of this broker's replicas as gauges, and logs partitions whose writes are
-// blocked. One log line covers all blocked partitions, because they usually share a cause.
+// Reports the state of this broker's replicas as gauges, and logs blocked writes and stalled
+// replication. One log line covers all such partitions, because they usually share a cause.
 import type { Telemetry } from '../../ports/telemetry.ts'
+import type { Stall } from '../../replication/host.ts'
 import type { Replica } from '../../replication/replica.ts'
 
 const CHECK_MS = 2000
@@ -15,6 +16,9 @@ export class ReplicationHealth {
   readonly #replicas: Iterable<Replica>
   #nextCheckMs = 0
   #loggedMs: number | null = null
+  /** The number of stalls since the last log line, and the latest of them. */
+  #stalls: { readonly count: number; readonly latest: Stall } | null = null
+  #stallsLoggedMs = -Infinity
 
   constructor(telemetry: Telemetry, replicas: Iterable<Replica>) {
     this.#telemetry = telemetry
@@ -43,9 +47,35 @@ export class ReplicationHealth {
     )
   }
 
+  /** Notes a stall for the next log line. */
+  stalled(latest: Stall): void {
+    this.#stalls = { count: (this.#stalls?.count ?? 0) + 1, latest }
+  }
+
   tick(nowMs: number): void {
     if (nowMs < this.#nextCheckMs) return
     this.#nextCheckMs = nowMs + CHECK_MS
+    this.#logBlocked(nowMs)
+    this.#logStalls(nowMs)
+  }
+
+  #logStalls(nowMs: number): void {
+    if (this.#stalls === null || nowMs - this.#stallsLoggedMs < REPEAT_MS) return
+    const { count, latest } = this.#stalls
+    const { topicId, index: partition, broker, awaits } = latest
+    this.#stalls = null
+    this.#stallsLoggedMs = nowMs
+    this.#telemetry.log('warn', 'replication has stalled and starts again', {
+      count,
+      topicId,
+      partition,
+      broker,
+      awaits,
+      advice: `if this repeats, check the log and the disk of broker ${broker}`,
+    })
+  }
+
+  #logBlocked(nowMs: number): void {
     const blocked = [...this.#replicas].filter(({ blockage }) => blockage !== null)
     const [first] = blocked
     if (first === undefined) {

@@ -12,7 +12,7 @@ import type { LogStore } from '../../log/store/log-store.ts'
 import type { Peers } from '../../peer/peers.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { RecordTools } from '../../record/section.ts'
-import type { EpochRequests, ReplicaHost } from '../../replication/host.ts'
+import type { EpochRequests, ReplicaHost, Stall } from '../../replication/host.ts'
 import type { IncompleteReplicas } from '../../replication/incomplete.ts'
 import { replicationMetrics, type ReplicationMetrics } from '../../replication/metrics.ts'
 import type { Replica } from '../../replication/replica.ts'
@@ -94,6 +94,10 @@ export class Replication implements ReplicaHost {
 
   hasArchive(): boolean {
     return this.#deps.tier?.isShared ?? false
+  }
+
+  stalled(stall: Stall): void {
+    this.#health.stalled(stall)
   }
 
   openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null {

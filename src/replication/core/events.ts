@@ -145,6 +145,14 @@ export function resume(core: Core, hasSucceeded: boolean): void {
   if (lead !== null) finishCopy(core, lead)
 }
 
+/** Replica `peer` has not responded for a long time. The leader begins the exchange again. */
+export function retry(core: Core, peer: number): void {
+  const { state } = core
+  if (state.lead === null || state.isBusy) return
+  if (!hasStarted(state)) restart(core)
+  else if (receivesLog(state.assignment, peer)) beginStream(core, peer)
+}
+
 /** The leader has waited long enough for replicas that it can do without. */
 export function losePatience(core: Core): void {
   const { lead } = core.state

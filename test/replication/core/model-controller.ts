@@ -11,6 +11,7 @@ export const LIMITED = [
   'lose',
   'trim',
   'fail',
+  'retry',
   'wait',
 ] as const
 

@@ -25,6 +25,7 @@ export interface Step {
     | 'resume'
     | 'fail'
     | 'time-out'
+    | 'retry'
     | 'trim' // 0: retention, 1: local retention, 2: an upload
     | 'restart' // the last position that survives
     | 'lose' // the same, or -1 for none
@@ -124,6 +125,8 @@ export class ReplicaTable {
         return replica.resume(kind === 'resume')
       case 'time-out':
         return events.losePatience(replica)
+      case 'retry':
+        return events.retry(replica, peer)
       case 'trim':
         if (value === 0) log.trim(trimmable(replica))
         else log[value === 1 ? 'localStart' : 'archivedEnd'] = trimmable(replica)
@@ -156,6 +159,9 @@ function localSteps(replica: ModelReplica): Step[] {
   const mayWait = isAvailable || acceptsLoss === 'always' || sealing.copyset.length === 0
   if (mayWait && lead?.isPatient === true && lead.stage !== 'open')
     steps.push(step('time-out', self))
+  // The watchdog may fire at any moment, however quick the peer is.
+  for (const peer of lead === null ? [] : assignment.live)
+    if (peer !== self) steps.push(step('retry', self, 0, peer))
   if (lead?.stage === 'open') steps.push(step('append', self))
   if (!isBusy && trimmable(replica) > replica.log.localStart) {
     for (const how of [0, 1, 2]) steps.push(step('trim', self, how))

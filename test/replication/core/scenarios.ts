@@ -8,7 +8,7 @@ export const GROWING: Omit<Scenario, 'limits'> = { replicas: 3, copysets: [[0], 
 /** A partition that moves between one replica and two. */
 export const TWO: Omit<Scenario, 'limits'> = { replicas: 2, copysets: [[0], [0, 1]] }
 
-const limits = { elect: 4, append: 4, break: 2, restart: 2, trim: 2, fail: 1 }
+const limits = { elect: 4, append: 4, break: 2, restart: 2, trim: 2, fail: 1, retry: 2 }
 const lossy = { ...limits, lose: 3 }
 const changing = [[0, 1, 2], [0, 1, 3], [1, 2, 3], [0, 1, 2, 3], [2, 3], [3]]
 
@@ -57,6 +57,8 @@ export const LARGE_SEARCHES: Readonly<Record<string, Scenario>> = {
   'a failover and a restart': { ...failover, limits: { ...once, restart: 1 } },
   'a failover and a lost disk': { ...failover, limits: { ...once, lose: 1 } },
   'a failover and a trimmed front': { ...failover, limits: { ...once, trim: 1 } },
+  'a failover and a retry': { ...failover, limits: { ...once, retry: 1 } },
+  'retries during a reset': { ...pair, limits: { ...once, trim: 1, retry: 2 } },
   'growth to three replicas': {
     ...failover,
     ...GROWING,

@@ -141,7 +141,7 @@ export class World {
   /** One line of a trace: the step, and the replica before it. */
   describe(state: State, { kind, id, peer, value }: Step): string {
     let detail = `${value}`
-    if (['connect', 'break', 'notice', 'pump'].includes(kind)) detail = `${peer}`
+    if (['connect', 'break', 'notice', 'pump', 'retry'].includes(kind)) detail = `${peer}`
     if (kind === 'elect') detail = `in ${at(this.#scenario.copysets, value).join()}`
     if (kind === 'learn') detail = `epoch ${this.#table.metadata.get(value).epoch}`
     if (kind === 'receive')
