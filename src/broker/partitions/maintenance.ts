@@ -1,5 +1,6 @@
 // Background maintenance of partitions. After startup it opens existing partitions one at a time,
 // yielding to clients. It then runs retention, compaction and the release of idle logs' resources.
+import type { Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -7,11 +8,13 @@ import { sleep } from '../../flow/backoff.ts'
 import type { CleanerTools } from '../../log/compaction/cleaner.ts'
 import type { CompactorOptions } from '../../log/compaction/compactor.ts'
 import { Compactor } from '../../log/compaction/compactor.ts'
+import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { IdleSweeper } from '../../log/retention/idle-sweeper.ts'
 import type { SweptPartition } from '../../log/retention/sweeper.ts'
 import { RetentionSweeper } from '../../log/retention/sweeper.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import type { Replica } from '../../replication/replica.ts'
 import type { Partitions } from './partitions.ts'
 
 /** Dependencies of Maintenance. */
@@ -102,25 +105,43 @@ function stampedTopics(image: ClusterImage, settings: Settings): ReadonlySet<str
   return stamped
 }
 
-/** Adapts the open partitions for retention and compaction. */
 function* sweptPartitions(
   partitions: Partitions,
   stamped: ReadonlySet<string>,
 ): Generator<SweptPartition> {
-  for (const replica of partitions.replicas()) {
-    const { log, view } = replica
-    // A round takes a while, and the replica may change its role meanwhile.
-    yield {
-      log,
-      limit: () => replica.cleanupLimit,
-      get archive(): SweptPartition['archive'] {
-        return view.tier
-      },
-      get isFollower(): boolean {
-        return !view.isOpen || view.tierOpening !== null
-      },
-      isStampedHere: stamped.has(log.identity.topicId),
-      advance: async (to) => replica.leader?.advanceLogStart(to),
-    }
+  for (const replica of partitions.replicas())
+    yield new SweptReplica(replica, stamped.has(replica.identity.topicId))
+}
+
+/**
+ * Adapts a replica for retention and compaction. It may change its role during a round. An object
+ * literal with getters would take a kilobyte, and each round would cause a major collection.
+ */
+class SweptReplica implements SweptPartition {
+  readonly log: PartitionLog
+  readonly isStampedHere: boolean
+  readonly #replica: Replica
+
+  constructor(replica: Replica, isStampedHere: boolean) {
+    this.log = replica.log
+    this.isStampedHere = isStampedHere
+    this.#replica = replica
+  }
+
+  get archive(): SweptPartition['archive'] {
+    return this.#replica.view.tier
+  }
+
+  get isFollower(): boolean {
+    const { view } = this.#replica
+    return !view.isOpen || view.tierOpening !== null
+  }
+
+  limit(): Offset {
+    return this.#replica.cleanupLimit
+  }
+
+  async advance(to: Offset): Promise<unknown> {
+    return this.#replica.leader?.advanceLogStart(to)
   }
 }

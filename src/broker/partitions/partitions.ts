@@ -174,6 +174,16 @@ export class Partitions {
     for (const { leader } of this.replicas()) if (leader !== undefined) yield leader
   }
 
+  /** The leaders that have an archive. The other partitions are not visited. */
+  *archived(): Generator<Leader> {
+    const { archived } = this.#replication
+    for (const log of archived) {
+      const leader = this.get(log.identity.topicId, log.identity.index)
+      if (leader?.log !== log) archived.delete(log)
+      else if (leader.tier !== null) yield leader
+    }
+  }
+
   /** All replicas whose logs are open. */
   replicas(): Iterable<Replica> {
     return this.#replication.replicas
@@ -390,6 +400,7 @@ export class Partitions {
     if (replica === undefined) return
     replicas[identity.index] = undefined
     this.#replication.replicas.delete(replica)
+    this.#replication.archived.delete(replica.log)
     replica.close(code)
   }
 

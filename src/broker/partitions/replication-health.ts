@@ -13,16 +13,17 @@ const isUnderReplicated = ({ monitor, placement }: Replica): boolean =>
 /** Watches the replicas of one broker. */
 export class ReplicationHealth {
   readonly #telemetry: Telemetry
-  readonly #replicas: Iterable<Replica>
+  readonly #ticking: Iterable<Replica>
   #nextCheckMs = 0
   #loggedMs: number | null = null
   /** The number of stalls since the last log line, and the latest of them. */
   #stalls: { readonly count: number; readonly latest: Stall } | null = null
   #stallsLoggedMs = -Infinity
 
-  constructor(telemetry: Telemetry, replicas: Iterable<Replica>) {
+  /** `ticking` has the replicas that are not idle. Only they can be blocked. */
+  constructor(telemetry: Telemetry, replicas: Iterable<Replica>, ticking: Iterable<Replica>) {
     this.#telemetry = telemetry
-    this.#replicas = replicas
+    this.#ticking = ticking
     const count = (test: (replica: Replica) => boolean) => (): number =>
       [...replicas].filter(test).length
     telemetry.gauge(
@@ -76,7 +77,7 @@ export class ReplicationHealth {
   }
 
   #logBlocked(nowMs: number): void {
-    const blocked = [...this.#replicas].filter(({ blockage }) => blockage !== null)
+    const blocked = [...this.#ticking].filter(({ blockage }) => blockage !== null)
     const [first] = blocked
     if (first === undefined) {
       if (this.#loggedMs !== null) this.#telemetry.log('info', 'partitions accept writes again')

@@ -26,8 +26,10 @@ import { ReplicationHealth } from './replication-health.ts'
 /** Limit of the handover at shutdown. The controller moves the remaining partitions. */
 const HAND_OVER_MS = 1000
 const HAND_OVER_CHECK_MS = 5
-/** Interval at which idle leaders look for offsets that their followers do not know. */
+/** Minimum interval at which idle leaders look for offsets that their followers do not know. */
 const PUBLISH_MS = 2000
+/** Replicas that do so in one tick. More partitions lengthen the interval and cost no more CPU. */
+const PUBLISHED_MAX = 50
 
 /** Dependencies of Replication. */
 export interface ReplicationDeps {
@@ -61,13 +63,17 @@ export class Replication implements ReplicaHost {
   readonly requests: EpochRequests
   /** The open replicas. */
   readonly replicas: Set<Replica> = new Set()
-  readonly ticking: ReplicaHost['ticking'] = new Set()
+  readonly ticking: Set<Replica> = new Set()
+  /** The logs whose archives were opened here. Stale entries are dropped when they are read. */
+  readonly archived: Set<PartitionLog> = new Set()
   readonly #deps: ReplicationDeps
   readonly #health: ReplicationHealth
   #isLeaving = false
   #hadLease = true
   #wasUnfit = false
   #nextPublishMs = 0
+  /** The replicas that the current round of `#publish` has yet to visit. */
+  #unpublished: Iterator<Replica, undefined> | null = null
 
   constructor(deps: ReplicationDeps) {
     const { store, telemetry, settings, member } = deps
@@ -81,7 +87,7 @@ export class Replication implements ReplicaHost {
     this.links = new Links({ store, isUnfit: () => this.isUnfit() })
     this.pacing = new Pacing(store.clock, () => settings.broker.backfillBytesPerSecond)
     this.requests = epochRequests({ clock: store.clock, telemetry }, member)
-    this.#health = new ReplicationHealth(telemetry, this.replicas)
+    this.#health = new ReplicationHealth(telemetry, this.replicas, this.ticking)
   }
 
   hasLease(): boolean {
@@ -104,6 +110,7 @@ export class Replication implements ReplicaHost {
     const { tier, member } = this.#deps
     const isOrWasTiered = log.settings.archive !== null || log.logStart < log.localStart
     if (tier === null || !isOrWasTiered) return null
+    this.archived.add(log)
     const { topicId, index: partition } = log.identity
     const topicName = member.image().topicById(topicId)?.name ?? topicId
     return tier.open({ topicId, topicName, partition, epoch }, log)
@@ -116,13 +123,22 @@ export class Replication implements ReplicaHost {
       for (const replica of this.replicas) replica.activate()
     }
     for (const replica of this.ticking) replica.tick(nowMs)
-    if (nowMs >= this.#nextPublishMs) {
-      this.#nextPublishMs = nowMs + PUBLISH_MS
-      for (const replica of this.replicas) replica.publishOffsets()
-    }
+    this.#publish(nowMs)
     this.links.grant()
     this.#health.tick(nowMs)
     if (!this.store.full) this.incomplete.retry()
+  }
+
+  #publish(nowMs: number): void {
+    if (this.#unpublished === null && nowMs >= this.#nextPublishMs) {
+      this.#nextPublishMs = nowMs + PUBLISH_MS
+      this.#unpublished = this.replicas.values()
+    }
+    for (let count = 0; this.#unpublished !== null && count < PUBLISHED_MAX; count++) {
+      const replica = this.#unpublished.next().value
+      if (replica === undefined) this.#unpublished = null
+      else replica.publishOffsets()
+    }
   }
 
   /** Gives each partition to a replica that has caught up, and waits briefly for the new epochs. */

@@ -273,7 +273,7 @@ async function openCache(ports: TieringPorts, settings: Settings): Promise<Block
 
 /** Yields the partitions that have archiving enabled and an open epoch on this broker. */
 function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
-  for (const leader of partitions.open()) {
+  for (const leader of partitions.archived()) {
     const { tier, log } = leader
     if (tier === null || tier.isGone || !leader.isOpen || log.settings.archive === null) continue
     yield { tier, limit: () => leader.archiveLimit }
@@ -284,7 +284,7 @@ function* tieredPartitions(partitions: Partitions): Generator<TieredPartition> {
 function* knownManifests(
   partitions: Partitions,
 ): Generator<{ readonly store: string; readonly manifest: Manifest }> {
-  for (const { tier } of partitions.open()) if (tier !== null) yield* tier.manifests()
+  for (const { tier } of partitions.archived()) if (tier !== null) yield* tier.manifests()
 }
 
 /** Returns a function that reports whether producers were active within PRODUCING_MS. */

@@ -140,11 +140,12 @@ export class Compactor {
   }
 
   #beginRound(): void {
-    this.#round = [...this.#deps.partitions()]
+    const partitions = [...this.#deps.partitions()]
+    this.#round = partitions.filter(({ log }) => log.settings.compaction !== null)
     this.#next = 0
     this.#dirtyRatioMax = 0
     this.#candidates = []
-    this.#sampleTime(this.#round)
+    this.#sampleTime(partitions)
     const nowMs = this.#deps.clock.monotonicMs()
     for (const [log, untilMs] of this.#uncleanable) {
       if (log.closed || untilMs <= nowMs) this.#uncleanable.delete(log)
@@ -175,14 +176,15 @@ export class Compactor {
   }
 
   /** Returns null if the partition is not compacted, is closed or is in backoff. */
-  #planFor({ log, limit }: CompactedPartition): CompactionPlan | null {
+  #planFor(partition: CompactedPartition): CompactionPlan | null {
+    const { log } = partition
     const settings = log.settings.compaction
     if (settings === null || log.closed || this.#uncleanable.has(log)) return null
     if (log.isTruncating) return null
     const { active } = log
     const nowMs = this.#nowFor(settings)
     if (!this.#deps.isFull() && mustRoll(active.firstAppendMs, settings, nowMs)) log.roll()
-    const context = { nowMs, limit: limit() }
+    const context = { nowMs, limit: partition.limit() }
     return planCompaction(log.segments.map(viewOf), settings, context)
   }
 
