@@ -39,17 +39,14 @@ export interface BrokerImage extends BrokerDetails {
 export type PartitionImage = PartitionState
 
 /** The brokers that must keep their copy of a partition. The wanted replicas come first. */
-export const holdersOf = (partition: PartitionImage): number[] => [
-  ...new Set([
-    ...partition.replicas,
-    ...partition.copyset,
-    ...(partition.unsettled?.copyset ?? []),
-  ]),
-]
+export const holdersOf = ({ replicas, copyset, unsettled }: PartitionImage): readonly number[] =>
+  unsettled === null && sameMembers(copyset, replicas)
+    ? replicas
+    : [...new Set([...replicas, ...copyset, ...(unsettled?.copyset ?? [])])]
 
 /** Whether two lists of distinct ids have the same members, in any order. */
 export const sameMembers = (a: readonly number[], b: readonly number[]): boolean =>
-  a.length === b.length && a.every((id) => b.includes(id))
+  a === b || (a.length === b.length && a.every((id) => b.includes(id)))
 
 /**
  * Properties are stored as the settings of this broker id. No client can name it, and versions

@@ -36,8 +36,19 @@ type Node<K, V> = Leaf<K, V> | Collision<K, V> | Branch<K, V>
 
 const BITS = 5
 
+/** A loop over partitions looks the same topic up many times. */
+const lastHashed = { key: '', hash: hashText('') }
+
 const hashOf = (key: MapKey): number => {
   if (typeof key === 'number') return key | 0
+  if (key !== lastHashed.key) {
+    lastHashed.key = key
+    lastHashed.hash = hashText(key)
+  }
+  return lastHashed.hash
+}
+
+function hashText(key: string): number {
   let hash = 0x811c9dc5
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193)
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
@@ -174,6 +185,10 @@ const collectChanges = <K, V>(a: Node<K, V> | null, b: Node<K, V> | null, keys: 
   if (a === b) return
   if (a?.kind === 'branch' && b?.kind === 'branch') {
     for (let bit = 1; bit !== 0; bit <<= 1) collectChanges(childOf(a, bit), childOf(b, bit), keys)
+    return
+  }
+  if (a?.kind === 'leaf' && b?.kind === 'leaf' && a.key === b.key) {
+    if (a.value !== b.value) keys.push(a.key)
     return
   }
   const before = new Map<K, V>()

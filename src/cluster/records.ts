@@ -16,11 +16,13 @@ import {
   readNullableText,
   readOptional,
   readText,
+  readTopicId,
   writeIds,
   writeList,
   writeNullableText,
   writeOptional,
   writeText,
+  writeTopicId,
 } from './record-fields.ts'
 import type { SecurityRecord } from './security/security-records.ts'
 import { SECURITY_CODECS } from './security/security-records.ts'
@@ -290,7 +292,7 @@ const partitionCodec: Codec<RecordOf<'partition'>> = {
     return isSettled && !isMoving && !record.acceptsLoss ? 0 : 1
   },
   write: (writer, record, version) => {
-    writer.uuid(record.topicId)
+    writeTopicId(writer, record.topicId)
     writer.uvarint(record.index)
     writer.varint(record.leader)
     writer.uvarint(record.leaderEpoch)
@@ -304,7 +306,7 @@ const partitionCodec: Codec<RecordOf<'partition'>> = {
   read: (reader, version) => {
     const record: RecordOf<'partition'> = {
       kind: 'partition',
-      topicId: reader.uuid(),
+      topicId: readTopicId(reader),
       index: reader.uvarint(),
       leader: reader.varint(),
       leaderEpoch: reader.uvarint(),
@@ -329,7 +331,7 @@ const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
   version: 1,
   versionOf: (record) => (record.copyset === null && !record.acceptsLoss ? 0 : 1),
   write: (writer, record, version) => {
-    writer.uuid(record.topicId)
+    writeTopicId(writer, record.topicId)
     writer.uvarint(record.index)
     writer.varint(record.leader)
     writer.uvarint(record.leaderEpoch)
@@ -340,7 +342,7 @@ const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
   },
   read: (reader, version) => ({
     kind: 'openEpoch',
-    topicId: reader.uuid(),
+    topicId: readTopicId(reader),
     index: reader.uvarint(),
     leader: reader.varint(),
     leaderEpoch: reader.uvarint(),
@@ -412,16 +414,16 @@ const codecs: Codecs<MetadataRecord> = {
     tag: 5,
     version: 0,
     write: (writer, record) => {
-      writer.uuid(record.topicId)
+      writeTopicId(writer, record.topicId)
       writeText(writer, record.name)
     },
-    read: (reader) => ({ kind: 'topic', topicId: reader.uuid(), name: readText(reader) }),
+    read: (reader) => ({ kind: 'topic', topicId: readTopicId(reader), name: readText(reader) }),
   },
   removeTopic: {
     tag: 6,
     version: 0,
-    write: (writer, record) => writer.uuid(record.topicId),
-    read: (reader) => ({ kind: 'removeTopic', topicId: reader.uuid() }),
+    write: (writer, record) => writeTopicId(writer, record.topicId),
+    read: (reader) => ({ kind: 'removeTopic', topicId: readTopicId(reader) }),
   },
   partition: partitionCodec,
   openEpoch: openEpochCodec,
@@ -439,13 +441,13 @@ const codecs: Codecs<MetadataRecord> = {
     tag: 15,
     version: 0,
     write: (writer, record) => {
-      writer.uuid(record.topicId)
+      writeTopicId(writer, record.topicId)
       writer.uvarint(record.index)
       writeAssignment(writer, record)
     },
     read: (reader) => ({
       kind: 'assign',
-      topicId: reader.uuid(),
+      topicId: readTopicId(reader),
       index: reader.uvarint(),
       ...readAssignment(reader),
     }),
@@ -455,13 +457,13 @@ const codecs: Codecs<MetadataRecord> = {
     tag: 16,
     version: 0,
     write: (writer, record) => {
-      writer.uuid(record.topicId)
+      writeTopicId(writer, record.topicId)
       writer.uvarint(record.index)
       writer.uvarint(record.epoch)
     },
     read: (reader) => ({
       kind: 'settle',
-      topicId: reader.uuid(),
+      topicId: readTopicId(reader),
       index: reader.uvarint(),
       epoch: reader.uvarint(),
     }),
@@ -497,10 +499,14 @@ const byTag = new Map<number, Codec<MetadataRecord>>(
   Object.values(codecs).map((codec) => [codec.tag, codec as Codec<MetadataRecord>]),
 )
 
+/** Holds the record that is being written, until its length is known. */
+const scratch = new Writer()
+
 /** Appends one record with its length to `writer`. */
 export const writeRecord = (writer: Writer, record: MetadataRecord): void => {
   const codec = codecs[record.kind] as Codec<MetadataRecord>
-  const body = new Writer(96)
+  const body = scratch
+  body.reset()
   body.uint8(codec.tag)
   const version = codec.versionOf?.(record) ?? codec.version
   body.uint8(version)

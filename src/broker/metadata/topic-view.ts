@@ -3,7 +3,7 @@
 // advertised address identifies the listener. Brokers without that listener count as unreachable.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { BrokerImage, ClusterImage, PartitionImage } from '../../cluster/image.ts'
-import { holdersOf, sameMembers } from '../../cluster/image.ts'
+import { holdersOf } from '../../cluster/image.ts'
 import type { RequestContext } from '../handlers/shared/handler.ts'
 
 /** A broker with its address on the client's listener. */
@@ -70,8 +70,7 @@ export class ListenerView {
   partition(partition: PartitionImage): PartitionView {
     const { copyset, leaderEpoch } = partition
     // As in Kafka, the replicas include those that a reassignment adds and removes.
-    const isPlain = partition.unsettled === null && sameMembers(copyset, partition.replicas)
-    const replicas = isPlain ? partition.replicas : holdersOf(partition)
+    const replicas = holdersOf(partition)
     const isReachable = this.reach(partition.leader) !== undefined
     return {
       code: isReachable

@@ -10,7 +10,7 @@ import type { ClusterImage, PartitionImage, TopicImage } from '../image.ts'
 import { holdersOf, sameMembers } from '../image.ts'
 import type { OpenEpochRecord } from '../partition-change.ts'
 import { sameQuorum } from '../partition-change.ts'
-import type { MetadataRecord } from '../records.ts'
+import type { MetadataRecord, Quorum } from '../records.ts'
 
 /** One leader epoch of a partition. */
 export interface EpochReference {
@@ -91,13 +91,18 @@ export const leaderPicker = (image: ClusterImage): LeaderPicker => {
   const ledBy = (id: number): number => led.get(id) ?? 0
   return (partition, candidates) => {
     if (led.size === 0) image.forEachPartition(({ leader }) => led.set(leader, ledBy(leader) + 1))
-    const rank = (id: number): number => {
-      const isLeaving = image.broker(id)?.draining === true || !partition.replicas.includes(id)
-      return ((partition.unsettled ?? partition).copyset.includes(id) ? 0 : 2) + (isLeaving ? 1 : 0)
+    const settled = (partition.unsettled ?? partition).copyset
+    let leader = -1
+    let best = Infinity
+    for (const id of candidates) {
+      const broker = image.broker(id)
+      if (broker?.fenced !== false) continue
+      const isLeaving = broker.draining || !partition.replicas.includes(id)
+      const rank = (settled.includes(id) ? 0 : 2) + (isLeaving ? 1 : 0)
+      if (rank > best || (rank === best && ledBy(id) >= ledBy(leader))) continue
+      leader = id
+      best = rank
     }
-    const [leader = -1] = candidates
-      .filter((id) => image.isLive(id))
-      .sort((a, b) => rank(a) - rank(b) || ledBy(a) - ledBy(b))
     led.set(leader, ledBy(leader) + 1)
     return leader
   }
@@ -110,6 +115,9 @@ export const repairEpochs = (image: ClusterImage, policy: ControllerPolicy): Ope
   const isLive = (id: number): boolean => image.isLive(id)
   image.state.topics.forEach((topic) => {
     const rules = policy.replication(topic.configs)
+    const quorums: Quorum[] = []
+    const quorumOf = (size: number): Quorum =>
+      (quorums[size] ??= policy.quorum(topic.configs, size))
     topic.partitions.forEach((partition) => {
       const { unsettled } = partition
       // If every new member failed before the change was settled, the old members continue.
@@ -121,7 +129,7 @@ export const repairEpochs = (image: ClusterImage, policy: ControllerPolicy): Ope
       const leader = isLed ? partition.leader : pickLeader(partition, copyset)
       const isCurrent = isLed
         ? copyset.length === partition.copyset.length &&
-          sameQuorum(policy.quorum(topic.configs, copyset.length), partition.quorum)
+          sameQuorum(quorumOf(copyset.length), partition.quorum)
         : leader === -1 && partition.leader === -1
       if (isCurrent) return
       records.push(nextEpoch(image, policy, { topic, partition }, { leader, copyset }))
