@@ -34,6 +34,8 @@ export interface ReplicaOptions {
   readonly placement: Placement
   /** Called when this broker starts or stops leading. */
   onLeader(leader: Leader | undefined): void
+  /** Called when a peer knows a newer epoch. The broker may have metadata that it has held back. */
+  onNewerEpoch(): void
 }
 
 /** A local replica that leads or follows. */
@@ -58,6 +60,11 @@ export class Replica implements LinkedEndpoint, LogListener {
   #isFailing = false
   #isTicking = false
   #archiveWaits = 0
+  /** The newest epoch of a message that came before its metadata. */
+  #heardEpoch = -1
+  /** The log end at the last two calls of `publishOffsets`. */
+  #olderEnd: number
+  #newerEnd: number
   #cancelRetry: Cancel | null = null
 
   constructor(host: ReplicaHost, options: ReplicaOptions) {
@@ -69,6 +76,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.placement = options.placement
     this.log = log
     this.identity = log.identity
+    this.#olderEnd = this.#newerEnd = log.nextOffset
     this.reader = new PartitionReader(log, host.store.diskReader, host.store.cursor)
     const traffic = host.metrics.trafficOf(options.topicName)
     this.view = new PartitionView(host, log, this.reader, state, traffic)
@@ -86,6 +94,16 @@ export class Replica implements LinkedEndpoint, LogListener {
   get #isAlone(): boolean {
     const { copyset, learners } = this.placement
     return copyset.length === 1 && learners.length === 0 && this.view.isOpen
+  }
+
+  /** Whether the log has grown lately, so that a producer probably waits during a failover. */
+  get isInUse(): boolean {
+    return this.log.nextOffset !== this.#olderEnd
+  }
+
+  /** Whether new metadata is urgent, because this replica leads or a peer waits for it. */
+  get needsMetadata(): boolean {
+    return this.leader !== undefined || this.#heardEpoch > this.placement.epoch
   }
 
   /** Why this leader's writes do not commit and what to do, or null. */
@@ -141,6 +159,11 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   receive(from: number, message: Message): void {
+    if (message.epoch > this.placement.epoch && this.leader === undefined) {
+      // The message is dropped as usual. This replica speaks first once it has the metadata.
+      this.#heardEpoch = Math.max(this.#heardEpoch, message.epoch)
+      return this.#options.onNewerEpoch()
+    }
     if (message.kind === 'behind' && this.#defer(from, message)) return
     if (message.kind === 'begin' && this.#awaitsArchive(from, message)) return
     events.receive(this.core, from, message)
@@ -188,10 +211,12 @@ export class Replica implements LinkedEndpoint, LogListener {
   }
 
   disconnect(peer: number): void {
+    const wasTicking = this.#isTicking
     events.disconnect(this.core, peer)
     this.activate()
     this.monitor?.checkReach()
     this.#update()
+    if (!wasTicking) this.#rest()
   }
 
   held(): void {
@@ -248,6 +273,10 @@ export class Replica implements LinkedEndpoint, LogListener {
       this.monitor?.tick(nowMs)
       this.#update()
     }
+    this.#rest()
+  }
+
+  #rest(): void {
     if (this.leader?.hasWaiters === true || this.#feeds.some(({ isBehind }) => isBehind)) return
     if (this.monitor?.isIdle === false && !this.#isAlone) return
     this.#isTicking = false
@@ -256,6 +285,8 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Tells followers of rolls and local deletions, which the log does not announce. */
   publishOffsets(): void {
+    this.#olderEnd = this.#newerEnd
+    this.#newerEnd = this.log.nextOffset
     for (const feed of this.#feeds) feed.wake()
   }
 

@@ -38,3 +38,53 @@ test(
     expect([lastOn(1)?.active.base, lastOn(2)?.active.base]).toEqual([1, 1])
   }),
 )
+
+const openCount = (it: Scenario): number =>
+  [1, 2].flatMap((id) => replicasOn(it, id)).filter(({ view }) => view.isOpen).length
+
+/** Kills broker 3 and returns a partition's new leader as soon as a client can know it. */
+async function failOver({ cluster, topic }: Scenario, partition: number): Promise<number> {
+  cluster.machine(3).kill()
+  await cluster.sleep(20)
+  return cluster.client.leaderOf(topic, partition)
+}
+
+test(
+  'A failover opens the partitions in use first, and repeats few handshakes',
+  withPartitions(120, async (it, cluster) => {
+    await cluster.client.produce(it.topic, ['a'], 119)
+    const messages = vi.spyOn(Replica.prototype, 'receive')
+    const leader = await failOver(it, 119)
+    expect(openCount(it)).toBe(1)
+    const response = await cluster.client.produceTo(leader, it.topic, ['b'], { partition: 119 })
+    expect(response).toMatchObject({ errorCode: 0, baseOffset: 1 })
+    await cluster.sleep(200)
+    expect(openCount(it)).toBe(120)
+    const begins = messages.mock.calls.filter(([, { kind }]) => kind === 'begin')
+    expect(begins.length).toBeLessThan(150)
+  }),
+)
+
+test(
+  'A request takes an idle partition out of turn during a failover',
+  withPartitions(120, async (it, cluster) => {
+    const { client } = cluster
+    const leader = await failOver(it, 119)
+    const response = await client.produceTo(leader, it.topic, ['a'], { partition: 119 })
+    expect([response.errorCode, openCount(it)]).toEqual([0, 1])
+    const reader = await client.leaderOf(it.topic, 118)
+    const fetched = await client.fetchFrom(reader, it.topic, 0, { partition: 118, maxWaitMs: 0 })
+    expect([fetched.errorCode, fetched.highWatermark, openCount(it)]).toEqual([0, 0, 2])
+  }),
+)
+
+test(
+  'A replaced leader of many partitions resigns them all at once',
+  withPartitions(120, async (it, cluster) => {
+    const { member } = cluster.machine(3).broker
+    const led: number[] = []
+    member.subscribe(() => led.push(replicasOn(it, 3).filter(({ leader }) => leader).length))
+    await member.controller.setFenced(member.identity, true)
+    expect(led[0]).toBe(0)
+  }),
+)

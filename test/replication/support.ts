@@ -72,6 +72,7 @@ export function soleLeader(
     rules: { ...rules, readQuorum: 1 },
     placement: settledPlacement([1], { epoch }),
     onLeader: () => undefined,
+    onNewerEpoch: unexpected,
   })
   return must(replica.leader, 'A sole replica leads at once')
 }

@@ -20,6 +20,7 @@ import type { Placement } from '../../replication/host.ts'
 import type { Leader } from '../../replication/leader.ts'
 import { Replica } from '../../replication/replica.ts'
 import { statusOf, type ReplicaStatus } from '../../replication/status.ts'
+import { Backlog, SLICE_REPLICAS } from './backlog.ts'
 import { isLedBy, placementOf } from './placement.ts'
 import { Replication, type ReplicationDeps } from './replication.ts'
 import { logSettings, openingSettings, topicRules } from './topic-rules.ts'
@@ -61,6 +62,7 @@ export interface TopicEntry {
 export class Partitions {
   readonly #deps: ReplicationDeps
   readonly #replication: Replication
+  readonly #backlog: Backlog
   #isRunning = false
   #cancelTick: Cancel | null = null
   readonly #topics = new Map<string, TopicEntry>()
@@ -75,6 +77,7 @@ export class Partitions {
   constructor(deps: ReplicationDeps) {
     this.#deps = deps
     this.#replication = new Replication(deps)
+    this.#backlog = new Backlog(deps.store.clock, ({ identity }) => this.#refresh(identity))
   }
 
   /** The current metadata. */
@@ -107,6 +110,7 @@ export class Partitions {
   close(): Promise<void> {
     this.#isRunning = false
     this.#cancelTick?.()
+    this.#backlog.close()
     return this.#replication.close()
   }
 
@@ -191,12 +195,15 @@ export class Partitions {
 
   /** Describes the open replicas. */
   status(): ReplicaStatus[] {
+    this.#backlog.flush()
     return Array.from(this.replicas(), statusOf)
   }
 
   /** Whether the partition is led here and could be opened, but is not open yet. */
   isClosed(topic: TopicEntry, index: number): boolean {
-    if (topic.replicas[index] !== undefined || !this.#isRunning) return false
+    const replica = topic.replicas[index]
+    const mayOpen = replica === undefined || (!replica.leader && this.#backlog.has(replica))
+    if (!mayOpen || !this.#isRunning) return false
     const partition = this.describe(topic.id, index)
     if (partition === undefined || !isLedBy(partition, this.#deps.member.identity)) return false
     return !this.isBroken(topic.id, index)
@@ -214,6 +221,7 @@ export class Partitions {
    * partition is unknown, is led by another broker or fails to open.
    */
   async lead(topic: TopicEntry, index: number): Promise<Leader | undefined> {
+    this.#backlog.expedite(topic.replicas[index])
     if (this.isClosed(topic, index)) await this.#open(topic, index)
     await topic.leaders[index]?.pending
     await topic.leaders[index]?.view.tierOpening
@@ -222,6 +230,7 @@ export class Partitions {
 
   /** Returns the local replica, opening its log if needed. */
   async replica(topic: TopicEntry, index: number): Promise<Replica | undefined> {
+    this.#backlog.expedite(topic.replicas[index])
     const isWanted = this.#placement({ topicId: topic.id, index }) !== null
     if (isWanted && topic.replicas[index] === undefined) await this.#open(topic, index)
     return topic.replicas[index]
@@ -281,6 +290,7 @@ export class Partitions {
       rules: topicRules(values),
       placement,
       onLeader: (leader) => (topic.leaders[identity.index] = leader),
+      onNewerEpoch: () => this.#backlog.expedite(topic.replicas[identity.index]),
     })
     topic.replicas[identity.index] = replica
     this.#replication.replicas.add(replica)
@@ -346,17 +356,37 @@ export class Partitions {
       this.#background('remove topic', this.#removeTopic(topic))
     for (const id of delta.brokerConfigs ? this.#topics.keys() : delta.topicConfigs)
       this.#configure(id)
-    for (const identity of delta.partitions) {
-      const { topicId, index } = identity
-      if (this.#holds(delta.image.partition(topicId, index))) this.#refresh(identity)
-      else if (this.#holds(delta.before.partition(topicId, index))) {
-        this.#closeReplica(identity, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        this.#background('remove partition', this.store.remove(identity))
-      }
-    }
+    this.#applyPartitions(delta)
     if (delta.brokers.length === 0) return
     this.#linkBrokers()
-    for (const { identity } of this.replicas()) this.#refresh(identity)
+    const { replicas } = this.#replication
+    for (const replica of replicas) {
+      if (replicas.size > SLICE_REPLICAS) this.#backlog.add(replica)
+      else this.#refresh(replica.identity)
+    }
+  }
+
+  #applyPartitions({ partitions, image, before }: ImageDelta): void {
+    const followers: Replica[] = []
+    for (const identity of partitions) {
+      const { topicId, index } = identity
+      const partition = image.partition(topicId, index)
+      if (!this.#holds(partition)) {
+        if (!this.#holds(before.partition(topicId, index))) continue
+        this.#closeReplica(identity, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        this.#background('remove partition', this.store.remove(identity))
+        continue
+      }
+      const topic = this.#topics.get(topicId)
+      const replica = topic?.replicas[index]
+      const mayWait = partitions.length > SLICE_REPLICAS && topic?.internal === false
+      if (!mayWait || replica === undefined || replica.needsMetadata) this.#refresh(identity)
+      else if (partition?.leader !== this.#replication.selfId) followers.push(replica)
+      else if (replica.isInUse) this.#refresh(identity)
+      else this.#backlog.add(replica)
+    }
+    // A leader's seal expedites its followers. If both spoke first, they would shake hands twice.
+    for (const replica of followers) this.#backlog.add(replica)
   }
 
   #linkBrokers(): void {
@@ -374,7 +404,10 @@ export class Partitions {
     const topic = placement === null ? null : this.byId(topicId)
     if (placement === null || topic === null) return
     const replica = topic.replicas[index]
-    if (replica !== undefined) return replica.assign(placement)
+    if (replica !== undefined) {
+      this.#backlog.delete(replica)
+      return replica.assign(placement)
+    }
     if (this.isBroken(topicId, index)) return this.#abdicate(identity, placement)
     const isAlone =
       placement.copyset.length + placement.learners.length === 1 && placement.isSettled
@@ -399,6 +432,7 @@ export class Partitions {
     this.#deps.incomplete.delete(identity)
     if (replica === undefined) return
     replicas[identity.index] = undefined
+    this.#backlog.delete(replica)
     this.#replication.replicas.delete(replica)
     this.#replication.archived.delete(replica.log)
     replica.close(code)
