@@ -44,6 +44,7 @@ import { ResponseMemory } from './kafka/response-memory.ts'
 import { createSecurity, type Security } from './security/security.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
+import { FreshPartitions } from './partitions/fresh-partitions.ts'
 import { Maintenance } from './partitions/maintenance.ts'
 import { ClusterUpstream } from './upstream/cluster-upstream.ts'
 
@@ -165,7 +166,7 @@ export class Broker {
     this.#directory = directory
     const { disk } = directory
     this.#ports = { ...this.#ports, disk }
-    const member = await this.#openMember(directory)
+    const { member, fresh } = await this.#openMember(directory)
     // Recovery deletes what this image lacks, so it must have caught up and must not change.
     const image = member.image()
     this.#applyBrokerSettings(image)
@@ -201,7 +202,7 @@ export class Broker {
       incarnation: member.incarnation,
     })
     const tier = this.#tiering?.tier ?? null
-    const partitions = new Partitions({ ...startup, tier, tools, incomplete, member })
+    const partitions = new Partitions({ ...startup, tier, tools, incomplete, fresh, member })
     this.#partitions = partitions
     this.#onMetadata(imageDelta(image, member.image()), partitions)
     member.subscribe((delta) => this.#onMetadata(delta, partitions))
@@ -209,15 +210,21 @@ export class Broker {
     await this.#serve(member, partitions)
   }
 
-  async #openMember(directory: DataDirectory): Promise<ClusterMember> {
+  async #openMember(
+    directory: DataDirectory,
+  ): Promise<{ readonly member: ClusterMember; readonly fresh: FreshPartitions }> {
     const { crypto, network, internalNetwork = network } = this.#ports
     const options = { ...this.#options, onFailure: (error: Error) => this.#fail(error) }
     const ports = { ...this.#ports, network: internalNetwork }
-    this.#member = new ClusterMember(ports, memberOptions(options, directory, crypto))
+    const member = new ClusterMember(ports, memberOptions(options, directory, crypto))
+    this.#member = member
+    const { incarnation } = member
+    const fresh = new FreshPartitions({ id: options.settings.broker.nodeId, incarnation })
+    member.subscribe((delta, isSnapshot) => fresh.apply(delta, isSnapshot))
     try {
       options.signal?.throwIfAborted()
-      await this.#member.open()
-      return this.#member
+      await member.open()
+      return { member, fresh }
     } catch (error) {
       this.#isLogUntouched = true
       throw error

@@ -33,7 +33,7 @@ export interface MetadataNodeDeps {
   readonly crypto: Crypto
   readonly nodeId: number
   /** Called after an entry or a snapshot has replaced the image. */
-  onApplied(image: ClusterImage, before: ClusterImage): void
+  onApplied(image: ClusterImage, before: ClusterImage, isSnapshot: boolean): void
   /** Called when the node has failed and can no longer commit. */
   onFailure(error: Error): void
 }
@@ -78,8 +78,8 @@ export class MetadataNode implements ControllerLog {
       clock: deps.clock,
       keepEntries: Math.floor(hooks.snapshotAfterBytes * KEEP_ENTRIES_PER_BYTE),
       apply: ({ index, term, data }) =>
-        this.#publish(applyEntry(this.#image, decodeEntry(data), { index, term })),
-      restore: (snapshot) => this.#publish(decodeSnapshot(snapshot.data)),
+        this.#publish(applyEntry(this.#image, decodeEntry(data), { index, term }), false),
+      restore: (snapshot) => this.#publish(decodeSnapshot(snapshot.data), true),
       takeSnapshot: () => encodeSnapshot(this.#image),
       onFailure: (error) => {
         const advice =
@@ -102,10 +102,10 @@ export class MetadataNode implements ControllerLog {
     return node
   }
 
-  #publish(image: ClusterImage): void {
+  #publish(image: ClusterImage, isSnapshot: boolean): void {
     const before = this.#image
     this.#image = image
-    this.#deps.onApplied(image, before)
+    this.#deps.onApplied(image, before, isSnapshot)
   }
 
   image(): ClusterImage {

@@ -50,6 +50,8 @@ export interface ReplicaHost {
   readonly links: Links
   readonly pacing: Pacing
   readonly incomplete: Pick<IncompleteReplicas, 'has' | 'add' | 'delete' | 'lowerLevel'>
+  /** The partitions for which no earlier process of this broker has acknowledged anything. */
+  readonly fresh: { has(partition: PartitionIdentity): boolean }
   readonly requests: EpochRequests
   /** The replicas that need periodic ticks. Idle ones leave the set, so they cost no CPU. */
   readonly ticking: Set<{ tick(nowMs: number): void }>

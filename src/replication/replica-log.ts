@@ -90,6 +90,10 @@ export class ReplicaLog implements CoreLog {
     return this.#splitAt === this.end
   }
 
+  get isFresh(): boolean {
+    return this.#host.fresh.has(this.#log.identity)
+  }
+
   get hasArchive(): boolean {
     return this.#host.hasArchive()
   }

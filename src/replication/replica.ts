@@ -96,6 +96,11 @@ export class Replica implements LinkedEndpoint, LogListener {
     return copyset.length === 1 && learners.length === 0 && this.view.isOpen
   }
 
+  /** An empty replica stays empty while its broker is fenced. The next process relies on that. */
+  get #declinesStreams(): boolean {
+    return this.core.log.lastEpoch < 0 && !this.placement.live.includes(this.host.selfId)
+  }
+
   /** Whether the log has grown lately, so that a producer probably waits during a failover. */
   get isInUse(): boolean {
     return this.log.nextOffset !== this.#olderEnd
@@ -142,11 +147,13 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Applies the partition's current metadata. */
   assign(placement: Placement): void {
+    const declinedStreams = this.#declinesStreams
     this.placement = placement
     if (placement.copyset.length + placement.learners.length > 1) {
       this.host.incomplete.lowerLevel(this.identity.topicId, this.log.settings.ackAfter)
     }
     events.assign(this.core, placement)
+    if (declinedStreams && !this.#declinesStreams) events.connect(this.core, placement.leader)
     this.#update()
     this.monitor?.plan(this.host.store.clock.monotonicMs())
   }
@@ -165,6 +172,7 @@ export class Replica implements LinkedEndpoint, LogListener {
       return this.#options.onNewerEpoch()
     }
     if (message.kind === 'behind' && this.#defer(from, message)) return
+    if (message.kind === 'begin' && this.#declinesStreams) return
     if (message.kind === 'begin' && this.#awaitsArchive(from, message)) return
     events.receive(this.core, from, message)
     this.#update()

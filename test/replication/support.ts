@@ -58,6 +58,7 @@ export function soleLeader(
     links: new Links({ store, isUnfit: () => false }),
     pacing: new Pacing(store.clock, () => Infinity),
     incomplete: new IncompleteReplicas(store.disk),
+    fresh: { has: () => false },
     requests: { settle: unexpected, change: unexpected },
     ticking: new Set(),
     hasLease: () => true,

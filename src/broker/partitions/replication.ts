@@ -38,6 +38,7 @@ export interface ReplicationDeps {
   readonly telemetry: Telemetry
   readonly settings: Settings
   readonly incomplete: IncompleteReplicas
+  readonly fresh: ReplicaHost['fresh']
   /** Null if no object store is configured. */
   readonly tier: Tier | null
   /** This broker's membership in the cluster. */
@@ -57,6 +58,7 @@ export class Replication implements ReplicaHost {
   readonly tools: RecordTools
   readonly telemetry: Telemetry
   readonly incomplete: IncompleteReplicas
+  readonly fresh: ReplicaHost['fresh']
   readonly metrics: ReplicationMetrics
   readonly links: Links
   readonly pacing: Pacing
@@ -83,6 +85,7 @@ export class Replication implements ReplicaHost {
     this.tools = deps.tools
     this.telemetry = telemetry
     this.incomplete = deps.incomplete
+    this.fresh = deps.fresh
     this.metrics = replicationMetrics(telemetry)
     this.links = new Links({ store, isUnfit: () => this.isUnfit() })
     this.pacing = new Pacing(store.clock, () => settings.broker.backfillBytesPerSecond)

@@ -62,7 +62,7 @@ export class ClusterMember {
   readonly #discovery: Discovery
   readonly #diskFailures: FailureLog
   readonly #abort = new AbortController()
-  readonly #subscribers = new Set<(delta: ImageDelta) => void>()
+  readonly #subscribers = new Set<(delta: ImageDelta, isSnapshot: boolean) => void>()
   #log: StoredLog | null = null
   #parts: Parts | null = null
   #isCaughtUp = false
@@ -165,7 +165,7 @@ export class ClusterMember {
   }
 
   /** Calls `listener` synchronously after each change of the image, by entry or by snapshot. */
-  subscribe(listener: (delta: ImageDelta) => void): Cancel {
+  subscribe(listener: (delta: ImageDelta, isSnapshot: boolean) => void): Cancel {
     this.#subscribers.add(listener)
     return () => void this.#subscribers.delete(listener)
   }
@@ -338,7 +338,8 @@ export class ClusterMember {
     const context = this.#context
     const { conditions, clock, options, telemetry } = context
     const quorum = new Quorum(context, this.#book, log, {
-      onApplied: (image, before) => this.#publish(imageDelta(before, image)),
+      onApplied: (image, before, isSnapshot) =>
+        this.#publish(imageDelta(before, image), isSnapshot),
       onChange: () => {
         steward.react()
         conditions.check()
@@ -389,7 +390,7 @@ export class ClusterMember {
     )
   }
 
-  #publish(delta: ImageDelta): void {
+  #publish(delta: ImageDelta, isSnapshot: boolean): void {
     const { steward } = this.#running
     for (const id of delta.brokers) {
       const broker = delta.image.broker(id)
@@ -402,7 +403,7 @@ export class ClusterMember {
     }
     if (delta.brokers.length > 0) steward.react()
     this.#diskFailures.clear(this)
-    for (const subscriber of this.#subscribers) subscriber(delta)
+    for (const subscriber of this.#subscribers) subscriber(delta, isSnapshot)
     this.#context.conditions.check()
   }
 

@@ -18,7 +18,7 @@ import { Sessions } from './sessions.ts'
 
 /** Receives the events of a quorum. */
 export interface QuorumListener {
-  onApplied(image: ClusterImage, before: ClusterImage): void
+  onApplied(image: ClusterImage, before: ClusterImage, isSnapshot: boolean): void
   onTick(): void
   /** Called when the leadership has changed or a broker has died. */
   onChange(): void

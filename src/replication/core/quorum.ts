@@ -31,7 +31,7 @@ export function wantsSettle(core: Core): boolean {
   const { lead, assignment } = core.state
   if (lead?.stage !== 'starting' || assignment.isSettled) return false
   if (quorumEnd(core) < lead.openAt) return false
-  // An empty replica is not whole. A new partition waits for all, so that any of them may fail.
+  // An empty replica may not be whole. A new partition waits for all, so that any of them may fail.
   if (assignment.sealing.copyset.length > 0 || !lead.isPatient) return true
   return assignment.copyset.every((id) => !assignment.live.includes(id) || heldBy(core, id) >= 0)
 }

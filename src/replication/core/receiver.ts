@@ -9,9 +9,11 @@ import type { Core, Inbound } from './state.ts'
 
 /** This replica's promise for the current epoch. */
 export function promiseOf({ state, log }: Core): Promised {
-  const { epoch, sealing } = state.assignment
-  // An empty log may have been deleted. A sole replica writes nothing until it is first used.
-  const isWhole = !log.isIncomplete && (log.lastEpoch >= 0 || sealing.copyset.length === 1)
+  const { epoch, sealing, isAvailable } = state.assignment
+  // An empty log may have been deleted. A sole replica writes nothing until it is first used. With
+  // R = 1, a fresh one would replace the whole log without reporting a loss.
+  const mayBeEmpty = sealing.copyset.length === 1 || (log.isFresh && !isAvailable)
+  const isWhole = !log.isIncomplete && (log.lastEpoch >= 0 || mayBeEmpty)
   const { lastEpoch, end, logStart } = log
   return { kind: 'promised', epoch, lastEpoch, end, isWhole, logStart }
 }

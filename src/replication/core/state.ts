@@ -92,6 +92,8 @@ export interface CoreLog extends Position {
   readonly heldEpoch: number
   /** Whether the log may have lost something that this replica acknowledged. Durable. */
   readonly isIncomplete: boolean
+  /** Whether no earlier process has acknowledged anything, so that an empty log has lost nothing. */
+  readonly isFresh: boolean
   readonly hasArchive: boolean
   /** Set if `append` has stopped at a batch that spans the log end. Only `reset` repairs that. */
   readonly endsInsideBatch?: boolean

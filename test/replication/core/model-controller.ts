@@ -9,6 +9,7 @@ export const LIMITED = [
   'break',
   'restart',
   'lose',
+  'remove',
   'trim',
   'fail',
   'retry',

@@ -31,6 +31,7 @@ export class ModelLog implements CoreLog {
   heldEnd = 0
   heldEpoch = -1
   isIncomplete = false
+  isFresh = true
   hasArchive = true
   pending: SlowOperation | null = null
 

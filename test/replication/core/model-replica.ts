@@ -74,15 +74,33 @@ export class ModelReplica implements Core {
     events.resume(this, hasSucceeded)
   }
 
+  /** Whether the metadata lets the broker delete this replica. */
+  get isRemovable(): boolean {
+    const { self, assignment, isBusy } = this.state
+    const holders = [...assignment.copyset, ...assignment.sealing.copyset]
+    return !isBusy && this.log.lastEpoch >= 0 && !holders.includes(self)
+  }
+
+  /** Deletes the replica with its mark, and opens an empty one as a learner. The links stay. */
+  remove(): void {
+    const { self, assignment } = this.state
+    this.log = new ModelLog()
+    this.state = initialState(self, 0)
+    events.assign(this, assignment)
+  }
+
   /** Restarts with the log up to `positions()[kept]`, or with an empty disk if there is none. */
   restart(kept: number, mayHaveLost: boolean): void {
     const position = this.log.positions()[kept]
+    // The broker can prove this at most if the process has never held anything.
+    const isFresh = this.log.isFresh && this.log.lastEpoch < 0
     if (position === undefined) {
       this.log = new ModelLog()
     } else {
       this.log.pending = null
       this.log.cut(position)
     }
+    this.log.isFresh = isFresh
     if (mayHaveLost) this.log.isIncomplete = true
     this.state = initialState(this.state.self, this.log.logStart)
   }

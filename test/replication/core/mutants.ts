@@ -200,6 +200,16 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     three({ append: 2, trim: 1 }),
     core('receiver', 'Math.min(state.highWatermark, message.base)', 'message.base'),
   ),
+  // Takes an empty log for a fresh one although the previous process has acknowledged a record.
+  'fresh-without-proof': unsafe(
+    scripted('wait 0 without 2, append 0 without 2, lose 1 without 2, elect 2 without 0', {
+      ...THREE,
+      isNew: true,
+      instant: ['hold', 'pump', 'resume'],
+    }),
+    rule('model-replica', 'this.log.isFresh = isFresh', 'this.log.isFresh = true'),
+    rule('model-replica', 'if (mayHaveLost)', 'if (mayHaveLost && kept >= 0)'),
+  ),
   'reset-forgets-wholeness': stuck(
     { ...TWO, isNew: true, instant: ['hold', 'pump'], limits: { elect: 3 } },
     core('events', 'hasSucceeded && state.staysWhole', 'false'),

@@ -26,6 +26,7 @@ export interface Step {
     | 'fail'
     | 'time-out'
     | 'retry'
+    | 'remove'
     | 'trim' // 0: retention, 1: local retention, 2: an upload
     | 'restart' // the last position that survives
     | 'lose' // the same, or -1 for none
@@ -127,6 +128,8 @@ export class ReplicaTable {
         return events.losePatience(replica)
       case 'retry':
         return events.retry(replica, peer)
+      case 'remove':
+        return replica.remove()
       case 'trim':
         if (value === 0) log.trim(trimmable(replica))
         else log[value === 1 ? 'localStart' : 'archivedEnd'] = trimmable(replica)
@@ -162,6 +165,7 @@ function localSteps(replica: ModelReplica): Step[] {
   // The watchdog may fire at any moment, however quick the peer is.
   for (const peer of lead === null ? [] : assignment.live)
     if (peer !== self) steps.push(step('retry', self, 0, peer))
+  if (replica.isRemovable) steps.push(step('remove', self))
   if (lead?.stage === 'open') steps.push(step('append', self))
   if (!isBusy && trimmable(replica) > replica.log.localStart) {
     for (const how of [0, 1, 2]) steps.push(step('trim', self, how))

@@ -8,7 +8,7 @@ export const GROWING: Omit<Scenario, 'limits'> = { replicas: 3, copysets: [[0], 
 /** A partition that moves between one replica and two. */
 export const TWO: Omit<Scenario, 'limits'> = { replicas: 2, copysets: [[0], [0, 1]] }
 
-const limits = { elect: 4, append: 4, break: 2, restart: 2, trim: 2, fail: 1, retry: 2 }
+const limits = { elect: 4, append: 4, break: 2, restart: 2, trim: 2, fail: 1, retry: 2, remove: 2 }
 const lossy = { ...limits, lose: 3 }
 const changing = [[0, 1, 2], [0, 1, 3], [1, 2, 3], [0, 1, 2, 3], [2, 3], [3]]
 
@@ -17,6 +17,7 @@ export const WALKS: Readonly<Record<string, Scenario>> = {
   'three replicas': { ...THREE, limits },
   'lost disks': { ...THREE, limits: lossy },
   'a new partition': { ...THREE, isNew: true, limits },
+  'a new partition with lost disks': { ...THREE, isNew: true, limits: lossy },
   'a sole replica that grows and shrinks': { ...GROWING, isNew: true, limits },
   'growth with lost disks': { ...GROWING, isNew: true, limits: lossy },
   'changing copysets': { replicas: 4, copysets: changing, limits },
@@ -59,6 +60,8 @@ export const LARGE_SEARCHES: Readonly<Record<string, Scenario>> = {
   'a failover and a trimmed front': { ...failover, limits: { ...once, trim: 1 } },
   'a failover and a retry': { ...failover, limits: { ...once, retry: 1 } },
   'retries during a reset': { ...pair, limits: { ...once, trim: 1, retry: 2 } },
+  'a new partition and a failover': { ...failover, isNew: true, limits: once },
+  'a replica that is removed and returns': { ...pair, limits: { elect: 2, append: 1, remove: 1 } },
   'growth to three replicas': {
     ...failover,
     ...GROWING,
