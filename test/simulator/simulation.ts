@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto'
 import { must } from '../../src/base/assert.ts'
 import { asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
+import { Watchdog } from '../../src/replication/watchdog.ts'
 import { OFFSETS_TOPIC } from '../../src/broker/metadata/topic-creator.ts'
 import type { Operation } from '../history/history.ts'
 import { checkFinalState } from './checks/final.ts'
@@ -53,6 +54,8 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
   }
   let violation: string | null = null
   process.on('unhandledRejection', onRejection)
+  // The watchdog would hide a protocol that stalls, so half of the seeds must do without it.
+  const enableWatchdog = new Prng(seed + 1).chance(0.5) ? disableWatchdog() : null
   try {
     await SimCluster.run(options, (cluster) => {
       run = new Run(cluster, plan)
@@ -65,6 +68,7 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
     const cause = error instanceof Violation ? error.message : String(asError(error).stack)
     violation = `${cause}\nReplay: SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
   }
+  enableWatchdog?.()
   // The runtime reports rejections between turns of its event loop.
   await new Promise((resolve) => setImmediate(resolve))
   process.off('unhandledRejection', onRejection)
@@ -79,6 +83,14 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
     operations: run.history.operations,
     counts,
   }
+}
+
+/** Returns the function that enables it again. */
+function disableWatchdog(): () => void {
+  const { prototype } = Watchdog
+  const tick = must(Object.getOwnPropertyDescriptor(prototype, 'tick'), 'A watchdog ticks')
+  prototype.tick = () => undefined
+  return () => void Object.defineProperty(prototype, 'tick', tick)
 }
 
 function clusterOptions(prng: Prng, plan: Plan): SimClusterOptions {

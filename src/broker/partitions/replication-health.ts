@@ -72,7 +72,7 @@ export class ReplicationHealth {
       partition,
       broker,
       awaits,
-      advice: `if this repeats, check the log and the disk of broker ${broker}`,
+      advice: `if this repeats, check the log, the disk and the network of broker ${broker}`,
     })
   }
 
