@@ -63,6 +63,22 @@ describe('PartitionTier', () => {
     expect(Buffer.compare(await bed.readAll(), bed.appended(0, 48))).toBe(0)
   })
 
+  it('reports no error if a segment is deleted between the plan and its upload', async () => {
+    const bed = await Bed.fresh()
+    for (let i = 0; i < 3; i++) await bed.segment()
+    const { disk } = bed.harness
+    const log = bed.harness.at(0)
+    const open = disk.open.bind(disk)
+    const { path: first } = must(log.segments[0], 'A segment')
+    disk.open = async (path, options) => {
+      if (path === first) await log.advanceLogStart(offset(6))
+      return open(path, options)
+    }
+    await bed.step()
+    await bed.step()
+    expect(Buffer.compare(await bed.readAll(6), bed.appended(6, 18))).toBe(0)
+  })
+
   it('stops archiving at a damaged segment', async () => {
     const bed = await Bed.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()

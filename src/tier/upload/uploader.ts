@@ -110,7 +110,13 @@ export class Uploader {
     const entries: (SegmentEntry | undefined)[] = segments.map(() => undefined)
     const failures: Error[] = []
     await forEachConcurrent(segments.entries(), CONCURRENCY, async ([i, segment]) => {
-      entries[i] = await this.#upload(segment, i === 0 ? base : segment.base)
+      try {
+        entries[i] = await this.#upload(segment, i === 0 ? base : segment.base)
+      } catch (error) {
+        // DeleteRecords or retention has overtaken the plan. The next step makes a new one.
+        const isAbsent = error instanceof OperatingError && error.kind === 'absent'
+        if (!isAbsent || segment.end > this.#log.logStart) throw error
+      }
     }).catch((error: unknown) => {
       failures.push(asError(error))
     })
