@@ -92,7 +92,7 @@ export interface CoreLog extends Position {
   readonly heldEpoch: number
   /** Whether the log may have lost something that this replica acknowledged. Durable. */
   readonly isIncomplete: boolean
-  /** Whether no earlier process has acknowledged anything, so that an empty log has lost nothing. */
+  /** Whether no earlier process has acknowledged anything. An empty log has then lost nothing. */
   readonly isFresh: boolean
   readonly hasArchive: boolean
   /** Set if `append` has stopped at a batch that spans the log end. Only `reset` repairs that. */
