@@ -84,7 +84,8 @@ export default defineConfig(
         'error',
         {
           selector:
-            "CallExpression[callee.object.name='Uint8Array'][callee.property.name='from'][arguments.length=1]",
+            'CallExpression[arguments.length=1] > MemberExpression.callee' +
+            "[object.name='Uint8Array'][property.name='from']",
           message: 'Copy with new Uint8Array(bytes). Uint8Array.from is five times slower.',
         },
       ],
