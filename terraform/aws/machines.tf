@@ -22,8 +22,8 @@ resource "aws_ebs_volume" "data" {
   encrypted         = true
   tags              = local.broker_tags[each.key]
 
-  # The guard does not run if the module block is deleted from the configuration. This value cannot
-  # follow confirm_destroy, because EC2 rejects the empty modification that the provider would send.
+  # -replace bypasses the guard and the latch. This value cannot follow confirm_destroy, because EC2
+  # rejects the empty modification that the provider would send.
   final_snapshot = true
 
   timeouts {

@@ -54,6 +54,23 @@ module "guard" {
     subnet_ids   = local.creates_network ? "" : join(",", var.subnet_ids)
   }
 
+  depends_on = [aws_dynamodb_table.latch]
+}
+
+# The guard does not run if the module block is deleted. Terraform then deletes the latch first, and
+# AWS refuses that. The table stays empty, so it costs nothing.
+resource "aws_dynamodb_table" "latch" {
+  name                        = "stratalog-${var.name}-apply-confirm_destroy-first"
+  deletion_protection_enabled = !module.common.destroy_confirmed
+  billing_mode                = "PAY_PER_REQUEST"
+  hash_key                    = "unused"
+  tags                        = local.tags
+
+  attribute {
+    name = "unused"
+    type = "S"
+  }
+
   # All other resources are dependencies of these, so a refused destroy deletes nothing.
   depends_on = [
     module.common,

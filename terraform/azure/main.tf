@@ -65,11 +65,45 @@ module "guard" {
   name              = var.name
   destroy_confirmed = module.common.destroy_confirmed
   fixed             = local.fixed
+  depends_on        = [azurerm_network_security_rule.latch]
+}
+
+# The guard does not run if the module block is deleted. Terraform then deletes the latch first, and
+# Azure refuses that. The latch depends on its lock, so Terraform cannot lift the lock before.
+# The group filters no traffic. A lock on the disks would also prevent the removal of a broker.
+resource "azurerm_network_security_group" "latch" {
+  name                = "${var.name}-latch"
+  resource_group_name = local.group
+  location            = var.region
+  tags                = local.tags
+}
+
+resource "azurerm_management_lock" "latch" {
+  count      = module.common.destroy_confirmed ? 0 : 1
+  name       = "confirm-destroy"
+  scope      = azurerm_network_security_group.latch.id
+  lock_level = "CanNotDelete"
+  notes      = "Protects the data of ${var.name}. Apply confirm_destroy to lift it."
+}
+
+resource "azurerm_network_security_rule" "latch" {
+  name                        = "apply-confirm_destroy-first"
+  resource_group_name         = local.group
+  network_security_group_name = azurerm_network_security_group.latch.name
+  priority                    = 4096
+  direction                   = "Inbound"
+  access                      = "Deny"
+  protocol                    = "*"
+  source_address_prefix       = "*"
+  source_port_range           = "*"
+  destination_address_prefix  = "*"
+  destination_port_range      = "*"
 
   # All other resources are dependencies of these, so a refused destroy deletes nothing.
   depends_on = [
     module.common,
     azurerm_lb_rule.edge,
+    azurerm_management_lock.latch,
     azurerm_private_dns_srv_record.metrics,
     azurerm_storage_management_policy.cluster,
     azurerm_subnet_nat_gateway_association.nat,

@@ -23,7 +23,7 @@ resource "google_compute_disk" "data" {
   provisioned_throughput = local.disk_type == "hyperdisk-balanced" ? var.disk_throughput_mib : null
   labels                 = local.labels
 
-  # The guard does not run if the module block is deleted from the configuration.
+  # -replace bypasses the guard and the latch.
   create_snapshot_before_destroy = !module.common.destroy_confirmed
 
   # A bucket name that is taken stops the apply before it creates disks or machines.

@@ -62,6 +62,23 @@ module "guard" {
   name              = var.name
   destroy_confirmed = module.common.destroy_confirmed
   fixed             = local.fixed
+  depends_on        = [google_secret_manager_secret.latch]
+}
+
+# The guard does not run if the module block is deleted. Terraform then deletes the latch first, and
+# the provider refuses that. The secret has no version, so it costs nothing.
+resource "google_secret_manager_secret" "latch" {
+  secret_id           = "${local.prefix}-apply-confirm_destroy-first"
+  deletion_protection = !module.common.destroy_confirmed
+  labels              = local.labels
+
+  replication {
+    user_managed {
+      replicas {
+        location = var.region
+      }
+    }
+  }
 
   # All other resources are dependencies of these, so a refused destroy deletes nothing.
   depends_on = [

@@ -35,7 +35,7 @@ run "defaults_are_closed_and_durable" {
 
   assert {
     condition     = alltrue([for disk in aws_ebs_volume.data : disk.encrypted && disk.final_snapshot]) && !aws_s3_bucket.data.force_destroy
-    error_message = "The data must be encrypted, and must survive the removal of the module."
+    error_message = "The data must be encrypted, and must survive a replacement."
   }
 
   assert {

@@ -12,6 +12,7 @@ from moto.ec2.models.instances import Instance
 from moto.server import ThreadedMotoServer
 
 REGION = "eu-west-1"
+PROVIDER = {"s3_use_path_style": True, "skip_metadata_api_check": True, "max_retries": 2}
 
 
 def release_interfaces_on_termination() -> None:
@@ -71,9 +72,8 @@ class Example:
         (self.folder / name).write_text(json.dumps(value))
 
     def start(self, command: str, *flags: str, **arguments) -> subprocess.Popen:
-        provider = {"s3_use_path_style": True, "skip_metadata_api_check": True, "max_retries": 2}
         module = {"stratalog": self.arguments | arguments}
-        self.write("override.tf.json", {"provider": {"aws": provider}, "module": module})
+        self.write("override.tf.json", {"provider": {"aws": PROVIDER}, "module": module})
         if command in ("apply", "destroy"):
             flags = ("-auto-approve", "-parallelism=30", *flags)
         return subprocess.Popen(
@@ -103,6 +103,19 @@ class Example:
         errors = " ".join(output[output.index("Error:") :].split())
         for sentence in sentences:
             assert sentence in errors, f"{sentence!r} is not in {errors[:6000]}"
+
+    def apply_without_module(self) -> str:
+        """Applies a configuration that has only the provider, and returns the output."""
+        empty = self.folder / "empty"
+        empty.mkdir()
+        provider = {"region": REGION, **PROVIDER}
+        (empty / "main.tf.json").write_text(json.dumps({"provider": {"aws": provider}}))
+        for name in (".terraform", ".terraform.lock.hcl"):
+            (empty / name).symlink_to(self.folder / name)
+        arguments = ["terraform", "apply", "-no-color", "-auto-approve", "-parallelism=30"]
+        arguments.append("-state=../terraform.tfstate")
+        result = subprocess.run(arguments, cwd=empty, text=True, capture_output=True)
+        return " ".join((result.stdout[-2000:] + result.stderr).split())
 
     def interrupt_apply(self, at: str) -> None:
         """Presses Ctrl-C at the first line of progress that contains the text."""

@@ -83,6 +83,12 @@ def destroy(example: Example, name: str) -> Iterator[str]:
     assert brokers(name) == before[1]
     assert len(s3.list_object_versions(Bucket=bucket)["Versions"]) == 2
 
+    yield "deleting the module block deletes nothing"
+    output = example.apply_without_module()
+    assert "apply-confirm_destroy-first" in output and "DeletionProtection" in output, output
+    assert {kind for kind, _ in before[0] - example.resource_ids()} <= {"terraform_data"}
+    assert brokers(name) == before[1]
+
     yield "a confirmed destroy leaves only a snapshot of each disk"
     example.apply(confirm_destroy=f"delete all data of {name}")
     example.run("destroy")
@@ -91,6 +97,7 @@ def destroy(example: Example, name: str) -> Iterator[str]:
     assert ec2.describe_vpcs(Filters=tagged(name))["Vpcs"] == []
     for listing in (
         s3.list_buckets()["Buckets"],
+        client("dynamodb").list_tables()["TableNames"],
         client("iam").list_roles()["Roles"],
         client("route53").list_hosted_zones()["HostedZones"],
         client("secretsmanager").list_secrets()["SecretList"],

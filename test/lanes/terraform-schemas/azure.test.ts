@@ -17,6 +17,7 @@ const cloud: Cloud = {
   machine: 'azurerm_linux_virtual_machine.broker',
   disk: 'azurerm_managed_disk.data',
   script: 'azurerm_storage_blob.script',
+  latch: 'azurerm_network_security_rule.latch',
   changes: {
     machine_type: 'Standard_E8ds_v6',
     image_id: `${OTHER}/Microsoft.Compute/images/i`,
@@ -126,6 +127,16 @@ describe('azure', () => {
     expect(first?.get('azurerm_storage_management_policy.cluster')).toMatchObject({
       rule: [{ actions: [{ base_blob: [], version: [{}] }] }],
     })
+  })
+
+  test('a lock covers the latch until the destruction is confirmed', () => {
+    const group = (name: string): string =>
+      attribute(first, 'azurerm_network_security_group.latch', name)
+    expect(first?.get(cloud.latch)).toMatchObject({ network_security_group_name: group('name') })
+    expect(instances(first, 'azurerm_management_lock.latch')).toMatchObject([
+      { scope: group('id'), lock_level: 'CanNotDelete' },
+    ])
+    expect(instances(existing, 'azurerm_management_lock.latch')).toEqual([])
   })
 
   test('an existing network and an Arm release are used', () => {

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { WORK, column, instances, release, runScenarios } from './terraform.ts'
+import { WORK, column, deletedDespite, instances, release, runScenarios } from './terraform.ts'
 import type { Outcome, Step, Values } from './terraform.ts'
 
 /** The inputs and addresses that differ between clouds. */
@@ -14,6 +14,8 @@ export interface Cloud {
   readonly machine: string
   readonly disk: string
   readonly script: string
+  /** The resource that cannot be deleted without the confirmation. */
+  readonly latch: string
   /** New values for a running cluster, including a machine type and a certificate. */
   readonly changes: Values
   readonly otherDiskType: string
@@ -116,6 +118,11 @@ export function clusterTests(cloud: Cloud, outcomes: Outcomes): void {
     expect(created.length).toBeGreaterThan(40)
     expect(created.filter((address) => !life.left.includes(address))).toEqual([])
   })
+
+  // Without the module block no provisioner runs, and only the order in the state is left.
+  test('deleting the module block reaches the latch before any other resource', async () => {
+    expect(await deletedDespite(cloud.module, cloud.latch)).toEqual([])
+  }, 300_000)
 
   test('a confirmed destroy deletes everything', () => {
     expect(existing).toMatchObject({ errors: [], left: [], states: [expect.anything()] })

@@ -17,6 +17,7 @@ const cloud: Cloud = {
   machine: 'google_compute_instance.broker',
   disk: 'google_compute_disk.data',
   script: 'google_storage_bucket_object.script',
+  latch: 'google_secret_manager_secret.latch',
   changes: {
     machine_type: 'c3-standard-8',
     image_id: 'example/image',
@@ -121,6 +122,11 @@ describe('gcp', () => {
       versioning: [{ enabled: true }],
       lifecycle_rule: [{ condition: [{ with_state: 'ARCHIVED', days_since_noncurrent_time: 7 }] }],
     })
+  })
+
+  test('the latch is protected until the destruction is confirmed', () => {
+    expect(column(first, cloud.latch, 'deletion_protection')).toEqual([true])
+    expect(column(existing, cloud.latch, 'deletion_protection')).toEqual([false])
   })
 
   test('an existing network and an Arm release are used', () => {

@@ -67,6 +67,8 @@ test('the Worker module applies with and without a tunnel', async () => {
   expect(both.errors).toEqual([])
   const records = both.states.map((state) => instances(state, 'cloudflare_dns_record.broker'))
   expect(records.map(({ length }) => length)).toEqual([2, 0])
+  // The module only binds the R2 bucket, so no destroy can delete it.
+  expect([...(both.states[0]?.keys() ?? [])].join()).not.toContain('cloudflare_r2_')
 })
 
 test.each<[string, Typo[]]>([

@@ -89,6 +89,20 @@ export async function validate(module: string): Promise<string[]> {
   return (JSON.parse(stdout) as { diagnostics: Diagnostic[] }).diagnostics.map(textOf)
 }
 
+/** Returns the cloud resources of `module` that Terraform deletes without waiting for `address`. */
+export async function deletedDespite(module: string, address: string): Promise<string[]> {
+  const { ok, stdout, stderr } = await terraform(module, 'graph')
+  if (!ok) throw new Error(stderr)
+  const edges = [...stdout.matchAll(/"(\S+)" -> "(\S+)"/g)]
+  const waiting = new Set([address])
+  for (const dependent of waiting) {
+    for (const [, from, to = ''] of edges) if (from === dependent) waiting.add(to)
+  }
+  const nodes = stdout.match(/(?<=^ *")\S+(?=" \[label)/gm) ?? []
+  if (!nodes.includes(address)) throw new Error(`The module has no ${address}`)
+  return nodes.filter((node) => !waiting.has(node) && !/(^|\.)(terraform_)?data\./.test(node))
+}
+
 function runBlock({ command, variables, data = {} }: Step, index: number, base: Values): string {
   return [
     `run "step_${String(index)}" {\ncommand = ${command}\nvariables {`,

@@ -91,3 +91,8 @@ override_resource {
   target = azurerm_storage_container.deploy
   values = { id = "/subscriptions/00000000-0000-0000-0000-000000000001/resourceGroups/g/providers/Microsoft.Storage/storageAccounts/a/blobServices/default/containers/deploy" }
 }
+
+override_resource {
+  target = azurerm_network_security_group.latch
+  values = { id = "/subscriptions/00000000-0000-0000-0000-000000000001/resourceGroups/g/providers/Microsoft.Network/networkSecurityGroups/latch" }
+}
