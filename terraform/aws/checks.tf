@@ -31,7 +31,15 @@ data "aws_ebs_volumes" "same_name" {
   tags = { "stratalog:cluster" = var.name }
 }
 
+module "bucket_probe" {
+  source = "../common/bucket-probe"
+  url    = "https://s3.${data.aws_region.current.region}.${data.aws_partition.current.dns_suffix}/${urlencode(local.bucket_name)}"
+}
+
 locals {
+  # S3 names the region of every existing bucket. A 403 alone could come from a proxy.
+  bucket_exists = anytrue([for response in module.bucket_probe.responses : contains(response.headers, "X-Amz-Bucket-Region")])
+
   zones_without_type = setsubtract(local.zones, data.aws_ec2_instance_type_offerings.broker.locations)
 }
 
@@ -65,6 +73,11 @@ resource "terraform_data" "checks" {
     precondition {
       condition     = can(regex("^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$", local.bucket_name))
       error_message = "Use a bucket_name of 3 to 63 lowercase letters, digits and inner hyphens."
+    }
+
+    precondition {
+      condition     = !local.bucket_exists
+      error_message = "The name ${local.bucket_name} is taken. Choose another bucket_name."
     }
 
     precondition {

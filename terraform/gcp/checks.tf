@@ -8,7 +8,15 @@ data "google_compute_machine_types" "broker" {
   filter   = "name = \"${local.machine_type}\""
 }
 
+module "bucket_probe" {
+  source = "../common/bucket-probe"
+  url    = "https://storage.googleapis.com/storage/v1/b/${urlencode(local.bucket_name)}"
+}
+
 locals {
+  # Google asks for credentials only if the bucket exists. A 403 could come from a proxy.
+  bucket_exists = anytrue([for response in module.bucket_probe.responses : contains([200, 401], response.status)])
+
   bucket_owners      = { for bucket in data.google_storage_buckets.project.buckets : bucket.name => try(bucket.labels["stratalog-cluster"], "") }
   unknown_zones      = setsubtract(local.zones, local.region_zones)
   zones_without_type = [for offer in data.google_compute_machine_types.broker : offer.zone if length(offer.machine_types) == 0]
@@ -47,7 +55,7 @@ resource "terraform_data" "checks" {
     }
 
     precondition {
-      condition     = lookup(local.bucket_owners, local.bucket_name, var.name) == var.name
+      condition     = !local.bucket_exists && lookup(local.bucket_owners, local.bucket_name, var.name) == var.name
       error_message = "The name ${local.bucket_name} is taken. Choose another bucket_name."
     }
 

@@ -9,6 +9,10 @@ terraform {
       source  = "hashicorp/google"
       version = "~> 7.33"
     }
+    http = {
+      source  = "hashicorp/http"
+      version = "~> 3.6"
+    }
   }
 }
 

@@ -4,6 +4,8 @@ mock_provider "aws" {
   source = "./tests/mocks"
 }
 
+mock_provider "http" {}
+
 variables {
   name            = "events"
   region          = "eu-west-1"

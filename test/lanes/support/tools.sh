@@ -2,12 +2,12 @@
 # lane.sh. Each function returns 1 if the installation fails, so that the lane can skip.
 #
 #   conda_tool NAME=VERSION [micromamba's flags]   adds the package's programs to PATH
-#   terraform_tools [PROVIDER...]                  installs terraform, and aws, azurerm or google
+#   terraform_tools [PROVIDER...]                  installs terraform, and aws, azurerm, google or http
 #   terraform_copy                                 copies terraform/ to $WORK/terraform
 #   terraform_inputs DIR NAME [BROKERS]            writes a secure folder and a release to DIR
 TOOLS=$(dirname "$CACHE")/tools
 TERRAFORM_VERSION=${TERRAFORM_VERSION:-1.15.5}
-declare -A provider_versions=([aws]=6.46.0 [azurerm]=4.74.0 [google]=7.33.0)
+declare -A provider_versions=([aws]=6.46.0 [azurerm]=4.74.0 [google]=7.33.0 [http]=3.6.0)
 
 # Sets TOOL_PREFIX to the package's directory.
 conda_tool() {

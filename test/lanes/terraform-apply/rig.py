@@ -53,6 +53,12 @@ def start_moto() -> None:
     )
 
 
+def probe_moto(module: Path) -> None:
+    """Sends the module's request for the bucket's name to the emulator."""
+    probe = {"url": os.environ["AWS_ENDPOINT_URL"] + "/${local.bucket_name}"}
+    (module / "probe_override.tf.json").write_text(json.dumps({"module": {"bucket_probe": probe}}))
+
+
 def client(service: str):
     return boto3.Session().client(service)
 

@@ -16,7 +16,7 @@ install_moto() {
       flask-cors==6.0.5 awscli==1.46.3 &&
     touch "$venv/installed"
 }
-if ! { terraform_tools aws && install_moto; }; then
+if ! { terraform_tools aws http && install_moto; }; then
   skip 'terraform apply' 'terraform or moto cannot be installed'
   lane_end
 fi

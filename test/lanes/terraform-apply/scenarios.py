@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from rig import REGION, Example, client, start_moto
+from rig import REGION, Example, client, probe_moto, start_moto
 
 
 def tagged(name: str) -> list[dict]:
@@ -177,9 +177,14 @@ def existing_network(folder: Path) -> Iterator[str]:
     example.refuses(sentences, "plan", disk_type="st1", machine_type="m7g.large")
     ec2.modify_vpc_attribute(VpcId=vpc, EnableDnsHostnames={"Value": True})
 
-    yield "a bucket name that is taken stops the apply, and another name finishes it"
+    yield "the plan refuses a bucket name that is taken"
+    s3.create_bucket(Bucket="other", CreateBucketConfiguration={"LocationConstraint": REGION})
+    example.refuses(["The name other is taken"], "plan", bucket_name="other")
+
+    yield "a name that is taken after the plan stops the apply, and another name finishes it"
+    example.apply("-target=module.stratalog.module.bucket_probe", bucket_name="taken")
     s3.create_bucket(Bucket="taken", CreateBucketConfiguration={"LocationConstraint": REGION})
-    example.refuses(["BucketAlready"], "apply", bucket_name="taken")
+    example.refuses(["BucketAlready"], "apply")
     assert brokers("shop") == {}
     assert "Status" not in s3.get_bucket_versioning(Bucket="taken")
     example.apply(bucket_name="shop-records")
@@ -232,5 +237,6 @@ def report(scenario: Callable[[Path], Iterator[str]], folder: Path) -> None:
 if __name__ == "__main__":
     scenarios = {"aws-minimal": minimal, "aws-existing-network": existing_network}
     start_moto()
+    probe_moto(Path(sys.argv[1], "../aws"))
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda name: report(scenarios[name], Path(sys.argv[1], name)), sys.argv[2:]))

@@ -23,13 +23,18 @@ export interface Cloud {
   readonly twoZones: Record<string, Values>
   /** Lists a bucket named "taken" with these tags. */
   readonly listing: (tags: Values) => Record<string, Values>
+  /** Answers that show a bucket of another account, if the module can ask for one. */
+  readonly foreignBucket?: Record<string, Values>
   readonly bad: Omit<Step, 'command'>
   /** A part of each error that `bad` causes. */
   readonly refusals: readonly string[]
 }
 
 /** The outcomes of the shared scenarios. The states of `life` are the new and the grown cluster. */
-export type Outcomes = Record<'life' | 'existing' | 'bad' | 'inputs' | 'zones' | 'twice', Outcome>
+export type Outcomes = Record<
+  'life' | 'existing' | 'bad' | 'inputs' | 'zones' | 'twice' | 'foreign',
+  Outcome
+>
 
 /** Runs the shared scenarios. */
 export function runCluster(cloud: Cloud): Promise<Outcomes> {
@@ -53,7 +58,7 @@ export function runCluster(cloud: Cloud): Promise<Outcomes> {
   return runScenarios(cloud.module, required, {
     life: [
       { command: 'apply' },
-      { command: 'plan', data: own },
+      { command: 'plan', data: { ...own, ...cloud.foreignBucket } },
       { command: 'apply', variables: grown },
       {
         command: 'plan',
@@ -71,6 +76,7 @@ export function runCluster(cloud: Cloud): Promise<Outcomes> {
     inputs: [{ command: 'plan', variables: { broker_count: 2, edge, network_id: 'n' } }],
     zones: [{ command: 'plan', data: cloud.twoZones }],
     twice: [{ command: 'plan', data: own }],
+    foreign: cloud.foreignBucket ? [{ command: 'plan', data: cloud.foreignBucket }] : [],
   })
 }
 

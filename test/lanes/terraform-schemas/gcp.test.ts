@@ -2,7 +2,7 @@
 // The fake follows the REST references of the metadata server, Cloud Storage and Secret Manager.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { clusterTests, runCluster, type Cloud } from './cluster.ts'
+import { clusterTests, expectErrors, runCluster, type Cloud } from './cluster.ts'
 import { CERTIFICATE, SECRET, TOKEN, functionTests, type Fake } from './functions.ts'
 import { attribute, column, instances, permissions, type State } from './terraform.ts'
 
@@ -31,6 +31,7 @@ const cloud: Cloud = {
   listing: (labels) => ({
     'data.google_storage_buckets.project': { buckets: [{ ...BUCKET, name: 'taken', labels }] },
   }),
+  foreignBucket: { 'module.bucket_probe.data.http.bucket': { status_code: 401 } },
   bad: {
     variables: {
       ...existingNetwork,
@@ -122,6 +123,10 @@ describe('gcp', () => {
       versioning: [{ enabled: true }],
       lifecycle_rule: [{ condition: [{ with_state: 'ARCHIVED', days_since_noncurrent_time: 7 }] }],
     })
+  })
+
+  test("the plan refuses the name of another project's bucket", () => {
+    expectErrors(outcomes.foreign.errors, ['is taken'])
   })
 
   test('the latch is protected until the destruction is confirmed', () => {

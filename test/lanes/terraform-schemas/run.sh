@@ -24,7 +24,7 @@ install_bindings() {
     mv "$CLOUDFLARE_BINDINGS.partial" "$CLOUDFLARE_BINDINGS"
 }
 
-if ! terraform_tools aws azurerm google || ! install_bindings; then
+if ! terraform_tools aws azurerm google http || ! install_bindings; then
   skip 'all checks' 'Terraform or a provider cannot be installed'
   lane_end
 fi

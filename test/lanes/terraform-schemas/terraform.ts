@@ -156,6 +156,11 @@ export async function runScenarios<Name extends string>(
   if (!tree.ok) throw new Error(tree.stderr)
   const providers = new Set(tree.stdout.match(/(?<=provider\[\S+\/)(?!terraform)[\w-]+(?=\])/g))
   if (providers.size === 0) throw new Error(`No provider to mock in ${tree.stdout}`)
+  // Terraform mocks only the providers that the root module names. An example omits this one.
+  if (providers.has('http')) {
+    const named = { terraform: { required_providers: { http: { source: 'hashicorp/http' } } } }
+    fs.writeFileSync(join(folderOf(module), 'http_override.tf.json'), JSON.stringify(named))
+  }
   const folder = join(folderOf(module), 'scenarios')
   fs.rmSync(folder, { recursive: true, force: true })
   fs.mkdirSync(folder)

@@ -5,7 +5,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/tools.sh"
 
-if ! terraform_tools aws; then
+if ! terraform_tools aws http; then
   skip terraform 'terraform cannot be installed'
   lane_end
 fi

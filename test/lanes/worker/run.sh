@@ -9,7 +9,7 @@ source "$root/test/lanes/support/tools.sh"
 source "$root/test/lanes/support/vitest.sh"
 source "$root/test/lanes/support/release.sh"
 
-if ! terraform_tools aws; then
+if ! terraform_tools aws http; then
   skip worker 'cannot install terraform'
   lane_end
 fi
