@@ -1,6 +1,6 @@
 # Packages a release archive. The build context is the output folder of `npm run release`.
 # See docs/deploy/docker.md.
-ARG BASE=debian:12-slim
+ARG BASE=debian:13-slim
 
 FROM ${BASE} AS unpack
 WORKDIR /release

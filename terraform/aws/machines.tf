@@ -6,10 +6,16 @@ locals {
   machine_type         = coalesce(var.machine_type, local.default_machine_type)
   disk_type            = coalesce(var.disk_type, "gp3")
   broker_tags          = { for id, broker in local.brokers : id => merge(local.tags, { Name = broker.name }) }
+
+  agent_script = !var.session_manager ? "" : templatefile("${path.module}/session-manager.sh.tftpl", {
+    agent_url = "https://s3.${var.region}.${data.aws_partition.current.dns_suffix}/amazon-ssm-${var.region}/latest"
+  })
 }
 
+# A region may lack Debian's parameter, so it is read only if needed.
 data "aws_ssm_parameter" "image" {
-  name = "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-${local.architecture}"
+  count = var.image_id == null ? 1 : 0
+  name  = "/aws/service/debian/release/13/latest/${module.common.arch == "arm64" ? "arm64" : "amd64"}"
 }
 
 resource "aws_ebs_volume" "data" {
@@ -43,10 +49,10 @@ resource "aws_network_interface" "broker" {
 
 resource "aws_instance" "broker" {
   for_each             = local.brokers
-  ami                  = coalesce(var.image_id, data.aws_ssm_parameter.image.insecure_value)
+  ami                  = coalesce(var.image_id, one(data.aws_ssm_parameter.image[*].insecure_value))
   instance_type        = local.machine_type
   iam_instance_profile = aws_iam_instance_profile.broker[each.key].name
-  user_data            = module.common.user_data[each.key]
+  user_data            = "${module.common.user_data[each.key]}${local.agent_script}"
   tags                 = local.broker_tags[each.key]
 
   primary_network_interface {

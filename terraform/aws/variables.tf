@@ -84,7 +84,7 @@ variable "edge" {
 }
 
 variable "image_id" {
-  description = "AMI of new machines. It needs cloud-init and the AWS CLI. The default is Amazon Linux 2023."
+  description = "AMI of new machines. It needs cloud-init and the AWS CLI. The default is Debian 13."
   type        = string
   default     = null
 }

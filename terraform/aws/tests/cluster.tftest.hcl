@@ -89,6 +89,16 @@ run "defaults_are_closed_and_durable" {
   }
 
   assert {
+    condition     = one(data.aws_ssm_parameter.image).name == "/aws/service/debian/release/13/latest/amd64"
+    error_message = "The image must be the system on which the scripts are tested."
+  }
+
+  assert {
+    condition     = strcontains(aws_instance.broker["1"].user_data, "https://s3.eu-west-1.amazonaws.com/amazon-ssm-eu-west-1/latest/debian_")
+    error_message = "The machines must take Session Manager's agent from their own region."
+  }
+
+  assert {
     condition     = length(aws_instance.broker["1"].user_data) < 16384 && !strcontains(aws_instance.broker["1"].user_data, trimspace(file("secure/broker-1/cluster.key")))
     error_message = "The user data must fit EC2's limit and hold no key."
   }

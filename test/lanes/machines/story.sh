@@ -92,6 +92,25 @@ units() {
   prints 'Permission denied' fails on 1 runuser -u stratalog-gateway cat /etc/stratalog/cluster.key
 }
 
+# Runs the end of the AWS start-up script twice, with a stand-in for AWS's package.
+session_manager() {
+  local script folder
+  folder=cloud/agent/debian_$(on 1 dpkg --print-architecture)
+  mkdir -p agent/DEBIAN "$folder"
+  printf '%s\n' 'Package: amazon-ssm-agent' 'Version: 1' 'Architecture: all' 'Maintainer: lane' \
+    'Description: stand-in' >agent/DEBIAN/control
+  install -D /dev/stdin agent/usr/bin/amazon-ssm-agent <<<$'#!/bin/sh\nexec sleep infinity'
+  install -D -m 644 /dev/stdin agent/usr/lib/systemd/system/amazon-ssm-agent.service \
+    <<<$'[Service]\nExecStart=/usr/bin/amazon-ssm-agent\n[Install]\nWantedBy=multi-user.target'
+  dpkg-deb --build agent "$folder/amazon-ssm-agent.deb"
+  script=$(terraform console <<<'base64encode(templatefile("../terraform/aws/session-manager.sh.tftpl", { agent_url = "file:///cloud/agent" }))' |
+    tr -d '"' | base64 -d)
+  on 1 bash -euc "$script"
+  on 1 systemctl is-active amazon-ssm-agent
+  rm -r cloud/agent
+  on 1 bash -euc "$script"
+}
+
 repetition() {
   local before
   before=$(runs 1)
@@ -273,6 +292,7 @@ verdict() {
 step 'the start-up script founds a cluster' founding
 start_load
 step 'systemd-analyze accepts the units' units
+step "AWS's start-up script installs the Session Manager agent once" session_manager
 step 'a second run restarts nothing' repetition
 step 'a new release and new settings restart one broker at a time' upgrade
 step 'replace-machines.sh gives a new machine the old disk' old_disk

@@ -11,3 +11,8 @@ resource "aws_route53_zone" "cluster" {
     ignore_changes = [vpc]
   }
 }
+
+# moto has no parameters for Debian's images.
+data "aws_ssm_parameter" "image" {
+  name = "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64"
+}
