@@ -1,15 +1,4 @@
-# The variables that only AWS has. shared-variables.tf holds the others.
-
-variable "network_id" {
-  description = "Id of an existing VPC. By default the module creates one."
-  type        = string
-  default     = null
-
-  validation {
-    condition     = (var.network_id == null) == (var.subnet_ids == null)
-    error_message = "Set both network_id and subnet_ids to use an existing VPC, or neither."
-  }
-}
+# The variables whose rules depend on AWS. shared-variables.tf holds the others.
 
 variable "subnet_ids" {
   description = "Private subnets of network_id, one for each zone. They must reach S3 and Secrets Manager."
@@ -25,37 +14,6 @@ variable "subnet_ids" {
     condition     = var.subnet_ids == null ? true : length(var.subnet_ids) >= 3
     error_message = "List at least three subnets in subnet_ids, each in a different zone."
   }
-}
-
-variable "network_cidr" {
-  description = "IPv4 range of the VPC that the module creates."
-  type        = string
-  default     = "10.42.0.0/16"
-  nullable    = false
-
-  validation {
-    condition     = can(regex("^[0-9.]+/(1[6-9]|2[0-2])$", var.network_cidr)) && try(cidrsubnet(var.network_cidr, 0, 0), "") == var.network_cidr
-    error_message = "Set network_cidr to an IPv4 range from /16 to /22, such as 10.42.0.0/16."
-  }
-}
-
-variable "nat_gateways" {
-  description = "Gives the new VPC outbound internet access, for an OAuth issuer or a mirror on another cloud."
-  type        = bool
-  default     = false
-  nullable    = false
-
-  validation {
-    condition     = !var.nat_gateways || var.subnet_ids == null
-    error_message = "The module does not change the routes of an existing VPC. Remove nat_gateways."
-  }
-}
-
-variable "dns_network_ids" {
-  description = "Other VPCs of this account and region that resolve the brokers' names."
-  type        = list(string)
-  default     = []
-  nullable    = false
 }
 
 variable "edge" {
@@ -110,18 +68,6 @@ variable "disk_throughput_mib" {
   validation {
     condition     = var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(2000, var.disk_iops / 4)
     error_message = "Set disk_throughput_mib to between 125 and 2000, and to at most a quarter of disk_iops."
-  }
-}
-
-variable "version_retention_days" {
-  description = "Days for which the bucket keeps deleted and overwritten objects."
-  type        = number
-  default     = 7
-  nullable    = false
-
-  validation {
-    condition     = var.version_retention_days >= 1 && floor(var.version_retention_days) == var.version_retention_days
-    error_message = "Set version_retention_days to a whole number of 1 or more."
   }
 }
 

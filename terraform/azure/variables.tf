@@ -1,16 +1,5 @@
 # The variables whose rules depend on Azure. shared-variables.tf holds the others.
 
-variable "network_id" {
-  description = "Id of an existing virtual network in the region. By default the module creates one."
-  type        = string
-  default     = null
-
-  validation {
-    condition     = (var.network_id == null) == (var.subnet_ids == null)
-    error_message = "Set both network_id and subnet_ids to use an existing network, or neither."
-  }
-}
-
 variable "subnet_ids" {
   description = "One subnet of network_id. It must reach Blob Storage and Key Vault."
   type        = list(string)
@@ -20,37 +9,6 @@ variable "subnet_ids" {
     condition     = var.subnet_ids == null ? true : length(var.subnet_ids) == 1
     error_message = "List one subnet in subnet_ids. An Azure subnet spans all zones."
   }
-}
-
-variable "network_cidr" {
-  description = "IPv4 range of the network that the module creates. The brokers take its first sixteenth."
-  type        = string
-  default     = "10.42.0.0/16"
-  nullable    = false
-
-  validation {
-    condition     = can(regex("^[0-9.]+/(1[6-9]|2[0-2])$", var.network_cidr)) && try(cidrsubnet(var.network_cidr, 0, 0), "") == var.network_cidr
-    error_message = "Set network_cidr to an IPv4 range from /16 to /22, such as 10.42.0.0/16."
-  }
-}
-
-variable "nat_gateways" {
-  description = "Gives the new network outbound internet access, for an OAuth issuer or a mirror on another cloud."
-  type        = bool
-  default     = false
-  nullable    = false
-
-  validation {
-    condition     = !var.nat_gateways || var.subnet_ids == null
-    error_message = "The module does not change the routes of an existing network. Remove nat_gateways."
-  }
-}
-
-variable "dns_network_ids" {
-  description = "Other networks that resolve the brokers' names."
-  type        = list(string)
-  default     = []
-  nullable    = false
 }
 
 variable "edge" {
@@ -96,17 +54,5 @@ variable "disk_throughput_mib" {
   validation {
     condition     = var.disk_throughput_mib >= 125 && var.disk_throughput_mib <= min(1200, var.disk_iops / 4)
     error_message = "Set disk_throughput_mib to between 125 and 1200, and to at most a quarter of disk_iops."
-  }
-}
-
-variable "version_retention_days" {
-  description = "Days for which the bucket keeps deleted and overwritten objects."
-  type        = number
-  default     = 7
-  nullable    = false
-
-  validation {
-    condition     = contains(range(1, 366), var.version_retention_days)
-    error_message = "Set version_retention_days to a whole number from 1 to 365."
   }
 }

@@ -1,5 +1,5 @@
-# The variables that the aws, azure and gcp modules share. Each module links to this file and passes
-# local.cluster to the common module.
+# The variables that the aws, azure and gcp modules share. Each module links to this file, declares
+# subnet_ids, and passes local.cluster to the common module.
 
 variable "name" {
   description = "Name of the cluster, and prefix of its resources."
@@ -82,6 +82,48 @@ variable "domain" {
   }
 }
 
+variable "network_id" {
+  description = "Id of an existing network for subnet_ids. By default the module creates one."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = (var.network_id == null) == (var.subnet_ids == null)
+    error_message = "Set both network_id and subnet_ids to use an existing network, or neither."
+  }
+}
+
+variable "network_cidr" {
+  description = "IPv4 range of the network that the module creates."
+  type        = string
+  default     = "10.42.0.0/16"
+  nullable    = false
+
+  validation {
+    condition     = can(regex("^[0-9.]+/(1[6-9]|2[0-2])$", var.network_cidr)) && try(cidrsubnet(var.network_cidr, 0, 0), "") == var.network_cidr
+    error_message = "Set network_cidr to an IPv4 range from /16 to /22, such as 10.42.0.0/16."
+  }
+}
+
+variable "nat_gateways" {
+  description = "Gives the new network outbound internet access, for an OAuth issuer or a mirror on another cloud."
+  type        = bool
+  default     = false
+  nullable    = false
+
+  validation {
+    condition     = !var.nat_gateways || var.subnet_ids == null
+    error_message = "The module does not change the routes of an existing network. Remove nat_gateways."
+  }
+}
+
+variable "dns_network_ids" {
+  description = "Other networks that resolve the brokers' names."
+  type        = list(string)
+  default     = []
+  nullable    = false
+}
+
 variable "machine_type" {
   description = "Type of new machines. Existing machines keep theirs until they are replaced."
   type        = string
@@ -110,6 +152,18 @@ variable "bucket_name" {
   description = "Name of the bucket to create. The default is derived from the name and the account."
   type        = string
   default     = null
+}
+
+variable "version_retention_days" {
+  description = "Days for which the bucket keeps deleted and overwritten objects."
+  type        = number
+  default     = 7
+  nullable    = false
+
+  validation {
+    condition     = contains(range(1, 366), var.version_retention_days)
+    error_message = "Set version_retention_days to a whole number from 1 to 365."
+  }
 }
 
 variable "settings" {

@@ -7,6 +7,12 @@ variable "machine_command" {
   default     = "true"
 }
 
+variable "subnet_ids" {
+  description = "The contract refers to this variable."
+  type        = list(string)
+  default     = null
+}
+
 module "common" {
   source    = "../terraform/common"
   cluster   = local.cluster
