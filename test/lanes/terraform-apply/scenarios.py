@@ -178,8 +178,8 @@ def existing_network(folder: Path) -> Iterator[str]:
     ec2.modify_vpc_attribute(VpcId=vpc, EnableDnsHostnames={"Value": True})
 
     yield "the plan refuses a bucket name that is taken"
-    s3.create_bucket(Bucket="other", CreateBucketConfiguration={"LocationConstraint": REGION})
-    example.refuses(["The name other is taken"], "plan", bucket_name="other")
+    s3.create_bucket(Bucket="used", CreateBucketConfiguration={"LocationConstraint": REGION})
+    example.refuses(["The name used is taken"], "plan", bucket_name="used")
 
     yield "a name that is taken after the plan stops the apply, and another name finishes it"
     example.apply("-target=module.stratalog.module.bucket_probe", bucket_name="taken")
