@@ -120,22 +120,27 @@ repetition() {
   [ "$(runs 1)" = "$before" ]
 }
 
-upgrade() {
-  local next=next/${ARCHIVE##*/} since=$EPOCHSECONDS
-  mkdir next
-  # An empty gzip member gives the same build another checksum.
-  gzip </dev/null | cat "$ARCHIVE" - >"$next"
-  sha256sum "$next" >next/SHA256SUMS
-  variable release "\"$next\""
-  variable settings '{ "num.partitions" = 7, "http.trusted.gateways" = "User:gateway" }'
+# Applies the archive $1. Each broker must then report its version, and have restarted alone.
+roll_to() {
+  local id version since=$EPOCHSECONDS
+  version=$(sed -E 's/stratalog-(.*)-linux.*/\1/' <<<"${1##*/}")
+  variable release "\"$1\""
   apply
   converge 1 2 3
+  echo "user = admin:$(cat secure/admin/password)" >login
   for id in 1 2 3; do
-    prints "$(cut -c1-64 next/SHA256SUMS)" on "$id" systemctl status --full --lines 0 stratalog
-    on "$id" journalctl --output short-unix --since "@$since" --unit stratalog >>restarts
+    curl -fsS --noproxy '*' --config login --cacert trusted.crt "https://broker-$id.lane.internal:9392/metrics" >metrics
+    grep -F "version=\"$version\"" metrics
+    prints "^$(sha256sum <"$1" | cut -c1-64) $" on "$id" ls /opt/stratalog/releases
   done
-  sort -n restarts -o restarts
+  for id in 1 2 3; do on "$id" journalctl --output short-unix --since "@$since" --unit stratalog; done | sort -n >restarts
   prints '^(Stopping ready kafka ){3}$' grep -oE 'Stopping|ready kafka' restarts
+  healthy
+}
+
+upgrade() {
+  variable settings '{ "num.partitions" = 7, "http.trusted.gateways" = "User:gateway" }'
+  roll_to "$ARCHIVE"
   stratalog topic create defaults
   prints 'defaults 7 3' stratalog topic list
 }
@@ -262,7 +267,6 @@ gateway() {
     '--password-file password --http 0.0.0.0:8443 --https-cert certificate' >cloud/environment
   on 3 install -D -m 640 -g stratalog-gateway -t /etc/stratalog-gateway /cloud/{environment,password,ca.crt,certificate}
   on 3 systemctl enable --now /opt/stratalog/current/infra/systemd/stratalog-gateway.service
-  echo "user = admin:$(cat secure/admin/password)" >login
   eventually prints orders curl -fsS --noproxy '*' --config login --cacert trusted.crt https://broker-3.lane.internal:8443/v1/topics
 }
 
@@ -294,7 +298,8 @@ start_load
 step 'systemd-analyze accepts the units' units
 step "AWS's start-up script installs the Session Manager agent once" session_manager
 step 'a second run restarts nothing' repetition
-step 'a new release and new settings restart one broker at a time' upgrade
+step 'an older release rolls out one broker at a time' roll_to "$OLDER_ARCHIVE"
+step 'a newer release and new settings restart one broker at a time' upgrade
 step 'replace-machines.sh gives a new machine the old disk' old_disk
 step 'a new machine with an empty disk rejoins' empty_disk
 if [ "${1:-}" = --long ]; then

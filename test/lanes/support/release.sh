@@ -20,3 +20,16 @@ lane_release() (
   fi
   ls "$out"/*.tar.gz
 )
+
+# `older_release COMMIT VERSION` prints the path of that commit's archive, built as VERSION.
+older_release() (
+  set -o pipefail
+  local out=$CACHE/release-$1-$2 tree=$WORK/older
+  if [ ! -f "$out/SHA256SUMS" ]; then
+    mkdir "$tree" && git -C "$root" archive "$1" | tar -x -C "$tree" && cd "$tree" || exit
+    ln -s "$root/node_modules" .
+    sed -i "/^export const VERSION/s/'.*'/'$2'/" src/base/version.ts
+    npm run --silent release -- --arch "$(node -p process.arch)" --out "$out" >/dev/null || exit
+  fi
+  ls "$out"/*.tar.gz
+)
