@@ -98,7 +98,7 @@ export async function deletedDespite(module: string, address: string): Promise<s
   for (const dependent of waiting) {
     for (const [, from, to = ''] of edges) if (from === dependent) waiting.add(to)
   }
-  const nodes = stdout.match(/(?<=^ *")\S+(?=" \[label)/gm) ?? []
+  const nodes: string[] = stdout.match(/(?<=^ *")\S+(?=" \[label)/gm) ?? []
   if (!nodes.includes(address)) throw new Error(`The module has no ${address}`)
   return nodes.filter((node) => !waiting.has(node) && !/(^|\.)(terraform_)?data\./.test(node))
 }
