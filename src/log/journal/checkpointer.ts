@@ -86,6 +86,12 @@ export class Checkpointer {
 function isDue(journal: Journal, oldest: JournalFile, options: JournalOptions): boolean {
   const waiting = journal.full.length
   if (journal.needsFreeFile) return true
-  if (waiting * options.fileBytes >= JOURNAL_BYTES_PER_SYNC * oldest.owners.size) return true
+  // The first file of a new journal is completed early, with too little data for a checkpoint.
+  const isFilled = journal.full.some(({ at }) => at * 2 >= options.fileBytes)
+  if (
+    (isFilled || waiting + 1 >= options.filesTarget) &&
+    waiting * options.fileBytes >= JOURNAL_BYTES_PER_SYNC * oldest.owners.size
+  )
+    return true
   return waiting * 2 >= options.filesMax || waiting + 2 >= options.filesMax
 }
