@@ -24,6 +24,7 @@ conda_tool() {
 }
 
 # Afterwards `terraform init` takes providers from the cache only and makes no network request.
+# Terraform gets a proxy that cannot exist, so a provider that lacks its mock reaches no cloud.
 terraform_tools() {
   local name mirrors=''
   for name in "$@"; do
@@ -31,6 +32,11 @@ terraform_tools() {
     mirrors+="filesystem_mirror { path = \"$TOOL_PREFIX/plugins\" }"$'\n'
   done
   conda_tool "terraform=$TERRAFORM_VERSION" || return 1
+  mkdir -p "$WORK/offline"
+  printf '#!/bin/sh\nHTTPS_PROXY=http://127.0.0.1:0 NO_PROXY=localhost exec "%s" "$@"\n' \
+    "$TOOL_PREFIX/bin/terraform" >"$WORK/offline/terraform"
+  chmod +x "$WORK/offline/terraform"
+  PATH=$WORK/offline:$PATH
   printf 'provider_installation {\n%s}\n' "$mirrors" >"$WORK/terraformrc"
   export TF_CLI_CONFIG_FILE=$WORK/terraformrc CHECKPOINT_DISABLE=1 TF_IN_AUTOMATION=1 TF_INPUT=0 \
     AWS_EC2_METADATA_DISABLED=true
