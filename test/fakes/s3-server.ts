@@ -74,6 +74,8 @@ export async function startFakeS3(keys: {
       return bucket.answer({ ...asked, key: rest.join('/') })
     })
   })
+  // Closing an idle connection could race with a request, and the contract tests do not retry.
+  server.keepAliveTimeout = 0
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const address = server.address()
   const port = typeof address === 'object' ? (address?.port ?? 0) : 0
