@@ -1,6 +1,7 @@
 // Manages topics on a cluster of any Kafka-compatible brokers. The load generators talk to one
 // broker, so the benchmark assigns each topic's leader itself.
 import { must } from '../../../src/base/assert.ts'
+import { ErrorCode } from '../../../src/base/error-codes.ts'
 import * as apis from '../../../src/cli/client/apis.ts'
 import { Client } from '../../../src/cli/client/client.ts'
 import { batchOf } from '../../broker/harness.ts'
@@ -50,7 +51,9 @@ export async function createAssigned(
   const topic = { name, numPartitions: -1, replicationFactor: -1, assignments, configs }
   const { topics } = await client.callAny(apis.createTopics, { timeoutMs: 50_000, topics: [topic] })
   const { errorCode, errorMessage } = must(topics[0], 'topic')
-  if (errorCode !== 0) throw new Error(`Cannot create ${name}: ${errorMessage ?? errorCode}`)
+  // The client repeats a request that an overloaded cluster answers too late.
+  if (errorCode !== 0 && errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS)
+    throw new Error(`Cannot create ${name}: ${errorMessage ?? errorCode}`)
   await writeToAll(client, name, layout.length)
 }
 
