@@ -153,7 +153,9 @@ export class PartitionView {
         this.#store.reportRead(this.log.identity, from)
         return this.#toReadOutcome(found, from, isolation)
       },
-      (error: unknown) => this.#readFailure(error, from),
+      // Retention may have evicted the segment during the read. The archive has it then.
+      (error: unknown) =>
+        from < this.log.localStart ? this.#readFrom(from, limits) : this.#readFailure(error, from),
     )
   }
 

@@ -2,7 +2,8 @@
 // Bytes in the write cache are pinned until they are sent, or copied if the pin limit is reached.
 // Uncached bytes come from the DiskReader. A small table of position hints lets sequential readers
 // skip the index lookup.
-import { assert, must } from '../../base/assert.ts'
+import { must } from '../../base/assert.ts'
+import { OperatingError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
 import { offset } from '../../base/units.ts'
 import type { Chunk } from '../cache/arena.ts'
@@ -42,11 +43,13 @@ export class PartitionReader {
   }
 
   /**
-   * Reads whole batches, starting with the one that contains `from`. `from` must be at or above the
+   * Reads whole batches, starting with the one that contains `from`. Throws `absent` below the
    * local start offset. Returns synchronously if the batches are cached.
    */
   read(from: Offset, limits: ReadLimits): LogRead | Promise<LogRead> {
-    assert(from >= this.#log.localStart, 'A read starts at or above the local start offset')
+    if (from < this.#log.localStart) {
+      throw new OperatingError('absent', `Cannot read offset ${from}: it is no longer on disk`)
+    }
     if (from >= limits.end || from >= this.#log.nextOffset) {
       // A tailing reader will request this offset again, so record its future position.
       const active = this.#log.active
@@ -186,7 +189,7 @@ export class PartitionReader {
     const isEnd = read.bytes === 0 && read.endPosition >= segment.dataLength
     if (!isEnd || segment === this.#log.active) return read
     // Compaction removed the segment's last batches, so continue in the next segment.
-    return this.read(offset(Math.max(segment.end, this.#log.localStart)), limits)
+    return this.read(segment.end, limits)
   }
 
   async #fromFile(segment: Segment, from: Offset, limits: ReadLimits): Promise<DiskRead> {

@@ -3,6 +3,7 @@
 // contain a match. The search scans batch by batch from there.
 import { must } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
+import { OperatingError } from '../../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { MiB, offset } from '../../base/units.ts'
 import * as header from '../../record/header.ts'
@@ -12,8 +13,6 @@ import type { RecordTools } from '../../record/section.ts'
 import type { LogRead, ReadLimits } from '../cache/log-read.ts'
 import type { PartitionLog } from './partition-log.ts'
 import type { PartitionReader } from './partition-reader.ts'
-import type { Segment } from '../segment/segment.ts'
-import type { SparseIndex } from '../segment/sparse-index.ts'
 
 /** A record found by time. */
 export interface FoundRecord {
@@ -26,7 +25,41 @@ export interface FoundRecord {
 export const DECOMPRESSED_MAX = 256 * MiB
 
 /** The first record below `end` with a timestamp at or after `timestampMs`; null if none. */
-export async function findTimestamp(
+export function findTimestamp(
+  log: PartitionLog,
+  reader: PartitionReader,
+  tools: RecordTools,
+  timestampMs: number,
+  end: Offset,
+): Promise<FoundRecord | null> {
+  return restartOnRemoval(log, () => searchTimestamp(log, reader, tools, timestampMs, end))
+}
+
+/** The first record below `end` that has the largest timestamp of all; null when there is none. */
+export function findMaxTimestamp(
+  log: PartitionLog,
+  reader: PartitionReader,
+  tools: RecordTools,
+  end: Offset,
+): Promise<FoundRecord | null> {
+  return restartOnRemoval(log, () => searchMaxTimestamp(log, reader, tools, end))
+}
+
+/** Repeats a search that fails after retention or compaction has removed records under it. */
+async function restartOnRemoval<T>(log: PartitionLog, search: () => Promise<T>): Promise<T> {
+  for (;;) {
+    const { localStart } = log
+    const segments = [...log.segments]
+    try {
+      return await search()
+    } catch (error) {
+      const hasChanged = log.localStart > localStart || segments.some(({ removed }) => removed)
+      if (!hasChanged || log.closed || !(error instanceof OperatingError)) throw error
+    }
+  }
+}
+
+async function searchTimestamp(
   log: PartitionLog,
   reader: PartitionReader,
   tools: RecordTools,
@@ -35,8 +68,7 @@ export async function findTimestamp(
 ): Promise<FoundRecord | null> {
   for (const segment of [...log.segments]) {
     if (segment.end <= log.localStart || segment.maxTimestamp < timestampMs) continue
-    const index = await indexOf(log, segment)
-    if (index === null) return findTimestamp(log, reader, tools, timestampMs, end)
+    const index = await segment.loadIndex()
     const entry = index.firstReaching(timestampMs)
     if (entry < 0) continue
     const start = offset(Math.max(index.offsetAt(entry), log.localStart))
@@ -50,8 +82,7 @@ export async function findTimestamp(
   return null
 }
 
-/** The first record below `end` that has the largest timestamp of all; null when there is none. */
-export async function findMaxTimestamp(
+async function searchMaxTimestamp(
   log: PartitionLog,
   reader: PartitionReader,
   tools: RecordTools,
@@ -65,8 +96,7 @@ export async function findMaxTimestamp(
   const source = { compression: tools.compression, decompressedMax: DECOMPRESSED_MAX }
   for (const segment of [...log.segments]) {
     if (segment.end <= log.localStart || segment.maxTimestamp < largest) continue
-    const index = await indexOf(log, segment)
-    if (index === null) return findMaxTimestamp(log, reader, tools, end)
+    const index = await segment.loadIndex()
     const entry = index.firstReaching(largest)
     if (entry < 0) continue
     const start = offset(Math.max(index.offsetAt(entry), log.localStart))
@@ -87,16 +117,6 @@ export async function findMaxTimestamp(
     return null
   })
   return best
-}
-
-/** Loads a segment's index. Returns null if the segment was removed, so the search must restart. */
-async function indexOf(log: PartitionLog, segment: Segment): Promise<SparseIndex | null> {
-  try {
-    return await segment.loadIndex()
-  } catch (error) {
-    if (segment.removed && !log.closed) return null
-    throw error
-  }
 }
 
 /** A source of whole batches, addressed by offset. */
