@@ -236,6 +236,35 @@ test(
   }),
 )
 
+test.each(['keeps running', 'restarts'])(
+  'A snapshot of a running disk does not count in a seal if the only witness %s',
+  (witness) =>
+    scenario({ configs: { 'ack.after': 'fsync' } }, async (it, cluster) => {
+      const leader = cluster.machine(1)
+      const lagging = cluster.machine(2)
+      const restored = cluster.machine(3)
+      await it.produce('a')
+      await it.caughtUp(3)
+      const snapshot = restored.disk.copy()
+      // The metadata does not change, and only brokers 1 and 3 store the record.
+      const makeRoom = lagging.disk.faults.fill('journal/')
+      await it.produce('b')
+      await cluster.sleep(5000)
+      leader.kill()
+      restored.kill()
+      if (witness === 'restarts') lagging.powerCut()
+      makeRoom()
+      restored.disk = snapshot
+      for (const machine of witness === 'restarts' ? [lagging, restored] : [restored]) {
+        machine.start().catch(() => undefined)
+      }
+      await cluster.sleep(10_000)
+      expect(cluster.logged('older copy').map(({ host }) => host)).toEqual([restored.host])
+      await leader.start()
+      expect(await it.values()).toEqual(['a', 'b'])
+    })(),
+)
+
 test(
   'A copy of a running disk is incomplete once the quorum finds its metadata outdated',
   scenario({}, async (it, cluster) => {

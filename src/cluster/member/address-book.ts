@@ -18,6 +18,8 @@ export class AddressBook {
   readonly #met = new Set<number>()
   #isDirty = false
   #saving: Promise<void> | null = null
+  /** The `run` that peers may learn. A higher one in the state is not durable yet. */
+  #run: number
   readonly incarnation: string
   /** The id of the open metadata log. */
   disk = 0
@@ -32,6 +34,7 @@ export class AddressBook {
     this.#context = context
     this.#peers = new Map(peers.map((peer) => [peer.id, peer]))
     this.#state = { ...defaults, ...stored, listen, advertised, run: run + 1 }
+    this.#run = run + 1
     this.incarnation = context.crypto.uuid()
   }
 
@@ -42,8 +45,8 @@ export class AddressBook {
   /** This process. */
   get self(): BrokerProcess {
     const { incarnation, disk } = this
-    const { advertised, run } = this.#state
-    return { id: this.#context.options.nodeId, ...advertised, incarnation, disk, run }
+    const { advertised } = this.#state
+    return { id: this.#context.options.nodeId, ...advertised, incarnation, disk, run: this.#run }
   }
 
   /** Whether the broker belongs to a cluster, which may be a cluster of one. */
@@ -86,8 +89,24 @@ export class AddressBook {
     const after = { ...UNKNOWN_PROCESS, ...before, ...peer }
     if (peer.id === this.#context.options.nodeId || deepEqual(before, after)) return
     this.#peers.set(peer.id, after)
+    // The next `advanceRun` saves a change of the counter alone.
+    if (deepEqual({ ...before, run: after.run }, after)) return
     this.#context.background(this.update({}))
     this.onMoved(peer.id)
+  }
+
+  /** Records the process and the counter of a known peer. Leaves its address as it is. */
+  witness({ id, incarnation, disk, run }: BrokerProcess): void {
+    const before = this.#peers.get(id)
+    if (before !== undefined) this.#peers.set(id, { ...before, incarnation, disk, run })
+  }
+
+  /** Raises the counter on this broker's disk, and saves those of its peers with it. */
+  async advanceRun(): Promise<void> {
+    const run = this.#state.run + 1
+    this.#state = { ...this.#state, run }
+    await this.update({})
+    this.#run = run
   }
 
   /** Records an address that may be out of date, unless one is known. */

@@ -7,7 +7,7 @@ import type { Address } from '../../ports/network.ts'
 import type { AddressBook } from './address-book.ts'
 import type { MemberContext } from './context.ts'
 import type { BrokerProcess } from './member-state.ts'
-import { addressText } from './member-state.ts'
+import { addressText, isOlder } from './member-state.ts'
 import type { Hello, Welcome } from './methods.ts'
 import { HELLO, IDENTIFY } from './methods.ts'
 
@@ -20,12 +20,6 @@ export interface Admitter {
   /** Starts replicating to the sender, if this broker is the controller. */
   admit(hello: Hello): void
 }
-
-/** Whether `process` runs on a copy of its disk from before the process `known`. */
-const isOlder = (process: BrokerProcess, known: BrokerProcess | undefined): boolean =>
-  known?.disk === process.disk &&
-  known.incarnation !== process.incarnation &&
-  known.run >= Math.max(1, process.run)
 
 /** The ids of the founders that this broker was given, itself included, ascending. */
 export const listedIds = ({ options }: MemberContext): number[] =>

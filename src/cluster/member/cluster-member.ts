@@ -30,6 +30,7 @@ import { Conditions } from './conditions.ts'
 import type { MemberContext, MemberOptions, MemberPorts } from './context.ts'
 import { ControllerSearch } from './controller-search.ts'
 import { Discovery } from './discovery.ts'
+import { DiskWitness } from './disk-witness.ts'
 import { ControllerService } from './forward/controller-service.ts'
 import { Forwarder, isTransient } from './forward/forwarder.ts'
 import type { QuorumStatus } from './methods.ts'
@@ -349,6 +350,7 @@ export class ClusterMember {
         steward.tick()
         registration.review()
         search.tick(this.#isCaughtUp)
+        witness.tick()
         conditions.check()
       },
     })
@@ -363,10 +365,12 @@ export class ClusterMember {
       quorum,
       this.#discovery,
     )
+    const witness: DiskWitness = new DiskWitness(context, this.#book, quorum)
     this.#parts = { quorum, steward, forwarder, registration }
     this.#log = null
     await quorum.start()
     service.start()
+    witness.start()
     this.peers.handle(QUORUM_STATUS, () => steward.status())
     telemetry.gauge(
       'stratalog_controller_id',

@@ -15,7 +15,7 @@ export interface BrokerProcess extends PeerAddress {
   readonly incarnation: string
   /** The id of its metadata log. */
   readonly disk: number
-  /** The number of its restarts since it stored a member state. */
+  /** A counter on its disk. It rises at every start, and regularly while the broker runs. */
   readonly run: number
 }
 
@@ -75,6 +75,12 @@ export function parseMemberState(value: unknown, file: string): MemberState {
   if (hasShape(value, SAMPLE)) return value as MemberState
   throw new OperatingError('corrupt', `Cannot read ${file}: a field of "member" is missing`)
 }
+
+/** Whether `process` runs on a copy of its disk from before the state `known`. */
+export const isOlder = (process: BrokerProcess, known: BrokerProcess | undefined): boolean =>
+  known?.disk === process.disk &&
+  known.incarnation !== process.incarnation &&
+  known.run >= Math.max(1, process.run)
 
 /** Formats an address as HOST:PORT. */
 export const addressText = ({ host, port }: Address): string =>

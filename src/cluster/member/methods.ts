@@ -82,6 +82,9 @@ export const HELLO: PeerMethod<Hello, Welcome> = method(
 /** Asks which process listens at an address. */
 export const IDENTIFY: PeerMethod<object, BrokerProcess> = method(2, 'Identify', [], PROCESS)
 
+/** Tells a voter the durable `run` of a registered process. */
+export const REPORT_RUN: PeerMethod<BrokerProcess, object> = method(6, 'ReportRun', PROCESS, [])
+
 /** A call of a controller method. Its retries have the same `id`. */
 export interface ForwardRequest {
   readonly id: string
