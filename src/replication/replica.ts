@@ -62,7 +62,7 @@ export class Replica implements LinkedEndpoint, LogListener {
   #archiveWaits = 0
   /** The newest epoch of a message that came before its metadata. */
   #heardEpoch = -1
-  /** The log end at the last two calls of `publishOffsets`. */
+  /** The log end at the last two calls of `sampleUse`. */
   #olderEnd: number
   #newerEnd: number
   #cancelRetry: Cancel | null = null
@@ -291,10 +291,14 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.host.ticking.delete(this)
   }
 
-  /** Tells followers of rolls and local deletions, which the log does not announce. */
-  publishOffsets(): void {
+  /** Starts the next period of `isInUse`. */
+  sampleUse(): void {
     this.#olderEnd = this.#newerEnd
     this.#newerEnd = this.log.nextOffset
+  }
+
+  /** Tells followers of rolls and local deletions, which the log does not announce. */
+  publishOffsets(): void {
     for (const feed of this.#feeds) feed.wake()
   }
 

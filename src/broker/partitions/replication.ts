@@ -140,7 +140,8 @@ export class Replication implements ReplicaHost {
     for (let count = 0; this.#unpublished !== null && count < PUBLISHED_MAX; count++) {
       const replica = this.#unpublished.next().value
       if (replica === undefined) this.#unpublished = null
-      else replica.publishOffsets()
+      replica?.sampleUse()
+      replica?.publishOffsets()
     }
   }
 
