@@ -1,4 +1,5 @@
 // Compares, formats and concatenates byte arrays without depending on Node's Buffer.
+import { assert } from './assert.ts'
 
 /** Whether `a` and `b` have equal content. The comparison is not constant-time. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
@@ -8,8 +9,11 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 /** Formats bytes as lowercase hexadecimal. */
-export const hex = (bytes: Uint8Array): string =>
-  Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
+export function hex(bytes: Uint8Array): string {
+  let text = ''
+  for (const byte of bytes) text += byte.toString(16).padStart(2, '0')
+  return text
+}
 
 /** Copies the parts, in order, into one new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
@@ -22,4 +26,33 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffe
     at += part.length
   }
   return bytes
+}
+
+const ZERO_UUID = { text: '00000000-0000-0000-0000-000000000000', bytes: new Uint8Array(16) }
+const GROUPS = [[0, 8], [8, 12], [12, 16], [16, 20], [20]] as const
+// Consecutive calls usually name the same topic, so each direction remembers its last result.
+let lastParsed = ZERO_UUID
+let lastFormatted = ZERO_UUID
+
+/** Returns the 16 bytes of a UUID. Calls may share the array, so callers must not modify it. */
+export function uuidBytes(text: string): Uint8Array {
+  if (text === lastParsed.text) return lastParsed.bytes
+  const digits = text.replaceAll('-', '')
+  assert(digits.length === 32, 'A UUID has 32 hex digits')
+  const bytes = new Uint8Array(16)
+  for (let i = 0; i < 16; i++) bytes[i] = Number.parseInt(digits.slice(i * 2, i * 2 + 2), 16)
+  lastParsed = { text, bytes }
+  return bytes
+}
+
+/** Returns the canonical text, `8-4-4-4-12`, of the UUID at `bytes[at]`. */
+export function uuidText(bytes: Uint8Array, at: number): string {
+  let same = 0
+  while (same < 16 && bytes[at + same] === lastFormatted.bytes[same]) same++
+  if (same === 16) return lastFormatted.text
+  const own = new Uint8Array(bytes.subarray(at, at + 16))
+  const digits = hex(own)
+  const text = GROUPS.map(([from, to]) => digits.slice(from, to)).join('-')
+  lastFormatted = { text, bytes: own }
+  return text
 }

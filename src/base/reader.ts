@@ -2,6 +2,7 @@
 // before use, so a bogus length causes a FormatError instead of an allocation. Integers are
 // big-endian and strings are UTF-8, as in the Kafka protocol.
 import { FormatError } from './errors.ts'
+import { uuidText } from './bytes.ts'
 
 // Preserve a leading U+FEFF so that strings round-trip unchanged.
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true })
@@ -163,17 +164,6 @@ export class Reader {
 
   /** 16 raw bytes as the canonical UUID text `8-4-4-4-12`. */
   uuid(): string {
-    const at = this.take(16)
-    let hex = ''
-    for (let i = at; i < at + 16; i++)
-      hex += (this.bytes[i] as number).toString(16).padStart(2, '0')
-    const groups = [
-      hex.slice(0, 8),
-      hex.slice(8, 12),
-      hex.slice(12, 16),
-      hex.slice(16, 20),
-      hex.slice(20),
-    ]
-    return groups.join('-')
+    return uuidText(this.bytes, this.take(16))
   }
 }

@@ -1,6 +1,7 @@
 // Encodes big-endian primitives into a growable buffer. It is the counterpart of Reader. Callers
 // that know the final size can pass it as the capacity to avoid reallocation.
 import { assert } from './assert.ts'
+import { uuidBytes } from './bytes.ts'
 
 const utf8 = new TextEncoder()
 
@@ -173,10 +174,6 @@ export class Writer {
 
   /** The canonical UUID text as 16 raw bytes. */
   uuid(text: string): void {
-    const at = this.reserve(16)
-    const hex = text.replaceAll('-', '')
-    assert(hex.length === 32, 'Writer takes a UUID of 32 hex digits')
-    for (let i = 0; i < 16; i++)
-      this.#bytes[at + i] = Number.parseInt(hex.slice(i * 2, i * 2 + 2), 16)
+    this.raw(uuidBytes(text))
   }
 }

@@ -22,29 +22,6 @@ export type Codecs<R extends { readonly kind: string }> = {
 
 const utf8 = new TextEncoder()
 
-/** Consecutive records usually name the same topic, and converting its id is slow. */
-const lastTopic = { id: '00000000-0000-0000-0000-000000000000', bytes: new Uint8Array(16) }
-
-/** Writes a topic id as 16 bytes. */
-export const writeTopicId = (writer: Writer, id: string): void => {
-  if (id === lastTopic.id) return writer.raw(lastTopic.bytes)
-  writer.uuid(id)
-  lastTopic.bytes.set(writer.bytes().subarray(-16))
-  lastTopic.id = id.toLowerCase()
-}
-
-/** Reads an id written by `writeTopicId`. */
-export const readTopicId = (reader: Reader): string => {
-  const at = reader.take(16)
-  let same = 0
-  while (same < 16 && reader.bytes[at + same] === lastTopic.bytes[same]) same++
-  if (same === 16) return lastTopic.id
-  reader.at = at
-  lastTopic.id = reader.uuid()
-  lastTopic.bytes.set(reader.bytes.subarray(at, at + 16))
-  return lastTopic.id
-}
-
 /** Writes a string as a uvarint byte length followed by UTF-8. */
 export const writeText = (writer: Writer, text: string): void => {
   const bytes = utf8.encode(text)

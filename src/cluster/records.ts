@@ -16,13 +16,11 @@ import {
   readNullableText,
   readOptional,
   readText,
-  readTopicId,
   writeIds,
   writeList,
   writeNullableText,
   writeOptional,
   writeText,
-  writeTopicId,
 } from './record-fields.ts'
 import type { SecurityRecord } from './security/security-records.ts'
 import { SECURITY_CODECS } from './security/security-records.ts'
@@ -292,7 +290,7 @@ const partitionCodec: Codec<RecordOf<'partition'>> = {
     return isSettled && !isMoving && !record.acceptsLoss ? 0 : 1
   },
   write: (writer, record, version) => {
-    writeTopicId(writer, record.topicId)
+    writer.uuid(record.topicId)
     writer.uvarint(record.index)
     writer.varint(record.leader)
     writer.uvarint(record.leaderEpoch)
@@ -306,7 +304,7 @@ const partitionCodec: Codec<RecordOf<'partition'>> = {
   read: (reader, version) => {
     const record: RecordOf<'partition'> = {
       kind: 'partition',
-      topicId: readTopicId(reader),
+      topicId: reader.uuid(),
       index: reader.uvarint(),
       leader: reader.varint(),
       leaderEpoch: reader.uvarint(),
@@ -331,7 +329,7 @@ const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
   version: 1,
   versionOf: (record) => (record.copyset === null && !record.acceptsLoss ? 0 : 1),
   write: (writer, record, version) => {
-    writeTopicId(writer, record.topicId)
+    writer.uuid(record.topicId)
     writer.uvarint(record.index)
     writer.varint(record.leader)
     writer.uvarint(record.leaderEpoch)
@@ -342,7 +340,7 @@ const openEpochCodec: Codec<RecordOf<'openEpoch'>> = {
   },
   read: (reader, version) => ({
     kind: 'openEpoch',
-    topicId: readTopicId(reader),
+    topicId: reader.uuid(),
     index: reader.uvarint(),
     leader: reader.varint(),
     leaderEpoch: reader.uvarint(),
@@ -414,16 +412,16 @@ const codecs: Codecs<MetadataRecord> = {
     tag: 5,
     version: 0,
     write: (writer, record) => {
-      writeTopicId(writer, record.topicId)
+      writer.uuid(record.topicId)
       writeText(writer, record.name)
     },
-    read: (reader) => ({ kind: 'topic', topicId: readTopicId(reader), name: readText(reader) }),
+    read: (reader) => ({ kind: 'topic', topicId: reader.uuid(), name: readText(reader) }),
   },
   removeTopic: {
     tag: 6,
     version: 0,
-    write: (writer, record) => writeTopicId(writer, record.topicId),
-    read: (reader) => ({ kind: 'removeTopic', topicId: readTopicId(reader) }),
+    write: (writer, record) => writer.uuid(record.topicId),
+    read: (reader) => ({ kind: 'removeTopic', topicId: reader.uuid() }),
   },
   partition: partitionCodec,
   openEpoch: openEpochCodec,
@@ -441,13 +439,13 @@ const codecs: Codecs<MetadataRecord> = {
     tag: 15,
     version: 0,
     write: (writer, record) => {
-      writeTopicId(writer, record.topicId)
+      writer.uuid(record.topicId)
       writer.uvarint(record.index)
       writeAssignment(writer, record)
     },
     read: (reader) => ({
       kind: 'assign',
-      topicId: readTopicId(reader),
+      topicId: reader.uuid(),
       index: reader.uvarint(),
       ...readAssignment(reader),
     }),
@@ -457,13 +455,13 @@ const codecs: Codecs<MetadataRecord> = {
     tag: 16,
     version: 0,
     write: (writer, record) => {
-      writeTopicId(writer, record.topicId)
+      writer.uuid(record.topicId)
       writer.uvarint(record.index)
       writer.uvarint(record.epoch)
     },
     read: (reader) => ({
       kind: 'settle',
-      topicId: readTopicId(reader),
+      topicId: reader.uuid(),
       index: reader.uvarint(),
       epoch: reader.uvarint(),
     }),

@@ -7,6 +7,7 @@
 // and before it accepts appends. While the file exists, the journal has no frames that it lacks.
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import { uuidBytes } from '../../base/bytes.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import type { Directories } from '../store/directories.ts'
@@ -17,7 +18,6 @@ import {
   decodeFileHeader,
   encodeFileHeader,
   readFrameHeader,
-  uuidBytes,
   writeFrameHeader,
 } from './journal-format.ts'
 import { payloadIsValid, randomSalt } from './journal-recovery.ts'

@@ -10,6 +10,7 @@
 import { assert } from '../../base/assert.ts'
 import { crc32cRange } from '../../base/crc32c.ts'
 import { FormatError } from '../../base/errors.ts'
+import { uuidText } from '../../base/bytes.ts'
 
 /** Size of a frame's header in bytes; the payload follows. */
 export const FRAME_HEADER_BYTES = 80
@@ -63,43 +64,6 @@ function getInt64(view: DataView, at: number): number {
   if (!Number.isSafeInteger(value))
     throw new FormatError('A journal header holds an int64 outside ±2^53')
   return value
-}
-
-let lastUuid = { text: '', bytes: new Uint8Array(0) }
-let lastText = lastUuid
-
-/**
- * Returns the 16 bytes of a UUID. Consecutive calls for the same UUID return the same array, so
- * callers must not modify it.
- */
-export function uuidBytes(text: string): Uint8Array {
-  if (text !== lastUuid.text) lastUuid = { text, bytes: parseUuid(text) }
-  return lastUuid.bytes
-}
-
-function parseUuid(text: string): Uint8Array<ArrayBuffer> {
-  const hex = text.replaceAll('-', '')
-  assert(hex.length === 32, 'A topic id has 32 hex digits')
-  return Uint8Array.from({ length: 16 }, (_, i) => Number.parseInt(hex.slice(i * 2, i * 2 + 2), 16))
-}
-
-/** Returns the text of the UUID at `bytes[at]`. Consecutive calls for one UUID share the string. */
-export function uuidText(bytes: Uint8Array, at: number): string {
-  let same = 0
-  while (same < 16 && bytes[at + same] === lastText.bytes[same]) same++
-  if (same < 16) {
-    lastText = { text: formatUuid(bytes, at), bytes: new Uint8Array(bytes.subarray(at, at + 16)) }
-  }
-  return lastText.text
-}
-
-function formatUuid(bytes: Uint8Array, at: number): string {
-  let hex = ''
-  for (let i = at; i < at + 16; i++) hex += (bytes[i] as number).toString(16).padStart(2, '0')
-  const dashes = [8, 12, 16, 20]
-  let text = ''
-  for (let i = 0; i < 32; i++) text += (dashes.includes(i) ? '-' : '') + (hex[i] as string)
-  return text
 }
 
 /** The location of a frame, which seeds its checksum. */

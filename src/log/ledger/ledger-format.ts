@@ -10,7 +10,6 @@ import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import { uuidBytes, uuidText } from '../journal/journal-format.ts'
 import { Lineage } from '../state/lineage.ts'
 
 /** The first four bytes of every block: "SLG1". */
@@ -61,7 +60,7 @@ export function encodeLedgerBlock(crypto: Crypto, entries: Iterable<LedgerEntry>
 
 function encodeEntry(entry: LedgerEntry, to: Writer): void {
   const { seed, change } = entry
-  to.raw(uuidBytes(entry.topicId))
+  to.uuid(entry.topicId)
   to.int32(entry.index)
   to.uint32(entry.generation)
   to.uint8(FILES.indexOf(entry.files))
@@ -116,7 +115,7 @@ function bodyAt(crypto: Crypto, bytes: Uint8Array, at: number): Uint8Array | nul
 }
 
 function decodeEntry(from: Reader): LedgerEntry {
-  const topicId = uuidText(from.raw(16), 0)
+  const topicId = from.uuid()
   const index = from.int32()
   const generation = from.uint32()
   const files = FILES[from.uint8()]

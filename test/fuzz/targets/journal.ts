@@ -3,12 +3,12 @@
 // journal.
 import { crc32cRange } from '../../../src/base/crc32c.ts'
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
+import { uuidBytes } from '../../../src/base/bytes.ts'
 import {
   FILE_HEADER_BYTES,
   FRAME_HEADER_BYTES,
   FrameKind,
   encodeFileHeader,
-  uuidBytes,
   writeFrameHeader,
 } from '../../../src/log/journal/journal-format.ts'
 import { replayJournal } from '../../../src/log/journal/journal-recovery.ts'
