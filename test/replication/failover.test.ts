@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
+import type { SimDisk } from '../sim/disk.ts'
+import type { Machine } from '../simulator/machine.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { Api } from '../broker/requests.ts'
 import { scenario } from './scenario.ts'
@@ -263,6 +265,38 @@ test.each(['keeps running', 'restarts'])(
       await leader.start()
       expect(await it.values()).toEqual(['a', 'b'])
     })(),
+)
+
+test(
+  'A cluster on snapshots of different ages continues from the newest, if an operator agrees',
+  scenario({}, async (it, cluster) => {
+    const snapshots = new Map<Machine, SimDisk>()
+    for (const machine of cluster.machines) {
+      await it.produce(`before ${machine.id}`)
+      await cluster.sleep(5000)
+      snapshots.set(machine, machine.disk.copy())
+    }
+    await it.produce('after')
+    for (const machine of cluster.machines) machine.powerCut()
+    for (const [machine, snapshot] of snapshots) machine.disk = snapshot
+    // A broker exits if it learns too late that its disk is outdated. Its supervisor restarts it.
+    const started = Promise.all(
+      cluster.machines.map((machine) => machine.start().catch(() => machine.start())),
+    )
+    await cluster.sleep(10_000)
+    expect(cluster.running).toEqual([])
+    const newest = cluster.machine(3)
+    const line = cluster.logged('no controller').find(({ host }) => host === newest.host)
+    newest.settings['cluster.force.quorum.term'] =
+      String(line?.fields['advice']).split('=')[1] ?? ''
+    await newest.stop()
+    await Promise.all([newest.start(), started])
+    await cluster.until(() => cluster.logged('--accept-loss').length > 0)
+    const stuck = { topic: 'orders', index: 0, epoch: it.metadata.leaderEpoch }
+    await newest.broker.member.controller.acceptLoss([stuck])
+    expect(await it.produce('new')).toBeGreaterThan(3)
+    expect(await it.values()).toEqual(['before 1', 'before 2', 'before 3', 'new'])
+  }),
 )
 
 test(
