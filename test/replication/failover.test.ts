@@ -358,6 +358,19 @@ test(
 )
 
 test(
+  'Metadata lists the fenced brokers if all are fenced',
+  scenario({}, async (_, cluster) => {
+    const { member } = cluster.machine(1).broker
+    const isAnyLive = (): boolean => member.image().liveBrokers().length > 0
+    // Fencing is the first step of a shutdown. The brokers still serve their connections.
+    await Promise.all(cluster.machines.map(({ broker }) => broker.member.leave()))
+    await cluster.until(() => !isAnyLive())
+    const { brokers } = await cluster.client.call(1, Api.metadata, 12, { topics: [] })
+    expect(brokers.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3])
+  }),
+)
+
+test(
   'DescribeConfigs reports the replication factor that new topics get',
   scenario({}, async (_, cluster) => {
     const configurationKeys = ['default.replication.factor']

@@ -153,7 +153,9 @@ export const metadata =
       : distinct(request.topics ?? []).map(lookUp)
     if (toCreate.length > 0) deps.creator.create(toCreate)
     const asksCluster = request.includeClusterAuthorizedOperations
-    const listed = view.all().filter(({ id, fenced }) => !fenced || deps.failovers?.isListed(id))
+    const usable = view.all().filter(({ id, fenced }) => !fenced || deps.failovers?.isListed(id))
+    // All brokers are fenced while a cluster stops. An empty list makes librdkafka forget them all.
+    const listed = usable.length > 0 ? usable : view.all()
     return {
       brokers: listed.map(({ id, host, port, rack }) => ({ nodeId: id, host, port, rack })),
       clusterId: image.clusterId,
