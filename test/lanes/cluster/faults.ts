@@ -94,7 +94,7 @@ await brokers.run(async () => {
   for (const [round, [name, fault]] of plan.slice(0, rounds).entries()) {
     if (process.uptime() > Number(values.seconds)) break
     const recovers = prng.chance(0.6)
-    if (recovers) await Promise.all([brokers.healthy(), load.progress()])
+    if (recovers) await Promise.all([brokers.healthy(), load.progress(), load.delivery()])
     else await pause(prng.below(800))
     const others = shuffled(brokers.ids)
     const victimsMax = TOTAL.includes(name) ? others.length : others.length - 1
@@ -109,7 +109,7 @@ await brokers.run(async () => {
     brokers.note('repaired')
     faults[name] = (faults[name] ?? 0) + 1
   }
-  await Promise.all([brokers.healthy(), load.progress()])
+  await Promise.all([brokers.healthy(), load.progress(), load.delivery()])
   let epochs = 0
   const { image } = await brokers.survey()
   image.forEachPartition(({ leaderEpoch }) => (epochs += leaderEpoch))

@@ -32,6 +32,8 @@ export const QUICK_TIMEOUTS: Settings = {
   'metadata.max.age.ms': 900_000,
   // With sparse connections, a producer whose connections all timed out has stayed disconnected.
   'enable.sparse.connections': 'false',
+  // The main thread of librdkafka 2.16 can hang for good if it bootstraps again during a failover.
+  'metadata.recovery.strategy': 'none',
 }
 
 /** The workload of the clients. */
@@ -54,6 +56,10 @@ type Line = Operation | { kind: 'error'; text: string } | { kind: 'bulk'; checks
 /** Milliseconds on the clock of the history. */
 export const now = (): number => Number(process.hrtime.bigint()) / 1e6
 
+function raise(offsets: Map<string, number>, partition: string, offset = -1): void {
+  offsets.set(partition, Math.max(offsets.get(partition) ?? -1, offset))
+}
+
 /** The clients of one lane. */
 export class Load {
   readonly operations: Operation[] = []
@@ -63,6 +69,9 @@ export class Load {
   readonly #options: LoadOptions
   /** For each partition, when the latest acknowledged record was sent. */
   readonly #sentAt = new Map<string, number>()
+  /** For each partition, the highest offsets that were acknowledged and consumed. */
+  readonly #acknowledged = new Map<string, number>()
+  readonly #consumed = new Map<string, number>()
   readonly #errors: string[] = []
   readonly #active = new Set<string>()
   #python: ChildProcess | null = null
@@ -101,6 +110,14 @@ export class Load {
     await until('an acknowledgement', () => [...partitions, ...lossy].filter(isStuck))
   }
 
+  /** Waits until the consumer has received every record that was acknowledged before this call. */
+  async delivery(): Promise<void> {
+    const targets = new Map(this.#acknowledged)
+    const isBehind = (name: string): boolean =>
+      (this.#consumed.get(name) ?? -1) < (targets.get(name) ?? -1)
+    await until('the consumer', () => this.#options.partitions.filter(isBehind))
+  }
+
   /** Excuses the loss of the records that were sent to lossy partitions so far. */
   declareLoss(): void {
     const times = { invokedAt: now(), completedAt: now() }
@@ -137,8 +154,12 @@ export class Load {
       this.#brokers.note(line.text)
     } else {
       this.operations.push(line)
-      if (line.kind === 'send' && line.outcome === 'ok')
+      if (line.kind === 'send' && line.outcome === 'ok') {
         this.#sentAt.set(line.partition, line.invokedAt)
+        raise(this.#acknowledged, line.partition, line.offset)
+      }
+      if (line.kind === 'poll' && line.outcome === 'ok')
+        raise(this.#consumed, line.partition, line.records?.at(-1)?.offset)
     }
   }
 
