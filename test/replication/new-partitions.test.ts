@@ -60,6 +60,10 @@ test.each([false, true])(
         member.pause()
         await fenced(cluster, 5)
         const snapshot = member.disk.copy()
+        // The counter on the disk stands still, so the voters cannot recognize the snapshot by it.
+        member.disk.faults.plan(({ kind, path }) =>
+          kind === 'write' && path.startsWith('meta.json') ? 'ENOSPC' : null,
+        )
         cluster.network.cut('b4', 'b2')
         const creating = create(cluster)
         await cluster.sleep(500)
