@@ -4,8 +4,12 @@ import type { Context } from 'hono'
 import { concatBytes } from '../src/base/bytes.ts'
 import { FormatError, OperatingError } from '../src/base/errors.ts'
 import type { Compression } from '../src/ports/compression.ts'
+import type { ServerHooks } from '../src/ports/web-socket.ts'
 import { callerOf, countBody, received } from './auth/guard.ts'
 import { ProblemError, badRequest } from './problems.ts'
+
+/** Smaller bodies arrive in a few socket chunks. */
+const LARGE_BYTES_MIN = 256 * 1024
 
 /** The size limit and the codecs for `readBody`. */
 export interface BodyOptions {
@@ -23,7 +27,7 @@ export async function readBody(context: Context, options: BodyOptions): Promise<
   if (length === undefined) body = await readChunks(context, options.bodyBytesMax)
   else {
     if (Number(length) > options.bodyBytesMax) throw tooLarge(options)
-    body = new Uint8Array(await context.req.arrayBuffer().catch(throwInterrupted))
+    body = await readDeclared(context, Number(length))
   }
   if (body.length > options.bodyBytesMax) throw tooLarge(options)
   const encoding = context.req.header('content-encoding')
@@ -50,6 +54,13 @@ function decompress(body: Uint8Array, encoding: string, options: BodyOptions): U
     const limit = `${options.bodyBytesMax} bytes`
     throw badRequest(`The body is not valid ${encoding}, or exceeds ${limit} when decompressed.`)
   }
+}
+
+async function readDeclared(context: Context, length: number): Promise<Uint8Array> {
+  const { readLargeBody } = (context.env ?? {}) as ServerHooks
+  if (length >= LARGE_BYTES_MIN && readLargeBody !== undefined)
+    return readLargeBody(length).catch(throwInterrupted)
+  return new Uint8Array(await context.req.arrayBuffer().catch(throwInterrupted))
 }
 
 async function readChunks(context: Context, bytesMax: number): Promise<Uint8Array> {

@@ -1,7 +1,9 @@
 // Implements the Cipher port with node:crypto. It is deterministic, so the simulator uses it too.
+// Outputs are freed at once, because collecting them costs as much as encrypting them.
 import { createCipheriv, createDecipheriv, createHmac, createSecretKey } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { TAG_BYTES, type Cipher, type SyncCipher } from '../ports/cipher.ts'
+import { free } from './process/free.ts'
 
 const ALGORITHM = 'aes-256-gcm'
 const OPTIONS = { authTagLength: TAG_BYTES }
@@ -13,14 +15,6 @@ function keyObjectOf(key: Uint8Array): KeyObject {
   let object = keyObjects.get(key)
   if (object === undefined) keyObjects.set(key, (object = createSecretKey(key)))
   return object
-}
-
-/** Smaller outputs may be part of the runtime's buffer pool. */
-const FREE_BYTES_MIN = 12 * 1024
-
-/** Frees an output at once. Leaving it to the garbage collector costs as much as encrypting it. */
-function free({ buffer, length }: Uint8Array<ArrayBuffer>): void {
-  if (length >= FREE_BYTES_MIN && length === buffer.byteLength) buffer.transfer(0)
 }
 
 /** Creates the Cipher of Node, Deno and Bun. */

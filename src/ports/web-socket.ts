@@ -46,6 +46,11 @@ export interface ServerHooks {
    * Omitted if the runtime does not report this.
    */
   readonly whenSent?: (done: () => void) => void
+  /**
+   * Reads a body whose Content-Length is `length`, with less memory than `arrayBuffer` needs.
+   * Rejects if the upload is interrupted. Omitted on runtimes that read bodies natively.
+   */
+  readonly readLargeBody?: ((length: number) => Promise<Uint8Array>) | undefined
 }
 
 /** The maximum size of a client message. The runtime closes a connection that exceeds it. */

@@ -38,7 +38,7 @@ test.runIf(process.platform === 'linux')(
       }
       await expect
         .poll(resident, { timeout: 20_000, interval: 200 })
-        .toBeLessThan(before + CACHE_MIB + 64)
+        .toBeLessThan(before + CACHE_MIB + 32)
     } finally {
       await broker.end('SIGKILL')
       await rm(folder, { recursive: true, force: true })

@@ -8,6 +8,7 @@ import type { Address } from '../../ports/network.ts'
 import type { SocketHandler, ServerHooks } from '../../ports/web-socket.ts'
 import { listenError } from '../network-error.ts'
 import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
+import { readNodeBody } from './node-body.ts'
 import { NodeSockets, isWebSocketUpgrade } from './node-sockets.ts'
 import { startStreaming } from './node-streaming.ts'
 
@@ -15,6 +16,8 @@ import { startStreaming } from './node-streaming.ts'
 const CHECK_MS = 1_000
 /** How often a closing server checks for idle connections. */
 const IDLE_CHECK_MS = 20
+/** Deno and Bun use this server for HTTPS. There the guard reads every body, to time it. */
+const IS_NODE = !('Deno' in globalThis || 'Bun' in globalThis)
 
 /** Serves `fetch` until `close`. */
 export async function serveOnNode(
@@ -50,9 +53,15 @@ export function createNodeServer(
         const stream = (headers: Headers, handler: SocketHandler): Response =>
           startStreaming(outgoing, headers, handler)
         const whenSent = (done: () => void): void => void outgoing.once('close', done)
-        const peerCertificate = certificateOf?.(incoming.socket)
-        const peer = { ...hooks, startStream: stream, whenSent, remoteAddress, peerCertificate }
-        return fetch(request, peer)
+        const readBody = (length: number): Promise<Uint8Array> => readNodeBody(incoming, length)
+        return fetch(request, {
+          ...hooks,
+          startStream: stream,
+          whenSent,
+          readLargeBody: IS_NODE ? readBody : undefined,
+          remoteAddress,
+          peerCertificate: certificateOf?.(incoming.socket),
+        })
       },
       { overrideGlobalObjects: false, errorHandler: () => new Response(null, { status: 500 }) },
     )

@@ -7,8 +7,8 @@ import { runInNewContext } from 'node:vm'
 import { MiB } from '../../base/units.ts'
 
 const CHECK_INTERVAL_MS = 2_000
-/** The highest event-loop utilisation that counts as idle. */
-const BUSY_MAX = 0.02
+/** The highest event-loop utilisation that counts as idle. Timers alone can take 2 %. */
+const BUSY_MAX = 0.05
 /** The growth in external memory that justifies a collection pause of about 10 ms. */
 const GROWTH_BYTES_MIN: number = 32 * MiB
 
