@@ -11,6 +11,13 @@ if ! terraform_tools aws http; then
 fi
 # Each command loads the provider's schema several times. Fewer garbage collections save CPU.
 export GOGC=400
+
+# Nothing can listen on port 0, so the request goes nowhere even if the proxy is not used.
+mkdir "$WORK/unmocked"
+echo 'data "http" "probe" { url = "https://0.0.0.0:0" }' >"$WORK/unmocked/main.tf"
+check 'a provider without its mock gets the dead proxy' env -C "$WORK/unmocked" \
+  sh -c 'terraform init && terraform plan -no-color 2>&1 | grep proxyconnect'
+
 terraform_copy
 cd "$WORK/terraform"
 check 'all files are formatted' terraform fmt -check -diff -recursive
