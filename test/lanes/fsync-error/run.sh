@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Checks that a failed fsync stops the broker: `--rounds N`. Exits with 77 without strace.
+# Checks that a failed fsync stops the broker: `--rounds N`. Installs strace.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
-if ! command -v strace >/dev/null; then
-  echo 'skip  fsync-error: strace is missing'
+source test/lanes/support/apt.sh
+if ! apt_tool strace; then
+  echo 'skip  fsync-error: cannot install strace'
   exit 77
 fi
 exec node test/lanes/fsync-error/fsync-error.ts "$@"

@@ -3,14 +3,9 @@
 # kcat with apt-get if needed and permitted.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/apt.sh"
 
-if ! command -v kcat >/dev/null; then
-  if ! { apt-get update -qq && apt-get install -y -qq kcat; } >"$WORK/apt.out" 2>&1; then
-    echo 'kcat is missing and cannot be installed'
-    echo '0 passed, 0 failed, 1 skipped'
-    exit 77
-  fi
-fi
+apt_tool kcat || { skip kcat 'cannot be installed'; lane_end; }
 kcat -V | sed -n 's/.*\(librdkafka [0-9.]*\).*/\1/p'
 lane_start
 export BOOTSTRAP WORK

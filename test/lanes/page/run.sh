@@ -3,15 +3,9 @@
 # SHOTS=FOLDER saves screenshots.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/apt.sh"
 
-if ! command -v chromium >/dev/null; then
-  if ! { apt-get update -qq && apt-get install -y -qq --no-install-recommends chromium; } \
-    >"$WORK/apt.out" 2>&1; then
-    echo 'chromium is missing and cannot be installed'
-    echo '0 passed, 0 failed, 1 skipped'
-    exit 77
-  fi
-fi
+apt_tool chromium || { skip chromium 'cannot be installed'; lane_end; }
 chromium --version 2>/dev/null
 lane_start
 HTTP=$(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK/broker1.out")

@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
-# Measures the rates of librdkafka (through kcat) and KafkaJS under a quota. Needs kcat.
+# Measures the rates of librdkafka (through kcat) and KafkaJS under a quota. Installs kcat.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/apt.sh"
 
-if ! command -v kcat >/dev/null; then
-  skip 'rates' 'kcat is missing'
-  lane_end
-fi
+apt_tool kcat || { skip kcat 'cannot be installed'; lane_end; }
 lane_start --set quota.window.num=2
 check_program 'rates' "$root/node_modules/node/bin/node" "$lane_dir/rates.ts" "$BOOTSTRAP"
 lane_end
