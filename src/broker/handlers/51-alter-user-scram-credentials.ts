@@ -55,9 +55,8 @@ function changeOf(
   if (!('salt' in item)) return { ...target, credential: null }
   const problem = saltingProblem(item)
   if (problem !== null) return unacceptable(problem)
-  if (item.saltedPassword.length !== mechanism.keyBytes) {
-    return unacceptable(`The salted password must have ${mechanism.keyBytes} bytes.`)
-  }
+  // Kafka accepts any length. An empty value would let anyone compute the client's proof.
+  if (item.saltedPassword.length === 0) return unacceptable('The salted password is empty.')
   const credential = credentialOf(hashing, mechanism, item.saltedPassword, item)
   return { ...target, credential: encodeCredential(credential) }
 }

@@ -44,6 +44,16 @@ async function saltingOf(cluster: SimCluster, user: string, broker = 1) {
 }
 
 test(
+  'A salted password of the wrong length is stored, as in Kafka, and matches no password',
+  secured({}, async (cluster) => {
+    const admin = await logIn(cluster, as('admin'))
+    const item = { ...(await upsertion(as('carol'))), saltedPassword: utf8('made up') }
+    expect(await alter(admin, { upsertions: [item] })).toBe('NONE')
+    await expect(logIn(cluster, as('carol'))).rejects.toThrow(/SASL_AUTHENTICATION_FAILED/)
+  }),
+)
+
+test(
   'Credentials are created, described and deleted, each with its code [A10]',
   secured({}, async (cluster) => {
     const admin = await logIn(cluster, as('admin'))
@@ -52,7 +62,7 @@ test(
       { iterations: 4095 },
       { iterations: 16_385 },
       { salt: utf8('') },
-      { saltedPassword: utf8('x') },
+      { saltedPassword: utf8('') },
     ]
     for (const change of invalid) {
       expect(await alter(admin, { upsertions: [{ ...item, ...change }] })).toBe(
