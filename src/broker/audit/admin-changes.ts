@@ -204,9 +204,15 @@ export const ADMIN_CHANGES: Readonly<Record<number, Describe<unknown, unknown>>>
   ),
   49: row<api49.AlterClientQuotasRequest, api49.AlterClientQuotasResponse>(
     ({ entries }, response) => {
-      const asked = groupBy(entries, ({ entity }) => JSON.stringify(entity))
+      // The response may list the components of an entity in another order.
+      const keyOf = (entity: readonly object[] = []): string =>
+        entity
+          .map((part) => JSON.stringify(part))
+          .sort()
+          .join()
+      const asked = groupBy(entries, ({ entity }) => keyOf(entity))
       return each(response.entries, ({ entity, errorCode }) =>
-        change(CLUSTER, errorCode, asked(JSON.stringify(entity))[0] ?? ''),
+        change(CLUSTER, errorCode, asked(keyOf(entity))[0] ?? ''),
       )
     },
   ),

@@ -1,11 +1,12 @@
-// DescribeClientQuotas (KIP-546) returns the quotas of the entities that match a filter.
+// DescribeClientQuotas (KIP-546) returns the quotas of the entities that match a filter. The
+// protocol defines no order of components and values, but clients compare them with Kafka's.
 // v1 flexible.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import { OK, errorOutcome } from '../../cluster/decision.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import type { Quota, QuotaEntity } from '../../security/quota/quota.ts'
-import { entityKey } from '../../security/quota/quota.ts'
+import { QUOTA_KEYS, entityKey } from '../../security/quota/quota.ts'
 import type {
   ComponentData,
   DescribeClientQuotasRequest,
@@ -59,9 +60,12 @@ interface EntityPart {
 }
 
 const partsOf = ({ user, clientId }: QuotaEntity): EntityPart[] => [
-  ...(user === undefined ? [] : [{ entityType: 'user', entityName: user }]),
   ...(clientId === undefined ? [] : [{ entityType: 'client-id', entityName: clientId }]),
+  ...(user === undefined ? [] : [{ entityType: 'user', entityName: user }]),
 ]
+
+const KEY_ORDER: readonly string[] = [QUOTA_KEYS.fetch, QUOTA_KEYS.request, QUOTA_KEYS.produce]
+const byKey = (a: Quota, b: Quota): number => KEY_ORDER.indexOf(a.key) - KEY_ORDER.indexOf(b.key)
 
 const matches = (
   parts: readonly EntityPart[],
@@ -90,7 +94,7 @@ const describeClientQuotas =
       const entity = partsOf(quota.entity)
       if (!matches(entity, request)) continue
       const key = entityKey(quota.entity)
-      entries.set(key, { entity, values: [...(entries.get(key)?.values ?? []), quota] })
+      entries.set(key, { entity, values: [...(entries.get(key)?.values ?? []), quota].sort(byKey) })
     }
     return { errorCode, errorMessage, entries: [...entries.values()] }
   }

@@ -8,6 +8,7 @@ import type { Outcome } from '../../cluster/decision.ts'
 import { OK, errorOutcome, findDuplicates } from '../../cluster/decision.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import type { QuotaEntity } from '../../security/quota/quota.ts'
+import { sortedEntity } from '../../security/quota/quota.ts'
 import type {
   AlterClientQuotasRequest,
   AlterClientQuotasResponse,
@@ -61,11 +62,7 @@ const localOutcome = ({ entity, ops }: EntryData): Outcome | null => {
 }
 
 /** Returns a key for the entity that ignores the order of its components. */
-const keyOf = ({ entity }: EntryData): string =>
-  entity
-    .map(({ entityType, entityName }) => JSON.stringify([entityType, entityName]))
-    .sort((a, b) => (a < b ? -1 : 1))
-    .join()
+const keyOf = ({ entity }: EntryData): string => JSON.stringify(sortedEntity(entity))
 
 const NAMED_TWICE = errorOutcome(ErrorCode.INVALID_REQUEST, 'An entity is named twice.')
 
@@ -93,7 +90,7 @@ const alterClientQuotas =
       entries: items.map(({ entry, outcome }) => {
         const { code, message } =
           outcome ?? (decided instanceof KafkaError ? decided : must(decided[next++], 'outcome'))
-        return { errorCode: code, errorMessage: message, entity: entry.entity }
+        return { errorCode: code, errorMessage: message, entity: sortedEntity(entry.entity) }
       }),
     }
   }

@@ -180,7 +180,10 @@ test('A change is durable with its content and without secrets before its respon
       await client.call(1, Api.alterClientQuotas, 1, {
         entries: [
           {
-            entity: [{ entityType: 'user', entityName: 'bob' }],
+            entity: [
+              { entityType: 'user', entityName: 'bob' },
+              { entityType: 'client-id', entityName: 'app' },
+            ],
             ops: [{ key: 'producer_byte_rate', value: 77 }],
           },
         ],

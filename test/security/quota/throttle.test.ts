@@ -160,3 +160,15 @@ test('Any broker alters and describes quotas, and refuses those that it would no
     await alter([entry({ user: 'a' }, { producer_byte_rate: null })])
     expect(await values(user(2), true)).toEqual([0.5, 2])
   }))
+
+test("Entities and values are listed in Kafka's order", () =>
+  SimCluster.run({ brokers: 1 }, async (c) => {
+    const rates = { producer_byte_rate: 1, consumer_byte_rate: 2, request_percentage: 3 }
+    const entries = [entry({ user: 'a', 'client-id': 'c' }, rates)]
+    const entity = [{ entityType: 'client-id' }, { entityType: 'user' }]
+    const altered = await c.client.call(1, Api.alterClientQuotas, 1, { entries })
+    expect(altered.entries).toMatchObject([{ errorCode: 0, entity }])
+    const found = await c.client.call(1, Api.describeClientQuotas, 1, { components: [] })
+    const values = [{ value: 2 }, { value: 3 }, { value: 1 }]
+    expect(found.entries).toMatchObject([{ entity, values }])
+  }))

@@ -2,6 +2,7 @@
 // entity types and quota names.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import { sortedEntity } from '../../../security/quota/quota.ts'
 import type { EntityData } from '../../../wire/messages/48-describe-client-quotas.ts'
 import { check } from '../../client/retry.ts'
 import { alterClientQuotas, describeClientQuotas } from '../../client/security-apis.ts'
@@ -47,6 +48,8 @@ const entityOf = (flags: EntityFlags): EntityData[] => [
 
 const entityText = (entity: readonly EntityData[]): string =>
   entity.map((part) => `${part.entityType}=${part.entityName ?? '<default>'}`).join(',')
+
+const userFirst = (entity: readonly EntityData[]): EntityData[] => sortedEntity(entity).reverse()
 
 function parseQuota(text: string): { readonly key: string; readonly value: number } {
   const [key, amount] = keyValue(text, '--add', 'producer_byte_rate=10MB')
@@ -94,7 +97,11 @@ function listCommand(io: Io): Command {
       )
       check(response.errorCode, 'Cannot list quotas', response.errorMessage)
       const rows = (response.entries ?? []).flatMap(({ entity, values }) =>
-        values.map(({ key, value }) => ({ entity: entityText(entity), quota: key, value })),
+        values.map(({ key, value }) => ({
+          entity: entityText(userFirst(entity)),
+          quota: key,
+          value,
+        })),
       )
       rows.sort((a, b) => a.entity.localeCompare(b.entity) || a.quota.localeCompare(b.quota))
       await printRows(io, rows, { json: flags.json === true, empty: 'there are no quotas' })
