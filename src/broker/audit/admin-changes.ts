@@ -7,6 +7,7 @@ import { topicSetting } from '../../config/topic-settings.ts'
 import type { Acl } from '../../security/acl/acl.ts'
 import { CLUSTER_NAME } from '../../security/acl/acl.ts'
 import { aclText, resourceText } from '../../security/acl/names.ts'
+import { sortedEntity } from '../../security/quota/quota.ts'
 import { ClusterAction } from '../../wire/cluster-admin.ts'
 import type * as api1001 from '../../wire/cluster-admin.ts'
 import type * as api19 from '../../wire/messages/19-create-topics.ts'
@@ -205,11 +206,8 @@ export const ADMIN_CHANGES: Readonly<Record<number, Describe<unknown, unknown>>>
   49: row<api49.AlterClientQuotasRequest, api49.AlterClientQuotasResponse>(
     ({ entries }, response) => {
       // The response may list the components of an entity in another order.
-      const keyOf = (entity: readonly object[] = []): string =>
-        entity
-          .map((part) => JSON.stringify(part))
-          .sort()
-          .join()
+      const keyOf = (entity: readonly { entityType?: string | undefined }[] = []): string =>
+        JSON.stringify(sortedEntity(entity))
       const asked = groupBy(entries, ({ entity }) => keyOf(entity))
       return each(response.entries, ({ entity, errorCode }) =>
         change(CLUSTER, errorCode, asked(keyOf(entity))[0] ?? ''),

@@ -28,9 +28,9 @@ export const entityKey = ({ user, clientId }: QuotaEntity): string =>
   JSON.stringify({ user, clientId })
 
 /** Sorts the components of an entity as Kafka lists them: the client id before the user. */
-export const sortedEntity = <Part extends { readonly entityType: string }>(
+export const sortedEntity = <Part extends { readonly entityType?: string | undefined }>(
   parts: readonly Part[],
-): Part[] => parts.toSorted((a, b) => (a.entityType < b.entityType ? -1 : 1))
+): Part[] => parts.toSorted((a, b) => ((a.entityType ?? '') < (b.entityType ?? '') ? -1 : 1))
 
 /** Identifies a quota in the metadata. */
 export const quotaKey = ({ entity, key }: Omit<Quota, 'value'>): string => entityKey(entity) + key
