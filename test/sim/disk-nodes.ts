@@ -250,7 +250,7 @@ const mix = (versions: readonly (Uint8Array | null)[], choose: Choose): Uint8Arr
 export type Node = FileNode | DirectoryNode
 
 /** A directory change, mapping names to their new nodes. Null removes a name. */
-type EntryChange = ReadonlyMap<string, Node | null>
+type EntryChange = Map<string, Node | null>
 
 /** A directory: its entries now, its durable entries, and the changes in between. */
 export class DirectoryNode {
@@ -273,6 +273,14 @@ export class DirectoryNode {
   change(change: EntryChange): void {
     apply(this.entries, change)
     this.#changes.push(change)
+  }
+
+  /** Sets one entry for good, and leaves the unsynced changes of the others as they are. */
+  force(name: string, node: Node | null): void {
+    const change = new Map([[name, node]])
+    apply(this.entries, change)
+    apply(this.#durable, change)
+    for (const pending of this.#changes) pending.delete(name)
   }
 
   /** Begins a sync. Returns a callback that makes the changes so far durable. */

@@ -226,6 +226,30 @@ export class SimDisk implements Disk, FileHost {
     this.faults.counts.rot++
   }
 
+  /**
+   * Sets the content of a file behind the process's back, in the cache and on the device. Open
+   * handles see it. Null deletes the file, and open handles keep the old content.
+   */
+  tamper(path: string, content: Uint8Array | null): void {
+    let parent = this.#root
+    const parts = names(path)
+    const name = must(parts.pop(), 'A file has a name')
+    for (const part of parts) {
+      const next = parent.entries.get(part) ?? new DirectoryNode()
+      assert(next.kind === 'directory', 'Only directories have entries')
+      if (!parent.entries.has(part)) parent.force(part, next)
+      parent = next
+    }
+    if (content === null) return parent.force(name, null)
+    const node = parent.entries.get(name) ?? new FileNode()
+    assert(node.kind === 'file', 'Only files have content')
+    parent.force(name, node)
+    node.truncate(0)
+    node.write(0, content)
+    node.endWrites()
+    node.beginSync().succeed()
+  }
+
   /** Whether a file exists. Bypasses delays and faults. */
   has(path: string): boolean {
     return this.#find(path)?.kind === 'file'

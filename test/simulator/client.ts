@@ -75,10 +75,17 @@ export class SimClient {
   readonly #network: Network
   readonly #clock: Clock
   readonly #bootstrap: () => readonly number[]
-  readonly #connections = new Map<number, KafkaConnection>()
+  readonly #connections = new Map<string, KafkaConnection>()
+  readonly #hostOf: (broker: number) => string
   #turn = 0
 
-  constructor(network: Network, clock: Clock, bootstrap: () => readonly number[]) {
+  constructor(
+    network: Network,
+    clock: Clock,
+    bootstrap: () => readonly number[],
+    hostOfBroker: (broker: number) => string = hostOf,
+  ) {
+    this.#hostOf = hostOfBroker
     this.#network = network
     this.#clock = clock
     this.#bootstrap = bootstrap
@@ -86,10 +93,11 @@ export class SimClient {
 
   /** Sends one request. Rejects with OperatingError `retry` if no response arrives. */
   call<Q, R>(broker: number, api: Pair<Q, R>, version: number, body: Input<Q>): Promise<R> {
-    let connection = this.#connections.get(broker)
+    const host = this.#hostOf(broker)
+    let connection = this.#connections.get(host)
     if (connection === undefined || connection.isClosed) {
-      connection = new KafkaConnection(this.#network, this.#clock, hostOf(broker))
-      this.#connections.set(broker, connection)
+      connection = new KafkaConnection(this.#network, this.#clock, host)
+      this.#connections.set(host, connection)
     }
     return connection.call(api, version, body, this.requestTimeoutMs)
   }

@@ -56,10 +56,11 @@ const UNBOUNDED_SIZES = [
 for (const name of UNBOUNDED_SIZES)
   Object.assign(must(brokerSetting(name), 'The setting exists'), { min: 1, floor: 1 })
 
+const INTERNAL_PORT = 9093
 const PRINTS_LOG = process.env['SIM_LOG'] !== undefined
 
 /** The address of a broker's internal listener. */
-export const internalAddressOf = (id: number): string => `${hostOf(id)}:9093`
+export const internalAddressOf = (id: number): string => `${hostOf(id)}:${INTERNAL_PORT}`
 
 /** Formats a log line for a terminal. */
 export const formatLine = ({ atMs, host, level, event, fields }: LogLine): string =>
@@ -76,6 +77,8 @@ export class SimCluster implements World {
   readonly network: SimNetwork
   readonly bucket: SimBucket
   readonly machines: Machine[] = []
+  /** The former machines of brokers. Their processes may still run. */
+  readonly replaced: Machine[] = []
   readonly logs: LogLine[] = []
   /** A client on the host `client`. It bootstraps from running brokers that are not isolated. */
   readonly client: SimClient
@@ -123,17 +126,23 @@ export class SimCluster implements World {
   /** Adds a machine with the next id and does not start it. */
   addMachine(overrides: SettingValues = {}): Machine {
     const id = this.machines.length + 1
-    const { settings } = this.options
-    const machine = new Machine(this, id, {
-      ...SMALL_BROKER,
-      'node.id': String(id),
-      listeners: `PLAINTEXT://${hostOf(id)}:${KAFKA_PORT}`,
-      'internal.listen': internalAddressOf(id),
-      'cluster.key.file': 'cluster.key',
-      ...(typeof settings === 'function' ? settings(id) : settings),
+    const machine = this.#newMachine(id, hostOf(id), overrides)
+    this.machines.push(machine)
+    return machine
+  }
+
+  /**
+   * Gives broker `id` a new machine, with another host name and an empty disk, and does not start
+   * it. It will join through broker `via`. The old machine moves to `replaced` and keeps its
+   * process, so two processes can have one id.
+   */
+  replace(id: number, via: number, overrides: SettingValues = {}): Machine {
+    this.replaced.push(this.machine(id))
+    const machine = this.#newMachine(id, `${hostOf(id)}-${this.replaced.length}`, {
+      'cluster.join': `${this.machine(via).host}:${INTERNAL_PORT}`,
       ...overrides,
     })
-    this.machines.push(machine)
+    this.machines[id - 1] = machine
     return machine
   }
 
@@ -154,10 +163,11 @@ export class SimCluster implements World {
   isolate(ids: readonly number[], direction: 'both' | 'inbound' | 'outbound' = 'both'): void {
     for (const id of ids) {
       this.#isolated.add(id)
+      const { host } = this.machine(id)
       for (const other of this.machines) {
         if (ids.includes(other.id)) continue
-        if (direction !== 'inbound') this.network.cut(hostOf(id), other.host, true)
-        if (direction !== 'outbound') this.network.cut(other.host, hostOf(id), true)
+        if (direction !== 'inbound') this.network.cut(host, other.host, true)
+        if (direction !== 'outbound') this.network.cut(other.host, host, true)
       }
     }
   }
@@ -170,8 +180,11 @@ export class SimCluster implements World {
 
   /** Returns a client with its own connections. */
   newClient(host: string): SimClient {
-    return new SimClient(this.network.host(host), this.clock, () =>
-      this.running.map(({ id }) => id).filter((id) => !this.#isolated.has(id)),
+    return new SimClient(
+      this.network.host(host),
+      this.clock,
+      () => this.running.map(({ id }) => id).filter((id) => !this.#isolated.has(id)),
+      (id) => this.machines[id - 1]?.host ?? hostOf(id),
     )
   }
 
@@ -197,6 +210,20 @@ export class SimCluster implements World {
     this.logs.push(line)
     if (PRINTS_LOG) console.log(formatLine(line))
     this.options.onLog?.(line)
+  }
+
+  #newMachine(id: number, host: string, overrides: SettingValues): Machine {
+    const { settings } = this.options
+    const values = {
+      ...SMALL_BROKER,
+      'node.id': String(id),
+      listeners: `PLAINTEXT://${host}:${KAFKA_PORT}`,
+      'internal.listen': `${host}:${INTERNAL_PORT}`,
+      'cluster.key.file': 'cluster.key',
+      ...(typeof settings === 'function' ? settings(id) : settings),
+      ...overrides,
+    }
+    return new Machine(this, id, values, host)
   }
 
   #timeout(what: string): Error {

@@ -19,6 +19,7 @@ import type { SimDiskOptions } from '../sim/disk.ts'
 import type { SimNetwork } from '../sim/network.ts'
 import type { SimBucket, SimObjectStore } from '../sim/object-store.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
+import { Files } from './files.ts'
 import { TOOLS } from './records.ts'
 
 /** A captured log line. `fatal` marks the error that ended a process or its start. */
@@ -54,7 +55,7 @@ interface Process {
   isPaused: boolean
 }
 
-/** The host name of the machine of a broker. */
+/** The host name of the first machine of a broker. */
 export const hostOf = (id: number): string => `b${id}`
 
 /** A machine. Its writable fields take effect at the next start. */
@@ -77,10 +78,10 @@ export class Machine {
   #process: Process | null = null
   #boots = 0
 
-  constructor(world: World, id: number, settings: Record<string, string>) {
+  constructor(world: World, id: number, settings: Record<string, string>, host: string) {
     this.#world = world
     this.id = id
-    this.host = hostOf(id)
+    this.host = host
     this.settings = settings
     this.bucket = world.bucket
     this.disk = this.#emptyDisk()
@@ -92,6 +93,11 @@ export class Machine {
     if (process.isPaused) return 'paused'
     if (process.abort.signal.aborted) return 'stopping'
     return process.broker === null ? 'starting' : 'running'
+  }
+
+  /** The files of the current disk, to inspect or damage at any time. */
+  get files(): Files {
+    return new Files(this.disk)
   }
 
   get broker(): Broker {
