@@ -16,10 +16,20 @@ export const SECURITY_FEATURE: MetadataRecord & FeatureUpdate = {
   level: 2,
 }
 
+/** The level of `stratalog.version` at which a cluster repairs itself and may have five voters. */
+export const HEALING_LEVEL = 3
+
 /** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
 export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
-  { name: STRATALOG_FEATURE, min: 1, max: 2 },
+  { name: STRATALOG_FEATURE, min: 1, max: HEALING_LEVEL },
 ]
+
+/**
+ * Whether the cluster has finalized `level` of `stratalog.version`, so that every broker knows its
+ * formats. A broker that has never been in a cluster finalizes no level by itself.
+ */
+export const hasLevel = (image: ClusterImage, level: number): boolean =>
+  (image.state.features.get(STRATALOG_FEATURE) ?? 0) >= level
 
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>
   features.find((feature) => feature.name === name) ?? { name, min: 0, max: 0 }
@@ -107,8 +117,7 @@ export const withSecurityLevel = <Result>(
   finalizesFeatures: boolean,
 ): Decision<Result> => {
   const { name, level } = SECURITY_FEATURE
-  const isFinalized = (image.state.features.get(name) ?? 0) >= level
-  if (entries.length === 0 || isFinalized) return { entries, result }
+  if (entries.length === 0 || hasLevel(image, level)) return { entries, result }
   // A broker that has never joined a cluster registers no features. It runs this code itself.
   const brokers = image.brokers()
   const isAlone = brokers.length <= 1 && brokers.every(({ features }) => features.length === 0)
