@@ -22,6 +22,8 @@ export interface ReplicaStatus {
   readonly highWatermark: number
   /** Whether the replica counts in a seal. */
   readonly isWhole: boolean
+  /** Whether a segment of the replica is damaged and not yet repaired. */
+  readonly isDamaged: boolean
   readonly localBytes: number
   /** Bytes that the archive does not have. Only the leader knows; a follower reports all. */
   readonly unarchivedBytes: number
@@ -45,6 +47,7 @@ export function statusOf(replica: Replica): ReplicaStatus {
     end: log.nextOffset,
     highWatermark: view.offsets.highWatermark,
     isWhole: promiseOf(core).isWhole,
+    isDamaged: replica.host.store.damage.has(identity),
     localBytes: log.sizeBytes,
     unarchivedBytes: unarchived.reduce((sum, { dataLength }) => sum + dataLength, 0),
     followers:

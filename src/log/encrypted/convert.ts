@@ -4,6 +4,7 @@
 import { MiB } from '../../base/units.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { FILE_HEADER_BYTES } from '../journal/journal-format.ts'
+import { ASIDE_DIRECTORY } from '../store/set-aside.ts'
 import { layoutOf, type EncryptedDisk } from './encrypted-disk.ts'
 import { hasKeyHeader } from './file-keys.ts'
 import { HEADER_USED_BYTES } from './recycled-file.ts'
@@ -20,10 +21,11 @@ export interface Conversion {
   onProgress(bytes: number): void
 }
 
-/** Durably encrypts all plaintext files, and deletes the tier's disk cache. */
+/** Durably encrypts all plaintext files, and deletes the tier's disk cache and damaged files. */
 export async function convertDirectory(conversion: Conversion): Promise<void> {
   const { stored } = conversion
   await stored.remove('cache')
+  await stored.remove(ASIDE_DIRECTORY)
   await stored.syncDirectory('')
   const buffer = new Uint8Array(MiB)
   const names = await stored.list('')

@@ -16,6 +16,7 @@ import * as header from '../../record/header.ts'
 import type { Journal, JournalOwner } from '../journal/journal.ts'
 import { FrameKind } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
+import type { DamageFinder } from '../store/damage.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
 import { snapshotBelow } from '../state/producer-rollback.ts'
 import { ignoreTransient } from '../store/free-space.ts'
@@ -595,6 +596,14 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       }
       for (const segment of dropped) await segment.remove()
     })
+  }
+
+  /** Reports that a segment is damaged, at or after offset `from`. Ignores a replaced segment. */
+  reportDamage(segment: Segment, finder: DamageFinder, reason: string, from = 0): void {
+    if (segment.removed || this.#closed) return
+    const { path, base, end: to } = segment
+    const range = { from: Math.min(Math.max(from, base), to), to }
+    this.host.damage.report({ ...this.identity, path, ...range, finder, reason })
   }
 
   /** Runs `change` with exclusive access to the list of sealed segments. */

@@ -11,6 +11,7 @@ import type { SegmentHost } from '../cache/segment-bytes.ts'
 import type { Frame } from '../journal/journal-format.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Semaphore } from '../../flow/semaphore.ts'
+import type { DamageRegistry } from './damage.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 
 /** The durability level at which this replica acknowledges an append. */
@@ -123,6 +124,7 @@ export interface LogHost extends SegmentHost {
   readonly crypto: Crypto
   readonly journal: Journal
   readonly ledger: Ledger
+  readonly damage: DamageRegistry
   /** Limits the number of truncations that read their segments at the same time. */
   readonly truncations: Semaphore
   /** Whether the store is closing or has failed. */

@@ -19,6 +19,7 @@ import { BatchCursor } from '../cache/batch-cursor.ts'
 import { ChunkSizes } from '../cache/chunk-sizes.ts'
 import { DiskReader } from '../cache/disk-reader.ts'
 import { Checkpointer } from '../journal/checkpointer.ts'
+import { DamageRegistry } from './damage.ts'
 import { Directories } from './directories.ts'
 import { GroupCommit } from './group-commit.ts'
 import { Journal, type JournalOptions } from '../journal/journal.ts'
@@ -86,6 +87,7 @@ export class LogStore implements LogHost {
   readonly arena: Arena
   readonly chunkSizes: ChunkSizes
   readonly ledger: Ledger
+  readonly damage: DamageRegistry
   readonly truncations: Semaphore = new Semaphore({
     unitsMax: TRUNCATION_CONCURRENCY,
     waitersMax: Infinity,
@@ -145,6 +147,7 @@ export class LogStore implements LogHost {
       'Reads of segment files that failed.',
     )
     this.ledger = new Ledger(deps)
+    this.damage = new DamageRegistry(deps.telemetry)
     this.#checkpointer = new Checkpointer({
       ledger: this.ledger,
       clock: deps.clock,
@@ -382,6 +385,7 @@ export class LogStore implements LogHost {
         await abandoned
       }
       await remove()
+      this.damage.forget(identity)
     })().finally(() => {
       if (this.#removing.get(key) === work) this.#removing.delete(key)
     })
