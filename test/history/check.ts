@@ -8,6 +8,8 @@ export const ANOMALIES = {
   lost: 'INV-20',
   /** A partition with records has no final read, so losses would go unnoticed. */
   unread: 'INV-80',
+  /** The final read has a value of a deleted key, and lacks the tombstone. */
+  resurrected: 'INV-21',
   /** One value has two offsets. */
   duplicate: 'INV-40',
   /** One offset has two values. */
@@ -47,6 +49,7 @@ export function checkHistory(operations: readonly Operation[]): Anomaly[] {
     const report: Report = (kind, detail) => anomalies.push({ kind, partition, detail })
     const log = reconstructLog(own, report)
     checkLosses(own, log, report)
+    checkTombstones(log, report)
     checkSends(log, report)
     checkPolls(own, log, report)
     checkWatermarks(own, log, report)
@@ -119,8 +122,8 @@ function reconstructLog(operations: readonly Operation[], report: Report): Log {
     final,
     lossAt,
     reuseAt,
-    isSuperseded: ({ send: { key }, offset }) =>
-      key !== undefined && offset < (newestOfKey.get(key) ?? -1),
+    isSuperseded: ({ send: { key, isTombstone }, offset }) =>
+      isTombstone === true || (key !== undefined && offset < (newestOfKey.get(key) ?? -1)),
   }
 }
 
@@ -140,6 +143,17 @@ function checkLosses(operations: readonly Operation[], log: Log, report: Report)
   for (const { offset, key, value, invokedAt } of acknowledged) {
     const mustRemain = offset === undefined && key === undefined && invokedAt > log.lossAt
     if (mustRemain && !log.final.has(value)) report('lost', value)
+  }
+}
+
+function checkTombstones({ entries, final }: Log, report: Report): void {
+  if (final === null) return
+  for (const own of groupBy(entries, ({ send }) => send.key).values()) {
+    const newest = own.at(-1)
+    const current = own.findLast(({ value }) => final.has(value))
+    if (newest?.send.isTombstone !== true || current === undefined) continue
+    if (current.send.isTombstone !== true)
+      report('resurrected', `${nameOf(current)} has outlived the tombstone ${nameOf(newest)}`)
   }
 }
 

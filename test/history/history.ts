@@ -16,6 +16,8 @@ export interface Send {
   readonly value: string
   /** Only in a compacted topic, where a later record with this key may remove this one. */
   readonly key?: string
+  /** A tombstone deletes its key, and compaction may later remove the tombstone too. */
+  readonly isTombstone?: boolean
   /** The acknowledged offset, if the client learned it. */
   readonly offset?: number
 }

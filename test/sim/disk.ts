@@ -42,6 +42,7 @@ export class SimDisk implements Disk, FileHost {
   readonly #prng: Prng
   readonly #options: SimDiskOptions
   #root: DirectoryNode
+  #capacityBytes: number | undefined
   /** Counts process incarnations. Calls from an earlier one never complete. */
   #incarnation = 0
   readonly #locks = new Set<string>()
@@ -58,6 +59,7 @@ export class SimDisk implements Disk, FileHost {
     this.#scheduler = scheduler
     this.#prng = prng
     this.#options = options
+    this.#capacityBytes = options.capacityBytes
     this.#root = root ?? new DirectoryNode()
     this.faults = new DiskFaults(prng.fork())
   }
@@ -141,7 +143,7 @@ export class SimDisk implements Disk, FileHost {
 
   async freeBytes(): Promise<number> {
     await this.delay('entriesMs')
-    return Math.max(0, (this.#options.capacityBytes ?? 2 ** 40) - this.#usedBytes())
+    return Math.max(0, (this.#capacityBytes ?? 2 ** 40) - this.#usedBytes())
   }
 
   async lock(path: string): Promise<() => Promise<void>> {
@@ -175,6 +177,11 @@ export class SimDisk implements Disk, FileHost {
     this.#locks.clear()
     this.#open.clear()
     this.#held = null
+  }
+
+  /** Shrinks the volume so that `bytes` are free now, as if other files had filled it. */
+  leaveFree(bytes: number): void {
+    this.#capacityBytes = this.#usedBytes() + bytes
   }
 
   /** Completes no call until `wake`, like a hung device. */
@@ -294,7 +301,7 @@ export class SimDisk implements Disk, FileHost {
 
   /** Bytes that a write may still allocate. */
   get room(): number {
-    const capacity = this.#options.capacityBytes
+    const capacity = this.#capacityBytes
     return capacity === undefined ? Infinity : capacity - this.#usedBytes()
   }
 

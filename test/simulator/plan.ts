@@ -13,8 +13,8 @@ const STORE = ['storeErrors', 'storeOutage'] as const
 const MOVES = ['reassign', 'setFactor', 'elect', 'drain', 'rebalance', 'join'] as const
 const TOPIC_WORK = ['configure', 'deleteRecords', 'recreateTopic', 'addPartition'] as const
 
-/** All faults. faults/faults.ts implements them. */
-export const FAULT_NAMES = [
+/** The faults that combine freely. */
+const COMMON_FAULTS = [
   ...CRASHES,
   ...NETWORK,
   ...DISK,
@@ -25,10 +25,13 @@ export const FAULT_NAMES = [
   'lagAndCrash',
   'diverge',
 ] as const
+/** All faults. faults/faults.ts implements them. The last ones need a profile that suits them. */
+export const FAULT_NAMES = [...COMMON_FAULTS, 'damage', 'die', 'stayFull', 'twin', 'hostOutage'] as const
 /** The name of a fault. */
 export type FaultName = (typeof FAULT_NAMES)[number]
+const COMMON_TASKS = [...MOVES, ...TOPIC_WORK] as const
 /** All admin tasks. workload/admin.ts implements them. */
-export const TASK_NAMES = [...MOVES, ...TOPIC_WORK] as const
+export const TASK_NAMES = [...COMMON_TASKS, 'switchPolicy'] as const
 /** The name of an admin task. */
 export type TaskName = (typeof TASK_NAMES)[number]
 
@@ -39,6 +42,12 @@ export interface TopicPlan {
   readonly ackAfter: AckAfter
   readonly storage: 'local' | 'compacted' | 'tiered'
   readonly hasQuorumReads: boolean
+  readonly minInsync?: number
+  readonly isUnclean?: boolean
+  /** Whether producers delete keys, and tombstones expire. It needs a compacted topic. */
+  readonly hasTombstones?: boolean
+  /** If absent, no record expires during a run. */
+  readonly retentionMs?: number
 }
 
 /** The choices that a profile can fix. */
@@ -53,14 +62,38 @@ interface Choices {
   readonly valueBytes: number
   /** The longest pause between two faults, in session timeouts. Their durations scale with it. */
   readonly pace: number
+  /** How many machines may fail for good. */
+  readonly lostMax: number
+  /** The number of hosts that the brokers share, or 0 if each has its own. */
+  readonly hosts: number
+  /** The partitions of an additional topic with little traffic. */
+  readonly widePartitions: number
+  readonly racks: number
+  readonly hasGateway: boolean
+  readonly settings: Readonly<Record<string, string>>
 }
+
+/** A profile. Each topic takes one of `topics`, which refines `topic`. */
+type Fixed = Partial<Choices & { topic: Partial<TopicPlan>; topics: readonly Partial<TopicPlan>[] }>
 
 const DURABLE = { mode: 'majority', ackAfter: 'fsync' } as const
 const FAILOVER = [...CRASHES, 'isolate', 'lagAndCrash', 'diverge'] as const
+const OUTAGES = ['kill', 'stop', 'pause', 'isolate'] as const
+const QUICK_SPARES = { 'broker.replacement.delay.ms': '4000' }
+const TOMBSTONES = { storage: 'compacted', hasTombstones: true } as const
+/** Topics that must survive the loss of one broker's files while another broker is killed. */
+const REPLICATED = [
+  { ...DURABLE, replicas: 3 },
+  { ...DURABLE, replicas: 3 },
+  { ...DURABLE, replicas: 3 },
+  { ...DURABLE, replicas: 2 },
+  { ...DURABLE, replicas: 3, mode: 'strong' },
+  { ...DURABLE, replicas: 3, minInsync: 3 },
+] as const
 
 const PROFILES = {
   swarm: {},
-  everything: { faults: FAULT_NAMES, tasks: TASK_NAMES },
+  everything: { faults: COMMON_FAULTS, tasks: COMMON_TASKS },
   failover: { brokers: 3, faults: FAILOVER, tasks: ['elect'], topic: { mode: 'majority' } },
   power: {
     brokers: 3,
@@ -109,8 +142,8 @@ const PROFILES = {
     topic: { mode: 'majority', ackAfter: 'memory' },
   },
   storm: {
-    faults: [...FAULT_NAMES, ...CRASHES],
-    tasks: [...TASK_NAMES, 'deleteRecords', 'reassign'],
+    faults: [...COMMON_FAULTS, ...CRASHES],
+    tasks: [...COMMON_TASKS, 'deleteRecords', 'reassign'],
     pace: 0.15,
   },
   uploads: {
@@ -127,23 +160,115 @@ const PROFILES = {
     topic: { ackAfter: 'fsync' },
   },
   disaster: { faults: [...FAILOVER, 'wipe', 'blackout'], exceedsAtlas: true },
-} satisfies Record<string, Partial<Choices & { topic: Partial<TopicPlan> }>>
+  damage: { brokers: 3, faults: ['damage'], tasks: [], topics: REPLICATED },
+  'damage-storm': {
+    faults: ['damage', 'damage', 'damage', 'damage', ...CRASHES, 'isolate', 'resetLinks'],
+    tasks: ['elect', 'reassign', 'deleteRecords'],
+    topics: REPLICATED,
+  },
+  tombstones: {
+    faults: [...OUTAGES, ...AMNESIA],
+    tasks: ['elect', 'reassign', 'switchPolicy'],
+    hasGateway: false,
+    topic: { ...DURABLE, ...TOMBSTONES, replicas: 3 },
+  },
+  retention: {
+    faults: [...FAILOVER, 'wipe', 'fillDisk', 'storeOutage'],
+    tasks: ['elect', 'reassign'],
+    hasGateway: false,
+    topic: { mode: 'majority', retentionMs: 8000 },
+    topics: [{ storage: 'local' }, { storage: 'tiered' }],
+  },
+  'full-disk': {
+    brokers: 3,
+    faults: ['stayFull', ...OUTAGES],
+    tasks: ['elect'],
+    hasGateway: false,
+    settings: { 'disk.reserve.bytes': String(64 << 20) },
+    topic: { ...DURABLE, replicas: 3, storage: 'local', retentionMs: 8000 },
+  },
+  death: {
+    brokers: 4,
+    faults: ['die', ...OUTAGES],
+    tasks: ['elect'],
+    settings: QUICK_SPARES,
+    topics: REPLICATED,
+  },
+  'two-deaths': {
+    brokers: 5,
+    faults: ['die', 'die', ...OUTAGES],
+    tasks: [],
+    lostMax: 2,
+    hasGroup: false,
+    topic: { ...DURABLE, replicas: 5 },
+  },
+  twins: {
+    brokers: 3,
+    faults: ['twin', 'twin', 'resetLinks'],
+    tasks: ['elect'],
+    topic: { ...DURABLE, replicas: 3 },
+  },
+  hosts: {
+    brokers: 5,
+    hosts: 3,
+    racks: 0,
+    faults: ['hostOutage', 'hostOutage', 'kill'],
+    tasks: [],
+    settings: { ...QUICK_SPARES, 'leader.imbalance.check.interval.seconds': '5' },
+    topic: { ...DURABLE, replicas: 3 },
+  },
+  'min-insync': {
+    faults: [...FAILOVER, 'wipe'],
+    tasks: ['elect', 'drain', 'rebalance'],
+    topic: { replicas: 3, minInsync: 3 },
+    topics: [{ mode: 'majority' }, { mode: 'strong' }],
+  },
+  unclean: {
+    brokers: 5,
+    faults: [...FAILOVER, 'lagAndCrash'],
+    tasks: [],
+    topic: { ...DURABLE, isUnclean: true },
+    topics: [{ storage: 'local' }, { storage: 'tiered' }],
+  },
+  wide: {
+    brokers: 3,
+    faults: [...OUTAGES, 'powerCut', 'wipe'],
+    tasks: ['elect'],
+    widePartitions: 200,
+    pace: 2,
+    topic: { ...DURABLE, replicas: 3, storage: 'local' },
+  },
+} satisfies Record<string, Fixed>
 
 /** The name of a profile. */
 export type Profile = keyof typeof PROFILES
 /** All profiles. */
 export const PROFILE_NAMES = Object.keys(PROFILES) as Profile[]
 
+/** Profiles that run only if a caller names them. */
+const ON_REQUEST: readonly Profile[] = [
+  'damage',
+  'damage-storm',
+  'tombstones',
+  'retention',
+  'full-disk',
+  'death',
+  'two-deaths',
+  'twins',
+  'hosts',
+  'min-insync',
+  'unclean',
+  'wide',
+]
+const ROTATION = PROFILE_NAMES.filter((name) => !ON_REQUEST.includes(name))
+
 /** The profile of a seed, unless the caller names one. */
 export const profileOf = (seed: number): Profile =>
-  must(PROFILE_NAMES[seed % PROFILE_NAMES.length], 'A seed is a natural number')
+  must(ROTATION[seed % ROTATION.length], 'A seed is a natural number')
 
 /** The shape of one run. */
 export interface Plan extends Choices {
   readonly topics: readonly TopicPlan[]
-  readonly settings: Readonly<Record<string, string>>
-  readonly racks: number
-  readonly hasGateway: boolean
   readonly sessionMs: number
   /** The longest sync of a healthy disk. */
   readonly syncMs: number
@@ -163,7 +288,7 @@ export function sample<T>(prng: Prng, items: readonly T[], count: number): T[] {
 
 /** Draws a plan. */
 export function drawPlan(prng: Prng, profile: Profile): Plan {
-  const { topic, ...fixed }: Partial<Choices & { topic: Partial<TopicPlan> }> = PROFILES[profile]
+  const { topic, topics: variants, ...fixed }: Fixed = PROFILES[profile]
   const brokers = fixed.brokers ?? pick(prng, [3, 3, 3, 3, 4, 4, 5, 5, 6, 7])
   const sessionMs = pick(prng, [1500, 3000, 6000])
   const pace = fixed.pace ?? 4
@@ -181,6 +306,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     storage: pick(prng, ['local', 'local', 'compacted', 'tiered'] as const),
     hasQuorumReads: prng.chance(0.25),
     ...topic,
+    ...(variants !== undefined && pick(prng, variants)),
   }))
   const settings = {
     'broker.session.timeout.ms': sessionMs,
@@ -198,21 +324,25 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
     'tier.scrub.interval.ms': 40_000,
     'offsets.topic.num.partitions': 1,
     'auto.create.topics.enable': false,
+    ...fixed.settings,
   }
   return {
     brokers,
-    faults: sample(prng, FAULT_NAMES, prng.between(2, 8)),
-    tasks: sample(prng, TASK_NAMES, prng.below(5)),
+    faults: sample(prng, COMMON_FAULTS, prng.between(2, 8)),
+    tasks: sample(prng, COMMON_TASKS, prng.below(5)),
     pace,
     exceedsAtlas: false,
+    lostMax: 1,
+    hosts: 0,
+    widePartitions: 0,
     hasGroup: prng.chance(0.3),
     ...fixed,
     topics,
     settings: Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value)]),
     ),
-    racks: pick(prng, [0, 2, 3]),
-    hasGateway: prng.chance(0.2),
+    racks: fixed.racks ?? pick(prng, [0, 2, 3]),
+    hasGateway: fixed.hasGateway ?? prng.chance(0.2),
     sessionMs,
     syncMs: pick(prng, [1, 4, 20]),
     faultsForMs: (2 + 5 * pace) * sessionMs,
@@ -222,7 +352,7 @@ export function drawPlan(prng: Prng, profile: Profile): Plan {
 
 /** The settings of a planned topic. */
 export function configsOf(topic: TopicPlan): Record<string, string> {
-  const { mode, ackAfter, storage, replicas, hasQuorumReads } = topic
+  const { mode, ackAfter, storage, replicas, hasQuorumReads, minInsync, retentionMs } = topic
   return {
     'replication.mode': mode,
     'ack.after': ackAfter,
@@ -233,6 +363,14 @@ export function configsOf(topic: TopicPlan): Record<string, string> {
       'cleanup.policy': 'compact',
       'min.cleanable.dirty.ratio': '0.2',
     }),
+    ...(minInsync !== undefined && { 'min.insync.replicas': String(minInsync) }),
+    ...(topic.isUnclean === true && { 'unclean.leader.election.enable': 'true' }),
+    ...(topic.hasTombstones === true && {
+      'delete.retention.ms': '1000',
+      'segment.ms': '2000',
+      'min.cleanable.dirty.ratio': '0.01',
+    }),
+    ...(retentionMs !== undefined && { 'retention.ms': String(retentionMs) }),
     ...(storage === 'tiered' && {
       'remote.storage.enable': 'true',
       'local.retention.bytes': '1',

@@ -16,6 +16,8 @@ const SOURCE = { compression: TOOLS.compression, decompressedMax: 1 << 24 }
 export interface TextRecord {
   readonly key: string
   readonly value: string
+  /** A tombstone has no value on the wire. A header carries `value`, which identifies it. */
+  readonly isTombstone?: boolean
 }
 
 /** A fetched record. */
@@ -33,10 +35,12 @@ export const encodeBatch = (
   options: BatchOptions = {},
 ): Uint8Array =>
   buildBatch(
-    records.map(({ key, value }) => ({
+    records.map(({ key, value, isTombstone }) => ({
       timestampMs,
       key: Buffer.from(key),
-      value: Buffer.from(value),
+      ...(isTombstone === true
+        ? { value: null, headers: [{ key: Buffer.from('id'), value: Buffer.from(value) }] }
+        : { value: Buffer.from(value) }),
     })),
     options,
     TOOLS,
@@ -55,8 +59,11 @@ export function decodeBatches(
     const covered = bytes.subarray(at + header.Field.attributes, at + header.batchLength(bytes, at))
     const isIntact = TOOLS.crypto.crc32c(covered) === view.getUint32(at + header.Field.crc)
     assert(isIntact, 'INV-33: a fetched batch matches its checksum')
-    for (const { offset, key, value } of readBatch(bytes, at, SOURCE)) {
-      if (offset >= from) records.push({ offset, key: textOf(key), value: textOf(value) })
+    for (const { offset, key, value, headers } of readBatch(bytes, at, SOURCE)) {
+      if (offset < from) continue
+      const id = value === null ? headers[0]?.value : undefined
+      const record = { offset, key: textOf(key), value: textOf(id ?? value) }
+      records.push(id === undefined ? record : { ...record, isTombstone: true })
     }
     next = header.baseOffset(bytes, at) + view.getInt32(at + header.Field.lastOffsetDelta) + 1
   }

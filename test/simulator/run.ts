@@ -9,6 +9,7 @@ import type { AckAfter } from '../../src/log/store/log-host.ts'
 import type { TopicRef } from '../broker/requests.ts'
 import { History } from '../history/history.ts'
 import type { SimCluster } from './cluster.ts'
+import type { Machine } from './machine.ts'
 import type { Plan, TopicPlan } from './plan.ts'
 
 /** A broken invariant. The message starts with its id. */
@@ -40,11 +41,27 @@ export interface Partition {
   readonly trim: { requested: number; confirmed: number }
   /** The offset after the last acknowledged record. */
   acknowledgedEnd: number
+  /** The acknowledged batches of a topic with retention, and when their records were created. */
+  readonly batches: { readonly baseOffset: number; readonly createdAtMs: number }[]
+  /** How often each key was deleted. A deleted key gets a new name, so that it stays deleted. */
+  readonly deletions: Map<number, number>
 }
 
 /** Whether acknowledged records of a topic may disappear. */
 export const mayLose = (topic: Topic): boolean =>
-  topic.isBeyondAtlas || topic.plan.mode === 'available'
+  topic.isBeyondAtlas || topic.plan.mode === 'available' || topic.plan.isUnclean === true
+
+/** How far the clock of a broker can drift in a run. */
+const DRIFT_MS_MAX = 1000
+
+/** The offset below which retention may have deleted records at `nowMs`. */
+export function expiredEnd({ topic, batches }: Partition, nowMs: number): number {
+  const { retentionMs } = topic.plan
+  if (retentionMs === undefined) return 0
+  return batches
+    .filter(({ createdAtMs }) => nowMs - createdAtMs < retentionMs - DRIFT_MS_MAX)
+    .reduce((end, { baseOffset }) => Math.min(end, baseOffset), Infinity)
+}
 
 /** One run of the simulation. */
 export class Run {
@@ -60,6 +77,11 @@ export class Run {
   readonly producerIds = new Set<number>()
   /** The names of the tasks that are running. */
   readonly tasks = new Set<string>()
+  /** The machines with a fault that never heals. */
+  readonly lost = new Map<Machine, 'dead' | 'full'>()
+  /** The hosts on which a file was damaged, and a description of the last damage. */
+  readonly damagedHosts = new Set<string>()
+  lastDamage: string | null = null
   /** The newest metadata that any broker has applied. */
   image: ClusterImage
   /** Clients do their last operation in `ending`. */
@@ -144,7 +166,8 @@ export class Run {
    */
   watchEpoch(broker: number, topicId: string, index: number): () => boolean {
     const machine = this.cluster.machine(broker)
-    if (machine.state !== 'running') return () => false
+    const hasTwin = this.cluster.replaced.some(({ id, state }) => id === broker && state !== 'down')
+    if (machine.state !== 'running' || hasTwin) return () => false
     const known = machine.broker.member.image().partition(topicId, index)?.leaderEpoch ?? -1
     return () => known === this.image.partition(topicId, index)?.leaderEpoch
   }

@@ -2,7 +2,7 @@
 //
 //   warm-up    Every partition must acknowledge records before the first fault.
 //   safety     Faults and admin work overlap with the clients.
-//   liveness   All faults are undone. The cluster must converge.
+//   liveness   All faults are undone, except the permanent ones. The cluster must converge.
 //   ending     Every client must complete one more operation. The final checks follow.
 import { createHash } from 'node:crypto'
 import { must } from '../../src/base/assert.ts'
@@ -25,6 +25,7 @@ import { Run, Violation } from './run.ts'
 import { addBroker, administer } from './workload/admin.ts'
 import { GroupMember } from './workload/group-member.ts'
 import { HttpClient } from './workload/http-client.ts'
+import { addWideTopic } from './workload/sweeper.ts'
 import { addTopic, trackTopic } from './workload/topics.ts'
 
 /** The result of one seed. */
@@ -66,7 +67,8 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
     })
   } catch (error) {
     const cause = error instanceof Violation ? error.message : String(asError(error).stack)
-    violation = `${cause}\nReplay: SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
+    const damage = run?.lastDamage == null ? '' : `\nLast damage: ${run.lastDamage}`
+    violation = `${cause}${damage}\nReplay: SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
   }
   enableWatchdog?.()
   // The runtime reports rejections between turns of its event loop.
@@ -94,13 +96,14 @@ function disableWatchdog(): () => void {
 }
 
 function clusterOptions(prng: Prng, plan: Plan): SimClusterOptions {
-  const { brokers, racks, syncMs } = plan
+  const { brokers, racks, hosts, syncMs } = plan
   return {
     seed: prng.uint32(),
     brokers,
     settings: (id) => ({
       ...plan.settings,
       ...(racks > 0 && { 'broker.rack': `rack-${id % racks}` }),
+      ...(hosts > 0 && { 'host.label': `host-${id % hosts}` }),
     }),
     disk: {
       latencies: { transferMs: [0.01, 0.2], syncMs: [0.1, syncMs], entriesMs: [0.05, 0.5] },
@@ -131,6 +134,8 @@ async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<vo
   for (const { topic, name } of run.partitions) {
     if (topic.plan.mode === 'available')
       run.history.invoke('checker', name, { kind: 'declared-loss', reusesOffsets: true })
+    if (topic.plan.isUnclean === true && topic.isBeyondAtlas)
+      run.history.invoke('checker', name, { kind: 'declared-loss' })
   }
 
   run.phase = 'ending'
@@ -150,6 +155,7 @@ async function warmUp(run: Run): Promise<void> {
   )
   for (const [i, topic] of plan.topics.entries()) await addTopic(run, `t${i}`, topic)
   const first = must(run.partitions[0], 'A plan has a topic')
+  if (plan.widePartitions > 0) await addWideTopic(run, first.topic.plan, plan.widePartitions)
   if (plan.hasGateway) new HttpClient(run, first).start()
   if (plan.hasGroup) {
     await cluster.client.retry(() => cluster.client.coordinatorOf('any'))
@@ -157,7 +163,7 @@ async function warmUp(run: Run): Promise<void> {
     trackTopic(
       run,
       { name: OFFSETS_TOPIC, topicId: id },
-      { ...first.topic.plan, mode: 'majority', ackAfter: 'fsync' },
+      { replicas: 3, mode: 'majority', ackAfter: 'fsync', storage: 'compacted', hasQuorumReads: false },
     )
     new GroupMember(run, first).start()
   }

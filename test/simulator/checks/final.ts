@@ -1,23 +1,20 @@
 // The checks on a converged cluster whose clients have stopped. They read each partition through
 // the Kafka API, judge the history, and compare every replica's own log with what the client has
 // read.
-import { must } from '../../../src/base/assert.ts'
-import { concatBytes } from '../../../src/base/bytes.ts'
-import { offset } from '../../../src/base/units.ts'
 import { holdersOf } from '../../../src/cluster/image.ts'
-import { PartitionReader } from '../../../src/log/partition/partition-reader.ts'
 import { checkHistory, describeAnomaly } from '../../history/check.ts'
-import type { Machine } from '../machine.ts'
-import { decodeBatches } from '../records.ts'
 import type { FetchedRecord } from '../records.ts'
-import { Violation, mayLose } from '../run.ts'
+import { Violation, expiredEnd, mayLose } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
+import { setConfig } from '../workload/admin.ts'
 import { unpadded } from '../workload/consumer.ts'
 import { eventually } from './liveness.ts'
+import { compareReplica, membersOf } from './replicas.ts'
 
 /** Throws a Violation if a check fails. */
 export async function checkFinalState(run: Run): Promise<void> {
   const { cluster, history } = run
+  await endRetention(run)
   await eventually(run, () => backgroundWork(run))
   const contents = new Map<Partition, FetchedRecord[]>()
   for (const partition of run.partitions) {
@@ -35,16 +32,16 @@ export async function checkFinalState(run: Run): Promise<void> {
   if (anomalies.length > 0)
     throw new Violation(anomalies.slice(0, 5).map(describeAnomaly).join('\n'))
   for (const [partition, records] of contents) {
-    const { copyset } = must(
-      run.image.partition(partition.topic.topicId, partition.index),
-      'The partition exists',
-    )
-    for (const id of copyset) await compareReplica(run, cluster.machine(id), partition, records)
+    for (const machine of membersOf(run, partition))
+      await compareReplica(run, machine, partition, records)
+    const deleted = [...partition.deletions.values()].reduce((sum, count) => sum + count, 0)
+    if (records.filter(({ isTombstone }) => isTombstone).length < deleted)
+      run.count('expired tombstone')
   }
 }
 
 /** Yields the uploads and deletions that are still due. */
-function* backgroundWork({ cluster, image, partitions, topics }: Run): Generator<string> {
+function* backgroundWork({ cluster, image, lost, partitions, topics }: Run): Generator<string> {
   for (const { topic, index, name } of partitions) {
     if (topic.plan.storage !== 'tiered') continue
     for (const { broker } of cluster.running) {
@@ -55,7 +52,7 @@ function* backgroundWork({ cluster, image, partitions, topics }: Run): Generator
         yield `${name} is archived only below ${archivedEnd}`
     }
   }
-  for (const { id, disk } of cluster.machines) {
+  for (const { id, disk } of cluster.machines.filter((one) => !lost.has(one))) {
     const paths = disk.paths()
     for (const { topicId, name } of topics.filter((topic) => topic.topicId !== '')) {
       const holders = [...(image.topicById(topicId)?.partitions.values() ?? [])].flatMap(holdersOf)
@@ -65,42 +62,33 @@ function* backgroundWork({ cluster, image, partitions, topics }: Run): Generator
   }
 }
 
-async function compareReplica(
-  run: Run,
-  { id, broker }: Machine,
-  { topic, index, name }: Partition,
-  expected: readonly FetchedRecord[],
-): Promise<void> {
-  const store = must(broker.store, 'A running broker has a log store')
-  const log = must(store.get({ topicId: topic.topicId, index }), 'A member has an open log')
-  const reader = new PartitionReader(log, store.diskReader, store.cursor)
-  const limits = { end: log.nextOffset, maxBytes: 1 << 20, atLeastOne: true }
-  const local: FetchedRecord[] = []
-  for (let at: number = log.localStart; at < limits.end; at = Math.max(at, log.localStart)) {
-    try {
-      const read = await reader.read(offset(at), limits)
-      local.push(...decodeBatches(concatBytes(read.parts), at).records)
-      read.release()
-      at = read.bytes === 0 ? limits.end : read.nextOffset
-    } catch (error) {
-      // Retention may delete the segment during the read.
-      if (at >= log.localStart) throw error
-    }
+/** Stops retention, so that the logs stand still, and excuses the records that it has deleted. */
+async function endRetention(run: Run): Promise<void> {
+  const { cluster, history } = run
+  const expiring = run.partitions.filter(({ topic }) => topic.plan.retentionMs !== undefined)
+  if (expiring.length === 0) return
+  await eventually(run, () => expiring.flatMap((partition) => [...overdue(run, partition)]))
+  for (const { topic } of expiring)
+    await cluster.client.retry(() => setConfig(run, topic, 'retention.ms', '-1'))
+  await cluster.sleep(run.plan.sessionMs)
+  for (const partition of expiring) {
+    const { topic, index, name } = partition
+    const leader = await cluster.client.leaderOf(topic, index)
+    const start = await cluster.client.offsetFrom(leader, topic, 'earliest', index)
+    const offset = Math.min(start, expiredEnd(partition, cluster.nowMs))
+    history.invoke('retention', name, { kind: 'trim', offset }).ok()
+    run.count('expired records')
   }
-  if (log.localStart > log.logStart) run.count('archived prefix')
-  if (log.segments.some((one) => one.recordCount > 0 && one.recordCount < one.end - one.base))
-    run.count('compacted segment')
-  // Replicas compact at different times, so only the newest record of each key must agree.
-  const linesOf = (records: readonly FetchedRecord[]): string[] => {
-    const kept = records.filter((one) => one.offset >= log.localStart)
-    const isCompacted = topic.plan.storage === 'compacted'
-    const newest = new Map(kept.map((one) => [isCompacted ? one.key : one.offset, one]))
-    return [...newest.values()].map((one) => `${one.value.trimEnd()} at ${one.offset}`)
-  }
-  const [own, leaders] = [new Set(linesOf(local)), new Set(linesOf(expected))]
-  const difference = [...own, ...leaders].find((line) => own.has(line) !== leaders.has(line))
-  if (difference === undefined) return
-  throw new Violation(
-    `INV-22: ${name} on broker ${id} ${own.has(difference) ? 'alone has' : 'lacks'} ${difference}`,
-  )
+}
+
+/** Yields the replicas that retention has not reached. A full disk is no excuse. */
+function* overdue(run: Run, { topic, index, name }: Partition): Generator<string> {
+  const { leader = -1, copyset = [] } = run.image.partition(topic.topicId, index) ?? {}
+  const startOn = (id: number): number =>
+    run.cluster.running
+      .find((machine) => machine.id === id)
+      ?.broker.store?.get({ topicId: topic.topicId, index })?.logStart ?? 0
+  const start = Math.max(1, startOn(leader))
+  for (const id of copyset)
+    if (startOn(id) < start) yield `broker ${id} keeps expired records of ${name} from ${startOn(id)}`
 }

@@ -14,10 +14,14 @@ const CONVERGE_MS = 90_000
 const POLL_MS = 500
 
 /** Waits until `obstacles` yields nothing. Reports the first obstacle that outlasts the limit. */
-export async function eventually(run: Run, obstacles: () => Iterable<string>): Promise<void> {
-  const deadlineMs = run.cluster.nowMs + CONVERGE_MS
+export async function eventually(
+  run: Run,
+  obstacles: () => Iterable<string> | Promise<Iterable<string>>,
+  limitMs: number = CONVERGE_MS,
+): Promise<void> {
+  const deadlineMs = run.cluster.nowMs + limitMs
   for (;;) {
-    const [obstacle] = obstacles()
+    const [obstacle] = await obstacles()
     if (obstacle === undefined) return
     if (run.cluster.nowMs > deadlineMs) throw new Violation(`INV-80: ${obstacle}`)
     await run.cluster.sleep(POLL_MS)
@@ -27,41 +31,72 @@ export async function eventually(run: Run, obstacles: () => Iterable<string>): P
 /** Waits until all brokers are live and every partition is open and whole where it belongs. */
 export function converge(run: Run, monitor: Monitor): Promise<void> {
   return eventually(run, function* () {
+    yield* divergences(run, (topic, partition) => acceptLoss(run, monitor, topic, partition))
     const { machines } = run.cluster
-    for (const machine of machines) boot(run, machine)
-    for (const { id, state } of machines) if (state !== 'running') yield `broker ${id} is ${state}`
-    for (const { id, broker } of machines) {
-      const { voters, hasLease } = broker.member
-      if (!hasLease) yield `broker ${id} is fenced or has no controller`
-      if (broker.member.image().version < run.image.version) yield `broker ${id} has old metadata`
+    for (const { broker } of machines.filter((one) => !run.lost.has(one))) {
+      const { voters } = broker.member
       if (machines.length >= 3 && voters.length !== 3) yield `the voters are ${voters.join()}`
     }
-    for (const topic of run.image.allTopics()) {
-      for (const partition of topic.partitions.values()) {
-        const statusOn = (id: number): ReplicaStatus | undefined =>
-          machines[id - 1]?.broker.partitions
-            ?.status()
-            .find(({ topicId, index }) => topicId === topic.id && index === partition.index)
-        if (isConverged(partition, statusOn)) continue
-        if (isHalted(partition, statusOn)) acceptLoss(run, monitor, topic, partition)
-        const state = JSON.stringify([partition, ...machines.map(({ id }) => statusOn(id))])
-        yield `${topic.name}-${partition.index} has not converged: ${state}`
-      }
-    }
+    if (run.plan.hosts > 0) yield* sharedHosts(run)
   })
+}
+
+/** Restarts the brokers that are down, and yields the brokers and partitions that are not well. */
+export function* divergences(
+  run: Run,
+  onHalted?: (topic: TopicImage, partition: PartitionImage) => void,
+): Generator<string> {
+  for (const machine of run.cluster.machines) boot(run, machine)
+  const machines = run.cluster.machines.filter((one) => !run.lost.has(one))
+  for (const { id, state, host } of machines) {
+    if (state === 'running') continue
+    const fatal = run.cluster.logs.findLast((line) => line.host === host && line.level === 'fatal')
+    yield `broker ${id} is ${state}${fatal === undefined ? '' : `, and last failed with: ${fatal.event}`}`
+  }
+  for (const { id, broker } of machines) {
+    if (!broker.member.hasLease) yield `broker ${id} is fenced or has no controller`
+    if (broker.member.image().version < run.image.version) yield `broker ${id} has old metadata`
+  }
+  const statuses = new Map(
+    machines.flatMap(({ id, broker }) =>
+      (broker.partitions?.status() ?? []).map((one) => [`${id} ${one.topicId} ${one.index}`, one]),
+    ),
+  )
+  const lost = [...run.lost.keys()].map(({ id }) => id)
+  for (const topic of run.image.allTopics()) {
+    for (const partition of topic.partitions.values()) {
+      const statusOn: StatusOn = (id) => statuses.get(`${id} ${topic.id} ${partition.index}`)
+      if (isConverged(partition, statusOn, lost)) continue
+      if (isHalted(partition, statusOn)) onHalted?.(topic, partition)
+      const state = JSON.stringify([partition, ...machines.map(({ id }) => statusOn(id))])
+      yield `${topic.name}-${partition.index} has not converged: ${state}`
+    }
+  }
+}
+
+function* sharedHosts({ image, cluster, plan }: Run): Generator<string> {
+  for (const { name, partitions } of image.allTopics()) {
+    for (const { index, copyset } of partitions.values()) {
+      const hosts = new Set(copyset.map((id) => cluster.machine(id).settings['host.label']))
+      if (hosts.size < Math.min(copyset.length, plan.hosts))
+        yield `the replicas ${copyset.join()} of ${name}-${index} are on ${hosts.size} hosts`
+    }
+  }
 }
 
 type StatusOn = (broker: number) => ReplicaStatus | undefined
 
-function isConverged(partition: PartitionImage, statusOn: StatusOn): boolean {
+function isConverged(partition: PartitionImage, statusOn: StatusOn, lost: readonly number[]): boolean {
   const { leader, copyset, replicas, wantedLeader } = partition
   const led = statusOn(leader)
-  if (leader < 0 || !sameMembers(copyset, replicas) || wantedLeader >= 0) return false
+  const awaitsHandover = wantedLeader >= 0 && !lost.includes(wantedLeader)
+  if (leader < 0 || !sameMembers(copyset, replicas) || awaitsHandover) return false
   // A sole replica opens on first use.
   if (led === undefined) return copyset.length === 1
+  const members = copyset.filter((id) => !lost.includes(id))
   const isLevel = (one?: ReplicaStatus): boolean =>
     one?.isWhole === true && one.end === led.end && one.highWatermark === led.end
-  return led.stage === 'open' && copyset.map(statusOn).every(isLevel)
+  return led.stage === 'open' && members.map(statusOn).every(isLevel)
 }
 
 /** Whether the partition rightly waits for an operator, and says so. */

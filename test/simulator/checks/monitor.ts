@@ -11,6 +11,8 @@ import type { Run } from '../run.ts'
 const BUG = /Assertion|TypeError|RangeError|ReferenceError|Cannot read prop|malformed/
 /** Text in an error that names an injected fault as its cause. */
 const INJECTED = /EIO|ENOSPC|is (too )?full|status 50\d|connection reset|has not reached this store/
+/** Text in an error about the damaged files of any broker. */
+const DAMAGE = /damage|corrupt|checksum/i
 const DECLARED_LOSS = 'acknowledged records may be lost'
 
 /** Watches one run. */
@@ -49,8 +51,16 @@ export class Monitor {
     if (level === 'info') return
     const text = formatLine(line)
     const isError = level === 'error' || level === 'fatal'
-    if (BUG.test(text) || (isError && !INJECTED.test(text) && !this.#missesDeletedArchive(line)))
+    if (BUG.test(text) || (isError && !this.#isExplained(line, text)))
       this.#violate(`INV-83: ${text}`)
+  }
+
+  /** Whether a fault explains an error. */
+  #isExplained(line: LogLine, text: string): boolean {
+    const { damagedHosts, cluster } = this.#run
+    if (INJECTED.test(text) || this.#missesDeletedArchive(line)) return true
+    if (damagedHosts.has(line.host) || (damagedHosts.size > 0 && DAMAGE.test(text))) return true
+    return cluster.replaced.some(({ host }) => host === line.host)
   }
 
   /** A leader that is cut off sees the archive of a deleted topic vanish before it learns why. */
@@ -69,6 +79,11 @@ export class Monitor {
       ({ name, topicId }) => fields['topic'] === name || fields['topicId'] === topicId,
     )
     if (topic === undefined || topic.isDeleted || topic.plan.mode === 'available') return
+    if (topic.plan.isUnclean === true) {
+      // The former leader may go on acknowledging records until the faults end.
+      topic.isBeyondAtlas = true
+      return run.count('unclean election')
+    }
     const needsOperator = topic.ackAfter === 'fsync' && !this.acceptedLosses.has(topic.name)
     if (needsOperator || !topic.wasDamaged)
       this.#violate(`INV-20: ${topic.name} declared a loss without cause or consent`)
@@ -137,6 +152,9 @@ export class Monitor {
       ) {
         this.#violate(`INV-26: the quorums of ${name}-${index} do not overlap`)
       }
+      const { minInsync = 1 } = run.topics.find((topic) => topic.name === name)?.plan ?? {}
+      if (quorum.write < Math.min(copyset.length, minInsync))
+        this.#violate(`INV-26: the write quorum of ${name}-${index} is below min.insync.replicas`)
       run.notify('metadata')
     })
   }

@@ -76,6 +76,12 @@ export class Atlas {
     return true
   }
 
+  /** Moves the damage of a broker's former machine to its new one. */
+  transfer(from: Machine, to: Machine): void {
+    this.#damaged.delete(from)
+    this.record([to], 'disk')
+  }
+
   #exposed(damage: Damage): Topic[] {
     return this.#run.topics.filter(
       (topic) => !topic.isDeleted && LOST_LEVELS[damage].includes(topic.ackAfter),

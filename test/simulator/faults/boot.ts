@@ -4,9 +4,10 @@ import type { Run } from '../run.ts'
 
 const DRIFT_PPM_MAX = 2000
 
-/** Starts the machine if it is down. checks/monitor.ts judges a start that fails. */
+/** Starts the machine if it is down and still exists. checks/monitor.ts judges a start that fails. */
 export function boot(run: Run, machine: Machine): void {
-  if (machine.state !== 'down') return
+  const isGone = run.lost.get(machine) === 'dead' || run.cluster.replaced.includes(machine)
+  if (machine.state !== 'down' || isGone) return
   run.note('start', { id: machine.id })
   machine.clockOptions = { driftPpm: run.prng.between(-DRIFT_PPM_MAX, DRIFT_PPM_MAX) }
   machine.start().catch(() => undefined)

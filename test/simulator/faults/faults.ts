@@ -1,6 +1,6 @@
-// Injects the faults of the safety phase. Each fault lasts for a random time and then undoes
-// itself. Faults overlap. They often strike a leader or the controller, and often just after a
-// metadata change, when a takeover is under way.
+// Injects the faults of the safety phase. Most last for a random time and then undo themselves.
+// Faults overlap. They often strike a leader or the controller, and often just after a metadata
+// change, when a takeover is under way.
 import type { SimDisk } from '../../sim/disk.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
@@ -8,6 +8,8 @@ import type { FaultName } from '../plan.ts'
 import type { Run } from '../run.ts'
 import type { Atlas } from './atlas.ts'
 import { boot } from './boot.ts'
+import { FileDamage } from './damage.ts'
+import { die, stayFull, twin } from './permanent.ts'
 
 const CONCURRENT_MAX = 3
 const HOUR_MS = 3_600_000
@@ -18,12 +20,14 @@ type Fault = (machine: Machine) => Promise<void>
 export class Faults implements Record<FaultName, Fault> {
   readonly #run: Run
   readonly #atlas: Atlas
+  readonly #damage: FileDamage
   /** Disks as they were before a broker's current registration. */
   readonly #backups = new Map<Machine, SimDisk>()
 
   constructor(run: Run, atlas: Atlas) {
     this.#run = run
     this.#atlas = atlas
+    this.#damage = new FileDamage(run)
   }
 
   /** Injects faults for the planned time. Resolves once all of them are undone. */
@@ -35,6 +39,7 @@ export class Faults implements Record<FaultName, Fault> {
       if (prng.chance(0.4)) await run.next('metadata', (plan.pace * plan.sessionMs) / 2)
       else await cluster.sleep(prng.float() * plan.pace * plan.sessionMs)
       for (const machine of cluster.machines) if (machine.failure !== null) boot(run, machine)
+      if (this.#damage.isHealing) await Promise.all(active).then(() => this.#damage.heal())
       if (active.size >= CONCURRENT_MAX) continue
       await run.burst()
       const fault = this[pick(prng, plan.faults)](this.#target())
@@ -43,6 +48,35 @@ export class Faults implements Record<FaultName, Fault> {
       active.add(fault)
     }
     await Promise.all(active)
+    if (this.#damage.isHealing) await this.#damage.heal()
+  }
+
+  damage(machine: Machine): Promise<void> {
+    return this.#damage.strike(machine)
+  }
+
+  async die(machine: Machine): Promise<void> {
+    die(this.#run, machine)
+  }
+
+  async stayFull(machine: Machine): Promise<void> {
+    stayFull(this.#run, machine)
+  }
+
+  twin(machine: Machine): Promise<void> {
+    return twin(this.#run, this.#atlas, machine)
+  }
+
+  /** Takes out all brokers of one host, often until spares have replaced them. */
+  async hostOutage({ settings }: Machine): Promise<void> {
+    const machines = this.#run.cluster.machines.filter(
+      (one) => one.settings['host.label'] === settings['host.label'],
+    )
+    if (!this.#atlas.permit(machines, 'page cache')) return
+    for (const machine of machines) machine.powerCut()
+    await this.#last('hostOutage', undefined, { host: settings['host.label'] })
+    await this.#run.cluster.sleep(2 * this.#run.plan.sessionMs)
+    for (const machine of machines) boot(this.#run, machine)
   }
 
   async kill(machine: Machine): Promise<void> {

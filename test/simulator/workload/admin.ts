@@ -12,7 +12,7 @@ import { internalAddressOf } from '../cluster.ts'
 import { boot } from '../faults/boot.ts'
 import { pick, sample } from '../plan.ts'
 import type { TaskName } from '../plan.ts'
-import type { Partition, Run } from '../run.ts'
+import type { Partition, Run, Topic } from '../run.ts'
 import { addTopic, usePartition } from './topics.ts'
 
 const BROKERS_MAX = 7
@@ -50,6 +50,14 @@ const call = <Q, R>(
   version: number,
   body: Input<Q>,
 ): Promise<R> => client.call(client.anyBroker(), api, version, body)
+
+/** Sends one request that changes a setting of a topic. */
+export async function setConfig(run: Run, topic: Topic, name: string, value: string): Promise<void> {
+  run.note('setting', { topic: topic.name, name, value })
+  const configs = [{ name, value, configOperation: 0 }]
+  const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: topic.name, configs }]
+  succeeded((await call(run, Api.incrementalAlterConfigs, 1, { resources })).responses[0])
+}
 
 /** A single replica would put every disk fault beyond the atlas. */
 const drawFactor = ({ prng, cluster }: Run): number =>
@@ -96,10 +104,11 @@ const TASKS: Record<TaskName, (run: Run, partition: Partition) => Promise<unknow
     ])
     if (name === 'ack.after' && ACK_AFTER.indexOf(level) > ACK_AFTER.indexOf(topic.ackAfter))
       topic.ackAfter = level
-    run.note('setting', { topic: topic.name, name, value })
-    const configs = [{ name, value, configOperation: 0 }]
-    const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: topic.name, configs }]
-    succeeded((await call(run, Api.incrementalAlterConfigs, 1, { resources })).responses[0])
+    await setConfig(run, topic, name, value)
+  },
+  switchPolicy(run, { topic }) {
+    const policy = pick(run.prng, ['compact', 'compact', 'compact,delete', 'delete'])
+    return setConfig(run, topic, 'cleanup.policy', policy)
   },
   async deleteRecords(run, { topic, index, name, trim, acknowledgedEnd }) {
     const { client } = run.cluster

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { SeenRecord } from '../../history/history.ts'
 import { succeeded } from '../client.ts'
 import { pick } from '../plan.ts'
-import { Violation } from '../run.ts'
+import { Violation, expiredEnd } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
 import { Route } from './route.ts'
 
@@ -86,7 +86,8 @@ export class Consumer {
 
   async #reset(leader: number, from: number): Promise<void> {
     const { topic, index, trim } = this.#partition
-    if (from >= trim.requested && topic.plan.mode !== 'available') {
+    const deletedEnd = Math.max(trim.requested, expiredEnd(this.#partition, this.#run.cluster.nowMs))
+    if (from >= deletedEnd && topic.plan.mode !== 'available') {
       throw new Violation(
         `INV-30: offset ${from} of ${this.#name} is out of range on broker ${leader}`,
       )

@@ -15,10 +15,12 @@ import { Route } from './route.ts'
 /** One slot of the broker's window of five is left for the repeated batch. */
 const NEW_BATCHES_MAX = 4
 const KEYS = 24
+const TOMBSTONE_SHARE = 0.2
 
 interface Batch {
   readonly bytes: Uint8Array
   readonly sends: readonly Completion<Send>[]
+  readonly createdAtMs: number
   /** -1 until it is acknowledged. */
   baseOffset: number
 }
@@ -30,14 +32,19 @@ export function newRecord(
   partition: Partition,
 ): TextRecord & { readonly send: Completion<Send> } {
   const value = `v${run.history.operations.length}`
-  const key = `k${run.prng.below(1 + run.prng.below(KEYS))}`
-  const isCompacted = partition.topic.plan.storage === 'compacted'
+  const { storage, hasTombstones } = partition.topic.plan
+  const slot = run.prng.below(1 + run.prng.below(KEYS))
+  const deletions = partition.deletions.get(slot) ?? 0
+  const key = `k${slot}.${deletions}`
+  const isTombstone = hasTombstones === true && run.prng.chance(TOMBSTONE_SHARE)
+  if (isTombstone) partition.deletions.set(slot, deletions + 1)
   const send = run.history.invoke(client, partition.name, {
     kind: 'send',
     value,
-    ...(isCompacted && { key }),
+    ...(storage === 'compacted' && { key }),
+    ...(isTombstone && { isTombstone }),
   })
-  return { key, value: value.padEnd(run.prng.below(run.plan.valueBytes)), send }
+  return { key, value: value.padEnd(run.prng.below(run.plan.valueBytes)), isTombstone, send }
 }
 
 /** Produces to one partition. */
@@ -135,8 +142,9 @@ export class Producer {
         baseSequence: this.#sequence,
       }
       const bytes = encodeBatch(records, run.cluster.clock.wallMs(), producer)
+      const sends = records.map(({ send }) => send)
       this.#sequence += records.length
-      this.#window.push({ bytes, sends: records.map(({ send }) => send), baseOffset: -1 })
+      this.#window.push({ bytes, sends, createdAtMs: run.cluster.nowMs, baseOffset: -1 })
     }
   }
 
@@ -147,6 +155,8 @@ export class Producer {
       batch.baseOffset = baseOffset
       for (const [i, send] of batch.sends.entries()) send.ok({ offset: baseOffset + i })
       partition.acknowledgedEnd = baseOffset + batch.sends.length
+      if (partition.topic.plan.retentionMs !== undefined)
+        partition.batches.push({ baseOffset, createdAtMs: batch.createdAtMs })
       this.#run.count(`batch in ${this.#run.phase}`)
     } else if (batch.baseOffset !== baseOffset && !mayLose(partition.topic)) {
       throw new Violation(

@@ -7,11 +7,14 @@ import { pick } from '../plan.ts'
 import { Violation } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
 
-/** Returns a client that bootstraps from any broker, dead or alive. */
+/** Returns a client that bootstraps from any broker, and may still use a replaced process. */
 export function blindClient({ cluster, prng, plan }: Run): SimClient {
-  const client = new SimClient(cluster.network.host('apps'), cluster.clock, () => [
-    pick(prng, cluster.machines).id,
-  ])
+  const hostOf = (broker: number): string => {
+    const twin = cluster.replaced.find(({ id, state }) => id === broker && state === 'running')
+    return (twin !== undefined && prng.chance(0.5) ? twin : cluster.machine(broker)).host
+  }
+  const bootstrap = (): number[] => [pick(prng, cluster.machines).id]
+  const client = new SimClient(cluster.network.host('apps'), cluster.clock, bootstrap, hostOf)
   client.requestTimeoutMs = pick(prng, [1, 2, 4]) * plan.sessionMs
   return client
 }

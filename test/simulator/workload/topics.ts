@@ -2,7 +2,7 @@
 import { configsOf } from '../plan.ts'
 import type { TopicPlan } from '../plan.ts'
 import type { TopicRef } from '../../broker/requests.ts'
-import type { Run, Topic } from '../run.ts'
+import type { Partition, Run, Topic } from '../run.ts'
 import { Consumer } from './consumer.ts'
 import { Producer } from './producer.ts'
 
@@ -33,12 +33,27 @@ export async function addTopic(run: Run, name: string, plan: TopicPlan): Promise
   usePartition(run, topic, 0)
 }
 
+/** Adds a partition to the run. */
+export function trackPartition(run: Run, topic: Topic, index: number): Partition {
+  const partition: Partition = {
+    topic,
+    index,
+    name: `${topic.name}-${index}`,
+    trim: { requested: 0, confirmed: 0 },
+    acknowledgedEnd: 0,
+    batches: [],
+    deletions: new Map(),
+  }
+  run.partitions.push(partition)
+  return partition
+}
+
 /** Starts producers and a consumer. */
 export function usePartition(run: Run, topic: Topic, index: number): void {
-  const name = `${topic.name}-${index}`
-  const partition = { topic, index, name, trim: { requested: 0, confirmed: 0 }, acknowledgedEnd: 0 }
+  const partition = trackPartition(run, topic, index)
+  const { name } = partition
   // A second producer finds the new leader while the first still writes to the old one.
-  const producers = run.partitions.push(partition) === 1 ? 2 : 1
+  const producers = run.partitions.length === 1 ? 2 : 1
   for (let i = 1; i <= producers; i++)
     new Producer(run, partition, `producer ${i} of ${name}`).start()
   new Consumer(run, partition, `consumer of ${name}`).start()
