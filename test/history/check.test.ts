@@ -35,6 +35,7 @@ const UNKNOWN = { outcome: 'unknown' }
 const SLOW = { completedAt: 99 }
 const ABC = [send('a', 0), send('b', 1), send('c', 2)]
 const SAME_KEY = [send('a', 0, { key: 'k' }), send('b', 1, { key: 'k' })]
+const DELETED = [send('a', 0, { key: 'k' }), send('b', 1, { key: 'k', isTombstone: true })]
 
 function anomaliesOf(steps: readonly Step[]): string[] {
   const base = { client: 'c', partition: 't-0', outcome: 'ok' } as const
@@ -49,6 +50,7 @@ const PLANTED: [Anomaly['kind'], string, Step[]][] = [
   ['lost', 'a trim that went too far', [...ABC, { kind: 'trim', offset: 1 }, final('..c')]],
   ['lost', 'the newest record of a key', [...SAME_KEY, final('a')]],
   ['lost', 'a record sent after a declared loss', [LOSS, send('a', 0), final('')]],
+  ['resurrected', 'a value without its tombstone', [...DELETED, final('a')]],
   ['unread', 'no final read', ABC],
   ['duplicate', 'a retry', [send('a', 1), final('aa')]],
   ['duplicate', 'a retry before a declared loss', [send('a', 1), LOSS, final('aa')]],
@@ -82,6 +84,8 @@ test.each<[string, Step[]]>([
   ['concurrent clients', [send('a', 1, SLOW), send('b', 0, { client: 'd' }), final('ba')]],
   ['a trim', [...ABC, { kind: 'trim', offset: 2, outcome: 'unknown' }, final('..c')]],
   ['compaction', [...SAME_KEY, poll('.b', { from: 0 }), final('.b')]],
+  ['a tombstone that has not been compacted', [...DELETED, final('ab')]],
+  ['an expired tombstone', [...DELETED, final('')]],
   ['a declared gap', [...ABC, LOSS, send('d', 5), poll('a....d'), final('a....d')]],
   ['declared reuse', [...ABC, { ...LOSS, reusesOffsets: true }, send('d', 1), final('ad')]],
   ['a deposed leader', [watermark(5, 2), watermark(4, 1)]],

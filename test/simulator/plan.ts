@@ -26,7 +26,14 @@ const COMMON_FAULTS = [
   'diverge',
 ] as const
 /** All faults. faults/faults.ts implements them. The last ones need a profile that suits them. */
-export const FAULT_NAMES = [...COMMON_FAULTS, 'damage', 'die', 'stayFull', 'twin', 'hostOutage'] as const
+export const FAULT_NAMES = [
+  ...COMMON_FAULTS,
+  'damage',
+  'die',
+  'stayFull',
+  'twin',
+  'hostOutage',
+] as const
 /** The name of a fault. */
 export type FaultName = (typeof FAULT_NAMES)[number]
 const COMMON_TASKS = [...MOVES, ...TOPIC_WORK] as const

@@ -163,7 +163,13 @@ async function warmUp(run: Run): Promise<void> {
     trackTopic(
       run,
       { name: OFFSETS_TOPIC, topicId: id },
-      { replicas: 3, mode: 'majority', ackAfter: 'fsync', storage: 'compacted', hasQuorumReads: false },
+      {
+        replicas: 3,
+        mode: 'majority',
+        ackAfter: 'fsync',
+        storage: 'compacted',
+        hasQuorumReads: false,
+      },
     )
     new GroupMember(run, first).start()
   }

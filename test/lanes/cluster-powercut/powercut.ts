@@ -1,6 +1,7 @@
 // Cuts the power of all brokers under load. Each has its own ext4 file system on a loop device. The
 // shutdown ioctl drops all unsynced data, and the brokers restart with a new boot id. `fsync`
 // topics must keep every acknowledged record. `write` topics must resume and never reuse an offset.
+// No operator acts: the lane only starts the brokers, and every replica must become whole.
 import { execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, statSync, writeFileSync } from 'node:fs'
@@ -8,8 +9,10 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
-import { Brokers } from '../cluster/brokers.ts'
+import { Brokers, until } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
+
+const HEAL_MS_MAX = 30_000
 
 const { values } = parseArgs({
   options: {
@@ -73,10 +76,15 @@ await brokers.run(async () => {
       (path) => (statSync(path, { throwIfNoEntry: false })?.size ?? 0) === 0,
     ).length
     // Some cuts hit the recovery from the previous one.
-    await (prng.chance(0.8) ? load.progress() : pause(prng.below(1500)))
+    if (prng.chance(0.2)) await pause(prng.below(1500))
+    else {
+      await until('whole replicas without an operator', () => brokers.problems(), HEAL_MS_MAX)
+      await load.progress()
+    }
   }
   if (droppedFiles === 0) throw new Error('Unsynced files survived, so the cuts had no effect')
   await Promise.all([brokers.healthy(), load.progress()])
+  brokers.expectNoDeclaredLoss(['write'])
   const operations = await load.finish()
   await cutPower()
   return { lane: 'cluster-powercut', ...values, rounds: round, droppedFiles, operations }

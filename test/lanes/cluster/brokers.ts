@@ -9,6 +9,7 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
+  readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -44,6 +45,7 @@ export class Brokers {
   /** Settings for every later start, as `key=value`. */
   readonly settings: string[] = ['network.unauthenticated.allow=true']
   readonly #running = new Map<number, Running>()
+  #damaged: number | null = null
 
   constructor(count: number) {
     this.ids = Array.from({ length: count }, (_, index) => index + 1)
@@ -116,13 +118,33 @@ export class Brokers {
       this.#running.delete(id)
       this.note(`broker ${id} exits with ${code ?? signal}`)
       const isClean = child.killed && (code === 0 || signal === 'SIGTERM' || signal === 'SIGKILL')
-      if (!isClean && !running.mayExit) this.#fail(`Broker ${id} exited with ${code ?? signal}`)
+      const mayExit = running.mayExit || id === this.#damaged
+      if (!isClean && !mayExit) this.#fail(`Broker ${id} exited with ${code ?? signal}`)
     })
   }
 
   /** Allows the running brokers to exit with an error, because their disks are about to fail. */
   expectExits(): void {
     for (const running of this.#running.values()) running.mayExit = true
+  }
+
+  /** Allows every process of one broker to exit with an error, because its files are damaged. */
+  tolerateExits(id: number | null): void {
+    this.#damaged = id
+  }
+
+  isRunning(id: number): boolean {
+    return this.#running.has(id)
+  }
+
+  /** Throws if a broker has logged a broken assertion, or a loss outside the `lossy` topics. */
+  expectNoDeclaredLoss(lossy: readonly string[] = []): void {
+    const isExcused = (line: string): boolean =>
+      lossy.some((topic) => new RegExp(`topic"?[=:]"?${topic}\\b`).test(line))
+    const found = this.ids
+      .flatMap((id) => readFileSync(join(this.directory, `broker${id}.log`), 'utf8').split('\n'))
+      .find((line) => /AssertionError|records may be lost/.test(line) && !isExcused(line))
+    if (found !== undefined) throw new Error(`A broker has logged: ${found}`)
   }
 
   signal(ids: readonly number[], signal: NodeJS.Signals): void {
@@ -148,6 +170,16 @@ export class Brokers {
       return problems
     })
     return survey
+  }
+
+  /** What keeps the cluster from being healthy now. */
+  async problems(): Promise<string[]> {
+    const waiting = this.ids.filter((id) => this.#running.get(id)?.isReady !== true)
+    if (waiting.length > 0) return waiting.map((id) => `broker ${id} is not ready`)
+    return this.survey().then(
+      (survey) => this.#problemsOf(survey),
+      (error: unknown) => [String(error)],
+    )
   }
 
   /** The state of the cluster, as `cluster status` sees it. */
@@ -200,8 +232,9 @@ export class Brokers {
 export async function until(
   what: string,
   pending: () => unknown[] | Promise<unknown[]>,
+  limitMs: number = WAIT_MS_MAX,
 ): Promise<void> {
-  const deadlineMs = performance.now() + WAIT_MS_MAX
+  const deadlineMs = performance.now() + limitMs
   for (let items = await pending(); items.length > 0; items = await pending()) {
     if (performance.now() > deadlineMs) {
       throw new Error(`Timed out waiting for ${what}: ${items.slice(0, 6).join(', ')}`)

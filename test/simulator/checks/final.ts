@@ -90,5 +90,6 @@ function* overdue(run: Run, { topic, index, name }: Partition): Generator<string
       ?.broker.store?.get({ topicId: topic.topicId, index })?.logStart ?? 0
   const start = Math.max(1, startOn(leader))
   for (const id of copyset)
-    if (startOn(id) < start) yield `broker ${id} keeps expired records of ${name} from ${startOn(id)}`
+    if (startOn(id) < start)
+      yield `broker ${id} keeps expired records of ${name} from ${startOn(id)}`
 }

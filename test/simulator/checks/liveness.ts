@@ -86,7 +86,11 @@ function* sharedHosts({ image, cluster, plan }: Run): Generator<string> {
 
 type StatusOn = (broker: number) => ReplicaStatus | undefined
 
-function isConverged(partition: PartitionImage, statusOn: StatusOn, lost: readonly number[]): boolean {
+function isConverged(
+  partition: PartitionImage,
+  statusOn: StatusOn,
+  lost: readonly number[],
+): boolean {
   const { leader, copyset, replicas, wantedLeader } = partition
   const led = statusOn(leader)
   const awaitsHandover = wantedLeader >= 0 && !lost.includes(wantedLeader)

@@ -8,6 +8,8 @@ import { pick } from '../plan.ts'
 const SECTOR = 512
 /** Headers, footers and the last frame lie within this distance of an end. */
 const EDGE_BYTES = 96
+/** The broker keeps damaged bytes here and never reads them again. */
+const SET_ASIDE = 'damaged/'
 
 /** The content of a data directory at one moment, by relative path. */
 export type Snapshot = ReadonlyMap<string, Uint8Array>
@@ -41,7 +43,7 @@ function changedEnd(content: Uint8Array, earlier: Uint8Array = new Uint8Array(0)
 export function drawCorruption(prng: Prng, now: Snapshot, earlier: Snapshot): Corruption | null {
   const files = [...now]
     .map(([path, content]) => ({ path, content, kind: kindOf(path), used: changedEnd(content) }))
-    .filter(({ used }) => used > 0)
+    .filter(({ path, used }) => used > 0 && !path.startsWith(SET_ASIDE))
   if (files.length === 0) return null
   // The records are in these files, so they count three times.
   const kinds = [...new Set(files.map(({ kind }) => kind))].flatMap((kind) =>
@@ -58,7 +60,10 @@ export function drawCorruption(prng: Prng, now: Snapshot, earlier: Snapshot): Co
     recent.length > 0 && prng.chance(0.7) ? recent : all,
   )
   const stale = changed > 0 ? earlier.get(path) : undefined
-  const way = pick<Corruption['way']>(prng, ['flip', ...WAYS.filter((one) => one !== 'stale' || stale !== undefined)])
+  const way = pick<Corruption['way']>(prng, [
+    'flip',
+    ...WAYS.filter((one) => one !== 'stale' || stale !== undefined),
+  ])
   const near = prng.below(Math.min(EDGE_BYTES, used))
   const at = pick(prng, [near, Math.max(0, (changed || used) - 1 - near), prng.below(used)])
   const sector = at - (at % SECTOR)

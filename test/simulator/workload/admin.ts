@@ -52,7 +52,12 @@ const call = <Q, R>(
 ): Promise<R> => client.call(client.anyBroker(), api, version, body)
 
 /** Sends one request that changes a setting of a topic. */
-export async function setConfig(run: Run, topic: Topic, name: string, value: string): Promise<void> {
+export async function setConfig(
+  run: Run,
+  topic: Topic,
+  name: string,
+  value: string,
+): Promise<void> {
   run.note('setting', { topic: topic.name, name, value })
   const configs = [{ name, value, configOperation: 0 }]
   const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: topic.name, configs }]

@@ -86,7 +86,10 @@ export class Consumer {
 
   async #reset(leader: number, from: number): Promise<void> {
     const { topic, index, trim } = this.#partition
-    const deletedEnd = Math.max(trim.requested, expiredEnd(this.#partition, this.#run.cluster.nowMs))
+    const deletedEnd = Math.max(
+      trim.requested,
+      expiredEnd(this.#partition, this.#run.cluster.nowMs),
+    )
     if (from >= deletedEnd && topic.plan.mode !== 'available') {
       throw new Violation(
         `INV-30: offset ${from} of ${this.#name} is out of range on broker ${leader}`,
