@@ -21,11 +21,12 @@ export interface BrokerProcess {
 /** Starts a broker on free ports. Rejects with its output if it exits instead. */
 export function startProcess(
   dataDir: string,
-  { files = null, flags = [] }: { files?: number | null; flags?: readonly string[] } = {},
+  options: { files?: number | null; flags?: readonly string[]; program?: string } = {},
 ): Promise<BrokerProcess> {
+  const { files = null, flags = [], program = launcher } = options
   const words = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const limit = files === null ? '' : `ulimit -n ${String(files)} && `
-  const command = ['-c', `${limit}exec "$0" "$@"`, launcher, ...words, ...flags]
+  const command = ['-c', `${limit}exec "$0" "$@"`, program, ...words, ...flags]
   const child = spawn('bash', command, { stdio: ['ignore', 'pipe', 'pipe'] })
   let out = ''
   let err = ''

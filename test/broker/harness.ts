@@ -8,7 +8,7 @@ import { must } from '../../src/base/assert.ts'
 import { Reader } from '../../src/base/reader.ts'
 import { Writer } from '../../src/base/writer.ts'
 import { Broker } from '../../src/broker/broker.ts'
-import type { BrokerPorts } from '../../src/broker/broker.ts'
+import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { startBroker } from '../../src/main.ts'
 import type { RunningBroker, StartBrokerOptions } from '../../src/main.ts'
@@ -41,6 +41,7 @@ export const openBroker = (
     readonly mirrors?: Readonly<Record<string, ObjectStore>>
   },
   settings: Settings = new Settings(new Map([['listeners', 'PLAINTEXT://127.0.0.1:0']])),
+  options: Partial<BrokerOptions> = {},
 ): Promise<Broker> =>
   Broker.open(
     {
@@ -59,6 +60,7 @@ export const openBroker = (
       dataDirectory: 'memory:',
       hostName: 'localhost',
       onFailure: () => undefined,
+      ...options,
     },
   )
 
@@ -214,6 +216,9 @@ export class Client {
     else next.fail(new Error(`Answer ${id} came in place of ${next.correlationId}`))
   }
 }
+
+/** The part of a client that request builders need. */
+export type Caller = Pick<Client, 'call'>
 
 function decodeAnswer<Q, R>({ response }: Pair<Q, R>, version: number, frame: Uint8Array): R {
   const reader = new Reader(frame)

@@ -53,7 +53,7 @@ import * as m65 from '../../src/wire/messages/65-describe-transactions.ts'
 import * as m66 from '../../src/wire/messages/66-list-transactions.ts'
 import * as m74 from '../../src/wire/messages/74-list-config-resources.ts'
 import * as m75 from '../../src/wire/messages/75-describe-topic-partitions.ts'
-import type { Client, Pair } from './harness.ts'
+import type { Caller, Pair } from './harness.ts'
 
 const pair = <Q, R>(request: Pair<Q, R>['request'], response: Pair<Q, R>['response']) => ({
   request,
@@ -147,10 +147,11 @@ let made = 0
 
 /** Creates a topic with a unique name. */
 export async function createTopic(
-  client: Client,
+  client: Caller,
   options: {
     readonly name?: string
     readonly partitions?: number
+    readonly replicas?: number
     readonly configs?: Readonly<Record<string, string>>
   } = {},
 ): Promise<TopicRef> {
@@ -159,9 +160,10 @@ export async function createTopic(
     name: key,
     value,
   }))
+  const { partitions = 1, replicas = 1 } = options
   const answer = await client.call(Api.createTopics, 7, {
     timeoutMs: 5000,
-    topics: [{ name, numPartitions: options.partitions ?? 1, replicationFactor: 1, configs }],
+    topics: [{ name, numPartitions: partitions, replicationFactor: replicas, configs }],
   })
   const topic = must(answer.topics[0], 'created topic')
   if (topic.errorCode !== 0) throw new Error(`Not created: ${String(topic.errorMessage)}`)
@@ -169,7 +171,7 @@ export async function createTopic(
 }
 
 /** Allocates a producer id. */
-export const newProducer = async (client: Client): Promise<number> =>
+export const newProducer = async (client: Caller): Promise<number> =>
   (await client.call(Api.initProducerId, 4, { transactionTimeoutMs: 1000, ...NO_PRODUCER }))
     .producerId
 
@@ -193,7 +195,7 @@ export const produceBody = (
 
 /** Produces one batch and returns the partition's response. */
 export async function produce(
-  client: Client,
+  client: Caller,
   topic: TopicRef,
   records: Uint8Array | null,
   options: {
@@ -256,7 +258,7 @@ export const fetchBody = (
 
 /** Fetches from one partition and returns its response. */
 export async function fetch(
-  client: Client,
+  client: Caller,
   topic: TopicRef,
   from: number,
   options: FetchOptions = {},
@@ -268,7 +270,7 @@ export async function fetch(
 
 /** Looks up an offset by timestamp or sentinel value. */
 export async function listOffset(
-  client: Client,
+  client: Caller,
   topic: TopicRef,
   timestamp: number,
   options: { readonly version?: number; readonly isolationLevel?: number } = {},
@@ -283,7 +285,7 @@ export async function listOffset(
 
 /** Advances a partition's log start offset. */
 export async function deleteRecords(
-  client: Client,
+  client: Caller,
   topic: TopicRef,
   to: number,
 ): Promise<m21.DeleteRecordsPartitionResult> {
@@ -296,7 +298,7 @@ export async function deleteRecords(
 
 /** Metadata of one topic. */
 export async function describeTopic(
-  client: Client,
+  client: Caller,
   name: string,
   options: { readonly version?: number; readonly create?: boolean } = {},
 ): Promise<m03.MetadataResponseTopic> {

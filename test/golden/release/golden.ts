@@ -18,7 +18,7 @@ import { Client, copyLiveDirectory, openBroker } from '../../broker/harness.ts'
 import type { GoldenState } from './state.ts'
 
 /** Disables compaction, so that records do not change during a test. */
-const SETTINGS = {
+export const SETTINGS = {
   listeners: 'PLAINTEXT://127.0.0.1:0',
   'journal.file.bytes': '1048576',
   'cache.bytes': '16777216',
@@ -35,6 +35,23 @@ export const GOLDEN = ['stopped', 'killed'] as const
 const toCurrentFormat = (name: string, value: unknown): unknown =>
   name === 'min.cleanable.dirty.ratio' && value === '0' ? '0.0' : value
 
+/** Unpacks an archive into a new folder. The clock starts at the archive's creation time. */
+export function unpack(archive: URL): { root: string; state: GoldenState; clock: Clock } {
+  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-golden-'))
+  execFileSync('tar', ['-xzf', fileURLToPath(archive), '-C', root])
+  const text = fs.readFileSync(path.join(root, 'state.json'), 'utf8')
+  const state = JSON.parse(text, toCurrentFormat) as GoldenState
+  const platform = createClock()
+  const laterMs = state.madeMs - platform.wallMs()
+  const clock: Clock = {
+    wallMs: () => platform.wallMs() + laterMs,
+    monotonicMs: () => platform.monotonicMs(),
+    after: (delayMs, run) => platform.after(delayMs, run),
+    turn: (run) => platform.turn(run),
+  }
+  return { root, state, clock }
+}
+
 /** A golden data directory with its bucket, unpacked into a folder of its own. */
 export class Golden {
   readonly root: string
@@ -44,19 +61,10 @@ export class Golden {
   #client: Client | null = null
 
   constructor(name: (typeof GOLDEN)[number]) {
-    this.root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-golden-'))
-    const archive = fileURLToPath(new URL(`${name}.tar.gz`, import.meta.url))
-    execFileSync('tar', ['-xzf', archive, '-C', this.root])
-    const state = fs.readFileSync(path.join(this.root, 'state.json'), 'utf8')
-    this.state = JSON.parse(state, toCurrentFormat) as GoldenState
-    const platform = createClock()
-    const laterMs = this.state.madeMs - platform.wallMs()
-    this.clock = {
-      wallMs: () => platform.wallMs() + laterMs,
-      monotonicMs: () => platform.monotonicMs(),
-      after: (delayMs, run) => platform.after(delayMs, run),
-      turn: (run) => platform.turn(run),
-    }
+    const { root, state, clock } = unpack(new URL(`${name}.tar.gz`, import.meta.url))
+    this.root = root
+    this.state = state
+    this.clock = clock
   }
 
   /** The settings of brokers here. */

@@ -8,35 +8,15 @@ import { createCrypto } from '../../../src/platform/crypto.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
 import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import { createTelemetry } from '../../../src/platform/telemetry.ts'
-import type { Client } from '../../broker/harness.ts'
 import { batchOf, until } from '../../broker/harness.ts'
 import { Api, produce } from '../../broker/requests.ts'
 import { GOLDEN, Golden } from './golden.ts'
-import { defaultsOf, offsetsOf, partitionState, topicStates } from './state.ts'
-import type { GoldenState, GroupOffsets } from './state.ts'
+import { defaultsOf, groupsOf, membersOf, offsetsOf } from './state.ts'
+import { partitionState, refOf, topicStates } from './state.ts'
+import type { GroupOffsets } from './state.ts'
 
 let golden: Golden
 afterEach(() => golden.close())
-
-async function groupsOf(client: Client, names: readonly string[]): Promise<GroupOffsets> {
-  const found: Record<string, Record<string, string>> = {}
-  for (const name of names) found[name] = await offsetsOf(client, name)
-  return found
-}
-
-async function membersOf(
-  client: Client,
-  names: readonly string[],
-): Promise<GoldenState['members']> {
-  const { groups } = await client.call(Api.describeGroups, 5, { groups: names })
-  return Object.fromEntries(
-    groups.map(({ groupId, members }) => [groupId, members.map(({ memberId }) => memberId)]),
-  )
-}
-
-const refOf = ({ topics }: GoldenState, name: string) => {
-  return { name, topicId: must(topics[name], 'golden topic').id }
-}
 
 describe.each(GOLDEN)('a directory of the released version that was %s', (name) => {
   test('has every record, offset and setting', async () => {

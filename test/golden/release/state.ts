@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import type { Client } from '../../broker/harness.ts'
+import type { Caller } from '../../broker/harness.ts'
 import { batchesIn, until } from '../../broker/harness.ts'
-import { Api, fetch } from '../../broker/requests.ts'
+import { Api, fetch, type TopicRef } from '../../broker/requests.ts'
 
 /** One partition: its bounds and its batches as `first-last@epoch hash`. */
 export interface PartitionState {
@@ -50,7 +50,7 @@ const LATEST = -1
 const hash = (bytes: Uint8Array): string =>
   createHash('sha256').update(bytes).digest('hex').slice(0, 16)
 
-async function boundOf(client: Client, name: string, index: number, timestamp: number) {
+async function boundOf(client: Caller, name: string, index: number, timestamp: number) {
   const topics = [{ name, partitions: [{ partitionIndex: index, timestamp }] }]
   const response = await client.call(Api.listOffsets, 7, {
     replicaId: -1,
@@ -64,7 +64,7 @@ async function boundOf(client: Client, name: string, index: number, timestamp: n
 
 /** Reads one partition from its start to its end. */
 export async function partitionState(
-  client: Client,
+  client: Caller,
   topic: { readonly name: string; readonly topicId: string },
   index: number,
 ): Promise<PartitionState> {
@@ -85,7 +85,7 @@ export async function partitionState(
 }
 
 async function configsOf(
-  client: Client,
+  client: Caller,
   resource: { readonly resourceType: number; readonly resourceName: string },
   source: number,
 ): Promise<Record<string, string | null>> {
@@ -96,11 +96,11 @@ async function configsOf(
 }
 
 /** Returns the dynamic cluster-wide broker defaults. */
-export const defaultsOf = (client: Client): Promise<Record<string, string | null>> =>
+export const defaultsOf = (client: Caller): Promise<Record<string, string | null>> =>
   configsOf(client, { resourceType: BROKER, resourceName: '' }, SOURCE_ALL_BROKERS)
 
 /** Captures every topic. Omits the records of the offsets topic, which may migrate. */
-export async function topicStates(client: Client): Promise<Record<string, TopicState>> {
+export async function topicStates(client: Caller): Promise<Record<string, TopicState>> {
   const { topics } = await client.call(Api.metadata, 12, { topics: null })
   const states: Record<string, TopicState> = {}
   for (const { name, topicId, partitions } of topics) {
@@ -123,7 +123,7 @@ export async function topicStates(client: Client): Promise<Record<string, TopicS
 }
 
 /** Returns a group's committed offsets once its coordinator has loaded them. */
-export async function offsetsOf(client: Client, group: string): Promise<Record<string, string>> {
+export async function offsetsOf(client: Caller, group: string): Promise<Record<string, string>> {
   const { groups } = await until(
     () =>
       client.call(Api.offsetFetch, 8, {
@@ -139,4 +139,29 @@ export async function offsetsOf(client: Client, group: string): Promise<Record<s
     }
   }
   return found
+}
+
+/** Returns the committed offsets of several groups. */
+export async function groupsOf(client: Caller, names: readonly string[]): Promise<GroupOffsets> {
+  const found: Record<string, Record<string, string>> = {}
+  for (const name of names) found[name] = await offsetsOf(client, name)
+  return found
+}
+
+/** Returns the member ids of several groups. */
+export async function membersOf(
+  client: Caller,
+  names: readonly string[],
+): Promise<GoldenState['members']> {
+  const found: Record<string, string[]> = {}
+  for (const name of names) {
+    const { groups } = await client.call(Api.describeGroups, 5, { groups: [name] })
+    found[name] = must(groups[0], 'group').members.map(({ memberId }) => memberId)
+  }
+  return found
+}
+
+/** Returns the name and id of a golden topic. */
+export const refOf = ({ topics }: GoldenState, name: string): TopicRef => {
+  return { name, topicId: must(topics[name], 'golden topic').id }
 }
