@@ -68,7 +68,8 @@ export async function simulate(seed: number, profile: Profile = profileOf(seed))
   } catch (error) {
     const cause = error instanceof Violation ? error.message : String(asError(error).stack)
     const damage = run?.lastDamage == null ? '' : `\nLast damage: ${run.lastDamage}`
-    violation = `${cause}${damage}\nReplay: SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
+    const replay = `SIM_LOG=1 node test/simulator/replay.ts ${seed} ${profile}`
+    violation = `${cause}${damage}\nReplay: ${replay}`
   }
   enableWatchdog?.()
   // The runtime reports rejections between turns of its event loop.

@@ -51,7 +51,7 @@ export function* divergences(
   for (const { id, state, host } of machines) {
     if (state === 'running') continue
     const fatal = run.cluster.logs.findLast((line) => line.host === host && line.level === 'fatal')
-    yield `broker ${id} is ${state}${fatal === undefined ? '' : `, and last failed with: ${fatal.event}`}`
+    yield `broker ${id} is ${state}; its last failure: ${fatal?.event ?? 'none'}`
   }
   for (const { id, broker } of machines) {
     if (!broker.member.hasLease) yield `broker ${id} is fenced or has no controller`

@@ -4,7 +4,7 @@ import type { Run } from '../run.ts'
 
 const DRIFT_PPM_MAX = 2000
 
-/** Starts the machine if it is down and still exists. checks/monitor.ts judges a start that fails. */
+/** Starts a machine that is down and still exists. checks/monitor.ts judges a failed start. */
 export function boot(run: Run, machine: Machine): void {
   const isGone = run.lost.get(machine) === 'dead' || run.cluster.replaced.includes(machine)
   if (machine.state !== 'down' || isGone) return
