@@ -49,7 +49,7 @@ groups:
   - name: stratalog-replication
     rules:
       - alert: StratalogPartitionsOffline
-        expr: max by (cluster_name) (stratalog_partitions_offline) > 0
+        expr: min by (cluster_name) (stratalog_partitions_offline) > 0
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -34,7 +34,7 @@ import { serveDiagnostics } from './telemetry/diagnostics.ts'
 import { withTopicNames } from './telemetry/topic-name-logger.ts'
 import { leaderLookup } from './partitions/leader-lookup.ts'
 import { markIncomplete, removeOrphans } from './partitions/startup.ts'
-import { SyncProbes } from './partitions/sync-probes.ts'
+import { HealthProbes } from './health/probes.ts'
 import { openingSettings } from './partitions/topic-rules.ts'
 import { Partitions } from './partitions/partitions.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from './telemetry/path-metrics.ts'
@@ -63,7 +63,7 @@ export class Broker {
   #listener: KafkaListener | null = null
   #upstream: ClusterUpstream | null = null
   #partitions: Partitions | null = null
-  #probes: SyncProbes | null = null
+  #probes: HealthProbes | null = null
   #maintenance: Maintenance | null = null
   #tiering: Tiering | null = null
   #audit: BrokerAudit | null = null
@@ -130,7 +130,7 @@ export class Broker {
     }
   }
 
-  get probes(): SyncProbes {
+  get probes(): HealthProbes {
     return must(this.#probes, 'A broker that serves has its probes')
   }
 
@@ -348,8 +348,8 @@ export class Broker {
     this.#upstream.start()
     await authentication.start(this.#options.initialCredentials ?? [])
     this.#audit?.startShipping(controller, this.#upstream)
-    this.#probes = new SyncProbes(member, partitions, clock)
-    this.#probes.start()
+    this.#probes = new HealthProbes({ member, partitions, clock, settings })
+    this.#probes.start(telemetry)
     listener.serve()
     this.#ready = true
   }

@@ -42,6 +42,19 @@ export interface ReplicaReport {
   readonly followers: readonly { readonly id: number; readonly end: number }[]
 }
 
+/** The state of a broker's disk. */
+export interface DiskReport {
+  /** Whether the disk is full or below its reserve. */
+  readonly isFull: boolean
+  /** The replicas with a damaged segment. */
+  readonly damaged: readonly {
+    readonly topicId: string
+    readonly index: number
+    /** No replica or bucket has offered the missing records so far. */
+    readonly isUnrepairable: boolean
+  }[]
+}
+
 /** The effective replication settings of a topic. */
 export interface TopicReport {
   readonly topicId: string
@@ -60,6 +73,8 @@ export interface DescribeReplicasResponse {
   readonly replicas: readonly ReplicaReport[]
   /** Null unless requested, and from older brokers. */
   readonly diagnostics: Diagnostics | null
+  /** Null from older brokers. */
+  readonly disk: DiskReport | null
 }
 
 /** The actions of AlterCluster. */
@@ -120,6 +135,17 @@ const replicaFields: readonly Field[] = [
   ['unarchivedBytes', 'int64'],
   ['followers', '[]struct', { fields: followerFields }],
 ]
+const damageFields: readonly Field[] = [
+  ['topicId', 'uuid'],
+  ['index', 'int32'],
+  ['isUnrepairable', 'bool'],
+]
+
+/** The fields of a `DiskReport`. */
+export const diskFields: readonly Field[] = [
+  ['isFull', 'bool'],
+  ['damaged', '[]struct', { fields: damageFields }],
+]
 const topicFields: readonly Field[] = [
   ['topicId', 'uuid'],
   ['replicationMode', 'string'],
@@ -157,6 +183,7 @@ export const describeReplicasResponse: Schema<DescribeReplicasResponse> = {
     ['errorCode', 'int16', { tag: 0 }],
     ['errorMessage', 'string', { tag: 1, nullFrom: 0, default: null }],
     ['diagnostics', 'struct', { tag: 2, fields: diagnosticsFields, nullFrom: 0, default: null }],
+    ['disk', 'struct', { tag: 3, fields: diskFields, nullFrom: 0, default: null }],
   ],
 }
 

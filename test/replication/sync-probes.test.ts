@@ -1,6 +1,6 @@
 // Tests the probes of a rolling restart on a simulated cluster.
 import { expect, test } from 'vitest'
-import { votersBehind } from '../../src/broker/partitions/sync-probes.ts'
+import { quorumStateOf } from '../../src/broker/health/surveyor.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { scenario } from './scenario.ts'
 
@@ -24,15 +24,15 @@ test.each(['majority', 'strong'])('A %s topic survives a roll that wipes every d
   })(),
 )
 
-test('votersBehind() finds a replaced disk, a vacant seat and a lagging voter', () =>
+test('quorumStateOf() finds a replaced disk, a vacant seat and a lagging voter', () =>
   SimCluster.run({}, async (cluster) => {
     await synced(cluster, 1)
     const { member } = cluster.machine(1).broker
     const status = await member.describeQuorum()
-    const reports = new Map(status.replicas.map(({ id, disk }) => [id, { disk, behind: [] }]))
+    const diskOf = (id: number) => cluster.machine(id).broker.member.diskId
     for (const change of [{ disk: 0 }, { isVoter: false }, { caughtUpAgoMs: 5000 }]) {
       const replicas = status.replicas.map((one) => (one.id === 2 ? { ...one, ...change } : one))
-      expect(votersBehind(member.image(), { ...status, replicas }, reports)).toEqual([2])
+      expect(quorumStateOf({ ...status, replicas }, diskOf).caughtUp).toEqual([1, 3])
     }
     await cluster.machine(3).stop()
     await cluster.sleep(500)

@@ -6,6 +6,7 @@ import { isSecurityRecord } from '../../cluster/security/security-records.ts'
 import { imageRecords } from '../../cluster/snapshot.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import { describeReplicasRequest, describeReplicasResponse } from '../../wire/cluster-admin.ts'
+import { diskReport, topicReports } from '../health/local-report.ts'
 import { onCluster } from './shared/access-rule.ts'
 import type { Api } from './shared/api.ts'
 import { defineApi } from './shared/api.ts'
@@ -35,14 +36,11 @@ export const describeReplicasApi: Api = defineApi({
         }
       }
       const replicas = [...partitions.status(), ...broken]
-      if (!includeMetadata) return { replicas, diagnostics }
+      const report = { replicas, diagnostics, disk: diskReport(partitions.store) }
+      if (!includeMetadata) return report
       const records = [...imageRecords(image())].filter(
         (record) => record.kind !== 'config' && !isSecurityRecord(record),
       )
-      const topics = [...image().allTopics()].map(({ id, configs }) => {
-        const { replicationMode, minInsyncReplicas, ackAfter } = settings.topic(configs)
-        return { topicId: id, replicationMode, minInsyncReplicas, ackAfter }
-      })
-      return { metadata: encodeEntry(records), topics, replicas, diagnostics }
+      return { ...report, metadata: encodeEntry(records), topics: topicReports(image(), settings) }
     },
 })

@@ -53,6 +53,8 @@ export interface HttpDeps {
   readonly probes?: {
     whyNotSynced(): Promise<string | null>
     whyNotStop(): Promise<string | null>
+    /** Brings the gauges of the cluster's health up to date. */
+    refreshGauges(): Promise<void>
   }
   /** All metrics as text. */
   metrics(format: MetricsFormat): string
@@ -122,7 +124,8 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
   app.get('/brokers', (context) =>
     cluster ? context.json(brokerList(cluster)) : context.notFound(),
   )
-  app.get('/metrics', (context) => {
+  app.get('/metrics', async (context) => {
+    await deps.probes?.refreshGauges()
     const format = metricsFormat(context.req.header('accept'))
     context.header('vary', 'accept')
     return context.body(deps.metrics(format), 200, { 'content-type': METRICS_TYPES[format] })

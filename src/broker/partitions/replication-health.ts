@@ -1,5 +1,5 @@
-// Reports the state of this broker's replicas as gauges, and logs blocked writes and stalled
-// replication. One log line covers all such partitions, because they usually share a cause.
+// Reports the state of this broker's replicas as gauges, and logs a full disk, blocked writes and
+// stalled replication. One log line covers all such partitions, because they usually share a cause.
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Stall } from '../../replication/host.ts'
 import type { Replica } from '../../replication/replica.ts'
@@ -15,6 +15,7 @@ export class ReplicationHealth {
   readonly #telemetry: Telemetry
   readonly #ticking: Iterable<Replica>
   #nextCheckMs = 0
+  #wasDiskFull = false
   #loggedMs: number | null = null
   /** The number of stalls since the last log line, and the latest of them. */
   #stalls: { readonly count: number; readonly latest: Stall } | null = null
@@ -53,11 +54,21 @@ export class ReplicationHealth {
     this.#stalls = { count: (this.#stalls?.count ?? 0) + 1, latest }
   }
 
-  tick(nowMs: number): void {
+  tick(nowMs: number, isDiskFull: boolean): void {
     if (nowMs < this.#nextCheckMs) return
     this.#nextCheckMs = nowMs + CHECK_MS
+    this.#logDisk(isDiskFull)
     this.#logBlocked(nowMs)
     this.#logStalls(nowMs)
+  }
+
+  #logDisk(isFull: boolean): void {
+    if (isFull === this.#wasDiskFull) return
+    this.#wasDiskFull = isFull
+    if (!isFull) return this.#telemetry.log('info', 'the disk has space again')
+    this.#telemetry.log('warn', 'the disk is full', {
+      advice: 'grow the volume or lower retention; this broker stores no records until then',
+    })
   }
 
   #logStalls(nowMs: number): void {

@@ -128,7 +128,7 @@ export class Replication implements ReplicaHost {
     for (const replica of this.ticking) replica.tick(nowMs)
     this.#publish(nowMs)
     this.links.grant()
-    this.#health.tick(nowMs)
+    this.#health.tick(nowMs, this.store.full)
     if (!this.store.full) this.incomplete.retry()
   }
 

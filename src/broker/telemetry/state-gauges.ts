@@ -43,9 +43,6 @@ export function registerStateGauges(telemetry: Telemetry, sources: GaugeSources)
   telemetry.gauge('stratalog_partitions', 'Partitions of the cluster.', () =>
     sum(image().allTopics(), (topic) => topic.partitions.size),
   )
-  telemetry.gauge('stratalog_partitions_offline', 'Partitions without a live leader.', () =>
-    countOffline(image()),
-  )
   telemetry.gauge('stratalog_log_size_bytes', 'Size of all local replicas.', () =>
     sum(partitions.replicas(), ({ log }) => log.sizeBytes),
   )
@@ -94,11 +91,6 @@ function sum<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): numb
   for (const item of items) total += valueOf(item)
   return total
 }
-
-const countOffline = (image: ClusterImage): number =>
-  sum(image.allTopics(), ({ partitions }) =>
-    sum(partitions.values(), ({ leader }) => (image.isLive(leader) ? 0 : 1)),
-  )
 
 function* topicSizes(partitions: Partitions): Series {
   const sizes = new Map<string, number>()

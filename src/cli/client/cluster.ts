@@ -1,15 +1,15 @@
-// Admin requests for the cluster. A survey asks every broker directly for the state of its
-// replicas, so it also works while the metadata quorum is down and the fencing flags are stale.
+// Admin requests for the cluster. A survey asks every broker twice for the state of its replicas,
+// because lag under load shows only in a comparison.
 import { OperatingError } from '../../base/errors.ts'
+import type { ClusterMetadata, QuorumState, Survey } from '../../cluster/health/survey.ts'
+import { brokerReportOf } from '../../cluster/health/survey.ts'
 import { imageOf } from '../../cluster/image-apply.ts'
-import type { ClusterImage } from '../../cluster/image.ts'
 import { decodeEntry } from '../../cluster/records.ts'
 import { METADATA_TOPIC } from '../../cluster/topic-name.ts'
 import type {
   AlterClusterRequest,
   AlterClusterResponse,
-  ReplicaReport,
-  TopicReport,
+  DescribeReplicasResponse,
 } from '../../wire/cluster-admin.ts'
 import type { Input } from '../../wire/schema.ts'
 import { alterCluster, describeQuorum, describeReplicas } from './apis.ts'
@@ -21,35 +21,6 @@ const RESPONSE_MS_MAX = 3000
 
 /** A follower lags if it takes longer than this to reach a high watermark. */
 const LAG_MS_MAX = 250
-
-/** The replicas of the brokers that responded, by broker id and then by `replicaKey`. */
-export type Reports = ReadonlyMap<number, ReadonlyMap<string, ReplicaReport>>
-
-/** The metadata quorum. */
-export interface QuorumState {
-  readonly leader: number
-  readonly voters: readonly number[]
-  /** The voters that hold the committed log. */
-  readonly caughtUp: readonly number[]
-}
-
-/** One broker's view of the metadata. */
-export interface ClusterMetadata {
-  readonly image: ClusterImage
-  readonly topics: ReadonlyMap<string, TopicReport>
-}
-
-/** The observed state of a cluster. */
-export interface Survey extends ClusterMetadata {
-  readonly reports: Reports
-  /** The reports of a moment earlier. Under load, lag shows only in comparison with them. */
-  readonly earlier: Reports
-  /** Null if the quorum has no leader. */
-  readonly quorum: QuorumState | null
-}
-
-/** Identifies a partition in `Reports`. */
-export const replicaKey = (topicId: string, index: number): string => `${topicId}/${index}`
 
 /** Resolves to null if `work` loses its broker or takes too long. */
 async function orUnreachable<Result>(work: Promise<Result>): Promise<Result | null> {
@@ -78,8 +49,11 @@ export async function clusterMetadata(client: Client): Promise<ClusterMetadata> 
   }
 }
 
-async function reportsOf(client: Client, ids: readonly number[]): Promise<Reports> {
-  const reports = new Map<number, Map<string, ReplicaReport>>()
+async function reportsOf(
+  client: Client,
+  ids: readonly number[],
+): Promise<Map<number, DescribeReplicasResponse>> {
+  const reports = new Map<number, DescribeReplicasResponse>()
   await Promise.all(
     ids.map(async (id) => {
       const response = await orUnreachable(
@@ -87,10 +61,7 @@ async function reportsOf(client: Client, ids: readonly number[]): Promise<Report
       )
       if (response === null) return
       check(response.errorCode, `Cannot describe broker ${id}`, response.errorMessage)
-      reports.set(
-        id,
-        new Map(response.replicas.map((one) => [replicaKey(one.topicId, one.index), one])),
-      )
+      reports.set(id, response)
     }),
   )
   return reports
@@ -129,11 +100,14 @@ export async function surveyCluster(
     await (await client.node(id)).call(describeReplicas, { includeUnused })
   }
   if (earlier.size > 1) await pause(LAG_MS_MAX, client.stopped)
-  const reports = await reportsOf(client, [...earlier.keys()])
+  const later = await reportsOf(client, [...earlier.keys()])
+  const reports = new Map(
+    [...later].map(([id, one]) => [id, brokerReportOf(earlier.get(id)?.replicas ?? [], one)]),
+  )
   const quorum = await quorumState(client)
   // An interrupt closes the connections, which must not look like an outage.
   if (client.stopped.aborted) throw new OperatingError('retry', 'The command was interrupted')
-  return { ...metadata, earlier, reports, quorum }
+  return { ...metadata, reports, quorum }
 }
 
 /** Sends one action to the controller. Throws KafkaError with the controller's message. */

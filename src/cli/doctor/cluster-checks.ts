@@ -1,10 +1,10 @@
 // Judges the facts about a cluster: its brokers, their connections and their clocks. The functions
 // are pure. data-checks.ts judges the partitions.
+import type { Survey } from '../../cluster/health/survey.ts'
+import { judge, type Verdict } from '../../cluster/health/verdict.ts'
 import type { CertificateFacts } from '../../ports/machine.ts'
 import { STRATALOG_FEATURE } from '../../wire/cluster-admin.ts'
 import { BULK_BYTES, type Diagnostics, type LinkReport } from '../../wire/diagnostics.ts'
-import type { Survey } from '../client/cluster.ts'
-import { quorumRisk } from '../commands/cluster/health.ts'
 import { judgeData } from './data-checks.ts'
 import { bytesText, durationText, namesText, verdictsOf, type Finding } from './finding.ts'
 import { judgeCertificates, judgeMachine, NTP_ADVICE } from './machine-checks.ts'
@@ -48,22 +48,36 @@ export function judgeCluster(facts: ClusterFacts): Finding[] {
   const { survey, brokers } = facts
   const examined = brokers.filter((broker) => broker.state === 'examined')
   const links = examined.flatMap(({ id, links }) => links.map((link) => ({ ...link, from: id })))
+  const verdict = judge(survey)
+  const machines = examined.flatMap(({ id, machine, respondedMs }) =>
+    (machine === null ? [] : judgeMachine(machine, respondedMs)).map((one) => ({
+      ...one,
+      broker: id,
+    })),
+  )
   return [
     ...judgeBrokers(facts, links),
     judgeVersions(facts),
-    judgeQuorum(survey),
+    judgeQuorum(verdict),
     // A broker that is down has its own finding.
     ...judgeNetwork(links.filter(({ to }) => survey.reports.has(to) || isReached(to, links))),
     ...judgeClocks(examined),
-    ...examined.flatMap(({ id, machine, respondedMs }) =>
-      (machine === null ? [] : judgeMachine(machine, respondedMs)).map((one) => ({
-        ...one,
-        broker: id,
-      })),
-    ),
+    ...withFullDisks(machines, verdict),
     ...judgeCertificates(facts.clientCertificates, facts.nowMs),
-    ...judgeData(survey, examined),
+    ...judgeData(verdict, examined),
   ]
+}
+
+/** A broker also counts as full while its writes fail for lack of space, as under a quota. */
+function withFullDisks(machines: readonly Finding[], { problems }: Verdict): Finding[] {
+  let findings = [...machines]
+  for (const { kind, broker, advice } of problems) {
+    const isSame = (one: Finding): boolean => one.check === 'disk-space' && one.broker === broker
+    if (kind !== 'disk-full' || findings.find(isSame)?.verdict === 'fail') continue
+    const finding = verdictsOf('disk-space', broker).fail('the disk is full', advice)
+    findings = [...findings.filter((one) => !isSame(one)), finding]
+  }
+  return findings
 }
 
 const isReached = (id: number, links: readonly Link[]): boolean =>
@@ -115,23 +129,13 @@ function judgeVersions({ survey, brokers }: ClusterFacts): Finding {
   return new Set(versions).size > 1 ? warn(text, 'Finish the upgrade.') : ok(text)
 }
 
-function judgeQuorum(survey: Survey): Finding {
-  const { ok, warn, fail } = verdictsOf('quorum')
-  const { quorum, reports, image } = survey
-  if (quorum === null || quorumRisk(survey, []) !== null) {
-    return fail(
-      'a majority of the voters is unavailable, so partitions cannot fail over',
-      "Start the stopped brokers. If their disks are lost, follow the 'no controller' log line.",
-    )
-  }
-  const missing = quorum.voters.filter((id) => !reports.has(id) || !quorum.caughtUp.includes(id))
-  if (missing.length > 0) {
-    return warn(`voter ${namesText(missing)} is down or behind`, 'Stop no other voter meanwhile.')
-  }
-  if (image.state.brokers.size === 2) {
-    return warn('a cluster of two has only one voter', 'Add a third broker.')
-  }
-  return ok(`broker ${quorum.leader} is the controller; ${quorum.voters.length} voter(s)`)
+function judgeQuorum({ survey: { quorum }, problems }: Verdict): Finding {
+  const verdicts = verdictsOf('quorum')
+  const found = problems.find(({ kind }) => kind === 'no-quorum' || kind === 'voters')
+  if (found !== undefined) return verdicts[found.severity](found.text, found.advice)
+  return verdicts.ok(
+    `broker ${quorum?.leader} is the controller; ${quorum?.voters.length} voter(s)`,
+  )
 }
 
 /** Judges the connections between running brokers, in each direction. */

@@ -1,36 +1,55 @@
 // Judges the availability and the durability of a cluster's records. The functions are pure.
+import type { PartitionHealth } from '../../cluster/health/partition-health.ts'
+import type { Problem, Verdict } from '../../cluster/health/verdict.ts'
 import type { Diagnostics } from '../../wire/diagnostics.ts'
-import type { Survey } from '../client/cluster.ts'
-import { partitionHealth, type PartitionHealth } from '../commands/cluster/health.ts'
-import { bytesText, namesText, verdictsOf, type Finding } from './finding.ts'
+import { bytesText, namesText, verdictsOf, type Check, type Finding } from './finding.ts'
 
 const DETAILS = "'stratalog cluster status' has the details."
-const REMEDIES: Readonly<Record<PartitionHealth['state'], string | null>> = {
-  healthy: null,
-  moving: null,
-  'under-replicated': 'Stop no broker until the missing replicas have caught up.',
-  'read-only': 'Writes wait for more replicas. Start their brokers.',
-  sealing: 'A failover is in progress. If it lasts, start the stopped brokers.',
-  offline: "Start their brokers, or read the leader's log.",
+
+/** The check that presents each kind of problem. cluster-checks.ts presents those with null. */
+const CHECK_OF: Readonly<Record<Problem['kind'], Check | null>> = {
+  'no-quorum': null,
+  voters: null,
+  'broker-down': null,
+  'disk-full': null,
+  offline: 'partitions',
+  sealing: 'partitions',
+  'read-only': 'partitions',
+  'under-replicated': 'partitions',
+  unrepairable: 'replicas',
+  damaged: 'replicas',
+  incomplete: 'replicas',
+  placement: 'placement',
 }
 
 /** Judges the partitions and their archives. */
-export function judgeData(survey: Survey, brokers: readonly Diagnostics[]): Finding[] {
-  const health = partitionHealth(survey)
-  return [...judgePartitions(health), ...judgeArchive(brokers), ...judgeRisk(survey, health)]
+export function judgeData(verdict: Verdict, brokers: readonly Diagnostics[]): Finding[] {
+  const states = [...Map.groupBy(verdict.partitions, ({ state }) => state)]
+  const counts = states.map(([state, members]) => `${members.length} ${state}`).join(', ')
+  return [
+    ...present(verdict, 'partitions', counts || 'none'),
+    ...present(verdict, 'replicas', 'none is known to be damaged or incomplete'),
+    ...present(verdict, 'placement', 'no broker could spread a healthy partition further'),
+    ...judgeArchive(brokers),
+    ...judgeRisk(verdict),
+  ]
 }
 
-function judgePartitions(health: readonly PartitionHealth[]): Finding[] {
-  const { ok, fail } = verdictsOf('partitions')
-  const groups = [...Map.groupBy(health, ({ state }) => state)]
-  const problems = groups.flatMap(([state, members]) => {
-    const remedy = REMEDIES[state]
-    if (remedy === null) return []
-    const names = namesText(members.map((one) => `${one.topic.name}-${one.partition.index}`))
-    return fail(`${members.length} ${state}: ${names}`, `${remedy} ${DETAILS}`)
+/** The problems that belong to `check`, or else one line with `soundText`. */
+function present({ problems }: Verdict, check: Check, soundText: string): Finding[] {
+  const verdicts = verdictsOf(check)
+  const own = problems.filter(({ kind }) => CHECK_OF[kind] === check)
+  if (own.length === 0) return [verdicts.ok(soundText)]
+  return own.map(({ kind, severity, broker, text, advice, count, examples }) => {
+    const more = count > examples.length ? ` and ${count - examples.length} more` : ''
+    const names = `${examples.join(', ')}${more}`
+    return check === 'partitions'
+      ? verdicts[severity](`${count} ${kind}: ${names}`, `${advice} ${DETAILS}`)
+      : {
+          ...verdicts[severity](`${text.replace(`broker ${broker} `, '')}: ${names}`, advice),
+          broker,
+        }
   })
-  if (problems.length > 0) return problems
-  return [ok(groups.map(([state, members]) => `${members.length} ${state}`).join(', ') || 'none')]
 }
 
 function judgeArchive(brokers: readonly Diagnostics[]): Finding[] {
@@ -38,7 +57,9 @@ function judgeArchive(brokers: readonly Diagnostics[]): Finding[] {
   const failing = brokers.flatMap(({ unarchivableTopics }) => unarchivableTopics)
   const local = brokers.flatMap(({ locallyArchivedTopics }) => locallyArchivedTopics)
   if (failing.length > 0) {
-    const advice = "'stratalog topic describe' shows the cause. 'tier doctor' tests the bucket."
+    const advice =
+      `'stratalog topic describe ${failing[0]}' shows the cause. ` +
+      "'stratalog tier doctor --store URL' tests the bucket."
     return [fail(`uploads fail for ${namesText(failing)}, so the disks fill`, advice)]
   }
   if (local.length > 0) {
@@ -49,7 +70,7 @@ function judgeArchive(brokers: readonly Diagnostics[]): Finding[] {
 }
 
 /** Bytes are at risk if the archive lacks them and their in-sync replicas share one machine. */
-function judgeRisk({ image }: Survey, health: readonly PartitionHealth[]): Finding[] {
+function judgeRisk({ survey: { image }, partitions: health }: Verdict): Finding[] {
   const { ok, skip, warn } = verdictsOf('bytes-at-risk')
   const isConfined = (ids: readonly number[]): boolean =>
     new Set(ids.map((id) => image.broker(id)?.host)).size <= 1
@@ -57,7 +78,7 @@ function judgeRisk({ image }: Survey, health: readonly PartitionHealth[]): Findi
   const sizeOf = (some: readonly PartitionHealth[]): string =>
     bytesText(some.reduce((sum, one) => sum + bytesOf(one), 0))
   const exposed = health
-    .filter((one) => bytesOf(one) > 0 && isConfined(one.inSync))
+    .filter((one) => bytesOf(one) > 0 && isConfined(one.copies))
     .sort((a, b) => bytesOf(b) - bytesOf(a))
   const byAdvice = Map.groupBy(exposed, ({ partition }) => {
     if (!isConfined(partition.replicas)) return 'Start the brokers of the other replicas.'

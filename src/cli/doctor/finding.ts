@@ -15,6 +15,8 @@ export const CHECKS = [
   'memory',
   'certificates',
   'partitions',
+  'replicas',
+  'placement',
   'archive',
   'bytes-at-risk',
 ] as const

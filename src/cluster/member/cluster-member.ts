@@ -219,15 +219,16 @@ export class ClusterMember {
   }
 
   /** The controller's view of the quorum. Throws a KafkaError if there is no controller. */
-  describeQuorum(): Promise<QuorumStatus> {
+  describeQuorum(
+    deadlineMs: number = this.#context.clock.monotonicMs() + this.#context.options.sessionMs,
+  ): Promise<QuorumStatus> {
     const { forwarder, steward } = this.#running
-    const { clock, options } = this.#context
     return forwarder.atController(
       async (id, limits) =>
         id === this.peers.selfId
           ? steward.status()
           : this.peers.call(QUORUM_STATUS, id, {}, limits),
-      clock.monotonicMs() + options.sessionMs,
+      deadlineMs,
     )
   }
 

@@ -133,12 +133,14 @@ export class Steward {
     const others = driver.progress().map(({ id: raftId, disk, match }) => {
       const id = brokerIdOf(raftId)
       const voter = voterOf(driver.members, raftId)
+      // The log of a new disk does not count for a vote that is bound to the old one.
+      const isUnknown = disk === null || (voter !== null && voter.disk !== disk)
       const caughtUpAt = this.#caughtUpAt.get(id)
       return {
         id,
         disk: voter?.disk ?? disk ?? 0,
         isVoter: voter !== null,
-        lastIndex: disk === null ? -1 : match,
+        lastIndex: isUnknown ? -1 : match,
         heardAgoMs: disk === null ? -1 : Math.round(sessions.silentTicks(id) * this.#tickMs),
         caughtUpAgoMs:
           caughtUpAt === undefined ? -1 : Math.round((sessions.now - caughtUpAt) * this.#tickMs),

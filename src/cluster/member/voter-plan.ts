@@ -5,6 +5,9 @@
 /** The number of voters in a cluster of at least that many brokers. */
 export const VOTERS = 3
 
+/** The same from `stratalog.version` 3 on. */
+export const VOTERS_HEALING = 5
+
 /** The controller's view of a member. */
 export interface Seat {
   readonly id: number

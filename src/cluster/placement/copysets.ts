@@ -128,3 +128,23 @@ export const copysets = <T extends Candidate>(
   }
   return [...sets.values()]
 }
+
+/**
+ * Estimates the probability that `failures` random brokers include a whole copyset (Cidon et al.,
+ * 2013). `sizes` has one item per distinct copyset. The result is exact unless a copyset is smaller
+ * than `failures`.
+ */
+export function lossProbability(
+  sizes: readonly number[],
+  { brokers, failures }: { readonly brokers: number; readonly failures: number },
+): number {
+  let smallerSurvive = 1
+  let equalFail = 0
+  for (const size of sizes.filter((one) => one <= failures)) {
+    let chance = 1
+    for (let i = 0; i < size; i++) chance *= (failures - i) / (brokers - i)
+    if (size === failures) equalFail += chance
+    else smallerSurvive *= 1 - chance
+  }
+  return Math.min(1, 1 - smallerSurvive * (1 - equalFail))
+}

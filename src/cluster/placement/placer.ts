@@ -18,6 +18,31 @@ export const isEligible = (broker: BrokerImage | undefined): boolean =>
 
 const keyOf = (ids: readonly number[]): string => ids.toSorted((a, b) => a - b).join()
 
+/**
+ * Returns a test of whether an eligible broker could take one of `replicas`, so that they share
+ * fewer hosts or racks. It remembers its results.
+ */
+export function spreadCheck(image: ClusterImage): (replicas: readonly number[]) => boolean {
+  const eligible = image.brokers().filter(isEligible)
+  const known = new Map<string, boolean>()
+  const canSpread = (replicas: readonly number[]): boolean => {
+    const members = replicas.flatMap((id) => image.broker(id) ?? [])
+    const others = eligible.filter(({ id }) => !replicas.includes(id))
+    return members.some((member) => {
+      const kept = members.filter((other) => other !== member)
+      const shared = overlap(member, kept)
+      return shared > 0 && others.some((other) => overlap(other, kept) < shared)
+    })
+  }
+  return (replicas) => {
+    if (replicas.length === 1) return false
+    const key = replicas.join()
+    const result = known.get(key) ?? canSpread(replicas)
+    known.set(key, result)
+    return result
+  }
+}
+
 /** Places replicas on the brokers of one image. */
 export class Placer {
   readonly image: ClusterImage

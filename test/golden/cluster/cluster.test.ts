@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Client } from '../../../src/cli/client/client.ts'
 import { surveyCluster } from '../../../src/cli/client/cluster.ts'
+import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import { batchOf, type Caller } from '../../broker/harness.ts'
 import { produce } from '../../broker/requests.ts'
 import { defaultsOf, groupsOf, membersOf } from '../release/state.ts'
@@ -29,9 +30,10 @@ async function expectGoldenState(client: Caller): Promise<void> {
 async function wholeReplicas(): Promise<number> {
   const { address } = must(golden.brokers[0], 'A broker runs')
   const client = await Client.connect(address, new AbortController().signal)
-  const { reports } = await surveyCluster(client).finally(() => client.close())
-  return [...reports.values()].flatMap((all) => [...all.values()]).filter((one) => one.isWhole)
-    .length
+  const survey = await surveyCluster(client).finally(() => client.close())
+  return partitionHealth(survey).flatMap(({ partition, down, notWhole, damaged }) =>
+    partition.copyset.filter((id) => ![...down, ...notWhole, ...damaged].includes(id)),
+  ).length
 }
 
 describe.each(['stopped', 'killed'] as const)('a released cluster that was %s', (name) => {

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
-import type { Survey } from '../../../src/cli/client/cluster.ts'
+import type { Survey } from '../../../src/cluster/health/survey.ts'
 import { keyValue } from '../../../src/cli/values.ts'
 import { Brokers } from '../cluster/brokers.ts'
 import { Load, now, QUICK_RETRIES, QUICK_TIMEOUTS } from '../cluster/load.ts'

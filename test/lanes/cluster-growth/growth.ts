@@ -7,6 +7,7 @@ import { appendFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { crc32 } from 'node:zlib'
+import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import { Brokers, internalOf, until } from '../cluster/brokers.ts'
 import { Load, now } from '../cluster/load.ts'
 
@@ -79,8 +80,10 @@ await brokers.run(async () => {
   await load.start()
   // The stop may have left uploaded objects that no manifest lists. They are uploaded again.
   await until('the manifests', async () => {
-    const reports = (await brokers.survey()).reports.get(1)?.values() ?? []
-    return [...reports].map((one) => one.unarchivedBytes).filter((bytes) => bytes > SEGMENT_BYTES)
+    const health = partitionHealth(await brokers.survey())
+    return health
+      .map(({ report }) => report?.unarchivedBytes ?? 0)
+      .filter((bytes) => bytes > SEGMENT_BYTES)
   })
 
   const startMs = now()

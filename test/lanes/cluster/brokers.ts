@@ -19,8 +19,9 @@ import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Client } from '../../../src/cli/client/client.ts'
-import { type Survey, surveyCluster } from '../../../src/cli/client/cluster.ts'
-import { partitionHealth } from '../../../src/cli/commands/cluster/health.ts'
+import { surveyCluster } from '../../../src/cli/client/cluster.ts'
+import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
+import type { Survey } from '../../../src/cluster/health/survey.ts'
 import { addressOf, createNetwork, onHost } from './network.ts'
 
 const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')

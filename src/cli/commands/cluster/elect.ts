@@ -9,6 +9,8 @@ import type { StuckPartition } from '../../../cluster/decide/elections.ts'
 import { lacksQuorum } from '../../../cluster/decide/elections.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
 import { OK } from '../../../cluster/decision.ts'
+import type { PartitionHealth } from '../../../cluster/health/partition-health.ts'
+import { partitionHealth } from '../../../cluster/health/partition-health.ts'
 import { ClusterAction } from '../../../wire/cluster-admin.ts'
 import { electLeaders } from '../../client/apis.ts'
 import type { Client } from '../../client/client.ts'
@@ -20,8 +22,6 @@ import { printRows } from '../../output.ts'
 import { wholeNumber } from '../../values.ts'
 import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
-import type { PartitionHealth } from './health.ts'
-import { partitionHealth } from './health.ts'
 
 const HANDOVER_MS = 30_000
 const STUCK_MS = 1000

@@ -2,9 +2,14 @@
 // of partitions are truncated for reading, and `--json` prints all rows.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import type { PartitionHealth } from '../../../cluster/health/partition-health.ts'
+import { partitionHealth, STATES } from '../../../cluster/health/partition-health.ts'
+import type { Survey } from '../../../cluster/health/survey.ts'
+import type { Problem } from '../../../cluster/health/verdict.ts'
+import { judge, stopRisks } from '../../../cluster/health/verdict.ts'
 import type { BrokerImage } from '../../../cluster/image.ts'
 import { holdersOf } from '../../../cluster/image.ts'
-import type { Survey } from '../../client/cluster.ts'
+import { lossProbability } from '../../../cluster/placement/copysets.ts'
 import { surveyCluster } from '../../client/cluster.ts'
 import type { Io } from '../../io.ts'
 import { CheckFailedError } from '../../io.ts'
@@ -13,8 +18,6 @@ import { printFields } from '../../output.ts'
 import { hostPortText } from '../../values.ts'
 import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
-import type { PartitionHealth } from './health.ts'
-import { lossProbability, partitionHealth, partitionRisk, quorumRisk, STATES } from './health.ts'
 import { brokerId, printJson, printTable } from './shared.ts'
 
 /** The largest number of simultaneous failures for which the loss probability is shown. */
@@ -28,6 +31,7 @@ const partitionRow = ({
   down,
   lagging,
   notWhole,
+  damaged,
 }: PartitionHealth): Row => ({
   topic: topic.name,
   partition: partition.index,
@@ -39,7 +43,15 @@ const partitionRow = ({
   down,
   lagging,
   notWhole,
+  damaged,
 })
+
+async function printProblems(io: Io, problems: readonly Problem[]): Promise<void> {
+  const lines = problems.map(
+    ({ severity, text, advice }) => `${severity}  ${text}\n      ${advice}\n`,
+  )
+  if (lines.length > 0) await io.out.write(`\n${lines.join('')}`)
+}
 
 function brokerRows({ image, quorum, reports }: Survey): Row[] {
   const held = new Map<number, number>()
@@ -69,6 +81,7 @@ function brokerRows({ image, quorum, reports }: Survey): Row[] {
       host,
       state: stateOf(broker),
       draining,
+      diskFull: reports.get(id)?.disk.isFull ?? null,
       role: roleOf(id),
       replicas: held.get(id) ?? 0,
       leaders: led.get(id) ?? 0,
@@ -83,19 +96,15 @@ export function statusCommand(io: Io): Command {
     .option('--all', 'include healthy partitions')
     .action(async (flags: ListingFlags & { readonly all?: true }) => {
       const survey = await withClient(flags, io, surveyCluster)
-      const { image, quorum, reports } = survey
-      const health = partitionHealth(survey)
+      const { image, quorum } = survey
+      const { partitions: health, problems: findings, isHealthy } = judge(survey)
       const counts = STATES.map(
         (state) => [state, health.filter((one) => one.state === state).length] as const,
       )
       const present = counts.filter(([, count]) => count > 0)
-      const problems = [
-        quorumRisk(survey, []) ?? [],
-        image.brokers().flatMap(({ id }) => (reports.has(id) ? [] : `broker ${id} is down`)),
-        present
-          .filter(([state]) => state !== 'healthy' && state !== 'moving')
-          .map(([state, count]) => `${count} partition(s) are ${state}`),
-      ].flat()
+      const problems = findings
+        .filter(({ severity }) => severity === 'fail')
+        .map(({ text }) => text)
       const brokers = brokerRows(survey)
       const partitions = health
         .filter(({ state }) => flags.all === true || state !== 'healthy')
@@ -105,13 +114,14 @@ export function statusCommand(io: Io): Command {
       const features = [...levels.keys()].map((name) => [name, levels.get(name) ?? 0] as const)
       const summary = {
         cluster: image.clusterId,
-        healthy: problems.length === 0,
+        healthy: isHealthy,
         controller: quorum?.leader ?? null,
       }
       if (flags.json === true) {
         await printJson(io, {
           ...summary,
           problems,
+          findings,
           features: Object.fromEntries(features),
           brokers,
           counts: Object.fromEntries(counts),
@@ -126,9 +136,9 @@ export function statusCommand(io: Io): Command {
         await printFields(io, fields, false)
         await printTable(io, brokers, Infinity)
         await printTable(io, partitions, flags.all === true ? Infinity : undefined)
+        await printProblems(io, findings)
       }
-      if (problems.length > 0)
-        throw new CheckFailedError(`The cluster is degraded: ${problems.join('; ')}`)
+      if (!isHealthy) throw new CheckFailedError(`The cluster is degraded: ${problems.join('; ')}`)
     })
 }
 
@@ -146,7 +156,7 @@ function durabilityRows({ image, topics }: Survey, health: readonly PartitionHea
       )
     const rules = topics.get(topic.id)
     // The newest acknowledged records are only on a write quorum.
-    const copies = least(({ partition, inSync }) => Math.min(partition.quorum.write, inSync.length))
+    const copies = least((one) => Math.min(one.partition.quorum.write, one.copies.length))
     return {
       topic: topic.name,
       mode: rules?.replicationMode ?? null,
@@ -217,19 +227,19 @@ export function maintenanceCheckCommand(io: Io): Command {
       const unknown = brokers.find((id) => survey.image.broker(id) === undefined)
       if (unknown !== undefined)
         throw new UsageError(`Broker ${unknown} is not registered; see 'stratalog cluster status'`)
-      const quorum = quorumRisk(survey, brokers)
-      const partitions = partitionHealth(survey).flatMap((health) => {
-        const risk = partitionRisk(health, brokers)
-        return risk === null ? [] : { ...partitionRow(health), risk }
-      })
+      const verdict = judge(survey)
+      const findings = verdict.problems
+      const { quorum, partitions: risks } = stopRisks(verdict, brokers)
+      const partitions = risks.map(({ health, risk }) => ({ ...partitionRow(health), risk }))
       const reasons = quorum === null ? [] : [quorum]
       if (partitions.length > 0)
         reasons.push(`${partitions.length} partition(s) need more replicas in sync first`)
       const safe = reasons.length === 0
       const names = `broker ${brokers.join(', ')}`
-      if (flags.json === true) await printJson(io, { brokers, safe, quorum, partitions })
+      if (flags.json === true) await printJson(io, { brokers, safe, quorum, partitions, findings })
       else if (safe) await io.out.write(`safe to stop ${names}\n`)
       else await printTable(io, partitions)
+      if (!safe && flags.json !== true) await printProblems(io, findings)
       if (!safe) throw new CheckFailedError(`Do not stop ${names}: ${reasons.join('; ')}`)
     })
 }
