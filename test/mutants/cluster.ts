@@ -184,6 +184,27 @@ const TIER = {
   ),
 }
 
+const TOPIC_SETTINGS = {
+  'records-expire-early': bug(
+    'retention',
+    'log/retention/plan',
+    'nowMs - timestampMs > retentionMs',
+    'nowMs - timestampMs > retentionMs / 4',
+  ),
+  'follower-keeps-expired': bug(
+    'retention',
+    'replication/replica-log',
+    'Math.min(message.logStart, message.to)',
+    '0',
+  ),
+  'min-insync-ignored': bug(
+    'min-insync',
+    'config/topic-values',
+    'Math.max(wanted, minInsyncReplicas)',
+    'wanted',
+  ),
+}
+
 const GROUPS = {
   'commit-before-replication': bug(
     'groups',
@@ -221,5 +242,6 @@ export const CLUSTER_MUTANTS: Readonly<Record<string, ClusterMutant>> = {
   ...CONTROLLER,
   ...LOG,
   ...TIER,
+  ...TOPIC_SETTINGS,
   ...GROUPS,
 }

@@ -33,6 +33,7 @@ export const FAULT_NAMES = [
   'stayFull',
   'twin',
   'hostOutage',
+  'lagAndVanish',
 ] as const
 /** The name of a fault. */
 export type FaultName = (typeof FAULT_NAMES)[number]
@@ -232,7 +233,7 @@ const PROFILES = {
   },
   unclean: {
     brokers: 5,
-    faults: [...FAILOVER, 'lagAndCrash'],
+    faults: [...OUTAGES, 'diverge', 'lagAndVanish', 'lagAndVanish'],
     tasks: [],
     topic: { ...DURABLE, isUnclean: true },
     topics: [{ storage: 'local' }, { storage: 'tiered' }],
@@ -257,21 +258,21 @@ const ON_REQUEST: readonly Profile[] = [
   'damage',
   'damage-storm',
   'tombstones',
-  'retention',
   'full-disk',
   'death',
   'two-deaths',
   'twins',
   'hosts',
-  'min-insync',
-  'unclean',
-  'wide',
 ]
-const ROTATION = PROFILE_NAMES.filter((name) => !ON_REQUEST.includes(name))
+const ROTATION = PROFILE_NAMES.filter((name) => !ON_REQUEST.includes(name) && name !== 'wide')
+/** A wide seed costs as much as five others. */
+const SEEDS_PER_WIDE = 100
 
 /** The profile of a seed, unless the caller names one. */
 export const profileOf = (seed: number): Profile =>
-  must(ROTATION[seed % ROTATION.length], 'A seed is a natural number')
+  seed % SEEDS_PER_WIDE === 0
+    ? 'wide'
+    : must(ROTATION[seed % ROTATION.length], 'A seed is a natural number')
 
 /** The shape of one run. */
 export interface Plan extends Choices {

@@ -9,6 +9,7 @@ import { fork, spawnSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
+import { WAYS } from '../../simulator/faults/corruption.ts'
 import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulator/plan.ts'
 import type { Job, MutantResult, SeedResult } from './worker.ts'
 
@@ -29,6 +30,11 @@ const EXPECTED = [
   'commit',
   'archived prefix',
   'compacted segment',
+  'expired records',
+  'expired tombstone',
+  'unclean election',
+  'wide topic',
+  ...WAYS.map((way) => `damage: ${way}`),
   'accept loss',
   'error: acknowledged records may be lost',
   'info: voters changed',

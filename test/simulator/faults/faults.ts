@@ -12,6 +12,7 @@ import { FileDamage } from './damage.ts'
 import { die, stayFull, twin } from './permanent.ts'
 
 const CONCURRENT_MAX = 3
+const UNCLEAN_AFTER_MS = 3000
 const HOUR_MS = 3_600_000
 
 type Fault = (machine: Machine) => Promise<void>
@@ -242,6 +243,22 @@ export class Faults implements Record<FaultName, Fault> {
     await Promise.all([second, this[pick(run.prng, ['kill', 'pause', 'isolate'] as const)](leader)])
     run.cluster.network.reset(leader.host, lagging.host)
     mend()
+  }
+
+  /** Leaves only a follower that lacks committed records, until an unclean election is due. */
+  async lagAndVanish(): Promise<void> {
+    const run = this.#run
+    const [leader, lagging, ...others] = this.#replicas()
+    if (leader === undefined || lagging === undefined) return
+    const mend = this.#block([leader], [lagging])
+    await run.burst()
+    await run.burst()
+    const victims = this.#atlas.permit([leader, ...others], 'memory') ? [leader, ...others] : []
+    for (const victim of victims) victim.kill()
+    run.cluster.network.reset(leader.host, lagging.host)
+    mend()
+    await run.cluster.sleep(UNCLEAN_AFTER_MS)
+    await Promise.all(victims.map((victim) => this.#restart('lagAndVanish', victim)))
   }
 
   /** Lets a leader append records that no other replica receives, until it is replaced. */
