@@ -66,7 +66,7 @@ export class TopicCreator {
         { name: 'cleanup.policy', value: 'compact' },
         { name: 'compression.type', value: 'producer' },
         { name: 'segment.bytes', value: String(settings.offsetsSegmentBytes) },
-        // Offsets are always fsynced, regardless of the default for user topics.
+        // A controller of an earlier version does not add this itself.
         { name: 'ack.after', value: 'fsync' },
       ],
     }

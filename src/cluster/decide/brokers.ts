@@ -9,6 +9,7 @@ import { chunked, imageWith } from '../decision.ts'
 import type { BrokerImage, ClusterImage } from '../image.ts'
 import { deepEqual } from '../image-delta.ts'
 import type { BrokerDetails, Endpoint, MetadataRecord } from '../records.ts'
+import { pinInternalTopics } from './configs.ts'
 import { repairEpochs } from './epochs.ts'
 import { requireFeatures } from './features.ts'
 
@@ -69,6 +70,8 @@ export const registerBroker = (
   const epoch = Math.max(image.version, before?.epoch ?? 0) + 1
   const records: MetadataRecord[] = [{ kind: 'broker', epoch, ...rest }]
   if (details !== undefined) records.push(detailsRecord(image, rest.id, details))
+  // A lone broker has no periodic controller work, so its start does this.
+  records.push(...pinInternalTopics(imageWith(image, records), policy))
   // A partition without another live member gets its one new epoch when the broker is unfenced.
   const moved = repairEpochs(imageWith(image, records), policy).filter(
     ({ leader }) => leader !== -1,

@@ -9,7 +9,8 @@ import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
 import { holdersOf, NO_CONFIGS, PROPERTY_OWNER } from '../image.ts'
 import { sameQuorum } from '../partition-change.ts'
 import type { ConfigOwner, MetadataRecord } from '../records.ts'
-import { AUDIT_READ_ONLY, validateTopicName } from '../topic-name.ts'
+import { AUDIT_READ_ONLY, INTERNAL_TOPICS, validateTopicName } from '../topic-name.ts'
+import { withPinnedSettings } from './internal-topics.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -247,11 +248,13 @@ export const alterConfigs = (
     const target = resolveTarget(image, change)
     if ('code' in target) return target
     if (change.resourceName === AUDIT_TOPIC && !isFromBroker) return AUDIT_READ_ONLY
-    const next =
+    const wanted =
       change.replace !== undefined
         ? toConfigMap(change.replace)
         : applySteps(target, change.steps ?? [], policy)
-    if ('code' in next) return next
+    if ('code' in wanted) return wanted
+    const next =
+      target.owner === 'topic' ? withPinnedSettings(policy, change.resourceName, wanted) : wanted
     const error = validateConfigs(image, policy, target, next.size === 0 ? NO_CONFIGS : next)
     if (error.code !== 0) return error
     const records = [...configRecords(target, next), ...epochsFor(current, policy, target, next)]
@@ -264,6 +267,20 @@ export const alterConfigs = (
     return { resourceType, resourceName, ...decide(change) }
   })
   return { entries: validateOnly ? [] : entries, result }
+}
+
+/** Gives the internal topics that an earlier version created the overrides that they lack. */
+export const pinInternalTopics = (
+  image: ClusterImage,
+  policy: ControllerPolicy,
+): MetadataRecord[] => {
+  const changes = [...INTERNAL_TOPICS, AUDIT_TOPIC]
+    .filter((name) => {
+      const configs = image.topicByName(name)?.configs
+      return configs !== undefined && withPinnedSettings(policy, name, configs) !== configs
+    })
+    .map((resourceName) => ({ resourceType: ResourceType.TOPIC, resourceName, steps: [] }))
+  return alterConfigs(image, policy, changes, false, { isFromBroker: true }).entries.flat()
 }
 
 /** Sets a property if its value is `expected`. Null means absent. Returns the value afterwards. */

@@ -13,6 +13,7 @@ import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
 import { OFFSETS_TOPIC } from '../topic-name.ts'
 import { assignRecord, grown, successorOf } from './assignments.ts'
+import { pinInternalTopics } from './configs.ts'
 import { canPreferredLead, lacksQuorum, uncleanEpoch } from './elections.ts'
 import { hasLiveLeader, leaderPicker, repairEpochs } from './epochs.ts'
 import { finalizeFeatures } from './features.ts'
@@ -124,7 +125,7 @@ export class Reconciler {
     if (inputs.every((input, at) => input === this.#idleInputs[at])) return []
     let records = policy.cluster().finalizesFeatures ? finalizeFeatures(image) : []
     let next = image
-    for (const step of [repairEpochs, uncleanElections, repairAssignments]) {
+    for (const step of [pinInternalTopics, repairEpochs, uncleanElections, repairAssignments]) {
       const added = step(next, policy, absent)
       next = imageWith(next, added)
       records = records.concat(added)

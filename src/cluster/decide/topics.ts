@@ -16,6 +16,7 @@ import {
   OFFSETS_TOPIC,
   validateTopicName,
 } from '../topic-name.ts'
+import { withPinnedSettings } from './internal-topics.ts'
 
 /** Maximum new partitions per request, as in Kafka. */
 export const PARTITIONS_PER_REQUEST_MAX = 10_000
@@ -289,11 +290,12 @@ export const createTopics = (
       fail(nameCheck)
       continue
     }
-    const configs = configsOf(topic.configs)
-    if ('code' in configs) {
-      fail(configs)
+    const given = configsOf(topic.configs)
+    if ('code' in given) {
+      fail(given)
       continue
     }
+    const configs = withPinnedSettings(policy, topic.name, given)
     if (request.placer?.image.state.brokers !== image.state.brokers) {
       request.placer = new Placer(image, policy.cluster().scatterWidth)
     }
