@@ -75,6 +75,8 @@ export interface AdministrationRules {
 export interface ReplicationRules {
   readonly replicationMode: 'majority' | 'strong' | 'available'
   readonly minInsyncReplicas: number
+  /** The topic's `write.quorum`. Absent or -1 if the quorum follows from the mode. */
+  readonly writeQuorum?: number
   readonly allowsUncleanElection: boolean
   /** The durability of an acknowledgement. It is fixed within an epoch. */
   readonly ackAfter: string

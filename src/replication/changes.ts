@@ -1,5 +1,5 @@
-// Decides which new epoch the leader of an open partition asks for. Only the leader knows which
-// replicas have caught up. The controller checks the request and computes the write quorum.
+// Decides which new epoch a leader asks for once it has the partition's log. Only the leader knows
+// which replicas have caught up. The controller checks the request and computes the write quorum.
 import type { Change, Placement } from './host.ts'
 
 /** The leader's observations. */
@@ -19,21 +19,27 @@ export function planChange(placement: Placement, seen: Observation): Change | nu
   const copyset = nextCopyset(placement, seen)
   const leader = nextLeader(placement, copyset, seen)
   if (leader === undefined) return null
-  const isSame =
-    copyset.length === placement.copyset.length &&
-    copyset.every((id) => placement.copyset.includes(id))
-  return isSame && leader === placement.leader ? null : { copyset, leader }
+  return isCopyset(placement, copyset) && leader === placement.leader ? null : { copyset, leader }
 }
 
-function nextCopyset(
-  placement: Placement,
-  { caughtUp, stalling, isUnfit }: Observation,
-): readonly number[] {
-  const { copyset, replicas, learners, live, write } = placement
+function nextCopyset(placement: Placement, seen: Observation): readonly number[] {
+  const { copyset, replicas, write } = placement
+  // A replacement comes first, because the topic's settings may forbid a smaller copyset.
+  const wanted = withLearners(placement, seen)
+  if (!isCopyset(placement, wanted)) return wanted
   // With W = N, one slow member blocks all writes. It rejoins as a learner.
-  const rest = copyset.filter((id) => !stalling.includes(id))
-  if (write === copyset.length && rest.length < write && rest.length * 2 > replicas.length)
-    return rest
+  const rest = copyset.filter((id) => !seen.stalling.includes(id))
+  const shrinks = write === copyset.length && rest.length < write
+  return shrinks && rest.length * 2 > replicas.length ? rest : wanted
+}
+
+/** Whether `members` are the current copyset, in any order. */
+export const isCopyset = ({ copyset }: Placement, members: readonly number[]): boolean =>
+  members.length === copyset.length && members.every((id) => copyset.includes(id))
+
+/** The copyset with the learners that are ready, and without the members that they replace. */
+function withLearners(placement: Placement, { caughtUp, isUnfit }: Observation): readonly number[] {
+  const { copyset, replicas, learners, live } = placement
   const ready = learners.filter((id) => caughtUp.includes(id) && !isUnfit(id))
   const wanted = replicas.filter((id) => copyset.includes(id) || ready.includes(id))
   const hasMajority = wanted.filter((id) => caughtUp.includes(id)).length * 2 > wanted.length

@@ -5,7 +5,7 @@
 // A handover holds new requests until the successor has the whole log. No request then fails after
 // its records were appended.
 import { ErrorCode } from '../base/error-codes.ts'
-import { planChange, successorOf } from './changes.ts'
+import { isCopyset, planChange, successorOf } from './changes.ts'
 import { losePatience } from './core/events.ts'
 import { heldBy, wantsSettle } from './core/quorum.ts'
 import type { Core, Leadership } from './core/state.ts'
@@ -163,6 +163,7 @@ export class EpochMonitor {
     if (nowMs - this.#connectedMs >= ISOLATED_MS) this.#passOn()
     if (isOpen) this.plan(nowMs)
     else this.#tickOpening(nowMs - this.#startedMs)
+    if (this.isShortOfMembers) this.#replaceMembers(nowMs)
   }
 
   #tickOpening(elapsedMs: number): void {
@@ -180,10 +181,40 @@ export class EpochMonitor {
     if (isSlow && canLead) this.#request({ copyset, leader: chosen.from })
   }
 
+  /** Whether the leader has the log and has long waited for W members to hold its epoch start. */
+  get isShortOfMembers(): boolean {
+    if (this.lead.stage !== 'starting' || wantsSettle(this.#replica.core)) return false
+    return this.#nowMs - this.#startedMs >= HOLD_MS
+  }
+
+  /** An epoch that needs a dead member never opens. The next epoch can do without that member. */
+  #replaceMembers(nowMs: number): void {
+    const { core, placement, host } = this.#replica
+    if (nowMs < this.#nextRequestMs || !host.hasLease()) return
+    const isStalled = nowMs - this.#startedMs >= STALLED_MS
+    const lacksStart = (id: number): boolean => heldBy(core, id) < this.lead.openAt
+    const change = this.#nextChange(isStalled ? placement.copyset.filter(lacksStart) : [], false)
+    // Another leader of the same members would wait as well.
+    if (change === null || isCopyset(placement, change.copyset)) return
+    const stays = change.copyset.includes(host.selfId)
+    this.#request(stays ? { ...change, leader: host.selfId } : change)
+  }
+
+  #nextChange(stalling: readonly number[], isDamaged: boolean): Change | null {
+    const { placement, host } = this.#replica
+    const { copyset, learners } = placement
+    return planChange(placement, {
+      caughtUp: [...copyset, ...learners].filter((id) => this.hasCaughtUp(id)),
+      stalling,
+      isDamaged,
+      isUnfit: (id) =>
+        id === host.selfId ? host.isUnfit() : host.links.to(id)?.isPeerUnfit === true,
+    })
+  }
+
   /** Starts the next change of copyset or leader, if one is due. */
   plan(nowMs: number): void {
     const { core, placement, host } = this.#replica
-    const { copyset, learners } = placement
     if (this.#handover !== null && nowMs >= this.#handover.untilMs) {
       this.#handover = null
       this.#leader.release()
@@ -194,13 +225,7 @@ export class EpochMonitor {
     const isDamaged = this.isDamaged && nowMs - this.#startedMs >= DAMAGED_MS
     if ((this.#isPlaced && !isStalled && !isDamaged && !host.isUnfit()) || !host.hasLease()) return
     const holdsBack = (id: number): boolean => heldBy(core, id) <= core.state.highWatermark
-    const change = planChange(placement, {
-      caughtUp: [...copyset, ...learners].filter((id) => this.hasCaughtUp(id)),
-      stalling: isStalled ? copyset.filter(holdsBack) : [],
-      isDamaged,
-      isUnfit: (id) =>
-        id === host.selfId ? host.isUnfit() : host.links.to(id)?.isPeerUnfit === true,
-    })
+    const change = this.#nextChange(isStalled ? placement.copyset.filter(holdsBack) : [], isDamaged)
     if (change === null) return
     if (change.leader === host.selfId || isStalled) return this.#request(change)
     this.#handover = { change, untilMs: nowMs + RETRY_MS }

@@ -41,6 +41,8 @@ export class Feed implements Source, Sleeper {
   #retryAtMs = 0
   /** The value of `#offsets` when the last append was sent. */
   #sentOffsets = -1
+  /** The sum of the start offsets in the last append. */
+  #sentStarts = -1
   readonly #samples: { readonly end: number; readonly atMs: number }[] = []
 
   constructor(origin: FeedOrigin, stream: Stream, link: Link) {
@@ -78,6 +80,19 @@ export class Feed implements Source, Sleeper {
     if (this.#isActive) return
     this.#isActive = true
     this.#link.enqueue(this)
+  }
+
+  /**
+   * Serves a receiver whose disk is full. It grants no credit, but it needs the start offsets to
+   * free space. If `holdsUpEpoch`, it also gets records, because retention waits for the epoch.
+   */
+  relieve(holdsUpEpoch: boolean): void {
+    const { core, log } = this.#origin
+    if (!this.#link.isBlocked || !this.isCurrent) return
+    if (holdsUpEpoch && !this.#isLearner) this.#link.overdraw(this)
+    if (sendStarts(core, this.stream) < 0) return
+    if (log.logStart + log.localStart !== this.#sentStarts)
+      this.#send(this.stream.end, log.active.base, NO_PARTS)
   }
 
   /** Starts to measure how long the receiver takes to acknowledge the current log end. */
@@ -160,6 +175,7 @@ export class Feed implements Source, Sleeper {
   #send(to: number, segmentBase: number, parts: readonly Uint8Array[]): void {
     const { core, log } = this.#origin
     sendRecords(core, this.stream, { to, segmentBase, parts })
+    this.#sentStarts = log.logStart + log.localStart
     this.#sentOffsets = segmentBase === log.active.base ? this.#offsets : -1
   }
 

@@ -279,6 +279,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     if (!this.#isAlone && !this.isClosed) {
       this.#isSampling = true
       this.monitor?.tick(nowMs)
+      for (const feed of this.#feeds) feed.relieve(this.monitor?.isShortOfMembers === true)
       this.#update()
     }
     this.#rest()
@@ -299,7 +300,10 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   /** Tells followers of rolls and local deletions, which the log does not announce. */
   publishOffsets(): void {
-    for (const feed of this.#feeds) feed.wake()
+    for (const feed of this.#feeds) {
+      feed.relieve(false)
+      feed.wake()
+    }
   }
 
   supervise(work: Promise<void>): void {

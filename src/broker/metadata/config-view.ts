@@ -98,10 +98,6 @@ export const controllerPolicy = (
     (configs.size === 0 ? null : quorumFault(settings.topic(configs), replicas)),
   validateBrokerConfig: (_, configs, before) => brokerConfigFault(configs, before),
   listDefault,
-  replication: (configs) => {
-    const { replicationMode, minInsyncReplicas, allowsUncleanElection, ackAfter } =
-      settings.topic(configs)
-    return { replicationMode, minInsyncReplicas, allowsUncleanElection, ackAfter }
-  },
+  replication: (configs) => settings.topic(configs),
   quorum: (configs, replicas) => settings.quorum(configs, replicas),
 })

@@ -187,7 +187,10 @@ export const changeEpochs = (
     const members = holdersOf(partition).filter((id) => wanted.includes(id))
     if (members.length !== wanted.length) continue
     if (!members.includes(leader) || !image.isLive(leader)) continue
-    const sizeMin = copysetSizeMin(rules, partition.replicas.length)
+    const { length } = partition.replicas
+    // A smaller copyset would lower a write quorum that the topic has set.
+    const fixed = rules.replicationMode === 'strong' ? 0 : Math.min(rules.writeQuorum ?? 0, length)
+    const sizeMin = Math.max(copysetSizeMin(rules, length), fixed)
     if (members.length < Math.min(sizeMin, partition.copyset.length)) continue
     const copyset = writableCopyset(image, rules, partition, members)
     const addsOnlyFenced =

@@ -18,7 +18,10 @@ export function withPinnedSettings(
   const isStrong =
     !configs.has('write.quorum') && policy.replication(new Map()).replicationMode === 'strong'
   const pinned = new Map([
-    ['ack.after', configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync'],
+    [
+      'ack.after',
+      configs.get('write.caching')?.trim().toLowerCase() === 'true' ? 'memory' : 'fsync',
+    ],
     ['replication.mode', isStrong ? 'strong' : 'majority'],
     ['unclean.leader.election.enable', 'false'],
     ...configs,

@@ -19,6 +19,8 @@ import { FrameBuilder } from './frame-builder.ts'
 const WINDOW_BYTES_MAX = 8 * MiB
 /** The smallest grant, which is also the smallest window. */
 const CREDIT_BYTES = MiB
+/** Maximum bytes that `overdraw` sends without credit. They go into the peer's disk reserve. */
+const OVERDRAFT_BYTES_MAX = 8 * MiB
 /** A frame is sent once it has this size, so that the peer can start to work on it. */
 const FRAME_BYTES = 256 * KiB
 /** A link with this many unsent bytes is closed. Only a peer that has stopped reading causes it. */
@@ -109,6 +111,17 @@ export class Link {
   enqueue(source: Source): void {
     this.#sources.push(source)
     if (this.#credit > 0) this.#schedule()
+  }
+
+  /** Whether the peer's disk is full and its credit is used up, so that queued sources wait. */
+  get isBlocked(): boolean {
+    return this.#credit <= 0 && this.isPeerUnfit
+  }
+
+  /** Pumps a queued source although there is no credit, up to a limit for the whole link. */
+  overdraw(source: Source): void {
+    const at = this.#credit > -OVERDRAFT_BYTES_MAX ? this.#sources.indexOf(source) : -1
+    if (at >= 0) this.#sources.splice(at, 1)[0]?.pump()
   }
 
   /** Delivers the entries of a received frame. Throws FormatError. */

@@ -1,0 +1,66 @@
+// Followers whose free space is below the reserve, so that they accept no records.
+import assert from 'node:assert/strict'
+import type { Scenario } from '../../replication/scenario.ts'
+import { scenario } from '../../replication/scenario.ts'
+import type { Scenarios } from './support.ts'
+import { alter } from './support.ts'
+
+const OPTIONS = {
+  settings: { 'log.segment.bytes': '4000', 'log.retention.check.interval.ms': '500' },
+}
+
+async function write(it: Scenario, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await it.produce('x'.repeat(3000))
+}
+
+/** Restarts a broker with a reserve above the size of its disk. */
+async function fill({ cluster }: Scenario, id: number): Promise<void> {
+  const machine = cluster.machine(id)
+  await machine.stop()
+  machine.settings['disk.reserve.bytes'] = String(2 ** 50)
+  await machine.start()
+  await cluster.sleep(3000)
+}
+
+async function expectFreed({ cluster, topic }: Scenario, id: number): Promise<void> {
+  const segments = (): number => cluster.machine(id).files.list(topic.topicId, /\.seg$/).length
+  assert.ok(segments() >= 9)
+  await alter(cluster, topic.name, { 'retention.bytes': '4000' })
+  await cluster.until(() => segments() <= 3, 20_000)
+}
+
+/** The scenarios of this file. */
+export const FULL_FOLLOWERS: Scenarios = {
+  'A lower retention frees space on a full follower': scenario(OPTIONS, async (it) => {
+    await write(it, 10)
+    await fill(it, 3)
+    await expectFreed(it, 3)
+  }),
+
+  'A full follower drops a log that retention has overtaken, and catches up later': scenario(
+    OPTIONS,
+    async (it, cluster) => {
+      await write(it, 10)
+      await fill(it, 3)
+      await write(it, 10)
+      await expectFreed(it, 3)
+      await cluster.machine(3).stop()
+      cluster.machine(3).settings['disk.reserve.bytes'] = '0'
+      await cluster.machine(3).start()
+      await it.caughtUp(3)
+    },
+  ),
+
+  'Retention frees a full follower without which the epoch cannot open': scenario(
+    { ...OPTIONS, replicas: [1, 2] },
+    async (it, cluster) => {
+      await write(it, 10)
+      await fill(it, 2)
+      await cluster.until(() => it.replica(1)?.view.isOpen === true)
+      await cluster.client.produceTo(1, it.topic, ['uncommitted'], { acks: 1 })
+      await cluster.machine(1).stop()
+      await cluster.machine(1).start()
+      await expectFreed(it, 2)
+    },
+  ),
+}
