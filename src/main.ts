@@ -23,6 +23,7 @@ import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
+import { haltingClock } from './flow/halting.ts'
 import { isWildcard } from './peer/internal-listener.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import { authenticatesHttp, httpAccess } from './config/security/http.ts'
@@ -81,7 +82,7 @@ export interface RunningBroker {
   readonly http: HostPort
   /** The address that other brokers dial, and pass as `join`. */
   readonly internal: HostPort
-  /** Resolves with the cause if the broker hits a fatal error. */
+  /** Resolves with the cause of a fatal error. After a bug, the broker also closes itself. */
   readonly failed: Promise<Error>
   /** Drains and flushes; idempotent. */
   close(): Promise<void>
@@ -100,7 +101,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
   let closing: Promise<void> | null = null
   const close = (): Promise<void> => (closing ??= unwind(cleanups))
   try {
-    return { ...(await assemble(options, cleanups)), close }
+    return { ...(await assemble(options, cleanups, close)), close }
   } catch (error) {
     await close()
     throw options.signal?.aborted === true ? options.signal.reason : error
@@ -121,6 +122,7 @@ async function unwind(cleanups: Cleanup[]): Promise<void> {
 async function assemble(
   options: StartBrokerOptions,
   cleanups: Cleanup[],
+  close: () => Promise<void>,
 ): Promise<Omit<RunningBroker, 'close'>> {
   const { settings, warnings } = await resolveSettings(options, fs.readFileSync)
   const values = settings.broker
@@ -205,6 +207,8 @@ async function assemble(
     cleanups,
   )
   http ??= await listen()
+  // `failed` reports the bug, and a later `close` returns the same promise.
+  broker.supervisor.onHalt(() => void close().catch(() => undefined))
   telemetry.log('info', 'broker started', { internal: hostPortText(broker.internalAddress) })
   return {
     kafka: broker.address,
@@ -280,7 +284,9 @@ function servingApp(
   },
   cleanups: Cleanup[],
 ): HttpApp {
-  const { ports, store, deps, guard } = parts
+  const { store, deps, guard } = parts
+  const { supervisor } = broker
+  const ports = { ...parts.ports, clock: haltingClock(parts.ports.clock, supervisor) }
   const { failed } = deps
   const limits = GATEWAY_LIMITS
   const archive = store && new Archive({ ...ports, store, cache: null })
@@ -289,9 +295,7 @@ function servingApp(
   const gateway = createGateway({ ...gatewayDeps, ...guard?.gateway })
   const sweeps = {
     ...{ name: 'sweep streams', everyMs: SWEEP_MS, pauseMs: 1 },
-    background: (name: string, work: Promise<void>): void => {
-      work.catch((error: unknown) => failed(error, 'DELETE', name))
-    },
+    background: (name: string, work: Promise<void>): void => supervisor.watch(name, work),
   }
   const sweeper = new Rounds(ports.clock, sweeps, async () => {
     if (broker.member.isController) await sweepStreams(gatewayDeps)
@@ -305,6 +309,7 @@ function servingApp(
     page: (context) => gateway.fetch(context.req.raw, context.env),
     about: () => ({ ...deps.about(), clusterId: broker.clusterId }),
     health: () => broker.health,
+    isHalted: () => supervisor.bug !== null,
     cluster: broker.member,
     probes: broker.probes,
   })

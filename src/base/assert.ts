@@ -1,10 +1,27 @@
 // Assertions detect bugs. Expected failures use the classes in errors.ts instead. A failed
-// assertion means that the program's state cannot be trusted, so it must stop the process. Messages
-// must be literals, because building a string costs 20-90 ns per call on hot paths.
+// assertion means that the program's state cannot be trusted, so it halts every broker in the
+// process. The brokers hear of it before it is thrown, so no `catch` can hide it. Messages must be
+// literals, because building a string costs 20-90 ns per call on hot paths.
 
-/** A violated invariant. Only the top-level handler catches it, and then stops the process. */
+const watchers = new Set<(error: AssertionError) => void>()
+
+/** A violated invariant. Creating one calls the watchers. */
 export class AssertionError extends Error {
   override name = 'AssertionError'
+
+  constructor(message: string) {
+    super(message)
+    for (const watcher of watchers) watcher(this)
+  }
+}
+
+/**
+ * Calls `watcher` for each assertion that fails in this thread, until the returned function is
+ * called. The watcher runs in the middle of the failed operation, so it should only set a flag.
+ */
+export function watchAssertions(watcher: (error: AssertionError) => void): () => void {
+  watchers.add(watcher)
+  return () => void watchers.delete(watcher)
 }
 
 /** Throws AssertionError unless `condition` holds. `message` must be a string literal. */

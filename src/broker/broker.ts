@@ -3,13 +3,15 @@
 //
 //   open:  lock ▶ metadata, caught up ▶ log recovery ▶ registration ▶ background work ▶ clients
 //   close: leave the cluster ▶ clients ▶ groups ▶ background work ▶ log ▶ metadata ▶ lock
-import { must } from '../base/assert.ts'
-import { KafkaError, OperatingError, asError } from '../base/errors.ts'
+//   halt:  a bug cuts off the network, the disk and the bucket at once (supervision.ts)
+import { must, watchAssertions } from '../base/assert.ts'
+import { OperatingError, asError } from '../base/errors.ts'
 import type { ImageDelta } from '../cluster/image-delta.ts'
 import { imageDelta } from '../cluster/image-delta.ts'
 import type { ClusterImage } from '../cluster/image.ts'
 import { ClusterMember } from '../cluster/member/cluster-member.ts'
 import { newClusterId } from '../cluster/member/discovery.ts'
+import type { Supervisor } from '../flow/supervisor.ts'
 import { GroupCoordinator } from '../group/coordinator.ts'
 import { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
@@ -42,6 +44,7 @@ import { watchFailovers } from './metadata/failovers.ts'
 import { ProducerIds } from './metadata/producer-ids.ts'
 import { ResponseMemory } from './kafka/response-memory.ts'
 import { createSecurity, type Security } from './security/security.ts'
+import { createSupervisor, supervisedPorts } from './supervision.ts'
 import { Tiering } from './tier/tiering.ts'
 import { OFFSETS_TOPIC, TopicCreator } from './metadata/topic-creator.ts'
 import { FreshPartitions } from './partitions/fresh-partitions.ts'
@@ -50,8 +53,13 @@ import { ClusterUpstream } from './upstream/cluster-upstream.ts'
 
 export type { BrokerOptions, BrokerPorts }
 
+/** The time that a halted broker gives each component to close. A bug may have left it stuck. */
+const HALTED_CLOSE_MS = 500
+
 /** A running broker. */
 export class Broker {
+  /** Watches all background tasks, and halts the broker on a bug. */
+  readonly supervisor: Supervisor
   #ports: BrokerPorts
   readonly #options: BrokerOptions
   #directory: DataDirectory | null = null
@@ -73,10 +81,13 @@ export class Broker {
   #ready = false
   #failure: Error | null = null
   #closing: Promise<void> | null = null
+  #unwatchAssertions = (): void => undefined
 
   private constructor(ports: BrokerPorts, options: BrokerOptions) {
     const nameOf = (id: string): string | undefined => this.#member?.image().topicById(id)?.name
-    this.#ports = { ...ports, telemetry: withTopicNames(ports.telemetry, nameOf) }
+    const telemetry = withTopicNames(ports.telemetry, nameOf)
+    this.supervisor = createSupervisor(telemetry)
+    this.#ports = supervisedPorts({ ...ports, telemetry }, this.supervisor)
     this.#options = options
   }
 
@@ -85,13 +96,22 @@ export class Broker {
     const broker = new Broker(ports, options)
     const interrupt = (): void => broker.#member?.interrupt()
     options.signal?.addEventListener('abort', interrupt)
+    const { supervisor } = broker
+    const watch = ports.watchAssertions ?? watchAssertions
+    broker.#unwatchAssertions = watch((error) => supervisor.halt(error))
+    supervisor.onHalt((bug) => {
+      broker.#member?.interrupt()
+      broker.#fail(bug)
+    })
     try {
       await broker.#open()
+      if (supervisor.bug !== null) throw supervisor.bug
       return broker
     } catch (error) {
       broker.#failure ??= new OperatingError('closed', 'The broker did not start', error)
+      const cause = supervisor.bug ?? error
       await broker.close()
-      throw error
+      throw cause
     } finally {
       options.signal?.removeEventListener('abort', interrupt)
     }
@@ -188,11 +208,11 @@ export class Broker {
       (error) => this.#fail(error),
     )
     this.#store = store
-    const background = (name: string, work: Promise<void>): void => this.#background(name, work)
+    const { supervisor } = this
     this.#audit = await openAudit(this.#ports, settings)
     const stores = (await this.#ports.openStores?.()) ?? []
     const ports = { ...this.#ports, stores, member }
-    this.#tiering = await Tiering.open(ports, settings, directory.clusterId, background)
+    this.#tiering = await Tiering.open(ports, settings, directory.clusterId, supervisor)
     const startup = { store, settings, telemetry, image }
     await removeOrphans(startup)
     const incomplete = await markIncomplete(startup, {
@@ -202,7 +222,7 @@ export class Broker {
       incarnation: member.incarnation,
     })
     const tier = this.#tiering?.tier ?? null
-    const partitions = new Partitions({ ...startup, tier, tools, incomplete, fresh, member })
+    const partitions = new Partitions({ ...startup, supervisor, tier, tools, incomplete, fresh, member })
     this.#partitions = partitions
     this.#onMetadata(imageDelta(image, member.image()), partitions)
     member.subscribe((delta) => this.#onMetadata(delta, partitions))
@@ -240,7 +260,7 @@ export class Broker {
       settings,
       member,
       audit: this.#audit?.log ?? NO_AUDIT,
-      background: (name, work) => this.#background(name, work),
+      background: (name, work) => this.supervisor.watch(name, work),
     })
     this.#security = security
     const { authentication, guard, quotas, audit } = security
@@ -267,7 +287,7 @@ export class Broker {
       controller,
       settings: () => settings.broker,
       brokerCount: () => member.image().state.brokers.size,
-      background: (name, work) => this.#background(name, work),
+      background: (name, work) => this.supervisor.watch(name, work),
     })
     this.#upstream = new ClusterUpstream({
       member,
@@ -339,7 +359,7 @@ export class Broker {
     this.#maintenance = new Maintenance(partitions, { clock, telemetry, tools }, () =>
       member.image(),
     )
-    this.#background('upkeep', this.#maintenance.start(settings))
+    this.supervisor.watch('upkeep', this.#maintenance.start(settings))
     this.#tiering?.start(partitions, {
       coordinators,
       security: security.http,
@@ -385,18 +405,11 @@ export class Broker {
     })
   }
 
-  #background(name: string, work: Promise<unknown>): void {
-    work.catch((error: unknown) => {
-      const level = error instanceof KafkaError ? 'warn' : 'error'
-      this.#ports.telemetry.log(level, 'background work failed', { name, error: String(error) })
-    })
-  }
-
   #fail(error: Error): void {
     if (this.#failure !== null || this.#closing !== null) return
-    this.#failure = error
+    this.#failure = this.supervisor.bug ?? error
     this.#ready = false
-    this.#options.onFailure(error)
+    this.#options.onFailure(this.#failure)
   }
 
   /** Drains, flushes and closes. Idempotent. A failed broker is not marked as cleanly stopped. */
@@ -411,10 +424,11 @@ export class Broker {
     // Keep closing after an error, so that the process can exit.
     const attempt = async (close: () => Promise<void> | undefined): Promise<void> => {
       try {
-        await close()
+        await this.#unlessStuck(close())
       } catch (error) {
-        failure ??= asError(error)
+        failure ??= this.supervisor.bug ?? asError(error)
       }
+      failure ??= this.supervisor.bug
     }
     if (failure === null) await attempt(() => this.#audit?.stopShipping())
     await attempt(() => this.#tiering?.prepareToLeave(failure === null))
@@ -424,7 +438,7 @@ export class Broker {
     await attempt(() => this.#security?.authentication.close())
     await attempt(() => this.#listener?.close())
     await attempt(() => this.#tiering?.closeSnapshots(failure === null))
-    this.#groups?.close()
+    this.supervisor.guard(() => this.#groups?.close())
     await attempt(() => this.#maintenance?.close())
     await attempt(() => this.#tiering?.close())
     await attempt(() => this.#partitions?.close())
@@ -436,6 +450,16 @@ export class Broker {
         ? this.#directory?.closeUnused()
         : this.#directory?.close(failure === null, this.#store?.stopFile.exists),
     )
+    this.#unwatchAssertions()
     if (failure !== null && failure !== this.#failure) throw failure
+  }
+
+  /** Waits for `closing`, but only briefly once the broker has halted. */
+  async #unlessStuck(closing: Promise<void> | undefined): Promise<void> {
+    const timeUp = Promise.withResolvers<undefined>()
+    let cancel = this.supervisor.onHalt(() => {
+      cancel = this.#ports.clock.after(HALTED_CLOSE_MS, () => timeUp.resolve(undefined))
+    })
+    await Promise.race([closing, timeUp.promise]).finally(() => cancel())
   }
 }

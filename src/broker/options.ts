@@ -32,6 +32,8 @@ export interface BrokerPorts {
   readonly inspectMachine?: () => Promise<MachineFacts>
   readonly compression: Compression
   readonly telemetry: Telemetry
+  /** Reports the failed assertions that halt this broker. Defaults to all in the process. */
+  readonly watchAssertions?: (watcher: (error: Error) => void) => () => void
   /**
    * Opens the object stores, default store first. Null if tiering is off. Called only after the
    * data directory is locked, because a store may be located inside it.

@@ -12,5 +12,7 @@ const { services } = await import('./wiring.ts')
 
 process.exitCode = await run(process.argv.slice(2), processIo(), services)
 
-// A supervised broker still reads standard input, and Deno cannot cancel that read.
-if (process.argv[2] === 'start' && process.argv.includes('--supervised')) process.exit()
+// A supervised broker still reads standard input, and Deno cannot cancel that read. A failed broker
+// may have left timers or sockets behind.
+const mayLinger = process.argv.includes('--supervised') || process.exitCode === 1
+if (process.argv[2] === 'start' && mayLinger) process.exit()

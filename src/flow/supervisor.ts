@@ -1,10 +1,11 @@
 // Supervises background tasks that no caller awaits, so that none fails silently (INV-83). A failed
-// task is reported by name to a callback that stops the process. The supervisor never restarts a
-// task. A task that can recover must do so itself.
+// task is reported by name. The supervisor never restarts a task. A task that can recover must do
+// so itself. A bug halts the supervisor for good, which cuts off the ports of halting.ts.
 //
 //   open ──drain()──▶ draining        (tasks may now also end with OperatingError `closed`)
-import { assert } from '../base/assert.ts'
-import { OperatingError } from '../base/errors.ts'
+//   any state ──a failed assertion, or an exception in a callback──▶ halted
+import { AssertionError, assert } from '../base/assert.ts'
+import { OperatingError, asError } from '../base/errors.ts'
 
 /** Receives the name and error of each failed task. It must not throw. */
 export type TaskFailed = (task: string, error: unknown) => void
@@ -13,11 +14,46 @@ export type TaskFailed = (task: string, error: unknown) => void
 export class Supervisor {
   readonly #onFailure: TaskFailed
   readonly #running = new Map<Promise<void>, string>()
+  readonly #haltListeners = new Set<(bug: Error) => void>()
   #draining = false
+  #bug: Error | null = null
 
-  /** `onFailure` is called once per failed task. It should log the error and stop the process. */
+  /** `onFailure` is called once per failed task, until the supervisor halts. */
   constructor(onFailure: TaskFailed) {
     this.#onFailure = onFailure
+  }
+
+  /** The error that halted the supervisor, or null. */
+  get bug(): Error | null {
+    return this.#bug
+  }
+
+  /** Halts at once. The listeners run in a microtask, after the failed operation has unwound. */
+  halt(bug: Error): void {
+    this.#bug ??= bug
+    void Promise.resolve(this.#bug).then((first) => {
+      for (const listener of this.#haltListeners) {
+        this.#haltListeners.delete(listener)
+        this.guard(() => listener(first))
+      }
+    })
+  }
+
+  /** Calls `listener` once after the halt, even a past one. Returns a function that cancels it. */
+  onHalt(listener: (bug: Error) => void): () => void {
+    this.#haltListeners.add(listener)
+    if (this.#bug !== null) this.halt(this.#bug)
+    return () => void this.#haltListeners.delete(listener)
+  }
+
+  /** Runs a callback that has no caller to handle its errors. Any exception halts. */
+  guard<T>(callback: () => T): T | undefined {
+    try {
+      return callback()
+    } catch (error) {
+      this.halt(asError(error))
+      return undefined
+    }
   }
 
   /** Watches `task` under a descriptive name, such as `raft driver` or `upload orders-3`. */
@@ -29,7 +65,8 @@ export class Supervisor {
       },
       (error: unknown) => {
         this.#running.delete(watched)
-        if (!this.#isExpected(error)) this.#onFailure(name, error)
+        if (error instanceof AssertionError) this.halt(error)
+        if (this.#bug === null && !this.#isExpected(error)) this.#onFailure(name, error)
       },
     )
     this.#running.set(watched, name)

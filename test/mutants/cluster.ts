@@ -84,7 +84,7 @@ const REPLICATION = {
   'keep-moved-partition': bug(
     'moves',
     'broker/partitions/partitions',
-    "this.#background('remove partition', this.store.remove(identity))",
+    "this.#deps.supervisor.watch('remove partition', this.store.remove(identity))",
   ),
 }
 

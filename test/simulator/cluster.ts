@@ -1,7 +1,7 @@
 // A cluster of production brokers on a simulated clock, network, disks and object store.
 // `SimCluster.run` advances virtual time whenever its scenario waits, and the same seed gives the
 // same run. SIM_LOG=1 prints the brokers' logs. cluster.test.ts has examples.
-import { must } from '../../src/base/assert.ts'
+import { must, watchAssertions } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { brokerSetting } from '../../src/config/broker-settings.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
@@ -82,6 +82,9 @@ export class SimCluster implements World {
   readonly logs: LogLine[] = []
   /** A client on the host `client`. It bootstraps from running brokers that are not isolated. */
   readonly client: SimClient
+  /** The broker that a failed assertion halts. If null, the assertion fails the scenario. */
+  buggyId: number | null = null
+  readonly #watchers = new Map<number, (error: Error) => void>()
   readonly #isolated = new Set<number>()
 
   private constructor(options: SimClusterOptions) {
@@ -106,8 +109,16 @@ export class SimCluster implements World {
     cluster.scheduler.schedule(options.limitMs ?? 1_200_000, () => {
       throw cluster.#timeout('the scenario to end')
     })
+    const unwatch = watchAssertions((error) => {
+      if (cluster.buggyId !== null) cluster.#watchers.get(cluster.buggyId)?.(error)
+      else {
+        cluster.scheduler.schedule(0, () => {
+          throw error
+        })
+      }
+    })
     const started = options.start === false ? Promise.resolve() : cluster.startAll()
-    return cluster.scheduler.settle(started.then(() => scenario(cluster)))
+    return cluster.scheduler.settle(started.then(() => scenario(cluster))).finally(unwatch)
   }
 
   get nowMs(): number {
@@ -204,6 +215,11 @@ export class SimCluster implements World {
   /** Returns the log lines whose message or fields contain `text`. */
   logged(text: string): LogLine[] {
     return this.logs.filter((line) => formatLine(line).includes(text))
+  }
+
+  watchAssertions(id: number, watcher: (error: Error) => void): () => void {
+    this.#watchers.set(id, watcher)
+    return () => undefined
   }
 
   log(line: LogLine): void {

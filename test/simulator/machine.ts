@@ -42,6 +42,8 @@ export interface World {
     readonly onStarted?: (machine: Machine) => void
   }
   log(line: LogLine): void
+  /** Calls `watcher` for the failed assertions that halt broker `id`. */
+  watchAssertions(id: number, watcher: (error: Error) => void): () => void
 }
 
 interface Process {
@@ -219,6 +221,7 @@ export class Machine {
       hashing: SIM_HASHING,
       compression: TOOLS.compression,
       telemetry,
+      watchAssertions: (watcher) => this.#world.watchAssertions(this.id, watcher),
       openStores: stores.length === 0 ? null : () => Promise.resolve(stores),
     }
   }

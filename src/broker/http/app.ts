@@ -47,6 +47,8 @@ export interface HttpDeps {
   /** Serves `/` to browsers. Without it they get the JSON index. */
   page?(context: Context): Response | Promise<Response>
   health(): Health
+  /** True after a bug. The state behind any response may then be wrong. */
+  isHalted?(): boolean
   /** Absent while the broker starts. */
   readonly cluster?: ClusterView
   /** Absent while the broker starts. Each probe returns the reason to wait, or null. */
@@ -95,6 +97,11 @@ export function createHttpApp(deps: HttpDeps): HttpApp {
         route,
         refusal: () => refused(context, '*', 'trust'),
       })
+    if (deps.isHalted?.() === true && context.res.status < 500) {
+      // Hono would copy the headers of the old response.
+      context.res = undefined
+      context.res = jsonError(context, 500, 'internal', 'The broker has halted; its log says why.')
+    }
     context.res.headers.set('x-content-type-options', 'nosniff')
     // Disable caching unless the route sets its own policy.
     if (!context.res.headers.has('cache-control')) {

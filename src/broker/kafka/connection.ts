@@ -471,7 +471,7 @@ export class KafkaConnection implements ConnectionHandler {
     )
   }
 
-  /** The connection's error boundary. Any error closes this connection only. */
+  /** The connection's error boundary. An error closes this connection. A bug has halted the broker. */
   #fail(error: unknown): void {
     this.#ending = true
     if (this.#closed) {

@@ -353,7 +353,7 @@ export class Partitions {
   /** Applies a change of the metadata. The broker's dynamic settings must already reflect it. */
   apply(delta: ImageDelta): void {
     for (const topic of delta.removedTopics)
-      this.#background('remove topic', this.#removeTopic(topic))
+      this.#deps.supervisor.watch('remove topic', this.#removeTopic(topic))
     for (const id of delta.brokerConfigs ? this.#topics.keys() : delta.topicConfigs)
       this.#configure(id)
     this.#applyPartitions(delta)
@@ -374,7 +374,7 @@ export class Partitions {
       if (!this.#holds(partition)) {
         if (!this.#holds(before.partition(topicId, index))) continue
         this.#closeReplica(identity, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-        this.#background('remove partition', this.store.remove(identity))
+        this.#deps.supervisor.watch('remove partition', this.store.remove(identity))
         continue
       }
       const topic = this.#topics.get(topicId)
@@ -484,11 +484,5 @@ export class Partitions {
       })
     }
     if (isWanted()) this.#deps.incomplete.setLevel(topicId, ackAfter)
-  }
-
-  #background(name: string, work: Promise<void>): void {
-    work.catch((error: unknown) => {
-      this.#deps.telemetry.log('error', 'background work failed', { name, error: String(error) })
-    })
   }
 }

@@ -8,6 +8,7 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
+import type { Supervisor } from '../../flow/supervisor.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
 import type { Peers } from '../../peer/peers.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -34,6 +35,7 @@ const PUBLISHED_MAX = 50
 /** Dependencies of Replication. */
 export interface ReplicationDeps {
   readonly store: LogStore
+  readonly supervisor: Supervisor
   readonly tools: RecordTools
   readonly telemetry: Telemetry
   readonly settings: Settings

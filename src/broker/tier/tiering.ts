@@ -5,7 +5,7 @@ import type { Settings } from '../../config/settings.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { Scrubber } from '../../tier/audit/scrubber.ts'
 import { RemovedTopics } from '../../tier/bucket/removed-topics.ts'
-import { Supervisor } from '../../flow/supervisor.ts'
+import type { Supervisor } from '../../flow/supervisor.ts'
 import type { BlockCache } from '../../tier/cache/block-cache.ts'
 import { CacheMetrics } from '../../tier/cache/cache-metrics.ts'
 import { openDiskCache } from '../../tier/cache/disk-cache.ts'
@@ -115,10 +115,11 @@ export class Tiering {
     ports: TieringPorts,
     settings: Settings,
     clusterId: string,
-    background: TierDeps['background'],
+    supervisor: Supervisor,
   ): Promise<Tiering | null> {
     if (ports.stores.length === 0) return null
-    const cache = await openCache(ports, settings)
+    const cache = await openCache(ports, settings, supervisor)
+    const background = (name: string, work: Promise<void>): void => supervisor.watch(name, work)
     return new Tiering(ports, settings, clusterId, background, cache)
   }
 
@@ -247,7 +248,7 @@ export class Tiering {
 }
 
 /** Opens the cache of archived blocks: in memory, backed by disk if configured. */
-async function openCache(ports: TieringPorts, settings: Settings): Promise<BlockCache> {
+async function openCache(ports: TieringPorts, settings: Settings, supervisor: Supervisor): Promise<BlockCache> {
   const { disk, crypto, telemetry } = ports
   const { tierCacheBytes, tierCacheMemoryBytes, diskReserveBytes } = settings.broker
   const metrics = new CacheMetrics(telemetry)
@@ -264,9 +265,7 @@ async function openCache(ports: TieringPorts, settings: Settings): Promise<Block
     metrics,
     name: 'disk',
     telemetry,
-    supervisor: new Supervisor((task, error) => {
-      telemetry.log('error', 'background work failed', { name: task, error: String(error) })
-    }),
+    supervisor,
   })
   return new LayeredCache(memory, diskCache)
 }
