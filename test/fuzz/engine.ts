@@ -2,6 +2,7 @@
 // engine bisects it, minimises the responsible input and adds that to the corpus. A finding is an
 // exception, a hang or excessive memory use.
 import { createHash } from 'node:crypto'
+import { watchAssertions } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { Coverage } from './coverage.ts'
 import { mutate } from './mutate.ts'
@@ -192,12 +193,19 @@ class Run {
   }
 
   async #guarded(input: Uint8Array): Promise<void> {
+    const report = (error: unknown): void => {
+      const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
+      this.#report('exception', text.split('\n').slice(0, 4).join('\n'), input)
+    }
+    // A failed assertion halts a broker even if the decoder catches it.
+    const unwatch = watchAssertions(report)
     try {
       const running = this.#target.run(Uint8Array.from(input))
       if (running !== undefined) await running
     } catch (error) {
-      const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-      this.#report('exception', text.split('\n').slice(0, 4).join('\n'), input)
+      report(error)
+    } finally {
+      unwatch()
     }
   }
 

@@ -11,6 +11,7 @@ import { RecordCursor } from '../../../src/record/cursor.ts'
 import * as header from '../../../src/record/header.ts'
 import { recordsSection, type SectionSource } from '../../../src/record/section.ts'
 import type { Crypto } from '../../../src/ports/crypto.ts'
+import { isNote } from './note-shape.ts'
 
 /** The values of `Producer-Id`, `Producer-Epoch` and `Producer-Seq`. */
 export type ProducerMark = readonly [id: string, epoch: number, seq: number]
@@ -147,7 +148,7 @@ export function batchNoteAt(
   if (!cursor.next()) return null
   const value = cursor.headers().find(({ key }) => equalBytes(key, GATEWAY_KEY))?.value
   const [nonce = '', summary = '-1'] = decoder.decode(value ?? new Uint8Array()).split(' ')
-  return { nonce, summary: Number(summary) }
+  return { nonce, summary: /^\d{1,15}$/.test(summary) ? Number(summary) : -1 }
 }
 
 /**
@@ -160,8 +161,8 @@ export function isOfStream(bytes: Uint8Array, at: number, producer: number): boo
 }
 
 /**
- * Yields the entries of the batch at `at`. Their messages are views of it. Notes are not validated,
- * because a client that can use the producer id already controls the stream.
+ * Yields the entries of the batch at `at`. Their messages are views of it. A malformed note counts
+ * as plain data.
  */
 export function* entriesAt(
   bytes: Uint8Array,
@@ -200,5 +201,10 @@ export function* entriesAt(
 function parseNote(cursor: RecordCursor): Note {
   const value = cursor.headers().find(({ key }) => equalBytes(key, STREAM_KEY))?.value
   if (value === undefined || value === null || value.length === 0) return PLAIN
-  return JSON.parse(decoder.decode(value)) as Note
+  try {
+    const note: unknown = JSON.parse(decoder.decode(value))
+    return isNote(note) ? (note as Note) : PLAIN
+  } catch {
+    return PLAIN
+  }
 }
