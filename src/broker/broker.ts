@@ -222,7 +222,15 @@ export class Broker {
       incarnation: member.incarnation,
     })
     const tier = this.#tiering?.tier ?? null
-    const partitions = new Partitions({ ...startup, supervisor, tier, tools, incomplete, fresh, member })
+    const partitions = new Partitions({
+      ...startup,
+      supervisor,
+      tier,
+      tools,
+      incomplete,
+      fresh,
+      member,
+    })
     this.#partitions = partitions
     this.#onMetadata(imageDelta(image, member.image()), partitions)
     member.subscribe((delta) => this.#onMetadata(delta, partitions))

@@ -1,7 +1,7 @@
 // Detects reads that contain only empty batches. Compaction and restore leave such batches as
 // placeholders for a range of offsets. A read consists of parts that may split a batch anywhere,
 // even inside its header.
-import { assert, must } from '../base/assert.ts'
+import { must } from '../base/assert.ts'
 import { Field, HEADER_BYTES, LOG_OVERHEAD_BYTES, int32At } from '../record/header.ts'
 
 /** Whether any batch in `parts` contains a record. The first batch almost always does. */
@@ -12,7 +12,8 @@ export function hasRecords(parts: readonly Uint8Array[]): boolean {
   while (part < parts.length) {
     if (int32In(parts, part, at + Field.recordCount) > 0) return true
     const length = int32In(parts, part, at + Field.length) + LOG_OVERHEAD_BYTES
-    assert(length >= HEADER_BYTES, 'Batch is shorter than its header')
+    // Damaged bytes are not an empty batch.
+    if (length < HEADER_BYTES) return true
     at += length
     for (; part < parts.length; part++) {
       const size = must(parts[part], 'Part index is out of range').length

@@ -241,11 +241,18 @@ export class Leader implements Partition {
     } else if (this.#verdict.maxTimestampDiffers) {
       header.setMaxTimestamp(stored, 0, this.#verdict.maxTimestamp)
     }
-    const base = this.log.append(stored, nowMs)
+    const base = this.#appendToLog(stored, nowMs)
     const { traffic } = this.view
     traffic.producedBytes.value += batch.length
     traffic.producedRecords.value += this.log.nextOffset - base
     return this.#accept(base)
+  }
+
+  #appendToLog(batch: Uint8Array, nowMs: number): Offset {
+    const { lead, assignment } = this.#core.state
+    assert(lead?.stage === 'open', 'A leader appends only in an open epoch')
+    assert(assignment.epoch === this.leaderEpoch, 'A leader appends only in its own epoch')
+    return this.log.append(batch, nowMs)
   }
 
   #accept(base: Offset): AppendOutcome {
@@ -269,7 +276,7 @@ export class Leader implements Partition {
     if (refusal !== null) return this.#reject(refusal.code, refusal.message)
     const { failure, stalled } = this.#store
     if (failure !== null || stalled) return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, null)
-    return this.#accept(this.log.append(batch, this.#store.clock.wallMs()))
+    return this.#accept(this.#appendToLog(batch, this.#store.clock.wallMs()))
   }
 
   acknowledged(end: Offset, deadlineMs: number, done: (code: number) => void): void {
@@ -318,6 +325,7 @@ export class Leader implements Partition {
 
   /** Completes the requests that the replicas' acknowledgements now satisfy. */
   update(): void {
+    assert(!this.#resigned, 'A leader that has resigned acknowledges nothing')
     if (this.#commitWaiters.size > 0) this.#commitWaiters.completeUpTo(this.#highWatermark)
     this.#conditions.check()
   }
@@ -335,6 +343,7 @@ export class Leader implements Partition {
 
   /** Stops leading and fails all waiters with `code`. */
   resign(code: number): void {
+    assert(code !== ErrorCode.NONE, 'A resignation fails the waiting requests')
     this.#resigned = true
     this.#commitWaiters.fail(code)
     this.#writeWaiters.fail(code)

@@ -2,6 +2,7 @@
 // core's new state: it creates or deposes the Leader, wakes the feeds and wakes readers.
 //
 //   following ◀──▶ leading (one Leader for consecutive epochs)        either ──▶ closed
+import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { OperatingError, asError, isClosed } from '../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../base/units.ts'
@@ -347,6 +348,7 @@ export class Replica implements LinkedEndpoint, LogListener {
 
   #update(): void {
     if (this.core.state.lead !== (this.monitor?.lead ?? null)) this.#changeRole()
+    assert((this.leader === undefined) === (this.monitor === null), 'A leader has a monitor')
     this.#updateFeeds()
     this.activate()
     this.monitor?.update()
@@ -361,6 +363,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     const continues = hasStarted(state) && this.leader?.leaderEpoch === state.assignment.epoch - 1
     if (!continues) this.#depose(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (state.lead === null) return
+    assert(state.assignment.leader === state.self, 'A replica leads only by assignment')
     this.leader ??= new Leader(this, this.#options.topicName, this.#rules)
     this.leader.leaderEpoch = leaderEpoch(state.assignment.epoch)
     this.monitor = new EpochMonitor(this, this.leader, state.lead)

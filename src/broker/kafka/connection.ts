@@ -471,7 +471,7 @@ export class KafkaConnection implements ConnectionHandler {
     )
   }
 
-  /** The connection's error boundary. An error closes this connection. A bug has halted the broker. */
+  /** The connection's error boundary. It closes this connection. A bug also halts the broker. */
   #fail(error: unknown): void {
     this.#ending = true
     if (this.#closed) {

@@ -248,7 +248,11 @@ export class Tiering {
 }
 
 /** Opens the cache of archived blocks: in memory, backed by disk if configured. */
-async function openCache(ports: TieringPorts, settings: Settings, supervisor: Supervisor): Promise<BlockCache> {
+async function openCache(
+  ports: TieringPorts,
+  settings: Settings,
+  supervisor: Supervisor,
+): Promise<BlockCache> {
   const { disk, crypto, telemetry } = ports
   const { tierCacheBytes, tierCacheMemoryBytes, diskReserveBytes } = settings.broker
   const metrics = new CacheMetrics(telemetry)

@@ -3,6 +3,7 @@
 // A replica acts only on messages of the epoch in its own metadata, so applying the metadata is its
 // promise. Nothing is buffered for a later epoch. Instead, leader and follower both speak first
 // when they learn of an epoch, and the later of the two is heard.
+import { assert } from '../../base/assert.ts'
 import type { Message, Promised } from './messages.ts'
 import { advance } from './quorum.ts'
 import { acknowledge, onBegin, onEntry, onReset, promiseOf, startFlowing } from './receiver.ts'
@@ -135,6 +136,7 @@ export function progress(core: Core): void {
 export function resume(core: Core, hasSucceeded: boolean): void {
   const { state } = core
   const { lead, inbound } = state
+  assert(state.isBusy, 'Only a running log operation finishes')
   state.isBusy = false
   if (hasSucceeded && state.staysWhole) core.log.markWhole()
   state.staysWhole = false

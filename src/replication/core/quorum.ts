@@ -1,5 +1,6 @@
 // Counts acknowledgements. The high watermark is the W-th largest end among the members that hold
 // the start of the current epoch. It moves only in an open epoch.
+import { assert } from '../../base/assert.ts'
 import type { Core, Stream } from './state.ts'
 import { hasStarted, streamTo } from './state.ts'
 
@@ -44,6 +45,8 @@ export function advance(core: Core): void {
   if (log.isIncomplete && heldBy(core, state.self) >= lead.openAt) log.markWhole()
   const end = quorumEnd(core)
   if (end < lead.openAt || !state.assignment.isSettled) return
+  assert(!state.isBusy, 'An open leader does not rewrite its log')
+  assert(end <= log.end, 'The high watermark is within the log')
   lead.stage = 'open'
   if (end > state.highWatermark) state.highWatermark = end
 }

@@ -3,9 +3,11 @@
 // its own position.
 //
 //   begin ──▶ (behind ──reset──▶) (rewinding ──▶) flowing
+import { assert } from '../../base/assert.ts'
 import { commonPrefix, comparePositions } from './history.ts'
 import type { Append, Begin, Position, Promised, Reset, Start } from './messages.ts'
 import type { Core, Inbound } from './state.ts'
+import { hasStarted } from './state.ts'
 
 /** This replica's promise for the current epoch. */
 export function promiseOf({ state, log }: Core): Promised {
@@ -21,6 +23,7 @@ export function promiseOf({ state, log }: Core): Promised {
 /** Accepts a stream from replica `from`. */
 export function onBegin(core: Core, from: number, message: Begin): void {
   const { state, log } = core
+  assert(!state.isBusy, 'A stream begins on a log at rest')
   const inbound: Inbound = { from, wholeAt: message.end, stage: 'rewinding' }
   state.inbound = inbound
   // The leader has finished copying from this replica.
@@ -54,6 +57,7 @@ export function onReset(core: Core, from: number, message: Reset): void {
   const { state, log } = core
   const { inbound } = state
   if (inbound?.from !== from || inbound.stage !== 'behind') return
+  assert(!state.isBusy, 'A log has one rewrite at a time')
   inbound.stage = 'rewinding'
   // The old records may be uncommitted, and they stay if the reset fails.
   state.highWatermark = Math.min(state.highWatermark, message.base)
@@ -67,6 +71,7 @@ export function onReset(core: Core, from: number, message: Reset): void {
 /** Reports the position from which the sender continues. */
 export function startFlowing(core: Core, inbound: Inbound): void {
   const { lastEpoch, end } = core.log
+  assert(inbound === core.state.inbound, 'Only the current stream flows')
   inbound.stage = 'flowing'
   core.send(inbound.from, { kind: 'at', epoch: core.state.assignment.epoch, lastEpoch, end })
   acknowledge(core)
@@ -77,6 +82,8 @@ export function onEntry({ state, log }: Core, from: number, message: Start | App
   const { inbound } = state
   if (inbound?.from !== from) return true
   if (inbound.stage !== 'flowing' || comparePositions(message, log) !== 0) return false
+  assert(!state.isBusy, 'A log that is being rewritten takes no entries')
+  assert(!hasStarted(state), 'A leader that has started takes no entries')
   if (message.kind === 'start') {
     log.startEpoch(message.started)
     return true

@@ -3,6 +3,7 @@
 // `sendStarts`, reads the records that are due and passes them to `sendRecords`.
 //
 //   begun ──at──▶ flowing        begun ──behind──▶ resetting ──at──▶ flowing
+import { assert } from '../../base/assert.ts'
 import type { Ack, At, Behind, Records } from './messages.ts'
 import type { Core, Stream } from './state.ts'
 import { streamTo } from './state.ts'
@@ -10,6 +11,7 @@ import { streamTo } from './state.ts'
 /** Opens a stream to replica `to`. It replaces an existing one. */
 export function beginStream(core: Core, to: number): void {
   const { state, log } = core
+  assert(!state.isBusy, 'A log that is being rewritten is not streamed')
   endStream(core, to)
   state.streams.push({
     to,
@@ -31,9 +33,9 @@ export function endStream({ state }: Core, to: number): void {
 }
 
 /** Continues the stream at the receiver's position. */
-export function onAt({ state }: Core, from: number, message: At): void {
+export function onAt({ state, log }: Core, from: number, message: At): void {
   const stream = streamTo(state, from)
-  if (stream === undefined || stream.stage === 'flowing') return
+  if (stream === undefined || stream.stage === 'flowing' || message.end > log.end) return
   stream.stage = 'flowing'
   stream.lastEpoch = message.lastEpoch
   stream.end = message.end
@@ -56,10 +58,11 @@ export function onBehind(core: Core, from: number, message: Behind): void {
 }
 
 /** Records an acknowledgement. */
-export function onAck({ state }: Core, from: number, message: Ack): void {
+export function onAck({ state, log }: Core, from: number, message: Ack): void {
   const stream = streamTo(state, from)
   // An end that reaches the epoch's start offset does not prove that the start itself is held.
   if (stream === undefined || message.lastEpoch !== state.assignment.epoch) return
+  if (message.end > log.end) return
   stream.ackedEnd = Math.max(stream.ackedEnd, message.end)
   stream.ackedLogStart = message.logStart
 }
@@ -91,6 +94,8 @@ export function sendStarts(core: Core, stream: Stream): number {
 /** Sends the records that follow the stream's position, with the current offsets. */
 export function sendRecords(core: Core, stream: Stream, records: Records): void {
   const { state, log } = core
+  assert(stream.stage === 'flowing', 'Records follow the position of the receiver')
+  assert(records.to <= log.end, 'A replica sends only records that it has')
   core.send(stream.to, {
     kind: 'append',
     epoch: state.assignment.epoch,

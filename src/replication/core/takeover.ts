@@ -4,6 +4,7 @@
 //
 //   sealing ──▶ copying ──▶ preparing ──▶ starting ──▶ open
 //      ▲───────────┘ the source is lost
+import { assert } from '../../base/assert.ts'
 import { comparePositions } from './history.ts'
 import type { Promised } from './messages.ts'
 import { advance } from './quorum.ts'
@@ -25,6 +26,7 @@ export const newLeadership = (): Leadership => ({
 /** Starts or restarts the seal. */
 export function seal(core: Core, lead: Leadership): void {
   const { self, assignment, isBusy } = core.state
+  assert(assignment.leader === self, 'Only the leader of the epoch seals')
   lead.stage = 'sealing'
   lead.votes = []
   lead.chosen = null
@@ -38,6 +40,7 @@ export function seal(core: Core, lead: Leadership): void {
 /** Records a promise while sealing. A later promise of the same replica replaces the earlier. */
 export function countPromise(core: Core, lead: Leadership, from: number, promise: Promised): void {
   const { self, assignment } = core.state
+  assert(lead.stage === 'sealing', 'Promises count only during the seal')
   if (from !== self && !assignment.sealing.copyset.includes(from)) return
   lead.votes = [...lead.votes.filter((vote) => vote.from !== from), { ...promise, from }]
   chooseLog(core, lead)
@@ -87,6 +90,9 @@ export function finishCopy(core: Core, lead: Leadership): void {
 /** Appends the start of the epoch and streams the log to all other replicas. */
 export function startEpoch(core: Core, lead: Leadership): void {
   const { state, log } = core
+  assert(lead === state.lead, 'Only the current leadership starts an epoch')
+  assert(!state.isBusy, 'An epoch starts on a log at rest')
+  assert(state.inbound === null, 'A leader has finished copying when it starts')
   // A restored log already contains its first epoch.
   if (state.assignment.epoch > log.lastEpoch) log.startEpoch(state.assignment.epoch)
   if (lead.isLossy) log.appendGap()

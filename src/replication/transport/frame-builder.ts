@@ -1,5 +1,6 @@
 // Collects the entries of one outgoing frame. Large batches stay in the write cache and are passed
 // to the socket by reference. Small ones are copied, which is cheaper than one more part to write.
+import { assert } from '../../base/assert.ts'
 import { KiB } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
 import type { PeerLink } from '../../peer/peers.ts'
@@ -43,6 +44,7 @@ export class FrameBuilder {
   /** Sends the frame, which must not be empty, and starts the next. */
   sendTo(link: Pick<PeerLink, 'send'>): void {
     const writer = this.#writer
+    assert(writer.at > 0, 'A frame has an entry')
     const releases = this.#releases
     const bytes = writer.bytes()
     const frame: Uint8Array[] = []

@@ -13,6 +13,7 @@ import type { LogStore } from '../../log/store/log-store.ts'
 import type { PeerLink } from '../../peer/peers.ts'
 import type { Message } from '../core/messages.ts'
 import { readEntry } from './codec.ts'
+import { checkMessage } from './entry-check.ts'
 import { FrameBuilder } from './frame-builder.ts'
 
 /** Maximum bytes of batches that a peer may have in flight. One batch may exceed it. */
@@ -137,6 +138,7 @@ export class Link {
         if (slot >= SLOTS_MAX) throw new FormatError('A peer names too many partitions')
         this.#bindings.set(slot, { identity: { topicId, index }, endpoint: undefined })
       } else {
+        checkMessage(entry)
         if (entry.kind === 'append') this.#granted -= entry.parts[0]?.length ?? 0
         this.#endpoint(entry.slot)?.receive(this.#link.peerId, entry)
       }

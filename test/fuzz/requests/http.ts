@@ -101,7 +101,9 @@ export async function fuzzHttp(seed: number, rounds: number): Promise<Report> {
       const join = brokers.map(({ internal }) => internal)
       const addresses = { kafka: any, http: any, internal: any, join }
       const dataDir = path.join(folder, String(nodeId))
-      brokers.push(await startBroker({ nodeId, dataDir, settings, logLevel: 'silent', ...addresses }))
+      brokers.push(
+        await startBroker({ nodeId, dataDir, settings, logLevel: 'silent', ...addresses }),
+      )
       void brokers.at(-1)?.failed.then((error) => failures.push(error))
     }
     await run.all(rounds, () => failures.length > 0).catch((error: Error) => failures.push(error))
@@ -164,7 +166,11 @@ class Run {
         await this.#send({ method: 'PUT', path: `/v1/topics/${name}`, headers, body })
       }
       await this.#forgeNote(round + 1)
-      const left = [...operations, ...writes, ...operations.filter(({ parameters = [] }) => parameters.length > 2)]
+      const left = [
+        ...operations,
+        ...writes,
+        ...operations.filter(({ parameters = [] }) => parameters.length > 2),
+      ]
       const send = async (): Promise<void> => {
         while (left.length > 0) {
           const [operation] = left.splice(this.#values.prng.below(left.length), 1) as [Operation]
@@ -183,13 +189,16 @@ class Run {
   /** Writes to the topic of the stream s1 over Kafka, and then reads the stream. */
   async #forgeNote(epoch: number): Promise<void> {
     const name = topicOfStream('s1', tools.crypto)
-    if (this.#values.prng.chance(0.5)) await this.#send({ method: 'DELETE', path: `/v1/topics/${name}` })
+    if (this.#values.prng.chance(0.5))
+      await this.#send({ method: 'DELETE', path: `/v1/topics/${name}` })
     await this.#send({ method: 'PUT', path: `/v1/topics/${name}` })
     for (const { kafka } of this.#brokers) {
       const client = await Client.connect(kafka)
       const { topics } = await client.call(Api.metadata, 12, { topics: [{ name }] })
       const topic = { name, topicId: topics[0]?.topicId ?? '' }
-      await produce(client, topic, forgedNote(this.#values, topic.topicId, epoch), { timeoutMs: 500 })
+      await produce(client, topic, forgedNote(this.#values, topic.topicId, epoch), {
+        timeoutMs: 500,
+      })
       await client.close()
     }
     await this.#send({ method: 'GET', path: '/v1/stream/s1' })
@@ -203,9 +212,16 @@ class Run {
     const plain = ['/', '/docs', '/openapi.json', ...Object.keys(await pathsOf('/'))]
     return Object.entries(await pathsOf('/openapi.json'))
       .flatMap(([url, methods]) =>
-        Object.entries(methods).map(([method, one]): Operation => ({ ...one, method: method.toUpperCase(), path: url })),
+        Object.entries(methods).map(([method, one]): Operation => ({
+          ...one,
+          method: method.toUpperCase(),
+          path: url,
+        })),
       )
-      .concat(plain.map((url) => ({ method: 'GET', path: url })), GATEWAY_ROUTES)
+      .concat(
+        plain.map((url) => ({ method: 'GET', path: url })),
+        GATEWAY_ROUTES,
+      )
   }
 
   #callOf({ method, path: template, parameters = [], requestBody }: Operation): Call {
@@ -214,7 +230,8 @@ class Run {
     values.next()
     const query = new URLSearchParams()
     const headers: Record<string, string> = {}
-    const headerOf = (text: string): string => text.replaceAll(/[^ -\xff]|\x7f/g, '?').slice(0, 6000)
+    const headerOf = (text: string): string =>
+      text.replaceAll(/[^ -\xff]|\x7f/g, '?').slice(0, 6000)
     let url = template
     const share = values.pick([0.15, 0.4, 0.8])
     for (const { name, in: place, schema = {} } of parameters) {
@@ -233,7 +250,8 @@ class Run {
     const call = { method, path: `${url}?${query.toString()}`, headers }
     if (requestBody === undefined) return call
     const [type, { schema }] = values.pick(Object.entries(requestBody.content))
-    headers['content-type'] ??= type === '*/*' ? values.pick(['application/json', 'text/plain']) : type
+    headers['content-type'] ??=
+      type === '*/*' ? values.pick(['application/json', 'text/plain']) : type
     const json = (): string => JSON.stringify(this.#json('', schema))
     const text = type.includes('ndjson') ? `${json()}\n${json()}\n` : json()
     const body = type.includes('kafka') ? values.batch(Date.now()) : Buffer.from(text)

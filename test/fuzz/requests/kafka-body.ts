@@ -89,7 +89,8 @@ export class KafkaBodies {
       options?.fields === undefined
         ? this.#scalar(kind.replace('[]', '') as ScalarKind, name, parent)
         : this.struct(options.fields, version, name)
-    if (!kind.startsWith('[]')) return one() ?? (isNullable(field, version) ? null : defaultOf(field))
+    if (!kind.startsWith('[]'))
+      return one() ?? (isNullable(field, version) ? null : defaultOf(field))
     const isRare = /^(assignments|forgottenTopicsData)$/.test(name) && values.prng.chance(0.6)
     const length = values.isHostile() ? values.pick([0, 2, 5]) : isRare ? 0 : values.pick([1, 1, 2])
     const items = Array.from({ length }, () => one() ?? '')
