@@ -1,7 +1,8 @@
 // A Kafka client can write to the topic of a stream under the gateways' producer id. This builds
 // such batches, with notes that have the right names and hostile values.
 import { producerOf } from '../../../edge/streams/log/entries.ts'
-import { build, tools, utf8 } from '../../record/support.ts'
+import { createCrypto } from '../../../src/platform/crypto.ts'
+import { build, utf8 } from '../../record/support.ts'
 import type { Values } from './values.ts'
 
 /** Returns a batch for the topic with `topicId`. A new `epoch` passes the sequence check. */
@@ -29,6 +30,6 @@ export function forgedNote(values: Values, topicId: string, epoch: number): Uint
     { key: utf8('gateway'), value: utf8(`n ${values.pick(['0', '1', '2', values.numeral()])}`) },
   ]
   return build([{ timestampMs: Date.now(), key: null, value: utf8('1'), headers }], {
-    ...{ producerId: producerOf(topicId, tools.crypto), producerEpoch: epoch, baseSequence: 0 },
+    ...{ producerId: producerOf(topicId, createCrypto()), producerEpoch: epoch, baseSequence: 0 },
   })
 }

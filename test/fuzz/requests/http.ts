@@ -12,9 +12,9 @@ import { watchAssertions } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { ROUTING } from '../../../src/cluster/gateway-routing.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
+import { createCrypto } from '../../../src/platform/crypto.ts'
 import { Client } from '../../broker/harness.ts'
 import { Api, produce } from '../../broker/requests.ts'
-import { tools } from '../../record/support.ts'
 import { mutate } from '../mutate.ts'
 import { forgedNote } from './forged-notes.ts'
 import type { Report } from './report.ts'
@@ -188,7 +188,7 @@ class Run {
 
   /** Writes to the topic of the stream s1 over Kafka, and then reads the stream. */
   async #forgeNote(epoch: number): Promise<void> {
-    const name = topicOfStream('s1', tools.crypto)
+    const name = topicOfStream('s1', createCrypto())
     if (this.#values.prng.chance(0.5))
       await this.#send({ method: 'DELETE', path: `/v1/topics/${name}` })
     await this.#send({ method: 'PUT', path: `/v1/topics/${name}` })
