@@ -7,7 +7,7 @@ import * as path from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { AssertionError, assert } from '../../src/base/assert.ts'
 import { Partitions } from '../../src/broker/partitions/partitions.ts'
-import { SyncProbes } from '../../src/broker/partitions/sync-probes.ts'
+import { HealthProbes } from '../../src/broker/health/probes.ts'
 import { PartitionLog } from '../../src/log/partition/partition-log.ts'
 import { LogStore } from '../../src/log/store/log-store.ts'
 import { startBroker } from '../../src/main.ts'
@@ -81,7 +81,7 @@ test('An assertion behind an HTTP route fails the request and closes the broker'
   const lab = await Lab.disk({}, 'silent')
   try {
     const url = `http://127.0.0.1:${lab.broker.http.port}`
-    vi.spyOn(SyncProbes.prototype, 'whyNotStop').mockImplementation(() => {
+    vi.spyOn(HealthProbes.prototype, 'whyNotStop').mockImplementation(() => {
       swallowed()
       return Promise.resolve(null)
     })
