@@ -17,6 +17,7 @@ import { GATEWAY_LIMITS, createGateway } from '../edge/gateway.ts'
 import { problemResponse, type Problem } from '../edge/problems.ts'
 import { sweepStreams } from '../edge/streams/routes.ts'
 import { must } from './base/assert.ts'
+import { UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
 import { Broker, type BrokerPorts } from './broker/broker.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
@@ -124,8 +125,10 @@ async function assemble(
   cleanups: Cleanup[],
   close: () => Promise<void>,
 ): Promise<Omit<RunningBroker, 'close'>> {
-  const { settings, warnings } = await resolveSettings(options, fs.readFileSync)
+  const { settings, warnings, foundingFault } = await resolveSettings(options, fs.readFileSync)
   const values = settings.broker
+  const isNew = options.memory === true || !fs.existsSync(path.join(values.dataDir, 'meta.json'))
+  if (foundingFault !== null && isNew) throw new UsageError(foundingFault)
   const isClustered = values.peers.length > 0 || values.join.length > 0
   const telemetry = createTelemetry({
     level: options.logLevel ?? 'warn',

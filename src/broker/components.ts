@@ -95,6 +95,7 @@ export function kafkaListener(
     {
       connectionsMax: values.connectionsMax,
       connectionsPerIpMax: values.connectionsPerIpMax,
+      connectionsByIpMax: values.connectionsByIpMax,
       descriptorsMax: options.descriptors?.connections ?? Infinity,
       idleMaxMs: values.connectionIdleMaxMs,
     },

@@ -1,5 +1,6 @@
 // The options of `startBroker` and their translation into settings. Validation is in src/config.
 import { UsageError } from '../base/errors.ts'
+import type { LoadedSettings } from '../config/load.ts'
 import { loadSettings } from '../config/load.ts'
 import type { ParsedSettingsFile } from '../config/settings-file.ts'
 import { Settings } from '../config/settings.ts'
@@ -84,7 +85,7 @@ type ReadFile = (path: string) => Uint8Array
 export async function resolveSettings(
   options: StartBrokerOptions,
   read: ReadFile,
-): Promise<{ readonly settings: Settings; readonly warnings: readonly string[] }> {
+): Promise<{ readonly settings: Settings } & Omit<LoadedSettings, 'values'>> {
   const loaded = loadSettings({
     ...(options.configFile === undefined
       ? {}
@@ -92,13 +93,20 @@ export async function resolveSettings(
     ...(options.environment === undefined ? {} : { environment: options.environment }),
     flags: settingFlags(options),
     readSecret: (setting, path) => new TextDecoder().decode(readFile(setting, path, read)),
+    readReferenced: referenceReader(read),
   })
   const settings = new Settings(loaded.values)
   // A lone broker tolerates an unusable internal.listen only because earlier versions ignored it.
   const { fault } = settings.broker.internal
   if (options.internal !== undefined && fault !== null) throw new UsageError(fault)
-  return { settings, warnings: loaded.warnings }
+  return { ...loaded, settings }
 }
+
+/** Returns the reader of the files that `${provider:...}` references name. */
+export const referenceReader =
+  (read: ReadFile) =>
+  (path: string): string =>
+    new TextDecoder().decode(readFile('the file', path, read))
 
 function readFile(what: string, path: string, read: ReadFile): Uint8Array {
   try {

@@ -1,5 +1,6 @@
 // Implements the CLI's services on the real platform and environment. Each service imports its
 // modules on first use, so a command loads only the code that it needs.
+import { readFileSync } from 'node:fs'
 import { access, readFile } from 'node:fs/promises'
 import { OperatingError, UsageError } from '../base/errors.ts'
 import type { ParsedSettingsFile } from '../config/settings-file.ts'
@@ -101,7 +102,9 @@ export const services: Services = {
     const { explainSettings } = await import('../config/explain.ts')
     const { loadSettings } = await import('../config/load.ts')
     const path = configFile ?? process.env['STRATALOG_CONFIG']
+    const { referenceReader } = await import('../broker/start-options.ts')
     const loaded = loadSettings({
+      readReferenced: referenceReader(readFileSync),
       environment: process.env,
       flags: Object.entries(settings).map(([name, value]) => `${name}=${value}`),
       ...(path === undefined ? {} : { file: await readSettings(path) }),

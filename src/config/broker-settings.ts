@@ -86,6 +86,11 @@ const processSettings: readonly Setting[] = [
         .find((fault) => fault !== null) ?? null,
   }),
   string('cluster.key.file', null, 'File with the secret that brokers use to authenticate.', PATH),
+  boolean(
+    'kafka.environment.enable',
+    'false',
+    "Whether the KAFKA_* variables of Kafka's images apply.",
+  ),
   long('cache.bytes', 128 * MiB, 'Memory for the write cache and recently written batches.', {
     min: 16 * MiB,
     max: 4095 * MiB,
@@ -164,9 +169,9 @@ const network: readonly Setting[] = [
   }),
   int('max.connections', 10_000, 'Maximum number of client connections.', { min: 1 }),
   int('max.connections.per.ip', INT_MAX, 'Maximum connections from one IP address.', {
-    min: 1,
-    legacyValues: { '0': '1' },
+    min: 0,
   }),
+  string('max.connections.per.ip.overrides', '', 'Limits of single IP addresses, as IP:COUNT,...'),
   long('connections.max.idle.ms', 600_000, 'Idle timeout of connections; -1 disables it.', {
     floor: -1,
   }),

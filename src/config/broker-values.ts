@@ -3,6 +3,7 @@
 import type { Address } from '../ports/network.ts'
 import type { InternalListener } from '../peer/internal-listener.ts'
 import { internalListener } from '../peer/internal-listener.ts'
+import { canonicalAddress } from '../security/acl/hosts.ts'
 import { booleanOf, listItems, numberOf } from './setting.ts'
 
 /** The bind address or the advertised address of a listener. */
@@ -56,6 +57,8 @@ export interface BrokerSettings {
   readonly requestBytesMax: number
   readonly connectionsMax: number
   readonly connectionsPerIpMax: number
+  /** Replaces that limit for single addresses. The keys are in the form of `canonicalAddress`. */
+  readonly connectionsByIpMax: ReadonlyMap<string, number>
   /** -1 disables the idle timeout. */
   readonly connectionIdleMaxMs: number
   readonly queuedRequestBytesMax: number
@@ -126,6 +129,21 @@ const parsePeers = (text: string): Peer[] =>
     const at = item.indexOf('@')
     return { id: Number(item.slice(0, at)), ...parseAddress(item.slice(at + 1)) }
   })
+
+/** Parses `IP:COUNT` items. Earlier versions ignored the setting, so others are only `unusable`. */
+export function ipLimits(text: string): { limits: [string, number][]; unusable: string[] } {
+  const limits: [string, number][] = []
+  const unusable: string[] = []
+  for (const item of listItems(text)) {
+    const [, host = '', count] = /^(.+):\s*(\d+)$/.exec(item) ?? []
+    const hosts = host === 'localhost' ? ['127.0.0.1', '::1'] : [canonicalAddress(host)]
+    for (const ip of hosts) {
+      if (ip === null) unusable.push(item)
+      else limits.push([ip, Number(count)])
+    }
+  }
+  return { limits, unusable }
+}
 
 /** The URL of an object store and the name that topics use for it. */
 export interface StoreAddress {
@@ -201,6 +219,7 @@ export const brokerValues = (
     requestBytesMax: number('socket.request.max.bytes'),
     connectionsMax: number('max.connections'),
     connectionsPerIpMax: number('max.connections.per.ip'),
+    connectionsByIpMax: new Map(ipLimits(text('max.connections.per.ip.overrides')).limits),
     connectionIdleMaxMs: number('connections.max.idle.ms'),
     queuedRequestBytesMax: number('queued.max.request.bytes'),
     queuedResponseBytesMax: number('queued.max.response.bytes'),

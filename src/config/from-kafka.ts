@@ -5,6 +5,8 @@ import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 import { brokerSetting } from './broker-settings.ts'
 import { ignoredReason } from './kafka-names.ts'
+import { JAAS } from './security/jaas.ts'
+import { SECRET_LENGTH_MIN } from './security/sasl.ts'
 import { listItems } from './setting.ts'
 
 /** Kafka's names of settings that have another name here. */
@@ -21,20 +23,27 @@ export interface Translated<Entry extends Named> {
   readonly notes: readonly (Entry & { readonly note: string })[]
 }
 
+const TOKEN_KEY = 'delegation.token.secret.key'
+
+/** A handler decides who logs in, so Kafka may never have admitted the listed users. */
+const hasHandler = (jaas: string, written: ReadonlyMap<string, Named>): boolean =>
+  (written.get(jaas.replace(JAAS, 'sasl.server.callback.handler.class'))?.value ?? '') !== ''
+
 const listenerOf = (item: string): string => item.slice(0, item.indexOf(':')).toUpperCase()
 
 /**
- * Translates the settings of one source and keeps their order. Throws UsageError if `log.dir` or
- * `log.dirs` is empty.
+ * Translates the settings of one source and keeps their order. `written` holds the settings of all
+ * sources. Throws UsageError if `log.dir` or `log.dirs` is empty.
  */
-export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Translated<Entry> => {
+export const fromKafka = <Entry extends Named>(
+  entries: readonly Entry[],
+  written: ReadonlyMap<string, Named>,
+): Translated<Entry> => {
   const settings: Entry[] = []
   const notes: (Entry & { readonly note: string })[] = []
   const valueOf = (name: string): string | undefined =>
     entries.findLast((entry) => entry.name === name)?.value
-  const controllers = listItems(valueOf('controller.listener.names') ?? '').map((name) =>
-    name.toUpperCase(),
-  )
+  const controllers = listItems(written.get('controller.listener.names')?.value.toUpperCase() ?? '')
   const rename = (entry: Entry, name: string, value: string): void => {
     if (valueOf(name) === undefined) settings.push({ ...entry, name, value })
     else notes.push({ ...entry, note: `Setting ${entry.name} is ignored: ${name} is set too` })
@@ -42,7 +51,14 @@ export const fromKafka = <Entry extends Named>(entries: readonly Entry[]): Trans
   for (const entry of entries) {
     const { name, value } = entry
     const reason = brokerSetting(name) === undefined ? ignoredReason(name) : null
-    if (reason !== null) {
+    if (name === 'delegation.token.master.key' && value.length >= SECRET_LENGTH_MIN) {
+      const hasFile = written.has(`${TOKEN_KEY}.file`)
+      if (hasFile) notes.push({ ...entry, note: `Setting ${name} is ignored: ${TOKEN_KEY} is set` })
+      else rename(entry, TOKEN_KEY, value)
+    } else if (name.endsWith(JAAS) && hasHandler(name, written)) {
+      const note = `Setting ${name} is ignored: its users belong to a callback handler`
+      notes.push({ ...entry, note })
+    } else if (reason !== null) {
       notes.push({ ...entry, note: `Setting ${redactName(name)} has no effect here: ${reason}` })
     } else if (name === 'broker.id') {
       // In Kafka, -1 requests a generated id.

@@ -37,7 +37,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'the operating system sizes socket buffers; use max.connections to limit connections',
     `socket.send.buffer.bytes socket.receive.buffer.bytes socket.listen.backlog.size
      socket.connection.setup.timeout.ms socket.connection.setup.timeout.max.ms
-     max.connection.creation.rate max.connections.per.ip.overrides`,
+     max.connection.creation.rate`,
   ],
   [
     'brokers use the internal listener; secure it with internal.tls.* or cluster.key.file',
@@ -120,7 +120,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
     'metrics are at /metrics of the HTTP port',
     `metric.reporters metrics.num.samples metrics.recording.level metrics.sample.window.ms
      kafka.metrics.polling.interval.secs kafka.metrics.reporters auto.include.jmx.reporter
-     telemetry.max.bytes`,
+     telemetry.max.bytes cruise.control.metrics.* prometheus.metrics.reporter.*`,
   ],
   [
     'only client quotas exist, and AlterClientQuotas sets them',
@@ -128,13 +128,12 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
      replication.quota.window.num replication.quota.window.size.seconds
      alter.log.dirs.replication.quota.window.num
      alter.log.dirs.replication.quota.window.size.seconds controller.quota.window.num
-     controller.quota.window.size.seconds client.quota.callback.class
+     controller.quota.window.size.seconds client.quota.callback.class client.quota.callback.*
      replica.alter.log.dirs.io.max.bytes.per.second`,
   ],
   [
     'there are no plugins; use a gateway for authorization (--auth)',
-    `alter.config.policy.class.name create.topic.policy.class.name config.providers
-     config.providers.*`,
+    'alter.config.policy.class.name create.topic.policy.class.name',
   ],
   [
     'clients negotiate the protocol version with the broker',

@@ -2,17 +2,21 @@
 // unknown name is an error that suggests the closest known name. Settings without effect, and
 // values that only earlier versions accepted, produce warnings. This module does no I/O. The caller
 // reads the file and the environment, and logs the warnings.
-import { redactName } from '../base/redact.ts'
+import { redactName, redactUrls } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 import { BROKER_SETTINGS, brokerSetting } from './broker-settings.ts'
 import type { BrokerSettings } from './broker-values.ts'
-import { brokerValues } from './broker-values.ts'
+import { brokerValues, ipLimits } from './broker-values.ts'
 import { RENAMED, fromKafka } from './from-kafka.ts'
 import { isLoopback, isWildcard } from '../peer/internal-listener.ts'
-import { IGNORED_NAMES } from './kafka-names.ts'
+import { IGNORED_NAMES, ignoredReason } from './kafka-names.ts'
+import { consequenceOf, foundingFault } from './kafka/consequences.ts'
+import { isProviderSetting, resolveReferences } from './kafka/providers.ts'
+import { KAFKA_VARIABLES, KUBERNETES, kafkaVariables } from './kafka/variables.ts'
 import { nearest } from './nearest.ts'
 import { noEffectWarning } from './no-effect.ts'
 import { exposureWarnings, hasSecuredListener, misspelledSetting } from './security/checks.ts'
+import { JAAS, jaasWarnings } from './security/jaas.ts'
 import { listenerSecurity } from './security/listeners.ts'
 import type { SettingReader } from './security/table.ts'
 import { LISTENER_PREFIX, settingReader } from './security/table.ts'
@@ -26,9 +30,6 @@ const ENVIRONMENT_PREFIX = 'STRATALOG_'
 
 /** Prefixed variables that belong to the launcher and the CLI. */
 const NOT_SETTINGS = new Set(['RUNTIME', 'CONFIG', 'BOOTSTRAP', 'PROFILE'])
-
-/** Matches the variables that Kubernetes injects for a service named `stratalog`. */
-const KUBERNETES = /(^|_)(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP)(_\w+)?)?)$/
 
 const SECURITY_OVERRIDDEN =
   'A flag or variable such as --kafka replaces the secured listeners with plaintext: remove it'
@@ -46,6 +47,8 @@ export interface LoadedSettings {
   readonly origins: ReadonlyMap<string, Origin>
   /** One message for each setting that was ignored or adjusted. */
   readonly warnings: readonly string[]
+  /** Why these settings must not start a new cluster, or null. An existing one only warns. */
+  readonly foundingFault: string | null
 }
 
 /** The inputs of `loadSettings`. */
@@ -61,6 +64,8 @@ export interface Sources {
   readonly flags?: readonly string[]
   /** Returns the text of a secret's `.file` form. Without it, such secrets stay unset. */
   readonly readSecret?: (setting: string, path: string) => string
+  /** Returns the text of a file that a `${provider:...}` reference names. Throws UsageError. */
+  readonly readReferenced?: (path: string) => string
 }
 
 /** The environment variable of a setting. */
@@ -71,6 +76,7 @@ const NAMES: readonly string[] = [
   ...BROKER_SETTINGS.map(({ name }) => name),
   ...RENAMED,
   ...IGNORED_NAMES,
+  'config.providers',
 ]
 
 const environmentNames = new Map(NAMES.map((name) => [environmentName(name), name]))
@@ -87,6 +93,10 @@ function overrideNamed(variable: string): string | undefined {
   const split = owner.replace(/_(plain|oauthbearer|scram_sha_\d+)$/, dotted)
   return `${LISTENER_PREFIX}${row.name.startsWith('ssl.') ? owner : split}.${row.name}`
 }
+
+/** Maps the variable of a provider's setting, without the prefix, to that setting. */
+const providerNamed = (variable: string): string | undefined =>
+  variable.startsWith('CONFIG_PROVIDERS_') ? variable.toLowerCase().replaceAll('_', '.') : undefined
 
 const unknownSettingError = (place: string, name: string, names: readonly string[]): UsageError => {
   const suggestion = nearest(name, names)
@@ -203,11 +213,7 @@ interface RawSetting {
 
 const fromFile = function* (file: NonNullable<Sources['file']>): Generator<RawSetting> {
   const origin = { source: 'file', place: `in ${file.path}` } as const
-  const directory = file.path.slice(0, file.path.lastIndexOf('/') + 1)
-  for (const [name, value] of flatten(file.content, '', file.path)) {
-    const isRelative = brokerSetting(name)?.isPath === true && /^[^/]/.test(value)
-    yield { name, value: isRelative ? directory + value : value, origin }
-  }
+  for (const [name, value] of flatten(file.content, '', file.path)) yield { name, value, origin }
 }
 
 const fromEnvironment = function* (
@@ -216,7 +222,7 @@ const fromEnvironment = function* (
   for (const [variable, value] of Object.entries(environment)) {
     if (!variable.startsWith(ENVIRONMENT_PREFIX) || value === undefined) continue
     const rest = variable.slice(ENVIRONMENT_PREFIX.length)
-    const name = environmentNames.get(variable) ?? overrideNamed(rest)
+    const name = environmentNames.get(variable) ?? overrideNamed(rest) ?? providerNamed(rest)
     if (name === undefined) {
       if (NOT_SETTINGS.has(rest) || KUBERNETES.test(rest)) continue
       throw unknownSettingError('in the environment', variable, [...environmentNames.keys()])
@@ -232,6 +238,65 @@ const fromFlags = function* (flags: readonly string[]): Generator<RawSetting> {
     if (at < 1) throw new UsageError(`Cannot read --set ${redactName(flag)}: write --set key=value`)
     yield { name: flag.slice(0, at), value: flag.slice(at + 1), origin }
   }
+}
+
+/** Returns the entries of each source, lowest precedence first. */
+function rawSources(sources: Sources, warnings: string[]): RawSetting[][] {
+  const { environment = {}, flags = [] } = sources
+  const file = sources.file === undefined ? [] : [...fromFile(sources.file)]
+  const own = [[...fromEnvironment(environment)], [...fromFlags(flags)]]
+  const enabling = [file, ...own].flat().findLast(({ name }) => name === KAFKA_VARIABLES)
+  const variables = kafkaVariables(environment, enabling?.value.trim().toLowerCase() === 'true')
+  warnings.push(...variables.warnings)
+  const kafka = variables.settings.map(({ variable, name, value }): RawSetting => {
+    return { name, value, origin: { source: 'environment', place: `from ${variable}` } }
+  })
+  return [file, kafka, ...own]
+}
+
+/** Ignored settings that the translation or the search for consequences reads. */
+const CONSULTED = /^(controller\.(listener\.names|quorum\.(voters|bootstrap))|process\.roles$)/
+
+/** Replaces references and relative paths, and drops the settings of the providers. */
+function resolved(raw: RawSetting[][], sources: Sources, warnings: string[]): RawSetting[][] {
+  const written = new Map(raw.flat().map((entry) => [entry.name, entry]))
+  const providers = {
+    setting: (name: string) => written.get(name)?.value,
+    environment: sources.environment ?? {},
+    read:
+      sources.readReferenced ??
+      ((path: string): never => {
+        throw new UsageError(`${path} cannot be read here`)
+      }),
+  }
+  const directory = sources.file?.path.replace(/[^/]*$/, '') ?? ''
+  const resolve = (entry: RawSetting): RawSetting[] => {
+    const { name, origin } = entry
+    const setting = brokerSetting(name)
+    const isOldKey = name === 'delegation.token.master.key'
+    if (setting === undefined && ignoredReason(name) !== null && !isOldKey && !CONSULTED.test(name))
+      return [entry]
+    // An overridden reference may name a file that this machine lacks.
+    if (entry.value.includes('${') && written.get(name) !== entry) return []
+    const isSecret = setting?.type === 'password' || isOldKey
+    const referrer = { ...entry, place: origin.place, isSecret }
+    const value = resolveReferences(referrer, providers, (warning) => warnings.push(warning))
+    const isRelative = origin.source === 'file' && setting?.isPath === true && /^[^/]/.test(value)
+    return [{ name, value: isRelative ? directory + value : value, origin }]
+  }
+  return raw.map((source) => source.filter(({ name }) => !isProviderSetting(name)).flatMap(resolve))
+}
+
+/** A limit of 0 turns the overrides into an allow list. Without them it would admit no client. */
+function* adjustIpLimit(values: Map<string, string>): Generator<string> {
+  const name = 'max.connections.per.ip'
+  const { limits, unusable } = ipLimits(values.get(`${name}.overrides`) ?? '')
+  if (unusable.length > 0) {
+    yield `Setting ${name}.overrides takes IP:COUNT: ignoring ${redactUrls(unusable.join(', '))}`
+  }
+  if (Number(values.get(name)) !== 0 || limits.length > 0) return
+  values.set(name, '1')
+  yield `Invalid value 0 for setting ${name}: ${name}.overrides admits no address; it is read as 1`
 }
 
 /** Merges and validates all sources. Throws UsageError for the first invalid setting. */
@@ -259,18 +324,15 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
     return setting === undefined || value === null ? null : canonical(setting, value)
   }
   const read = settingReader(text)
-  const given: string[] = []
-  for (const source of [
-    sources.file === undefined ? [] : fromFile(sources.file),
-    fromEnvironment(sources.environment ?? {}),
-    fromFlags(sources.flags ?? []),
-  ]) {
-    const translated = fromKafka([...source])
+  const raw = resolved(rawSources(sources, warnings), sources, warnings)
+  const written = new Map(raw.flat().map((entry) => [entry.name, entry]))
+  const notes: (RawSetting & { readonly note: string })[] = []
+  for (const source of raw) {
+    const translated = fromKafka(source, written)
     const wasSecured = hasSecuredListener(read)
-    given.push(...[...translated.settings, ...translated.notes].map(({ name }) => name))
     for (const entry of translated.settings) set(entry)
     if (wasSecured && !hasSecuredListener(read)) warnings.push(SECURITY_OVERRIDDEN)
-    for (const { note, origin } of translated.notes) warnings.push(`${note} (${origin.place})`)
+    notes.push(...translated.notes)
   }
   for (const [file, origin] of [...origins]) {
     const name = file.replace(/\.file$/, '')
@@ -282,12 +344,21 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
   for (const [name, { place }] of origins) {
     const setting = brokerSetting(name)
     if (setting?.noEffect !== undefined) warnings.push(noEffectWarning(setting, place))
+    if (name.endsWith(JAAS)) warnings.push(...jaasWarnings(read, name))
   }
+  warnings.push(...adjustIpLimit(values))
   const settings = brokerValues(text)
-  let fault = misspelledSetting(read, given)
+  for (const { name, note, origin } of notes) {
+    const consequence = consequenceOf(name, written, settings)
+    const about = consequence && `Setting ${redactName(name)} has no effect here: ${consequence}`
+    warnings.push(`${about ?? note} (${origin.place})`)
+  }
+  let fault = misspelledSetting(read, [...written.keys()])
   for (const table of SECURITY_TABLES) fault ??= table.conflict?.(read) ?? null
   fault ??= findConflict(settings, read) ?? findClusterConflict(settings)
   if (fault !== null) throw new UsageError(fault)
   warnings.push(...combinationWarnings(settings, text), ...exposureWarnings(settings, read))
-  return { values, origins, warnings }
+  const founding = foundingFault(written, settings)
+  if (founding !== null) warnings.push(founding)
+  return { values, origins, warnings, foundingFault: founding }
 }

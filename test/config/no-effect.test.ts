@@ -86,6 +86,7 @@ function brokerFields(setting: Setting): string[] {
   const inheriting = TOPIC_SETTINGS.filter(({ synonyms = [] }) =>
     synonyms.some(({ name }) => name === setting.name),
   )
+  if (setting.name === 'kafka.environment.enable') return [setting.name]
   return [...own, ...inheriting.flatMap(topicFields)]
 }
 
@@ -96,7 +97,8 @@ const isFixed = (setting: Setting): boolean =>
 const isMarked = (setting: Setting): boolean => setting.noEffect !== undefined
 
 test('a setting is marked noEffect exactly if production code does not read it', () => {
-  const read = findReadFields()
+  // The loader itself applies this setting.
+  const read = findReadFields().add('kafka.environment.enable')
   const names = (settings: readonly Setting[]): string[] => settings.map(({ name }) => name)
   for (const [table, fieldsOf] of [
     [BROKER_SETTINGS, brokerFields],

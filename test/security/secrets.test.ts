@@ -46,7 +46,7 @@ const SENSITIVE = sensitive.flatMap(({ name, perListener }) =>
   perListener === true ? [name, `listener.name.http.${name}`] : [name],
 )
 /** Secrets of Kafka that have no row here, and a misspelling. */
-const FOREIGN = ['sasl.jaas.config', 'password.encoder.secret', 'ssl.key.pasword']
+const FOREIGN = ['password.encoder.secret', 'ssl.key.pasword']
 
 const folder = scratch('secrets')
 let s3: FakeS3

@@ -9,6 +9,7 @@ import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Address, Connection, ConnectionHandler, Listener } from '../../ports/network.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import { canonicalHost } from '../../security/acl/hosts.ts'
 import type { Identity } from '../../security/identity.ts'
 import type { ConnectionHost, ListenerPolicy, Rejection, RequestSource } from './connection-host.ts'
 import { requestLatency } from '../telemetry/path-metrics.ts'
@@ -33,6 +34,8 @@ export interface ListenerLimits {
   /** File descriptors available for connections. */
   readonly descriptorsMax: number
   readonly connectionsPerIpMax: number
+  /** Replaces that limit for single addresses. */
+  readonly connectionsByIpMax: ReadonlyMap<string, number>
   /** Idle timeout, or -1 for none. */
   readonly idleMaxMs: number
 }
@@ -167,7 +170,9 @@ export class KafkaListener implements ConnectionHost {
   #accept(connection: Connection, advertised: Address, policy: ListenerPolicy): ConnectionHandler {
     const ip = connection.peer.slice(0, connection.peer.lastIndexOf(':'))
     const fromIp = this.#perIp.get(ip) ?? 0
-    if (this.#closing || fromIp >= this.#acceptLimits.connectionsPerIpMax || !this.#makeRoom()) {
+    const { connectionsPerIpMax, connectionsByIpMax: byIp } = this.#acceptLimits
+    const own = byIp.size === 0 ? undefined : byIp.get(canonicalHost(ip))
+    if (this.#closing || fromIp >= (own ?? connectionsPerIpMax) || !this.#makeRoom()) {
       this.#refusals.value++
       connection.destroy()
       return refused

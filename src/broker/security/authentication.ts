@@ -6,6 +6,7 @@ import { hex } from '../../base/bytes.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { CredentialRules } from '../../cluster/security/credentials.ts'
 import { accessPolicy } from '../../config/security/authorization.ts'
+import { jaasUsers } from '../../config/security/jaas.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
 import { JWKS_URL, hasBearerIssuer } from '../../config/security/sasl.ts'
 import type { SettingReader } from '../../config/security/table.ts'
@@ -27,6 +28,7 @@ import { rejected } from '../../security/sasl/authenticator.ts'
 import type { BearerTokens } from '../../security/sasl/bearer-tokens.ts'
 import { DerivationQueue } from '../../security/sasl/derivation-queue.ts'
 import type { InitialCredential } from '../../security/sasl/initial-credentials.ts'
+import { ListedUsers } from '../../security/sasl/listed-users.ts'
 import { LoginLog } from '../../security/sasl/login-log.ts'
 import { bearerExchange, plainExchange, scramExchange } from '../../security/sasl/mechanisms.ts'
 import { SCRAM_MECHANISMS, scramMechanism } from '../../security/sasl/scram.ts'
@@ -60,7 +62,8 @@ export class Authentication implements Authenticator {
   readonly #log: LoginLog
   readonly #queue = new DerivationQueue()
   readonly #abort = new AbortController()
-  /** Both maps are keyed by listener name. */
+  /** These maps are keyed by listener name. */
+  readonly #listed = new Map<string, ListedUsers>()
   readonly #hosts = new Map<string, SessionHost>()
   readonly #issuers = new Map<string, Promise<BearerTokens | null>>()
   #sweeper: Rounds | null = null
@@ -75,7 +78,9 @@ export class Authentication implements Authenticator {
     this.tokens = new DelegationTokens({ ...shared, controller: member.controller })
     this.#log = new LoginLog(deps)
     for (const { name, usesSasl } of listenerSecurity(deps.settings)) {
-      if (usesSasl) this.#hosts.set(name, this.#sessionHost(name))
+      if (!usesSasl) continue
+      this.#hosts.set(name, this.#sessionHost(name))
+      this.#listed.set(name, new ListedUsers(deps.hashing, jaasUsers(deps.settings, name)))
     }
   }
 
@@ -157,7 +162,10 @@ export class Authentication implements Authenticator {
     const { hashing, crypto } = this.#deps
     if (name === 'OAUTHBEARER') return bearerExchange((token) => this.#checkBearer(token, from))
     if (name === 'PLAIN') {
-      return plainExchange((user, password) => this.#users.checkPassword(user, password, from.host))
+      const own = must(this.#listed.get(from.listener), 'The listener uses SASL')
+      return plainExchange((user, password) =>
+        own.check(user, password, () => this.#users.checkPassword(user, password, from.host)),
+      )
     }
     const mechanism = must(scramMechanism(name), 'The settings list only known mechanisms')
     return scramExchange({

@@ -1,6 +1,7 @@
 // The settings of SASL, OAuth bearer tokens and delegation tokens. Names and defaults are Kafka's,
 // except that SCRAM replaces Kerberos as the default mechanism.
 import { rowsOf } from '../setting.ts'
+import { JAAS } from './jaas.ts'
 import { listenerSecurity } from './listeners.ts'
 import type { SettingReader, SettingTable } from './table.ts'
 import { secretRows } from './table.ts'
@@ -8,7 +9,8 @@ import { secretRows } from './table.ts'
 /** The setting that enables bearer tokens. */
 export const JWKS_URL = 'sasl.oauthbearer.jwks.endpoint.url'
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER']
-const SECRET_LENGTH_MIN = 16
+/** The shortest key of delegation tokens. */
+export const SECRET_LENGTH_MIN = 16
 
 const [int, long, list, string] = [rowsOf('int'), rowsOf('long'), rowsOf('list'), rowsOf('string')]
 const perListener = true
@@ -79,6 +81,13 @@ export const SASL_TABLE: SettingTable = {
       null,
       'File of salted SCRAM credentials. The cluster applies each line once.',
       { isPath: true },
+    ),
+    ...secretRows(
+      JAAS,
+      'Users of PLAIN on one listener, with the prefix listener.name.NAME.plain.',
+      {
+        perListener,
+      },
     ),
     long(
       'connections.max.reauth.ms',

@@ -59,6 +59,17 @@ it('max.connections.per.ip holds for each address', async () => {
   expect(await isServed(await connect())).toBe(false)
 })
 
+it.each([
+  ['1', '127.0.0.1:3', 3],
+  ['5', 'localhost:2', 2],
+  ['0', '[::ffff:7f00:1]:2, 192.0.2.1:9', 2],
+  ['0', '192.0.2.1:9', 0],
+])('max.connections.per.ip=%s with overrides %s admits %i', async (limit, overrides, count) => {
+  await start({ 'max.connections.per.ip': limit, 'max.connections.per.ip.overrides': overrides })
+  for (let i = 0; i < count; i++) expect(await isServed(await connect())).toBe(true)
+  expect(await isServed(await connect())).toBe(false)
+})
+
 it('silent connections are closed after connections.max.idle.ms, busy ones are not', async () => {
   await start({ 'connections.max.idle.ms': '1500' })
   const silent = await connect()
