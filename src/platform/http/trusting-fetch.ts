@@ -36,12 +36,12 @@ export function trustingFetch(ca: string): TrustingFetch {
     }
   }
   if (!('Bun' in globalThis)) return nodeFetch(ca)
-  const own = { tls: { ca } }
+  const own = { tls: { ca, allowPartialTrustChain: true } }
   return { fetch: (url, init) => fetch(url, { ...init, ...own }), close: () => undefined }
 }
 
 function nodeFetch(ca: string): TrustingFetch {
-  const agent = new https.Agent({ keepAlive: true, timeout: IDLE_MS })
+  const agent = new https.Agent({ keepAlive: true, timeout: IDLE_MS, allowPartialTrustChain: true })
   const send = (url: string, { method, headers, body, signal }: RequestInit): Promise<Response> =>
     new Promise((resolve, reject) => {
       const options = { agent, ca, method, headers: Object.fromEntries(new Headers(headers)) }

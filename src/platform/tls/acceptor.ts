@@ -10,6 +10,7 @@ import { FairSet } from '../../base/fair-set.ts'
 import type { Address, Listener } from '../../ports/network.ts'
 import type { RejectionReporter } from '../../ports/tls.ts'
 import { bindServer } from '../sockets/node-socket.ts'
+import { sendAlerts } from './alert.ts'
 import type { TlsEndpoint } from './certificates.ts'
 import { isPlaintext, serverFault } from './faults.ts'
 
@@ -42,6 +43,13 @@ const nameOf = (socket: net.Socket): string =>
   `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`
 
 const ignore = (): void => undefined
+
+/** Node's server does not pass `allowPartialTrustChain` on to its context. */
+function trustPartialChains(server: object): void {
+  type Shared = { readonly context?: { setAllowPartialTrustChain?(): void } }
+  const { _sharedCreds: shared } = server as { readonly _sharedCreds?: Shared }
+  shared?.context?.setAllowPartialTrustChain?.()
+}
 
 /** Listens for TLS clients. Closing drops pending handshakes. Throws like `Network.listen`. */
 export async function listenTls(
@@ -119,6 +127,10 @@ class Acceptor {
       requestCert: options.clients !== undefined,
       rejectUnauthorized: options.clients?.isRequired === true,
     })
+    if (IS_NODE && options.clients !== undefined) {
+      trustPartialChains(server)
+      sendAlerts(server, (socket) => this.#pending.get(nameOf(socket))?.socket)
+    }
     server.on('secureConnection', (socket) => this.#verify(socket))
     server.on('tlsClientError', (error, socket) => {
       const unverified: unknown = socket.authorizationError

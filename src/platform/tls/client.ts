@@ -39,7 +39,9 @@ export function tlsConnector(credentials: ClientTls): Network['connect'] {
   if (ca?.includes('-----BEGIN CERTIFICATE-----') === false) {
     throw new UsageError('The CA file must hold a PEM certificate')
   }
-  if (!('Deno' in globalThis)) return connectorOf(() => ({ ...own, ca, minVersion: 'TLSv1.2' }))
+  const trust = { ca, allowPartialTrustChain: ca !== undefined }
+  if (!('Deno' in globalThis))
+    return connectorOf(() => ({ ...own, ...trust, minVersion: 'TLSv1.2' }))
   // Deno's node:tls does not check the signature of an X.509 version 1 certificate.
   const options = { ...own, caCerts: ca === undefined ? [] : [ca] }
   return (address, open, signal) =>

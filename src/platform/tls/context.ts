@@ -58,7 +58,8 @@ export function contextOptions(
     ...protocolOptions(options),
     cert: chain.map(String).join('\n'),
     key,
-    ...(trusted.length > 0 && { ca: trusted.map(String) }),
+    // As in Java, every certificate of a truststore is an anchor, not only a root.
+    ...(trusted.length > 0 && { ca: trusted.map(String), allowPartialTrustChain: true }),
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_TICKET,
   }
   try {

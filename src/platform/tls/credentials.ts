@@ -63,7 +63,13 @@ async function readStore(store: TlsStore): Promise<string[]> {
   const { readPkcs12 } = await import('./pkcs12.ts')
   const password = passwordOf(store.password)
   try {
-    return (await readPkcs12(Buffer.from(content, 'latin1'), password)).map(pemOf)
+    const bytes = Buffer.from(content, 'latin1')
+    const blocks = await readPkcs12(bytes, password).catch(async (error: unknown) => {
+      const clear = store.password === undefined ? await readPkcs12(bytes, null) : []
+      if (clear.some(({ label }) => label === 'CERTIFICATE')) return clear
+      throw error
+    })
+    return blocks.map(pemOf)
   } catch {
     throw new UsageError(
       `Cannot read ${setting} as PKCS12: check ${store.password?.setting ?? 'its password'}. ` +

@@ -41,7 +41,8 @@ export interface BrokerTlsDeps {
   readonly clock: Clock
   readonly reporter: RejectionReporter
   readonly hasClusterKey: boolean
-  readonly advertised: readonly { readonly listener: string; readonly host: string }[]
+  /** Each listener's host and the setting that supplied it. */
+  readonly advertised: readonly Readonly<Record<'listener' | 'host' | 'source', string>>[]
 }
 
 const listenOf = (endpoint: TlsEndpoint, service: Omit<TlsService, 'secured'>): Network['listen'] =>
@@ -63,25 +64,34 @@ export const internalNetwork = (endpoint: TlsEndpoint): Network => ({
 
 /** Refuses a CA whose client certificates would also pass as brokers. */
 function checkSeparateAuthorities(internal: TlsEndpoint, { current, options }: TlsEndpoint): void {
-  const isShared = internal.current.trusted.some(({ subject }) =>
-    current.trusted.some((ca) => ca.subject === subject || ca.issuer === subject),
+  const own = internal.current.trusted
+  const isKnown = (name: string): boolean =>
+    current.trusted.some(({ subject }) => subject === name) ||
+    own.some(({ issuer }) => issuer === name)
+  // An anchor whose issuer is in neither store may descend from the brokers' CA.
+  const isShared = current.trusted.some(
+    (ca) =>
+      !isKnown(ca.issuer) ||
+      own.some(
+        ({ subject, issuer }) => [subject, issuer].includes(ca.subject) || ca.issuer === subject,
+      ),
   )
   if (!isShared) return
   throw new UsageError(
     `The clients of listener ${options.listener} could act as brokers, because ` +
-      'internal.tls.ca.file trusts their CA: set cluster.key.file too, or use a separate CA',
+      'internal.tls.ca.file may trust their CA: set cluster.key.file too, or use a separate CA',
   )
 }
 
 function warnOfUnnamedHost({ options, current }: TlsEndpoint, deps: BrokerTlsDeps): void {
   const { listener } = options
-  const host = deps.advertised.find((each) => each.listener === listener)?.host ?? ''
+  const { host = '', source } = deps.advertised.find((each) => each.listener === listener) ?? {}
   if (host === '') return
   const match = isIP(host) === 0 ? current.leaf.checkHost(host) : current.leaf.checkIP(host)
   if (match !== undefined) return
   const about =
     `Listener ${listener} advertises ${host}, which its certificate does not name: ` +
-    'correct advertised.listeners, or reissue the certificate'
+    `the host comes from ${source}; advertise another, or reissue the certificate`
   deps.telemetry.log('warn', 'configuration warning', { about })
 }
 
@@ -99,7 +109,8 @@ export async function openBrokerTls(plan: TlsPlan, deps: BrokerTlsDeps): Promise
     if (internal !== null && !deps.hasClusterKey) {
       for (const other of [...kafka, http]) if (other) checkSeparateAuthorities(internal, other)
     }
-    for (const endpoint of kafka) warnOfUnnamedHost(endpoint, deps)
+    for (const endpoint of [...kafka, http, internal])
+      if (endpoint) warnOfUnnamedHost(endpoint, deps)
     const service = { handshakesMax, plaintextAdvice: KAFKA_ADVICE }
     const tlsListeners = new Map<string, TlsTransport>(
       kafka.map((each) => [

@@ -9,13 +9,25 @@ export interface PemBlock {
   readonly der: Uint8Array
 }
 
-/** Returns the file's entries. Keys stay encrypted. Throws if it cannot be decrypted. */
-export async function readPkcs12(bytes: Uint8Array, passphrase: string): Promise<PemBlock[]> {
-  const password = new TextEncoder().encode(passphrase).buffer
+/**
+ * Returns the file's entries. Keys stay encrypted. Throws if it cannot be decrypted. Without a
+ * passphrase it returns the clear entries and skips the integrity check, as Java does.
+ */
+export async function readPkcs12(
+  bytes: Uint8Array,
+  passphrase: string | null,
+): Promise<PemBlock[]> {
+  const password = new TextEncoder().encode(passphrase ?? '').buffer
   const pfx = pki.PFX.fromBER(new Uint8Array(bytes))
-  await pfx.parseInternalValues({ password, checkIntegrity: pfx.macData !== undefined })
+  const checkIntegrity = pfx.macData !== undefined && passphrase !== null
+  await pfx.parseInternalValues({ password, checkIntegrity })
   const safe = pfx.parsedValue?.authenticatedSafe
   if (safe === undefined) return []
+  if (passphrase === null) {
+    const isClear = ({ contentType }: pki.ContentInfo): boolean =>
+      contentType === pki.ContentInfo.DATA
+    safe.safeContents = safe.safeContents.filter(isClear)
+  }
   await safe.parseInternalValues({ safeContents: safe.safeContents.map(() => ({ password })) })
   const { safeContents } = safe.parsedValue as { safeContents: { value: pki.SafeContents }[] }
   return safeContents.flatMap(({ value }) => value.safeBags).flatMap(blocksOf)

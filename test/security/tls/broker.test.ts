@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
-import { Folder, HOST, issue } from './support.ts'
+import { Folder, HOST, authority, issue } from './support.ts'
 
 const ca = await issue('ca', null)
 const own = await issue('broker', ca)
@@ -31,6 +31,26 @@ const settings = {
 
 test('the CA of clients alone cannot authenticate brokers', async () => {
   await expect(startBroker({ memory: true, settings })).rejects.toThrow('could act as brokers')
+})
+
+test('an anchor that may descend from the CA of brokers needs a cluster key', async () => {
+  const root = await authority('root', null)
+  const [brokers, apps] = [await authority('brokers', root), await authority('apps', root)]
+  const start = (internal: string, clients: string) => {
+    const stores = {
+      'internal.tls.ca.file': folder.write('internal.pem', internal),
+      'ssl.truststore.location': folder.write('clients.pem', clients),
+    }
+    return startBroker({ memory: true, logLevel: 'silent', settings: { ...settings, ...stores } })
+  }
+  for (const [internal, clients] of [
+    [root, apps],
+    [root, await authority('team', apps)],
+    [brokers, root],
+  ] as const) {
+    await expect(start(internal.cert, clients.cert)).rejects.toThrow('could act as brokers')
+  }
+  await (await start(brokers.cert, apps.cert)).close()
 })
 
 test('a certificate gives the principal, and records pass through TLS intact', async () => {

@@ -70,6 +70,20 @@ test.each([
   await expect(loadCredentials({ listener: 'A', keystore })).rejects.toThrow(message)
 })
 
+test.each([
+  ['clear-truststore.p12', undefined, null],
+  ['clear-truststore.p12', 'secret', null],
+  ['clear-truststore.p12', 'wrong', 'check the.password'],
+  ['keytool-truststore.p12', undefined, 'check its password'],
+])('the truststore %s with the password %s fails with %s', async (name, password, message) => {
+  const truststore = { ...golden(name, password), ...(password === undefined && { password }) }
+  const clients = { truststore, isRequired: true }
+  const keystore = inline(first.key + first.cert)
+  const loading = loadCredentials({ listener: 'A', keystore, clients })
+  if (message === null) expect((await loading).trusted).toHaveLength(1)
+  else await expect(loading).rejects.toThrow(message)
+})
+
 test('ssl.cipher.suites disables the versions for which it lists no suite', async () => {
   const options = { listener: 'A', keystore: inline(first.key + first.cert) }
   const credentials = await loadCredentials(options)

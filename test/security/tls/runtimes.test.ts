@@ -8,9 +8,10 @@ import { join } from 'node:path'
 import { Duplex, PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import * as tls from 'node:tls'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import { DAY_MS, Folder, HOST, exchange, forgedVersion1, issue } from './support.ts'
+import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
+import { DAY_MS, Folder, HOST, authority, exchange, forgedVersion1, issue } from './support.ts'
 
 const ca = await issue('ca', null)
 const otherCa = await issue('other-ca', null)
@@ -109,6 +110,80 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
       }
     },
   )
+
+  test
+    .runIf(runtime === 'node')
+    .each([
+      { maxVersion: 'TLSv1.2' },
+      { ciphers: 'TLS_AES_128_GCM_SHA256' },
+      { ciphers: 'TLS_AES_256_GCM_SHA384' },
+      { ciphers: 'TLS_CHACHA20_POLY1305_SHA256' },
+    ] as const)('a rejected client gets an alert with %j', async (options) => {
+    const expired = INVALID[4][1]
+    for (const name of ['REQUIRED', 'REQUESTED', 'http']) {
+      for (const [client, alert, reason] of [
+        [foreign, 'ALERT_UNKNOWN_CA', 'is not trusted'],
+        [expired, 'ALERT_CERTIFICATE_EXPIRED', 'has expired'],
+      ] as const) {
+        const socket = connect(name, { ...client, ...options }).resume()
+        await expect(once(socket, 'close')).rejects.toMatchObject({
+          code: expect.stringContaining(alert) as unknown,
+        })
+        socket.destroy()
+        await logged(reason)
+      }
+    }
+  })
+
+  test.runIf(isMutual)(
+    'every certificate of a truststore is an anchor',
+    async () => {
+      const root = await authority('root', null)
+      const issuing = await authority('issuing', root)
+      const member = await issue('member', issuing)
+      const pinned = await issue('pinned', root)
+      const below = await authority('below', issuing)
+      const withChain = (
+        own: KeyedCertificate,
+        ...chain: KeyedCertificate[]
+      ): KeyedCertificate => ({
+        key: own.key,
+        cert: [own, ...chain].map(({ cert }) => cert).join(''),
+      })
+      const other = start(
+        'ssl.client.auth=required',
+        `ssl.truststore.location=${folder.write('anchors.pem', issuing.cert + pinned.cert)}`,
+      )
+      onTestFinished(() => void other.kill('SIGKILL'))
+      const [{ REQUIRED: port }] = JSON.parse(String(await once(other.stdout, 'data'))) as [
+        typeof ports,
+      ]
+      for (const [client, name] of [
+        [member, 'CN=member'],
+        [withChain(member, issuing, root), 'CN=member'],
+        [withChain(await issue('deep', below), below), 'CN=deep'],
+        [pinned, 'CN=pinned'],
+        [withChain(await issue('outsider', root), root), ''],
+        [await issue('pinned', root), ''],
+        [withChain(await issue('admin', pinned), pinned), ''],
+        [await issue('member', await authority('issuing', root)), ''],
+      ] as const) {
+        expect(await who('', { ...client, port })).toBe(name)
+      }
+    },
+    60_000,
+  )
+
+  test('the client accepts an issuing CA as its anchor', async () => {
+    const issuing = await authority('issuing', await authority('root', null))
+    const own = await issue('server', issuing)
+    const listener = tls.createServer(own, (socket) => socket.end('hello')).listen(0, HOST)
+    onTestFinished(() => void listener.close())
+    await once(listener, 'listening')
+    const { port } = listener.address() as net.AddressInfo
+    const client = run('dial.ts', [JSON.stringify({ ca: issuing.cert }), String(port)])
+    expect(await text(client.stdout)).toBe('hello\n')
+  }, 60_000)
 
   test.runIf(isMutual).each(VERSIONS)(
     'a %s session does not skip verification',

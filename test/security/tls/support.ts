@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Certificate } from 'pkijs'
+import { BasicConstraints, Certificate, Extension, id_BasicConstraints } from 'pkijs'
 import type { CertificateRequest, KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
 import { issueCertificate } from '../../../src/cli/secure/certificates.ts'
 
@@ -24,19 +24,39 @@ export function issue(
   )
 }
 
-/** Returns an X.509 version 1 certificate for localhost that names `ca` but is self-signed. */
-export async function forgedVersion1(ca: KeyedCertificate): Promise<KeyedCertificate> {
-  const { cert, key } = await issue('localhost', ca)
-  const forged = Certificate.fromBER(Uint8Array.from(new X509Certificate(cert).raw))
-  forged.version = 0
-  delete forged.extensions
+const parsed = ({ cert }: KeyedCertificate): Certificate =>
+  Certificate.fromBER(Uint8Array.from(new X509Certificate(cert).raw))
+
+async function signed(certificate: Certificate, key: string): Promise<string> {
   const der = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' })
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256' }
-  await forged.sign(
-    await crypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign']),
-    'SHA-256',
-  )
-  return { key, cert: String(new X509Certificate(new Uint8Array(forged.toSchema().toBER()))) }
+  const signer = await crypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign'])
+  await certificate.sign(signer, 'SHA-256')
+  return String(new X509Certificate(new Uint8Array(certificate.toSchema().toBER())))
+}
+
+/** Returns an X.509 version 1 certificate for localhost that names `ca` but is self-signed. */
+export async function forgedVersion1(ca: KeyedCertificate): Promise<KeyedCertificate> {
+  const own = await issue('localhost', ca)
+  const forged = parsed(own)
+  forged.version = 0
+  delete forged.extensions
+  return { key: own.key, cert: await signed(forged, own.key) }
+}
+
+/** Issues a CA that may have further CAs below it. */
+export async function authority(
+  name: string,
+  issuer: KeyedCertificate | null,
+): Promise<KeyedCertificate> {
+  const own = await issue(name, null)
+  const certificate = parsed(own)
+  const extnValue = new BasicConstraints({ cA: true }).toSchema().toBER()
+  certificate.issuer = parsed(issuer ?? own).subject
+  certificate.extensions = [
+    new Extension({ extnID: id_BasicConstraints, critical: true, extnValue }),
+  ]
+  return { key: own.key, cert: await signed(certificate, (issuer ?? own).key) }
 }
 
 /** A temporary folder. */
