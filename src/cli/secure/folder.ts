@@ -6,16 +6,25 @@ import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { parse, parseDocument, stringify } from 'yaml'
+import { parse, stringify } from 'yaml'
 import { must } from '../../base/assert.ts'
 import { UsageError } from '../../base/errors.ts'
 import { loadSettings } from '../../config/load.ts'
-import { parseSettings } from '../../config/settings-file.ts'
+import { isLoopback } from '../../peer/internal-listener.ts'
 import { createCrypto } from '../../platform/crypto.ts'
 import { createHashing } from '../../platform/hashing.ts'
 import { initialCredentialLines } from '../../security/sasl/initial-credentials.ts'
 import { userNameProblem } from '../../security/sasl/user-name.ts'
 import { readText } from '../text-files.ts'
+import {
+  addedListeners,
+  applyEdits,
+  asConfigured,
+  edit,
+  listBrokers,
+  readDocument,
+} from './addresses.ts'
+import type { Edits } from './addresses.ts'
 import { issueCertificate } from './certificates.ts'
 import type { CertificateRequest, KeyedCertificate } from './certificates.ts'
 import { javaProperties } from './client-settings.ts'
@@ -44,8 +53,17 @@ export interface Renewal {
   readonly expires: string
 }
 
+/** A broker that was added, moved or removed, and the other files that changed with it. */
+export interface BrokerChange {
+  readonly broker: PlannedBroker
+  readonly updated: readonly string[]
+}
+
 interface Authority {
+  /** The current brokers, as their settings describe them. */
   readonly brokers: readonly PlannedBroker[]
+  /** The entries of brokers.json, including removed brokers. */
+  readonly recorded: readonly PlannedBroker[]
   readonly brokerCa: KeyedCertificate
   readonly clientCa: KeyedCertificate
 }
@@ -115,9 +133,10 @@ export async function addBroker(
   { dir, days }: FolderOptions,
   address: string,
   otherHosts: readonly string[],
-): Promise<PlannedBroker> {
-  const { brokers, brokerCa } = await readAuthority(dir)
-  const broker = must(planBrokers(brokers, [address], otherHosts).at(-1), 'A broker was added')
+): Promise<BrokerChange> {
+  const { brokers, recorded, brokerCa } = await readAuthority(dir)
+  const id = Math.max(...recorded.map((other) => other.id)) + 1
+  const broker = placed(id, planBrokers(brokers, [address], otherHosts))
   const model = brokers
     .map((other) => join(dir, brokerFolder(other)))
     .find((folder) => existsSync(join(folder, SETTINGS_FILE)))
@@ -128,10 +147,9 @@ export async function addBroker(
   for (const name of await readdir(model)) {
     if ((await stat(join(model, name))).isFile()) files[name] = await readFile(join(model, name))
   }
-  const path = join(model, SETTINGS_FILE)
-  const text = await readText(path, 'the settings')
-  parseSettings({ path, text, allowsProperties: false }) // reports syntax errors
-  const settings = parseDocument(text, { intAsBigInt: true })
+  const edits: Edits = new Map()
+  await listBrokers(dir, { brokers: [...brokers, broker], former: recorded }, edits)
+  const settings = await readDocument(join(model, SETTINGS_FILE))
   for (const name of ['cluster.peers', 'broker.rack', 'host.label']) settings.delete(name)
   for (const [name, value] of Object.entries(ownSettings(broker))) settings.set(name, value)
   settings.set('cluster.join', bootstrapOf(brokers, 'internal').join(','))
@@ -140,9 +158,84 @@ export async function addBroker(
     [SETTINGS_FILE]: settings.toString({ lineWidth: 0 }),
     'broker.pem': pem(await issueForBroker(broker, brokerCa, days)),
   })
-  await replaceFile(join(dir, 'authority', BROKERS_FILE), brokersFile([...brokers, broker]))
-  return broker
+  await record(dir, [...recorded, broker])
+  return { broker, updated: await applyEdits(edits) }
 }
+
+/** Gives a broker new addresses, and a certificate for them and for the names in `otherHosts`. */
+export async function moveBroker(
+  { dir, days }: FolderOptions,
+  { id, address }: { readonly id: number; readonly address: string },
+  otherHosts: readonly string[],
+): Promise<BrokerChange> {
+  const { brokers, recorded, brokerCa } = await readAuthority(dir)
+  const before = brokerWithId(brokers, id)
+  const others = brokers.filter((other) => other !== before)
+  // Shared names, such as a load balancer's, stay.
+  const kept = before.hosts.filter((host) => host !== before.host && !isLoopback(host))
+  const broker = placed(id, planBrokers(others, [address], [...kept, ...otherHosts]))
+  const folder = join(dir, brokerFolder(broker))
+  if (!existsSync(join(folder, SETTINGS_FILE))) {
+    throw new UsageError(
+      `Cannot move broker ${id} without its settings; copy its folder to ${folder}`,
+    )
+  }
+  const edits: Edits = new Map()
+  edits.set(join(folder, 'broker.pem'), pem(await issueForBroker(broker, brokerCa, days)))
+  await edit(join(folder, SETTINGS_FILE), edits, (settings) => {
+    for (const [name, value] of Object.entries(ownSettings(broker))) {
+      if (name === 'data.dir') continue
+      const added = name.endsWith('listeners') ? addedListeners(settings, name) : []
+      settings.set(name, added.length === 0 ? value : [value, ...added].join())
+    }
+  })
+  const replaced = (all: readonly PlannedBroker[]): PlannedBroker[] =>
+    all.map((other) => (other.id === id ? broker : other))
+  await listBrokers(dir, { brokers: replaced(brokers), former: [...recorded, before] }, edits)
+  const updated = await applyEdits(edits)
+  await record(dir, replaced(recorded))
+  return { broker, updated }
+}
+
+/** Takes a broker out of all profiles and settings. Its own folder stays. */
+export async function removeBroker(dir: string, id: number): Promise<BrokerChange> {
+  const { brokers, recorded } = await readAuthority(dir)
+  const broker = brokerWithId(brokers, id)
+  const others = brokers.filter((other) => other !== broker)
+  if (others.length === 0) throw new UsageError(`Broker ${id} is the last one; add another first`)
+  const edits: Edits = new Map()
+  await listBrokers(dir, { brokers: others, former: [...recorded, broker] }, edits)
+  const updated = await applyEdits(edits)
+  await record(
+    dir,
+    recorded.map((other) => (other.id === id ? { ...other, isRemoved: true } : other)),
+  )
+  return { broker, updated }
+}
+
+/** Makes all profiles and settings list the current brokers. Returns the changed files. */
+export async function refreshAddresses(dir: string): Promise<string[]> {
+  const { brokers, recorded } = await readAuthority(dir)
+  const edits: Edits = new Map()
+  await listBrokers(dir, { brokers, former: recorded }, edits)
+  return applyEdits(edits)
+}
+
+/** Returns the newest broker of a plan, with the given id. */
+const placed = (id: number, plan: readonly PlannedBroker[]): PlannedBroker => ({
+  ...must(plan.at(-1), 'A broker was planned'),
+  id,
+})
+
+function brokerWithId(brokers: readonly PlannedBroker[], id: number): PlannedBroker {
+  const broker = brokers.find((other) => other.id === id)
+  if (broker !== undefined) return broker
+  const ids = brokers.map((other) => other.id).join(', ')
+  throw new UsageError(`The folder has no broker ${id}; its brokers are ${ids}`)
+}
+
+const record = (dir: string, brokers: readonly PlannedBroker[]): Promise<void> =>
+  replaceFile(join(dir, 'authority', BROKERS_FILE), brokersFile(brokers))
 
 /** Creates the folder of a client that authenticates with a certificate. */
 export async function addClient(
@@ -205,9 +298,16 @@ async function readAuthority(dir: string): Promise<Authority> {
     throw new UsageError(`${name}.key in ${folder} is not the key of ${name}.crt; restore both`)
   }
   try {
-    const brokers = JSON.parse(await read(BROKERS_FILE)) as PlannedBroker[]
-    for (const { hosts } of brokers) hosts.forEach(parseCertifiedName)
-    return { brokers, brokerCa: await readCa('broker-ca'), clientCa: await readCa('client-ca') }
+    const recorded = JSON.parse(await read(BROKERS_FILE)) as PlannedBroker[]
+    for (const { hosts } of recorded) hosts.forEach(parseCertifiedName)
+    const current = recorded.filter(({ isRemoved }) => isRemoved !== true)
+    const brokers = await Promise.all(current.map((broker) => asConfigured(dir, broker)))
+    return {
+      brokers,
+      recorded,
+      brokerCa: await readCa('broker-ca'),
+      clientCa: await readCa('client-ca'),
+    }
   } catch (cause) {
     if (cause instanceof UsageError) throw cause
     throw new UsageError(`A file in ${folder} is damaged; restore it from a backup`, { cause })

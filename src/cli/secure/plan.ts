@@ -6,11 +6,19 @@ import { isLoopback, isWildcard } from '../../peer/internal-listener.ts'
 import { hostPort, hostPortText } from '../values.ts'
 import type { HostPort } from '../values.ts'
 
+/** The address from which those of all listeners derive. */
+export interface Placed extends HostPort {
+  /** The addresses in the broker's settings file, which the operator may have changed. */
+  readonly advertised?: Readonly<Partial<Record<Service, string | undefined>>>
+}
+
 /** A broker with the address of its SASL listener. */
-export interface PlannedBroker extends HostPort {
+export interface PlannedBroker extends Placed {
   readonly id: number
   /** The names in its certificate. */
   readonly hosts: readonly string[]
+  /** A removed broker keeps its id, so that no other gets it. */
+  readonly isRemoved?: boolean
 }
 
 /** The choices that apply to all brokers. */
@@ -33,11 +41,11 @@ const DNS_NAME = /^(?![\d.]+$)(?=.{1,253}$)[a-z\d][a-z\d-]{0,62}(\.[a-z\d][a-z\d
 type Service = keyof typeof PORT_OFFSETS
 
 /** Returns the `HOST:PORT` of one of a broker's listeners. */
-export const addressOf = ({ host, port }: HostPort, service: Service): string =>
-  hostPortText({ host, port: port + PORT_OFFSETS[service] })
+export const addressOf = ({ host, port, advertised }: Placed, service: Service): string =>
+  advertised?.[service] ?? hostPortText({ host, port: port + PORT_OFFSETS[service] })
 
 /** Returns the address of one listener on every broker. */
-export const bootstrapOf = (brokers: readonly HostPort[], service: Service): string[] =>
+export const bootstrapOf = (brokers: readonly Placed[], service: Service): string[] =>
   brokers.map((broker) => addressOf(broker, service))
 
 /** Returns the name of a broker's folder. */

@@ -175,7 +175,10 @@ export class Discovery {
     const { options, crypto, telemetry } = this.#context
     const book = this.#book
     const ids = listedIds(this.#context)
-    const agreeing = welcomes.filter(({ listed }) => listed.join() === ids.join())
+    // A listed broker that was given --join has no list of its own, and takes any cluster.
+    const agreeing = welcomes.filter(
+      ({ listed }) => listed.length === 1 || listed.join() === ids.join(),
+    )
     const all = [book.self, ...agreeing.map(({ sender }) => sender)].sort((a, b) => a.id - b.id)
     const isUnanimous = errors.length === 0 && all.map(({ id }) => id).join() === ids.join()
     if (!isUnanimous || ids.length === 1 || ids[0] !== options.nodeId) return false

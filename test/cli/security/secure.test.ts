@@ -7,6 +7,8 @@ import { connect } from 'node:tls'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parse } from 'yaml'
+import { startBroker } from '../../../src/main.ts'
+import { freeBasePort } from './ports.ts'
 import { Stage } from './stage.ts'
 
 let stage: Stage
@@ -131,6 +133,75 @@ test("a new broker inherits the operator's settings, but not another's identity"
   })
   expect(text).not.toMatch(/cluster.peers|broker.rack/)
 })
+
+const yamlOf = (name: string): unknown => parse(stage.read(`secure/${name}.yaml`))
+
+test('profiles and settings follow added, moved and removed brokers', async () => {
+  await stage.ok('secure init --dir ~/secure --broker a.example --san lb.example')
+  await stage.ok('secure client app --dir ~/secure')
+  appendFileSync(stage.path('secure/broker-1/stratalog.yaml'), '# ours\nnum.partitions: 7\n')
+  // Each host is one letter, in the order of the ids.
+  for (const [line, hosts, peers, join] of [
+    ['add-broker b.example', 'ab', '1@a,2@b', 'a'],
+    ['add-broker c.example', 'abc', '1@a,2@b,3@c', 'a,c'],
+    ['move-broker 1 x.example', 'xbc', '1@x,2@b,3@c', 'x,c'],
+    ['remove-broker 3', 'xb', '1@x,2@b', 'x'],
+    ['renew', 'xb', '1@x,2@b', 'x'],
+    ['add-broker d.example', 'xbd', '1@x,2@b,4@d', 'x,d'],
+  ] as const) {
+    const printed = await stage.ok(`secure ${line} --dir ~/secure`)
+    expect(printed.includes('admin/profile.yaml'), line).toBe(line !== 'renew')
+    expect(printed, line).not.toContain('broker-3/broker.pem')
+    const at = (list: string, port: number) => list.replaceAll(/[a-z]/g, `$&.example:${port}`)
+    const bootstrap = (port: number) => hosts.split('').map((host) => at(host, port))
+    expect(yamlOf('admin/profile')).toMatchObject({ bootstrap: bootstrap(9092), user: 'admin' })
+    expect(yamlOf('clients/app/profile')).toMatchObject({ bootstrap: bootstrap(9292) })
+    expect(yamlOf('broker-1/stratalog')).toMatchObject({ 'cluster.peers': at(peers, 9192) })
+    expect(yamlOf('broker-2/stratalog')).toMatchObject({ 'cluster.join': at(join, 9192) })
+  }
+  expect(stage.read('secure/broker-1/stratalog.yaml')).toContain('# ours\nnum.partitions: 7')
+  expect(certificate('broker-1/broker.pem').subjectAltName).toBe('DNS:x.example, DNS:lb.example')
+  expect(await stage.fails('secure remove-broker 3 --dir ~/secure')).toContain('are 1, 2, 4')
+  expect(await stage.fails('secure move-broker 1 b.example:9092 --dir ~/secure')).toContain('port')
+})
+
+test("renew follows the operator's addresses, and leaves a load balancer's profile", async () => {
+  await stage.ok('secure init --dir ~/secure --broker a.example,b.example')
+  await stage.ok('secure client app --dir ~/secure')
+  stage.write('secure/clients/app/profile.yaml', 'bootstrap: lb.example:443\n')
+  const path = 'secure/broker-2/stratalog.yaml'
+  stage.write(path, stage.read(path).replaceAll('b.example', 'y.example'))
+  await stage.ok('secure renew --dir ~/secure')
+  expect(certificate('broker-2/broker.pem').checkHost('y.example')).toBeDefined()
+  const bootstrap = ['a.example:9092', 'y.example:9092']
+  expect(yamlOf('admin/profile')).toMatchObject({ bootstrap })
+  const peers = '1@a.example:9192,2@y.example:9192'
+  expect(yamlOf('broker-1/stratalog')).toMatchObject({ 'cluster.peers': peers })
+  expect(yamlOf('clients/app/profile')).toEqual({ bootstrap: 'lb.example:443' })
+})
+
+test('a broker of a secure cluster moves to another host with its records', async () => {
+  await stage.init()
+  await stage.start()
+  await stage.ok(`secure add-broker 127.0.0.1:${await freeBasePort()} --dir ~/secure`)
+  const configFile = stage.path('secure/broker-2/stratalog.yaml')
+  const start = () => startBroker({ configFile, dataDir: stage.path('data-2'), logLevel: 'silent' })
+  let second = await start()
+  try {
+    await stage.ok('topic create t --replicas 2')
+    await stage.ok('produce t', { input: ['before\n'] })
+    await second.close()
+    await stage.ok(`secure move-broker 2 localhost:${await freeBasePort()} --dir ~/secure`)
+    second = await start()
+    expect(second.internal.host).toBe('localhost')
+    // Both replicas must acknowledge this record.
+    await stage.ok('produce t', { input: ['after\n'] })
+    const moved = `--bootstrap localhost:${second.kafka.port}`
+    expect(await stage.ok(`consume t --until-end ${moved}`)).toBe('before\nafter\n')
+  } finally {
+    await second.close()
+  }
+}, 90_000)
 
 test('moved folders work alone, and --encrypt leaves no plain record on disk', async () => {
   await stage.init('--encrypt')

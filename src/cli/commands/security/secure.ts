@@ -1,6 +1,6 @@
-// `secure init | add-broker | client | renew | credential` create and maintain the folder that
-// holds a cluster's certificates, keys and settings. They work offline. This file parses flags and
-// prints results, and src/cli/secure does the work.
+// The subcommands of `secure` create and maintain the folder that holds a cluster's certificates,
+// keys and settings. They work offline. This file parses flags and prints results, and
+// src/cli/secure does the work.
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import type { Io } from '../../io.ts'
@@ -47,6 +47,8 @@ export function secureCommand(io: Io): Command {
     .description('create the certificates, keys and settings of a secure cluster')
     .addCommand(initCommand(io))
     .addCommand(addBrokerCommand(io))
+    .addCommand(moveBrokerCommand(io))
+    .addCommand(removeBrokerCommand(io))
     .addCommand(clientCommand(io))
     .addCommand(renewCommand(io))
     .addCommand(credentialCommand(io))
@@ -112,8 +114,47 @@ function addBrokerCommand(io: Io): Command {
     .option('--san <host>', SAN_HELP, collect, [])
     .action(async (address: string, flags: BrokerFlags) => {
       const { addBroker } = await import('../../secure/folder.ts')
-      await printStart(io, flags.dir, [await addBroker(flags, address, flags.san)])
+      const { broker, updated } = await addBroker(flags, address, flags.san)
+      await printStart(io, flags.dir, [broker])
+      await printUpdated(io, updated)
     })
+}
+
+const brokerId = (text: string): number => wholeNumber(text, 'A broker id', { min: 1, max: 1e6 })
+
+function moveBrokerCommand(io: Io): Command {
+  return folderCommand('move-broker')
+    .description('give a broker a new address and a certificate for it')
+    .argument('<id>', "the broker's id", brokerId)
+    .argument('<host[:port]>')
+    .option('--san <host>', SAN_HELP, collect, [])
+    .action(async (id: number, address: string, flags: BrokerFlags) => {
+      const { moveBroker } = await import('../../secure/folder.ts')
+      const { broker, updated } = await moveBroker(flags, { id, address }, flags.san)
+      await printStart(io, flags.dir, [broker])
+      await printUpdated(io, updated)
+    })
+}
+
+function removeBrokerCommand(io: Io): Command {
+  return new Command('remove-broker')
+    .alias('remove')
+    .description("take a broker out of the profiles and settings, after 'cluster remove'")
+    .argument('<id>', "the broker's id", brokerId)
+    .option('--dir <folder>', "the cluster's folder", 'secure')
+    .action(async (id: number, { dir }: Pick<FolderFlags, 'dir'>) => {
+      const { removeBroker } = await import('../../secure/folder.ts')
+      const { broker, updated } = await removeBroker(dir, id)
+      const folder = join(dir, brokerFolder(broker))
+      await printLines(io, [`Delete ${folder} and its copies. They hold the cluster's keys.`])
+      await printUpdated(io, updated)
+    })
+}
+
+async function printUpdated(io: Io, paths: readonly string[]): Promise<void> {
+  if (paths.length === 0) return
+  const lines = paths.map((path) => `  ${path}`)
+  await printLines(io, ['', 'These files changed. Replace their copies:', ...lines])
 }
 
 function clientCommand(io: Io): Command {
@@ -134,7 +175,7 @@ function renewCommand(io: Io): Command {
     .description("replace the brokers' certificates and their keys")
     .option('--client <name>', "replace this client's instead")
     .action(async (flags: FolderFlags & { readonly client?: string }) => {
-      const { renewBrokers, renewClient } = await import('../../secure/folder.ts')
+      const { refreshAddresses, renewBrokers, renewClient } = await import('../../secure/folder.ts')
       const { client } = flags
       const renewed =
         client === undefined ? await renewBrokers(flags) : [await renewClient(flags, client)]
@@ -144,6 +185,7 @@ function renewCommand(io: Io): Command {
           ? 'Copy each file to its broker, which loads it without a restart.'
           : 'Copy the folder to the client. The old certificate is valid until it expires.',
       ])
+      await printUpdated(io, await refreshAddresses(flags.dir))
     })
 }
 
