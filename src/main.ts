@@ -25,7 +25,7 @@ import { hostPortText, readConfig, resolveSettings } from './broker/start-option
 import type { Restored } from './broker/tier/restore.ts'
 import { MAIN_STORE, type BrokerSettings } from './config/broker-values.ts'
 import { haltingClock } from './flow/halting.ts'
-import { isWildcard } from './peer/internal-listener.ts'
+import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
 import { Rounds } from './log/retention/rounds.ts'
 import { authenticatesHttp, httpAccess } from './config/security/http.ts'
 import { tlsPlan } from './config/security/tls.ts'
@@ -197,7 +197,7 @@ async function assemble(
       initialCredentials: readInitialCredentials(settings),
       hostName: os.hostname(),
       bootId: await readBootId(),
-      http: advertisedHttp(values, http ?? values.httpListen),
+      http: withHostName(advertisedHttp(values, http?.port)),
       ...(options.signal && { signal: options.signal }),
       ...(descriptors && { descriptors }),
       onFailure: (error) => failure.resolve(error),
@@ -321,12 +321,8 @@ function servingApp(
   return app
 }
 
-/** Returns the HTTP address for gateways. An advertised host replaces a wildcard. */
-function advertisedHttp(values: BrokerSettings, { port }: HostPort): HostPort {
-  if (values.httpAdvertised !== null) return values.httpAdvertised
-  const named = [values.httpListen, ...values.advertisedListeners, values.internal.advertised]
-  return { host: named.find(({ host }) => !isWildcard(host))?.host ?? os.hostname(), port }
-}
+const withHostName = <T extends HostPort>(address: T): T =>
+  address.host === '' ? { ...address, host: os.hostname() } : address
 
 /** Loads the certificates. Returns null if no listener uses TLS. */
 async function openTls(
@@ -340,7 +336,7 @@ async function openTls(
   return openBrokerTls(plan, {
     ...{ telemetry, clock, reporter: new RejectionLog(telemetry, clock) },
     hasClusterKey: broker.clusterKeyFile !== null,
-    advertised: broker.advertisedListeners,
+    advertised: advertisedAddresses(broker, (name) => read.text(name) !== null).map(withHostName),
   })
 }
 

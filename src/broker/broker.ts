@@ -21,6 +21,7 @@ import { NO_AUDIT } from '../security/audit/audit-event.ts'
 import type { Diagnostics } from '../wire/diagnostics.ts'
 import { servedApis } from './apis.ts'
 import { openAudit, type BrokerAudit } from './audit/broker-audit.ts'
+import { watchAddresses } from './metadata/address-conflicts.ts'
 import { warnInvalidSettings } from './metadata/config-view.ts'
 import { kafkaListener, logStoreOptions } from './components.ts'
 import { DataDirectory } from './data-directory.ts'
@@ -360,6 +361,7 @@ export class Broker {
       host: hostLabel ?? hostName,
       http: this.#options.http ?? null,
     })
+    watchAddresses(member, settings, telemetry)
     partitions.start()
     this.#coordinators = coordinators
     coordinators.start()

@@ -85,7 +85,7 @@ type ReadFile = (path: string) => Uint8Array
 export async function resolveSettings(
   options: StartBrokerOptions,
   read: ReadFile,
-): Promise<{ readonly settings: Settings } & Omit<LoadedSettings, 'values'>> {
+): Promise<{ readonly settings: Settings } & Pick<LoadedSettings, 'warnings' | 'foundingFault'>> {
   const loaded = loadSettings({
     ...(options.configFile === undefined
       ? {}
@@ -99,7 +99,11 @@ export async function resolveSettings(
   // A lone broker tolerates an unusable internal.listen only because earlier versions ignored it.
   const { fault } = settings.broker.internal
   if (options.internal !== undefined && fault !== null) throw new UsageError(fault)
-  return { ...loaded, settings }
+  return {
+    settings,
+    warnings: [...loaded.warnings, ...loaded.addressWarnings],
+    foundingFault: loaded.foundingFault,
+  }
 }
 
 /** Returns the reader of the files that `${provider:...}` references name. */

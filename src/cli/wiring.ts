@@ -109,7 +109,8 @@ export const services: Services = {
       flags: Object.entries(settings).map(([name, value]) => `${name}=${value}`),
       ...(path === undefined ? {} : { file: await readSettings(path) }),
     })
-    for (const warning of loaded.warnings) process.stderr.write(`stratalog: ${warning}\n`)
+    for (const warning of [...loaded.warnings, ...loaded.addressWarnings])
+      process.stderr.write(`stratalog: ${warning}\n`)
     return explainSettings(loaded)
   },
 }

@@ -14,6 +14,7 @@ import { consequenceOf, foundingFault } from './kafka/consequences.ts'
 import { isProviderSetting, resolveReferences } from './kafka/providers.ts'
 import { KAFKA_VARIABLES, KUBERNETES, kafkaVariables } from './kafka/variables.ts'
 import { nearest } from './nearest.ts'
+import { addressWarnings } from './network/advertised.ts'
 import { noEffectWarning } from './no-effect.ts'
 import { exposureWarnings, hasSecuredListener, misspelledSetting } from './security/checks.ts'
 import { JAAS, jaasWarnings } from './security/jaas.ts'
@@ -47,6 +48,8 @@ export interface LoadedSettings {
   readonly origins: ReadonlyMap<string, Origin>
   /** One message for each setting that was ignored or adjusted. */
   readonly warnings: readonly string[]
+  /** One message for each advertised address that others may be unable to use. */
+  readonly addressWarnings: readonly string[]
   /** Why these settings must not start a new cluster, or null. An existing one only warns. */
   readonly foundingFault: string | null
 }
@@ -130,9 +133,14 @@ const flatten = function* (
   }
 }
 
+/** Returns where a setting was given, or undefined if it has its default. */
+type PlaceOf = (name: string) => string | undefined
+
 /** Returns the first conflict among the settings that form a cluster, or null. */
-const findClusterConflict = (settings: BrokerSettings): string | null => {
+const findClusterConflict = (settings: BrokerSettings, placeOf: PlaceOf): string | null => {
   const { peers, join, internal, internalTls } = settings
+  const named = (name: string): string => `(setting ${name} ${placeOf(name)})`
+  const list = named(peers.length > 0 ? 'cluster.peers' : 'cluster.join')
   const missing = Object.entries(internalTls).filter(([, path]) => path === null)
   if (missing.length === 1 || missing.length === 2) {
     const names = missing.map(([part]) => `internal.tls.${part}.file`).join(' and ')
@@ -144,22 +152,24 @@ const findClusterConflict = (settings: BrokerSettings): string | null => {
   const dialed = [...peers, ...join]
   const invalid = dialed.find(({ host, port }) => isWildcard(host) || port < 1 || port > 65_535)
   if (invalid !== undefined) {
-    return `No broker can dial ${invalid.host}:${invalid.port}: correct --peer or --join`
+    return `No broker can dial ${invalid.host}:${invalid.port}: correct --peer or --join ${list}`
   }
   for (const [index, { id, host, port }] of peers.entries()) {
     const first = peers.findIndex((p) => p.id === id || (p.host === host && p.port === port))
     if (first < index) {
-      return `--peer ${id}@${host}:${port} repeats an id or an address: give each broker its own`
+      const entry = `--peer ${id}@${host}:${port}`
+      return `${entry} repeats an id or an address: give each broker its own ${list}`
     }
   }
   const remote = dialed.find(({ host }) => !isLoopback(host))
   if (remote !== undefined && !internal.isChosen) {
     return (
       `The broker at ${remote.host} cannot reach this one on loopback: ` +
-      'set --internal to an address of this machine'
+      'set --internal (internal.listen) to an address of this machine'
     )
   }
-  return internal.isChosen ? internal.fault : null
+  if (!internal.isChosen || internal.fault === null) return null
+  return `${internal.fault} ${placeOf('internal.listen') ? named('internal.listen') : list}`
 }
 
 /** Returns the first conflict between individually valid settings, or null. */
@@ -355,10 +365,12 @@ export const loadSettings = (sources: Sources): LoadedSettings => {
   }
   let fault = misspelledSetting(read, [...written.keys()])
   for (const table of SECURITY_TABLES) fault ??= table.conflict?.(read) ?? null
-  fault ??= findConflict(settings, read) ?? findClusterConflict(settings)
+  const placeOf: PlaceOf = (name) => origins.get(name)?.place
+  fault ??= findConflict(settings, read) ?? findClusterConflict(settings, placeOf)
   if (fault !== null) throw new UsageError(fault)
   warnings.push(...combinationWarnings(settings, text), ...exposureWarnings(settings, read))
+  const addresses = [...addressWarnings(settings, placeOf)]
   const founding = foundingFault(written, settings)
   if (founding !== null) warnings.push(founding)
-  return { values, origins, warnings, foundingFault: founding }
+  return { values, origins, warnings, addressWarnings: addresses, foundingFault: founding }
 }
