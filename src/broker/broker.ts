@@ -360,6 +360,7 @@ export class Broker {
       rack,
       host: hostLabel ?? hostName,
       http: this.#options.http ?? null,
+      predecessors: partitions.incarnations,
     })
     watchAddresses(member, settings, telemetry)
     partitions.start()

@@ -15,6 +15,7 @@ import type { Hello, VersionRange } from './messages.ts'
 import { PEER_VERSIONS } from './messages.ts'
 import type { PeerLog } from './peer-log.ts'
 import type { Channel, LinkHandler, OpenLink, PeerLink } from './peers.ts'
+import { ANONYMOUS, Processes, type PeerProcess } from './processes.ts'
 
 const CONNECT_MS = 1000
 /** The limit on inbound handshakes. A new one evicts the oldest, so strangers block no peer. */
@@ -36,6 +37,10 @@ export interface PeerNetworkOptions {
   /** Returns null while the cluster is not known, which matches any cluster. */
   readonly clusterId: () => string | null
   readonly addressOf: (id: number) => Address | null
+  /** This process. Without it, the broker refuses no peer as replaced. */
+  readonly process?: () => PeerProcess
+  /** Called when a peer knows a newer process of this broker. */
+  readonly onReplaced?: () => void
   /** Defaults to all versions of this build. */
   readonly versions?: VersionRange
 }
@@ -73,6 +78,7 @@ export class LinkSet {
   readonly #onReset: (peerId: number) => void
   readonly #writer = new FrameWriter()
   readonly #links = new Set<Link>()
+  readonly #processes = new Processes()
   /** Inbound links that have not opened, oldest first. */
   readonly #handshaking = new Set<Link>()
   readonly #connecting = new Set<Cancel>()
@@ -157,6 +163,45 @@ export class LinkSet {
     return cancel
   }
 
+  /** Notes a registration in the metadata, and closes the links of the processes before it. */
+  registered(id: number, process: PeerProcess): void {
+    if (id === this.#options.selfId || !this.#processes.note(id, process)) return
+    // An anonymous process may be the old one. The new one just connects again.
+    for (const link of this.#links) {
+      const isDoubtful = link.process.incarnation === '' && link.channel === 'replication'
+      if (link.peerId === id && isDoubtful) link.close()
+    }
+    this.#closeReplaced()
+  }
+
+  get #self(): PeerProcess {
+    return this.#options.process?.() ?? ANONYMOUS
+  }
+
+  /** A broker judges others only once it has registered. Its metadata may be outdated before. */
+  #isReplaced({ peerId, process, channel }: Link): boolean {
+    if (this.#self.brokerEpoch < 0) return false
+    return this.#processes.isReplaced(peerId, process, channel === 'replication')
+  }
+
+  #closeReplaced(): void {
+    for (const link of this.#links) if (this.#isReplaced(link)) link.close()
+  }
+
+  /** Whether both sides of a new link are the newest processes of their brokers. */
+  #isCurrent(link: Link, theirs: Hello, address: string): boolean {
+    const { brokerEpoch } = this.#self
+    if (brokerEpoch >= 0 && theirs.yourEpoch > brokerEpoch) {
+      this.#options.onReplaced?.()
+      return false
+    }
+    const isNewer = this.#processes.meet(link.peerId, theirs)
+    if (isNewer || link.channel === 'replication') this.#closeReplaced()
+    if (!this.#isReplaced(link)) return true
+    this.#log.rejected(address, `a newer process has registered as broker ${link.peerId}`)
+    return false
+  }
+
   /** Closes all links, and resolves once their handlers know. */
   close(): Promise<void> {
     return new Promise((resolve) => {
@@ -179,6 +224,7 @@ export class LinkSet {
     const link = new Link(connection, this.#writer, handshake, {
       agreed: (link, agreement) => {
         this.#log.checkClock(link.peerId, agreement.theirs.wallMs)
+        if (!this.#isCurrent(link, agreement.theirs, connection.peer)) return null
         return owner.agreed(link, agreement)
       },
       ended: (link, end) => {
@@ -205,11 +251,16 @@ export class LinkSet {
   #hello(dial: Dial | null, theirs: Hello | null): Hello {
     const { selfId, clock, versions = PEER_VERSIONS } = this.#options
     const isServed = theirs !== null && this.served.has(theirs.channel)
+    const expectedId = typeof dial?.to === 'number' ? dial.to : -1
+    const { incarnation, brokerEpoch } = this.#self
     return {
+      incarnation,
+      brokerEpoch,
+      yourEpoch: brokerEpoch < 0 ? -1 : this.#processes.epochOf(theirs?.nodeId ?? expectedId),
       versionMin: versions.min,
       versionMax: versions.max,
       nodeId: selfId,
-      expectedId: typeof dial?.to === 'number' ? dial.to : -1,
+      expectedId,
       clusterId: this.#clusterId(),
       channel: isServed ? theirs.channel : (dial?.channel ?? ''),
       wallMs: clock.wallMs(),
@@ -225,7 +276,7 @@ export class LinkSet {
     // This broker may have learned its cluster since a link's handshake.
     const clusterId = this.#clusterId()
     for (const link of this.#links) {
-      if (areOtherClusters(clusterId, link.clusterId)) link.close()
+      if (areOtherClusters(clusterId, link.clusterId) || this.#isReplaced(link)) link.close()
       else link.tick()
     }
   }

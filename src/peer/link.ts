@@ -13,6 +13,7 @@ import { FRAME_BYTES_MAX, FrameReader, PING } from './frames.ts'
 import type { Agreement, HandshakeOptions } from './handshake.ts'
 import { Handshake } from './handshake.ts'
 import type { CloseCause, LinkHandler, PeerLink } from './peers.ts'
+import { ANONYMOUS, type PeerProcess } from './processes.ts'
 
 /** The interval between calls of `Link.tick`. */
 export const TICK_MS = 1000
@@ -42,6 +43,9 @@ export class Link implements PeerLink, ConnectionHandler {
   version = -1
   /** The peer's cluster at the time of the handshake. */
   clusterId: string | null = null
+  /** The peer's process at the time of the handshake. */
+  process: PeerProcess = ANONYMOUS
+  channel = ''
   readonly #connection: Connection
   readonly #writer: FrameWriter
   readonly #reader = new FrameReader(HANDSHAKE_FRAME_BYTES_MAX, (frame) => this.#onFrame(frame))
@@ -133,6 +137,8 @@ export class Link implements PeerLink, ConnectionHandler {
     else {
       this.peerId = outcome.theirs.nodeId
       this.clusterId = outcome.theirs.clusterId
+      this.process = outcome.theirs
+      this.channel = outcome.channel
       this.version = outcome.version
       this.#handler = this.#owner.agreed(this, outcome)
     }

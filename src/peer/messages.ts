@@ -3,6 +3,7 @@
 import { Writer } from '../base/writer.ts'
 import { encode } from '../wire/codec.ts'
 import type { Field, Input, Schema } from '../wire/schema.ts'
+import type { PeerProcess } from './processes.ts'
 
 /** An inclusive range of protocol versions. */
 export interface VersionRange {
@@ -36,7 +37,7 @@ export const PROOF: Schema<{ readonly hello: Uint8Array; readonly mac: Uint8Arra
 )
 
 /** A broker's description of itself. */
-export interface Hello {
+export interface Hello extends PeerProcess {
   readonly versionMin: number
   readonly versionMax: number
   readonly nodeId: number
@@ -47,6 +48,8 @@ export interface Hello {
   /** The channel that the dialer requests and the acceptor confirms. Empty for none. */
   readonly channel: string
   readonly wallMs: number
+  /** The highest broker epoch of the other side that the sender knows, or -1. */
+  readonly yourEpoch: number
 }
 
 /** The schema of `Hello`. */
@@ -58,6 +61,9 @@ export const HELLO: Schema<Hello> = schema('PeerHello', [
   ['clusterId', 'string', { nullFrom: 0 }],
   ['channel', 'string'],
   ['wallMs', 'float64'],
+  ['incarnation', 'string', { tag: 0 }],
+  ['brokerEpoch', 'int64', { tag: 1, default: -1 }],
+  ['yourEpoch', 'int64', { tag: 2, default: -1 }],
 ])
 
 /** The method key that cancels the call with the same id. No request follows its header. */

@@ -12,6 +12,7 @@ import type { DialFailure, PeerNetworkOptions } from './link-set.ts'
 import { LinkSet, targetText } from './link-set.ts'
 import { PeerLog } from './peer-log.ts'
 import type { CallOptions, Channel, MethodHandler, OpenLink, PeerMethod, Peers } from './peers.ts'
+import type { PeerProcess } from './processes.ts'
 
 const REDIAL = { firstMs: 20, waitMsMax: 250 }
 /** A link that lasted this long resets the backoff. */
@@ -111,6 +112,11 @@ export class PeerNetwork implements Peers {
   onDown(listener: (peerId: number) => void): Cancel {
     this.#downListeners.add(listener)
     return () => void this.#downListeners.delete(listener)
+  }
+
+  /** Notes a broker's registration. Its earlier processes are refused from then on. */
+  registered(id: number, process: PeerProcess): void {
+    this.#links.registered(id, process)
   }
 
   /** Whether a link was reset and it is not yet known if that peer's process is gone. */

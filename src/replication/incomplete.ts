@@ -81,6 +81,11 @@ export class IncompleteReplicas {
     return bootId !== null && bootId === found?.bootId ? 'memory' : 'page cache'
   }
 
+  /** The recent processes on this disk. */
+  get incarnations(): readonly string[] {
+    return this.#incarnations
+  }
+
   get size(): number {
     return this.#keys.size
   }

@@ -335,6 +335,11 @@ export class Partitions {
     return logSettings(settings.topic(topic.configs), settings)
   }
 
+  /** The recent processes whose replicas are on this disk. */
+  get incarnations(): readonly string[] {
+    return this.#deps.incomplete.incarnations
+  }
+
   get store(): LogStore {
     return this.#deps.store
   }

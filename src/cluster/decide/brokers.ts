@@ -24,6 +24,8 @@ export interface BrokerRegistration {
   readonly host: string
   /** Absent while the broker is not part of a cluster. */
   readonly details?: BrokerDetails
+  /** The incarnations that the process may replace. Absent for any. */
+  readonly predecessors?: readonly string[]
 }
 
 /** The producer ids `[first, first + count)`, reserved for one broker. */
@@ -51,14 +53,15 @@ export const requireBroker = (image: ClusterImage, { id, epoch }: BrokerIdentity
 /**
  * Registers a broker process as fenced. A retry from the same incarnation gets the same epoch.
  * Other live members take over the partitions of the previous process. Throws
- * INCONSISTENT_CLUSTER_ID for a broker of another cluster and UNSUPPORTED_VERSION for an old one.
+ * INCONSISTENT_CLUSTER_ID for a broker of another cluster, UNSUPPORTED_VERSION for an old one, and
+ * DUPLICATE_BROKER_REGISTRATION for a process that was replaced while it started.
  */
 export const registerBroker = (
   image: ClusterImage,
   policy: ControllerPolicy,
   registration: BrokerRegistration,
 ): Decision<{ readonly epoch: number }> => {
-  const { clusterId, details, ...rest } = registration
+  const { clusterId, details, predecessors, ...rest } = registration
   if (clusterId !== image.clusterId) {
     const text = `Cannot register broker ${rest.id} of ${clusterId} in ${image.clusterId}`
     throw new KafkaError(ErrorCode.INCONSISTENT_CLUSTER_ID, text)
@@ -66,6 +69,14 @@ export const registerBroker = (
   const before = image.broker(rest.id)
   if (before !== undefined && before.incarnation === rest.incarnation) {
     return { entries: [], result: { epoch: before.epoch } }
+  }
+  // The process hung while it started. Its disk lacks what its replacement has acknowledged.
+  if (before !== undefined && predecessors?.includes(before.incarnation) === false) {
+    throw new KafkaError(
+      ErrorCode.DUPLICATE_BROKER_REGISTRATION,
+      `Another process has registered as broker ${rest.id} while this one started: give each ` +
+        'broker its own --node-id',
+    )
   }
   const epoch = Math.max(image.version, before?.epoch ?? 0) + 1
   const records: MetadataRecord[] = [{ kind: 'broker', epoch, ...rest }]

@@ -20,7 +20,7 @@ import { Controller } from '../controller.ts'
 import type { BrokerIdentity } from '../decision.ts'
 import type { ImageDelta } from '../image-delta.ts'
 import { imageDelta } from '../image-delta.ts'
-import { ClusterImage } from '../image.ts'
+import { ClusterImage, type BrokerImage } from '../image.ts'
 import type { StoredLog } from '../raft/stored-log.ts'
 import { forceSoleVoter, lastIndexOf, membersOf, openStoredLog } from '../raft/stored-log.ts'
 import { raftIdOf, removeStoredLog, withFirstMembers } from '../raft/stored-log.ts'
@@ -37,7 +37,7 @@ import type { QuorumStatus } from './methods.ts'
 import { QUORUM_STATUS } from './methods.ts'
 import { Quorum, voterIds } from './quorum.ts'
 import type { BrokerProfile } from './registration.ts'
-import { Registration } from './registration.ts'
+import { Registration, replacedError } from './registration.ts'
 import { Steward } from './steward.ts'
 
 /** The longest wait for each step of leaving. */
@@ -75,6 +75,11 @@ export class ClusterMember {
       key: options.key,
       clusterId: () => (this.#book.clusterId === '' ? null : this.#book.clusterId),
       addressOf: (id) => this.#book.addressOf(id),
+      process: () => ({
+        incarnation: this.incarnation,
+        brokerEpoch: this.#parts?.registration.identity.epoch ?? -1,
+      }),
+      onReplaced: () => this.#fail(replacedError(options.nodeId)),
     })
     this.#context = {
       ...ports,
@@ -189,6 +194,7 @@ export class ClusterMember {
     }
     this.#isCaughtUp = true
     this.#running.registration.retirePrevious()
+    for (const broker of this.image().brokers()) this.#noteProcess(broker)
     for (const { id, internal } of this.image().liveBrokers()) {
       // The image is older than the introduction of a peer that has restarted as well.
       if (internal !== null) this.#book.putUnlessMet({ id, ...internal })
@@ -400,6 +406,7 @@ export class ClusterMember {
     for (const id of delta.brokers) {
       const broker = delta.image.broker(id)
       const address = broker?.internal ?? null
+      if (broker !== undefined) this.#noteProcess(broker)
       steward.brokerChanged(id, broker)
       if (!this.#isCaughtUp) {
         if (address !== null) this.#book.suggest({ id, ...address })
@@ -410,6 +417,10 @@ export class ClusterMember {
     this.#diskFailures.clear(this)
     for (const subscriber of this.#subscribers) subscriber(delta, isSnapshot)
     this.#context.conditions.check()
+  }
+
+  #noteProcess({ id, incarnation, epoch }: BrokerImage): void {
+    this.#network.registered(id, { incarnation, brokerEpoch: epoch })
   }
 
   #onTaskFailed(error: Error): void {

@@ -18,6 +18,8 @@ const RETRY_MS = 250
 /** How clients reach a broker, and where it stands. */
 export interface BrokerProfile extends Pick<BrokerRegistration, 'endpoints' | 'rack' | 'host'> {
   readonly http: Address | null
+  /** Earlier processes on this broker's disk. A registration of theirs may still commit. */
+  readonly predecessors?: readonly string[]
 }
 
 /** The registration of this process. */
@@ -30,6 +32,8 @@ export class Registration {
   #stage: 'starting' | 'serving' | 'leaving' = 'starting'
   #repair: Promise<unknown> | null = null
   #wasFenced = false
+  /** The incarnation that was registered when the image had caught up, or ''. */
+  #previous = ''
   /** The epoch is -1 until the broker has registered. */
   readonly identity: { readonly id: number; epoch: number }
 
@@ -60,17 +64,19 @@ export class Registration {
     const { id } = this.identity
     const previous = this.#quorum.node.image().broker(id)
     if (previous === undefined && this.#book.state.hasRegistered) throw removedError(id)
+    this.#previous = previous?.incarnation ?? ''
     if (previous?.fenced !== false || !this.#book.isClustered) return
     this.#context.background(this.#forwarder.api.setFenced({ id, epoch: previous.epoch }, true))
   }
 
   /** Registers this process and unfences it. Waits for a quorum if there is none. */
-  async register({ http, ...profile }: BrokerProfile): Promise<void> {
+  async register({ http, predecessors: onDisk = [], ...profile }: BrokerProfile): Promise<void> {
     const book = this.#book
     const { clusterId, incarnation } = book
     const { api } = this.#forwarder
     this.#http = http
-    const details = book.isClustered ? { details: this.#details } : {}
+    const predecessors = [this.#previous, ...onDisk]
+    const details = book.isClustered ? { details: this.#details, predecessors } : {}
     const registration = { ...profile, ...details, id: this.identity.id, clusterId, incarnation }
     if (this.#quorum.node.image().clusterId !== clusterId)
       await this.#insist(() => api.formatCluster(clusterId))
@@ -141,7 +147,8 @@ const removedError = (id: number): OperatingError =>
       'directory and --join',
   )
 
-const replacedError = (id: number): OperatingError =>
+/** The error of a process whose broker id another process has taken. */
+export const replacedError = (id: number): OperatingError =>
   new OperatingError(
     'fenced',
     `Another process has registered as broker ${id}: give each broker its own --node-id`,

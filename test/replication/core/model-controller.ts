@@ -14,6 +14,9 @@ export const LIMITED = [
   'fail',
   'retry',
   'wait',
+  'replace',
+  'swap',
+  'compact',
 ] as const
 
 /** A limited event at replica `id`, and the replicas that stand still until the next one. */
@@ -36,6 +39,8 @@ export interface Scenario {
   readonly leaders?: readonly number[]
   /** Fixes the order of the limited events. Progress is not checked. */
   readonly script?: readonly ScriptedEvent[]
+  /** The replica whose process `replace` leaves hanging. `swap` switches between the two. */
+  readonly replaced?: number
   /** The default is a majority. */
   readonly quorum?: 'strong' | 'available'
   readonly acceptsLoss?: Assignment['acceptsLoss']

@@ -62,6 +62,15 @@ export const PLACEBO: Mutant = [core('quorum', 'count >= write', 'count > write 
 export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
   'ack-w-1': unsafe(failover, core('quorum', 'count >= write', 'count >= write - 1')),
   'seal-r-1': unsafe(failover, core('takeover', '>= sealing.quorum', '>= sealing.quorum - 1')),
+  // The leader waits for its metadata to show the successor, which it has already made whole.
+  'zombie-acks-to-lagging-leader': unsafe(
+    scripted(
+      'replace 2 without 1, then swap 2 without 1, then append 0 without 1, ' +
+        'then swap 2 without 0 1, elect 1 without 0',
+      { ...THREE, replaced: 2, instant: ['hold', 'pump', 'resume'] },
+    ),
+    rule('world', 'hasMet || hasRead', 'hasRead'),
+  ),
   // Promises an epoch but goes on following the previous one.
   'no-fence': unsafe(
     scripted('elect 1 without 0, append 0 without 1, then wait 0 without 0'),

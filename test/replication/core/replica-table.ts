@@ -14,6 +14,8 @@ export interface Step {
     | 'elect' // the index of the copyset
     | 'settle'
     | 'wait'
+    | 'replace'
+    | 'swap'
     | 'learn' // the metadata
     | 'receive' // the message
     | 'connect'
@@ -140,6 +142,8 @@ export class ReplicaTable {
       case 'elect':
       case 'settle':
       case 'wait':
+      case 'replace':
+      case 'swap':
         return
     }
   }

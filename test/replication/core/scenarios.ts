@@ -16,6 +16,8 @@ const changing = [[0, 1, 2], [0, 1, 3], [1, 2, 3], [0, 1, 2, 3], [2, 3], [3]]
 export const WALKS: Readonly<Record<string, Scenario>> = {
   'three replicas': { ...THREE, limits },
   'lost disks': { ...THREE, limits: lossy },
+  'a replaced follower': { ...THREE, replaced: 2, limits: { ...limits, replace: 1, swap: 4 } },
+  'a replaced leader': { ...THREE, replaced: 0, limits: { ...limits, replace: 1, swap: 4 } },
   'a new partition': { ...THREE, isNew: true, limits },
   'a new partition with lost disks': { ...THREE, isNew: true, limits: lossy },
   'a sole replica that grows and shrinks': { ...GROWING, isNew: true, limits },

@@ -4,6 +4,9 @@
 // order until it breaks. Each side notices that separately and still receives until then:
 //
 //   up ──break──▶ down ──connect──▶ up        up ──the peer breaks──▶ stale ──notice──▶ down
+//
+// One broker can have two processes: a replaced one and its successor with an empty disk. A peer
+// has one link per broker id, so they take turns in that broker's place.
 import type { Assignment } from '../../../src/replication/core/state.ts'
 import { checkProgress, checkSafety } from './checks.ts'
 import { LIMITED, maySettle, openEpoch, type Scenario, settle } from './model-controller.ts'
@@ -23,9 +26,15 @@ const SHOWN = 2
 const DECLARED = 3
 /** 1 once a replica has lost records, or a reset has been interrupted. */
 const LOST = 4
+/** The process that waits for its turn, and 1 while that is the successor. */
+const [WAITING, IS_ZOMBIE_RUNNING] = [5, 6]
+/** The newest epoch when the successor registered, or 0 before that. */
+const REPLACED_IN = 7
+/** A bit for each replica that knows of the successor, from its metadata or from a handshake. */
+const KNOWS = 8
 /** How often each limited event may still happen. */
-const LEFT = new Map<string, number>(LIMITED.map((kind, index) => [kind, 5 + index]))
-const REPLICAS = 5 + LIMITED.length
+const LEFT = new Map<string, number>(LIMITED.map((kind, index) => [kind, 9 + index]))
+const REPLICAS = 9 + LIMITED.length
 const [UP, STALE, DOWN] = [0, 1, 2]
 /** More messages on one link mean that they multiply. */
 const IN_FLIGHT_MAX = 60
@@ -79,14 +88,19 @@ export class World {
     const { copysets, script, leaders = this.#ids } = this.#scenario
     if (maySettle(metadata, at(state, ASKED))) steps.push(step('settle', metadata.leader))
     for (const id of this.#ids) {
-      for (const version of this.#list(state, this.#unread(id)))
+      // A replaced process stops when it reads further metadata.
+      for (const version of this.#isZombie(state, id) ? [] : this.#list(state, this.#unread(id)))
         steps.push(step('learn', id, version))
       for (const peer of this.#ids) if (peer !== id) this.#linkSteps(state, id, peer, steps)
       for (const local of this.#table.steps(at(state, REPLICAS + id))) {
         const count = left(state, local.kind)
+        if (this.#isZombie(state, id) && ['restart', 'lose'].includes(local.kind)) continue
         if (count > 0) steps.push(local.kind === 'append' ? step('append', id, count) : local)
       }
     }
+    const { replaced } = this.#scenario
+    const turn = state[REPLACED_IN] === 0 ? 'replace' : 'swap'
+    if (replaced !== undefined && left(state, turn) > 0) steps.push(step(turn, replaced))
     if (left(state, 'elect') > 0) {
       for (const [index, copyset] of copysets.entries()) {
         for (const id of leaders) if (copyset.includes(id)) steps.push(step('elect', id, index))
@@ -100,7 +114,7 @@ export class World {
       if (next === undefined || (next.waits && running.length > 0)) return running
       return [...running, ...steps.filter(({ kind, id }) => kind === next.kind && id === next.id)]
     }
-    if (steps.every(isLimited)) {
+    if (steps.every(isLimited) && state[IS_ZOMBIE_RUNNING] === 0) {
       const replicas = this.#ids.map((id) => this.#replica(state, id))
       checkProgress(replicas, metadata, state[LOST] === 1)
     }
@@ -117,6 +131,8 @@ export class World {
       this.#publish(state, this.#decide(state, event))
       return state
     }
+    if (kind === 'replace' || kind === 'swap') return this.#changeProcess(state, event)
+    if (kind === 'connect' || kind === 'learn') this.#noteSuccessor(state, event)
     if (kind === 'receive') this.#shift(state, this.#inbox(id, peer))
     else if (kind === 'connect') state[this.#side(id, peer)] = UP
     else if (kind === 'break' || kind === 'notice') this.#close(state, id, peer)
@@ -153,9 +169,52 @@ export class World {
     return `${id} (${replica}) ${kind} ${detail.replaceAll('"', '')}`
   }
 
+  #isZombie(state: State, id: number): boolean {
+    return id === this.#scenario.replaced && state[IS_ZOMBIE_RUNNING] === 1
+  }
+
+  /** Whether `id` knows that the running process of `peer` has been replaced. */
+  #refuses(state: State, id: number, peer: number): boolean {
+    return this.#isZombie(state, peer) && (at(state, KNOWS) & (1 << id)) !== 0
+  }
+
+  #changeProcess(state: State, { kind, id }: Step): State {
+    for (const peer of this.#ids) {
+      if (peer === id) continue
+      this.#run(state, step('notice', id, 0, peer))
+      this.#close(state, id, peer)
+    }
+    const running = at(state, REPLICAS + id)
+    if (kind === 'replace') {
+      state[WAITING] = running
+      state[REPLACED_IN] = this.#metadata(state).epoch
+      // The loss is part of this step and does not count against its own limit.
+      const lose = LEFT.get('lose') ?? -1
+      state[lose] = at(state, lose) + 1
+      return this.take(state, step('lose', id, -1))
+    }
+    state[REPLICAS + id] = at(state, WAITING)
+    state[WAITING] = running
+    state[IS_ZOMBIE_RUNNING] = 1 - at(state, IS_ZOMBIE_RUNNING)
+    return state
+  }
+
+  #noteSuccessor(state: State, { kind, id, peer, value }: Step): void {
+    const { replaced = id } = this.#scenario
+    if (state[REPLACED_IN] === 0 || id === replaced) return
+    const hasMet = kind === 'connect' && peer === replaced && !this.#isZombie(state, peer)
+    const hasRead =
+      kind === 'learn' && this.#table.metadata.get(value).epoch > at(state, REPLACED_IN)
+    if (hasMet || hasRead) state[KNOWS] = at(state, KNOWS) | (1 << id)
+    if (!this.#refuses(state, id, replaced) || state[this.#side(id, replaced)] === DOWN) return
+    this.#run(state, step('notice', id, 0, replaced))
+    this.#close(state, id, replaced)
+  }
+
   #linkSteps(state: State, id: number, peer: number, steps: Step[]): void {
     const side = state[this.#side(id, peer)]
     if (side === DOWN) {
+      if (this.#refuses(state, id, peer) || this.#refuses(state, peer, id)) return
       if (state[this.#side(peer, id)] !== STALE) steps.push(step('connect', id, 0, peer))
       return
     }
@@ -173,7 +232,7 @@ export class World {
     for (const { to, message } of sent) {
       if (state[this.#side(id, to)] === UP) this.#push(state, this.#inbox(to, id), message)
     }
-    if (!wantsSettle) return
+    if (!wantsSettle || this.#isZombie(state, id)) return
     state[ASKED] = Math.max(at(state, ASKED), this.#table.get(next).state.assignment.epoch)
   }
 
