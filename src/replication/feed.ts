@@ -6,6 +6,7 @@ import { KiB, offset } from '../base/units.ts'
 import type { LogRead } from '../log/cache/log-read.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
+import { isOvertakenByPurge } from './core/purge.ts'
 import { sendRecords, sendStarts } from './core/sender.ts'
 import type { Core, Stream } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
@@ -16,6 +17,8 @@ import type { Sleeper } from './transport/pacing.ts'
 const PORTION_BYTES = 512 * KiB
 /** Delay after a failed read. */
 const RETRY_MS = 1000
+/** A stream that lags and sends nothing for this long no longer delays a purge. */
+const STUCK_MS = 60_000
 /** Maximum number of unacknowledged lag samples. */
 const SAMPLES_MAX = 64
 const NO_PARTS: readonly Uint8Array[] = []
@@ -39,6 +42,8 @@ export class Feed implements Source, Sleeper {
   /** Whether the feed waits in the link's queue or for a read. */
   #isActive = false
   #retryAtMs = 0
+  /** When the stream began, or last sent records that it had to read from the disk. */
+  #movedMs: number
   /** The value of `#offsets` when the last append was sent. */
   #sentOffsets = -1
   /** The sum of the start offsets in the last append. */
@@ -49,6 +54,7 @@ export class Feed implements Source, Sleeper {
     this.#origin = origin
     this.stream = stream
     this.#link = link
+    this.#movedMs = origin.host.store.clock.monotonicMs()
   }
 
   /** Whether the stream still exists. */
@@ -66,6 +72,12 @@ export class Feed implements Source, Sleeper {
   get isBehind(): boolean {
     const { log } = this.#origin.core
     return this.stream.end < log.end || this.stream.lastEpoch < log.lastEpoch
+  }
+
+  /** The offset from which the receiver still needs tombstones. A stuck one must do without. */
+  get purgeLimit(): number {
+    const idleMs = this.#origin.host.store.clock.monotonicMs() - this.#movedMs
+    return this.isCurrent && idleMs < STUCK_MS ? this.stream.end : Infinity
   }
 
   /** Sends new entries in this turn, and new offsets shortly. */
@@ -146,6 +158,7 @@ export class Feed implements Source, Sleeper {
     this.#spend(-PORTION_BYTES)
     this.#isActive = false
     if (read === undefined) return
+    this.#movedMs = this.#origin.host.store.clock.monotonicMs()
     const isUnmoved =
       stream.stage === 'flowing' && stream.lastEpoch === lastEpoch && stream.end === end
     if (this.isCurrent && isUnmoved) this.#sendRead(read, limit)
@@ -155,6 +168,10 @@ export class Feed implements Source, Sleeper {
   #sendRead(read: LogRead, limit: number): void {
     const { core, log, host } = this.#origin
     const from = this.stream.end
+    if (isOvertakenByPurge(core.log, this.stream)) {
+      read.release()
+      return this.wakeNow()
+    }
     // Only compaction leaves holes, and only in sealed segments. Deleted records are not a hole.
     if (from < core.log.localStart || (read.bytes === 0 && limit > log.active.base)) {
       read.release()

@@ -11,7 +11,7 @@ import type { Continuity } from '../log/segment/batch-check.ts'
 import { buildBatch } from '../record/builder.ts'
 import * as header from '../record/header.ts'
 import { OffsetGap } from '../tier/bucket/offset-gap.ts'
-import type { Append, Baseline, EpochStart, Position } from './core/messages.ts'
+import type { Append, Baseline, EpochStart, Position, Reset } from './core/messages.ts'
 import type { CoreLog } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
 import type { PartitionView } from './partition-view.ts'
@@ -90,6 +90,14 @@ export class ReplicaLog implements CoreLog {
     return this.#splitAt === this.end
   }
 
+  get purgedTo(): number {
+    return this.#log.purgeOffset.value
+  }
+
+  get cleanedTo(): number {
+    return this.#log.purgeOffset.cleanedTo
+  }
+
   get isFresh(): boolean {
     return this.#host.fresh.has(this.#log.identity)
   }
@@ -122,7 +130,9 @@ export class ReplicaLog implements CoreLog {
     const log = this.#log
     const { tier, offsets } = this.#view
     const archivedEnd = skipsArchived ? Math.min(tier?.archivedEnd ?? 0, offsets.highWatermark) : 0
-    const base = offset(archivedEnd > log.localStart ? archivedEnd : this.localStart)
+    // The archive is a copy of the log, so the purge rule applies to it too.
+    const skips = archivedEnd > log.localStart && archivedEnd >= this.purgedTo
+    const base = offset(skips ? archivedEnd : this.localStart)
     const lineage = this.lineage().filter(({ start }) => start < base)
     return {
       logStart: Math.min(log.logStart, base),
@@ -220,7 +230,7 @@ export class ReplicaLog implements CoreLog {
     })
   }
 
-  reset(to: Baseline): void {
+  reset(to: Reset): void {
     // The message's bytes are borrowed from its frame.
     const owned = { ...to, producers: new Uint8Array(to.producers) }
     this.#rewrite(async () => {
@@ -232,6 +242,8 @@ export class ReplicaLog implements CoreLog {
         )
       }
       await this.#reset(owned)
+      // Any purge offset is true of an empty log, so a crash between the two steps does no harm.
+      await this.#log.purgeOffset.reset(to.purgedTo)
     })
   }
 
@@ -296,6 +308,6 @@ export class ReplicaLog implements CoreLog {
     if (firstEnd > this.#wantedLocalStart || !this.hasArchive) return null
     // Crash recovery reads producers and epochs from the newest sealed segment.
     const limit = Math.min(this.#wantedLocalStart, log.segments.at(-2)?.base ?? 0)
-    return firstEnd <= limit ? log.dropArchivedBelow(offset(limit)) : null
+    return firstEnd <= limit && this.purgedTo <= limit ? log.dropArchivedBelow(offset(limit)) : null
   }
 }

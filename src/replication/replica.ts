@@ -136,6 +136,11 @@ export class Replica implements LinkedEndpoint, LogListener {
     return this.leader?.archiveLimit ?? offset(this.#replicaLog.reportedHighWatermark)
   }
 
+  /** Exclusive end of the tombstones that may go without making a running copy start again. */
+  get purgeLimit(): number {
+    return Math.min(...this.#feeds.map(({ purgeLimit }) => purgeLimit))
+  }
+
   /** Followers of such a topic are told the cleanup limit in place of the high watermark. */
   get sharedHighWatermark(): number {
     return this.#needsAllMembers ? this.cleanupLimit : this.core.state.highWatermark

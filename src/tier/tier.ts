@@ -16,6 +16,8 @@ import type { Disk } from '../ports/disk.ts'
 import type { ObjectMemory, ObjectStore } from '../ports/object-store.ts'
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
 import type { BlockCache } from './cache/block-cache.ts'
+import { headKey } from './keys.ts'
+import { archiveEnd } from './manifest/manifest.ts'
 import { PartitionTier, type TierTask } from './partition-tier.ts'
 import { BlockReader } from './read/block-reader.ts'
 import { PageCache } from './read/page-cache.ts'
@@ -26,7 +28,7 @@ import type { MirrorMetrics, TierContext, TierStore } from './tier-context.ts'
 import { ClaimedStore, type NamedStore } from './tier-store.ts'
 import { FailureBackoff } from './failure-backoff.ts'
 import { PartMemory } from './upload/part-memory.ts'
-import type { ArchiveOwner } from './upload/partition-archive.ts'
+import { readHead, type ArchiveOwner } from './upload/partition-archive.ts'
 
 /** Dependencies of Tier. */
 export interface TierDeps {
@@ -200,6 +202,22 @@ export class Tier {
   /** Opens the archive of a partition. */
   open(owner: ArchiveOwner, log: PartitionLog): Promise<PartitionTier> {
     return PartitionTier.open(this.#context, owner, log)
+  }
+
+  /**
+   * Whether the default store or one that the topic lists holds records of `log` from its log start
+   * on. It only reads, so a follower may ask too. Throws the errors of the stores.
+   */
+  async holdsRecordsOf({ identity, settings, logStart }: PartitionLog): Promise<boolean> {
+    const archive = { topicId: identity.topicId, partition: identity.index }
+    const key = headKey(archive)
+    for (const [at, store] of this.#stores.entries()) {
+      if (at > 0 && !settings.stores.includes(store.name)) continue
+      const found = await store.storeOf(identity.topicId).get(key)
+      if (found === null) continue
+      if (archiveEnd(readHead(this.#deps.crypto, key, archive, found.bytes)) > logStart) return true
+    }
+    return false
   }
 
   /** Starts polling. `partitions` is called on every poll. */

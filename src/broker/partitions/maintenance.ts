@@ -6,7 +6,7 @@ import { INTERNAL_TOPICS } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { CleanerTools } from '../../log/compaction/cleaner.ts'
-import type { CompactorOptions } from '../../log/compaction/compactor.ts'
+import type { CompactedPartition, CompactorOptions } from '../../log/compaction/compactor.ts'
 import { Compactor } from '../../log/compaction/compactor.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { IdleSweeper } from '../../log/retention/idle-sweeper.ts'
@@ -58,7 +58,7 @@ export class Maintenance {
     const checkMs = settings.broker.retentionCheckMs
     const { store } = this.#partitions
     const background = (name: string, work: Promise<void>): void => store.background(name, work)
-    const partitions = (): Iterable<SweptPartition> =>
+    const partitions = (): Iterable<SweptReplica> =>
       sweptPartitions(this.#partitions, stampedTopics(this.#image(), settings))
     const sweeper = new RetentionSweeper({ clock, telemetry, background, partitions }, { checkMs })
     const idle = new IdleSweeper({ clock, background, logs: () => store.logs() })
@@ -108,21 +108,23 @@ function stampedTopics(image: ClusterImage, settings: Settings): ReadonlySet<str
 function* sweptPartitions(
   partitions: Partitions,
   stamped: ReadonlySet<string>,
-): Generator<SweptPartition> {
+): Generator<SweptReplica> {
   for (const replica of partitions.replicas())
-    yield new SweptReplica(replica, stamped.has(replica.identity.topicId))
+    yield new SweptReplica(partitions, replica, stamped.has(replica.identity.topicId))
 }
 
 /**
  * Adapts a replica for retention and compaction. It may change its role during a round. An object
  * literal with getters would take a kilobyte, and each round would cause a major collection.
  */
-class SweptReplica implements SweptPartition {
+class SweptReplica implements SweptPartition, CompactedPartition {
   readonly log: PartitionLog
   readonly isStampedHere: boolean
+  readonly #partitions: Partitions
   readonly #replica: Replica
 
-  constructor(replica: Replica, isStampedHere: boolean) {
+  constructor(partitions: Partitions, replica: Replica, isStampedHere: boolean) {
+    this.#partitions = partitions
     this.log = replica.log
     this.isStampedHere = isStampedHere
     this.#replica = replica
@@ -139,6 +141,10 @@ class SweptReplica implements SweptPartition {
 
   limit(): Offset {
     return this.#replica.cleanupLimit
+  }
+
+  purgeLimit(): Promise<number> {
+    return this.#partitions.purgeLimit(this.#replica)
   }
 
   async advance(to: Offset): Promise<unknown> {

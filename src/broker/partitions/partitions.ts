@@ -344,6 +344,11 @@ export class Partitions {
     return this.#deps.store
   }
 
+  /** Exclusive end of the tombstones that compaction may purge from a replica. */
+  purgeLimit(replica: Replica): Promise<number> {
+    return this.#replication.purgeLimit(replica)
+  }
+
   /** Returns true if the topic, as of `image`, may have data in the object store. */
   wasTiered(image: ClusterImage, topicId: string): boolean {
     const topic = image.topicById(topicId)

@@ -27,6 +27,8 @@ import { ReplicationHealth } from './replication-health.ts'
 /** Limit of the handover at shutdown. The controller moves the remaining partitions. */
 const HAND_OVER_MS = 1000
 const HAND_OVER_CHECK_MS = 5
+/** Compaction waits this long for the object store, and then keeps its tombstones for a round. */
+const ARCHIVE_CHECK_MS = 2000
 /** Minimum interval at which idle leaders look for offsets that their followers do not know. */
 const PUBLISH_MS = 2000
 /** Replicas that do so in one tick. More partitions lengthen the interval and cost no more CPU. */
@@ -119,6 +121,25 @@ export class Replication implements ReplicaHost {
     const { topicId, index: partition } = log.identity
     const topicName = member.image().topicById(topicId)?.name ?? topicId
     return tier.open({ topicId, topicName, partition, epoch }, log)
+  }
+
+  /**
+   * Exclusive end of the tombstones that a replica may purge. An archive from before the topic was
+   * compacted keeps its old values and cannot be copied again, so all tombstones outlast it.
+   */
+  async purgeLimit(replica: Replica): Promise<number> {
+    const { log } = replica
+    if (log.logStart < log.localStart) return 0
+    const { tier } = this.#deps
+    const mayBeArchived = await new Promise<boolean>((resolve) => {
+      if (tier === null) return resolve(false)
+      const cancel = this.store.clock.after(ARCHIVE_CHECK_MS, () => resolve(true))
+      void tier
+        .holdsRecordsOf(log)
+        .then(resolve, () => resolve(true))
+        .finally(cancel)
+    })
+    return mayBeArchived ? 0 : replica.purgeLimit
   }
 
   tick(nowMs: number): void {

@@ -8,7 +8,7 @@ import { ledgerDecoder } from './ledger.ts'
 import { raftLogDecoder } from './raft-log.ts'
 import { raftSnapshotDecoder, raftStateDecoder } from './raft-state.ts'
 import { segmentDecoder } from './segment.ts'
-import { logStartDecoder, metaDecoder, replicasDecoder } from './small-files.ts'
+import { logStartDecoder, metaDecoder, purgeOffsetDecoder, replicasDecoder } from './small-files.ts'
 import { tailDecoder } from './tail.ts'
 
 /** The decoders of every file that a broker writes. */
@@ -16,6 +16,7 @@ export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   metaDecoder,
   replicasDecoder,
   logStartDecoder,
+  purgeOffsetDecoder,
   ...archiveDecoders(crypto),
   raftStateDecoder(crypto),
   raftSnapshotDecoder(crypto),

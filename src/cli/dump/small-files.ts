@@ -2,6 +2,7 @@
 // and the `log-start` file of a partition whose first records were deleted.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
+import { PURGE_OFFSET_FILE, decodePurgeOffset } from '../../log/compaction/purge-offset.ts'
 import { decodeLogStart } from '../../log/partition/log-start.ts'
 import { int32At } from '../../record/header.ts'
 import { parseReplicasFile } from '../../replication/incomplete.ts'
@@ -47,6 +48,18 @@ export const logStartDecoder: FileDecoder = {
       if (start === null) throw new FormatError('the log start does not verify')
       const archived = start.log < start.local ? { local: start.local } : {}
       return { what: 'log-start', offset: start.log, ...archived }
+    }),
+}
+
+/** Decodes the purge offset of a partition. */
+export const purgeOffsetDecoder: FileDecoder = {
+  name: 'purge offset',
+  matches: (name) => name === PURGE_OFFSET_FILE,
+  dump: (path) =>
+    dumpWhole(path, LOG_START_BYTES_MAX, (bytes) => {
+      const offset = decodePurgeOffset(bytes)
+      if (offset === null) throw new FormatError('the purge offset does not verify')
+      return { what: 'purge-offset', offset }
     }),
 }
 

@@ -14,7 +14,7 @@ import type { RecordTools } from '../../record/section.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
 import { CleanedFile } from './cleaned-file.ts'
-import { DECOMPRESSED_MAX, filterBatch } from './filter.ts'
+import { DECOMPRESSED_MAX, filterBatch, horizonOf } from './filter.ts'
 import type { KeepRules } from './filter.ts'
 import { OffsetMap } from './offset-map.ts'
 import { groupSegments } from './plan.ts'
@@ -37,6 +37,8 @@ export interface CleanOptions {
   readonly nowMs: number
   /** Wall-clock time in ms since 1970, from which new delete horizons are computed. */
   readonly wallMs: number
+  /** Exclusive end of the tombstones that may be purged. Called once, when the first is due. */
+  purgeLimit?(): Promise<number>
 }
 
 /** The progress of a compaction round. */
@@ -79,6 +81,8 @@ export class Cleaner {
   readonly #tools: CleanerTools
   readonly #options: CleanOptions
   readonly #memory = new WalkMemory()
+  /** Null until the round meets a tombstone that has expired. */
+  #purgeLimit: number | null = null
 
   constructor(log: PartitionLog, plan: CompactionPlan, tools: CleanerTools, options: CleanOptions) {
     this.#log = log
@@ -179,6 +183,7 @@ export class Cleaner {
       newest: map,
       mapEnd,
       nowMs,
+      purgeLimit: this.#purgeLimit ?? 0,
       horizonMs: Math.min(wallMs + retentionMs, Number.MAX_SAFE_INTEGER),
       // Keep the round's last batch, so that consumers can advance to its end offset.
       mustStay: (bytes, at) => {
@@ -189,10 +194,17 @@ export class Cleaner {
     }
   }
 
+  /** A tombstone goes only after an earlier round has removed the values that it cancels. */
+  async #findPurgeLimit(): Promise<number> {
+    const allowed = (await this.#options.purgeLimit?.()) ?? Infinity
+    this.#purgeLimit = Math.min(allowed, this.#plan.firstDirty)
+    return this.#purgeLimit
+  }
+
   /** Rewrites and replaces one group. Returns false if a source is no longer in the log. */
   async *#rewrite(
     sources: readonly Segment[],
-    rules: KeepRules,
+    initialRules: KeepRules,
   ): AsyncGenerator<void, boolean, void> {
     const { host, identity } = this.#log
     const { stats } = this
@@ -200,6 +212,8 @@ export class Cleaner {
     const file = new CleanedFile(host, identity, sources)
     let isReplaced = false
     let removed = 0
+    let purgedTo = 0
+    let rules = initialRules
     try {
       await file.begin()
       for (const segment of sources) {
@@ -207,7 +221,10 @@ export class Cleaner {
         let countedBytes = 0
         while (await walk.next()) {
           const { bytes, at, length } = walk
+          if (this.#purgeLimit === null && (horizonOf(bytes, at) ?? Infinity) <= rules.nowMs)
+            rules = { ...rules, purgeLimit: await this.#findPurgeLimit() }
           const filtered = filterBatch(bytes, at, length, rules, this.#tools)
+          purgedTo = filtered.purgedTo ?? purgedTo
           removed += filtered.removed
           if (filtered.bytes !== null) await file.append(filtered.bytes)
           if (walk.bytesRead - countedBytes < WINDOW_BYTES) continue
@@ -222,6 +239,7 @@ export class Cleaner {
       const replacement = await file.finish(cleanedTo)
       stats.bytesWritten += file.bytesWritten
       yield
+      await this.#log.purgeOffset.raise(purgedTo)
       isReplaced = await replaceSegments(this.#log, sources, file, replacement)
       if (isReplaced) {
         stats.recordsRemoved += removed

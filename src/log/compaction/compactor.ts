@@ -29,6 +29,8 @@ export interface CompactedPartition {
   readonly log: PartitionLog
   /** Returns the high watermark. Only offsets below it may be compacted. */
   limit(): Offset
+  /** Exclusive end of the tombstones that may be purged. It must not take long. Default: all. */
+  purgeLimit?(): Promise<number>
   /** Whether the broker sets the record timestamps (LogAppendTime). The default is false. */
   readonly isStampedHere?: boolean
 }
@@ -201,7 +203,9 @@ export class Compactor {
     const { mapBytesMax, mapLoadFactor } = this.#options
     const wallMs = this.#deps.clock.wallMs()
     const settings = must(log.settings.compaction, 'A log that has a plan is compacted')
-    const options = { mapBytesMax, mapLoadFactor, nowMs: this.#nowFor(settings), wallMs }
+    const purgeLimit = async (): Promise<number> => (await partition.purgeLimit?.()) ?? Infinity
+    const nowMs = this.#nowFor(settings)
+    const options = { mapBytesMax, mapLoadFactor, nowMs, wallMs, purgeLimit }
     return new CompactionJob(log, new Cleaner(log, plan, this.#deps.tools, options))
   }
 

@@ -23,6 +23,8 @@ export interface KeepRules {
   readonly mapEnd: number
   /** Tombstones with a horizon at or before this time are removed. In ms since 1970. */
   readonly nowMs: number
+  /** Tombstones at or above this offset stay, even after their horizon. */
+  readonly purgeLimit: number
   /** The horizon of tombstones that are cleaned for the first time; ms since 1970. */
   readonly horizonMs: number
   /** Whether the batch must be kept even if all its records are removed. */
@@ -35,6 +37,8 @@ export interface FilteredBatch {
   readonly bytes: Uint8Array | null
   /** Number of removed records. */
   readonly removed: number
+  /** The offset after the last tombstone that was removed for its age. Absent if none was. */
+  readonly purgedTo?: number
 }
 
 /** Filters the batch `bytes[at, at + length)`. The caller must have verified its CRC. */
@@ -59,29 +63,35 @@ export function filterBatch(
   const keep = new Uint8Array(count)
   let kept = 0
   let hasTombstones = false
+  let purgedTo = 0
   while (cursor.next()) {
     const offset = base + cursor.offsetDelta
     const isTombstone = cursor.valueLength < 0
     if (offset < rules.mapEnd) {
       const key = cursor.key()
       if (key === null) continue
-      if (offset < rules.newest.get(key) || (isTombstone && tombstonesExpired)) continue
+      if (offset < rules.newest.get(key)) continue
+      if (isTombstone && tombstonesExpired && offset < rules.purgeLimit) {
+        purgedTo = offset + 1
+        continue
+      }
     }
     hasTombstones ||= isTombstone
     keep[cursor.index] = 1
     kept++
   }
   const removed = count - kept
+  const outcome = purgedTo > 0 ? { removed, purgedTo } : { removed }
   const setsHorizon = hasTombstones && horizonMs === null
   if (kept === 0) {
-    if (!rules.mustStay(bytes, at)) return { bytes: null, removed }
-    return count === 0 ? unchanged : { bytes: emptyBatch(bytes, at, tools), removed }
+    if (!rules.mustStay(bytes, at)) return { bytes: null, ...outcome }
+    return count === 0 ? unchanged : { bytes: emptyBatch(bytes, at, tools), ...outcome }
   }
   if (removed === 0 && !setsHorizon) return unchanged
   const newHorizonMs = setsHorizon ? rules.horizonMs : horizonMs
   return {
     bytes: rebuildBatch(bytes, at, { section, keep, horizonMs: newHorizonMs }, tools),
-    removed,
+    ...outcome,
   }
 }
 

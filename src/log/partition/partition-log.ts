@@ -13,6 +13,7 @@ import { leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
 import * as header from '../../record/header.ts'
+import { PurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
 import type { Journal, JournalOwner } from '../journal/journal.ts'
 import { FrameKind } from '../journal/journal-format.ts'
 import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
@@ -48,6 +49,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #settings: LogSettings
   /** All segments, ascending; the last is active. */
   readonly segments: Segment[]
+  readonly purgeOffset: PurgeOffset
   readonly #bounds: LogBounds
   #nextOffset: Offset
   #epoch: LeaderEpoch
@@ -99,6 +101,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       readonly localStart: Offset
       readonly nextOffset: Offset
       readonly persistedEnd: Offset
+      readonly purgeOffset: StoredPurgeOffset
     },
   ) {
     assert(opened.segments.length > 0, 'A partition log has an active segment')
@@ -109,6 +112,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     this.#settings = settings
     this.segments = opened.segments
     this.state = opened.state
+    this.purgeOffset = new PurgeOffset(this, opened.purgeOffset)
     this.#bounds = new LogBounds({ log: opened.logStart, local: opened.localStart }, (starts) =>
       this.#saveStarts(starts),
     )

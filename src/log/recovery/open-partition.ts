@@ -22,6 +22,7 @@ import { isUnfinished } from '../compaction/cleaned-file.ts'
 import { PartitionLog } from '../partition/partition-log.ts'
 import { PartitionState } from '../state/partition-state.ts'
 import { Segment, segmentPath, tailPath } from '../segment/segment.ts'
+import { loadPurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
 import { endOfBatches } from '../segment/segment-ends.ts'
 import type { EpochStart } from '../state/lineage.ts'
 import { Producers } from '../state/producers.ts'
@@ -60,6 +61,7 @@ export class PartitionOpening {
   /** The first gap between valid batches in the last segment, or null. */
   #hole: Hole | null = null
   #starts: LogStarts = { log: offset(0), local: offset(0) }
+  #purgeOffset: StoredPurgeOffset = 'missing'
   /** Whether an earlier failed open left a quarantine file. */
   readonly #hasQuarantineFile: boolean
   /** Whether the directory contained any files when it was listed. */
@@ -104,6 +106,7 @@ export class PartitionOpening {
   }
 
   async #readDirectory(directory: string, names: readonly string[]): Promise<void> {
+    this.#purgeOffset = await loadPurgeOffset(this.#host.disk, directory, names)
     this.#starts = await loadLogStart(this.#host.disk, directory, names)
     const bases = names
       .filter((name) => /^\d{20}\.seg$/.test(name))
@@ -401,6 +404,7 @@ export class PartitionOpening {
       localStart,
       nextOffset,
       persistedEnd: first.base,
+      purgeOffset: this.#purgeOffset,
     })
   }
 

@@ -205,16 +205,19 @@ export class RetentionSweeper {
     if (archivedEnd === null || local === null || newest === undefined) return 0
     const { localRetentionBytes: retentionBytes, localRetentionMs: retentionMs } = local
     const settings = { deletes: true, retentionBytes, retentionMs }
+    // The archive may come from a replica that had purged less. Reads must not switch from its
+    // values to a local segment that lacks their tombstones, so that range leaves all at once.
+    const purgedTo = log.purgeOffset.value
     const plan = planRetention(log.segments, settings, {
       nowMs: this.#time.nowFor(retentionMs),
       logStart: log.localStart,
       limit: archivedEnd < newest.base ? archivedEnd : newest.base,
-      countMax,
+      countMax: log.localStart < purgedTo ? Infinity : countMax,
     })
-    if (plan.count === 0) return 0
+    if (plan.count === 0 || plan.dropBelow < purgedTo) return 0
     this.#report(log, plan, 'archived segments removed from disk', 'localStart')
     await log.dropArchivedBelow(plan.dropBelow).catch(ignoreIfClosed)
-    return plan.count
+    return Math.min(plan.count, countMax)
   }
 
   /** Updates the metrics and logs `event`. `start` names the start offset that advanced. */

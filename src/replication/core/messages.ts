@@ -43,6 +43,9 @@ export interface Begin {
   readonly lineage: readonly EpochStart[]
   readonly end: number
   readonly localStart: number
+  /** The sender's offsets for the purge rule. Both are 0 from a version without that rule. */
+  readonly purgedTo: number
+  readonly cleanedTo: number
 }
 
 /** The receiver of a stream is ready for what follows this position. */
@@ -73,6 +76,8 @@ export interface Baseline {
 export interface Reset extends Baseline {
   readonly kind: 'reset'
   readonly epoch: number
+  /** The purge offset of the new log. */
+  readonly purgedTo: number
 }
 
 /** The start of epoch `started`, which follows this position. */

@@ -6,6 +6,7 @@
 import { assert } from '../../base/assert.ts'
 import { commonPrefix, comparePositions } from './history.ts'
 import type { Append, Begin, Position, Promised, Reset, Start } from './messages.ts'
+import { mayContinue } from './purge.ts'
 import type { Core, Inbound } from './state.ts'
 import { hasStarted } from './state.ts'
 
@@ -49,7 +50,7 @@ function usablePrefix({ log }: Core, message: Begin): Position | null {
   if (isNewPartition && log.lastEpoch < 0 && log.end === 0) return { lastEpoch: -1, end: 0 }
   const common = commonPrefix({ lineage: log.lineage(), end: log.end }, message)
   if (common === null || common.end < Math.max(message.localStart, log.localStart)) return null
-  return common
+  return mayContinue(log, message, common.end) ? common : null
 }
 
 /** Replaces the log with the sender's baseline. */
@@ -62,6 +63,7 @@ export function onReset(core: Core, from: number, message: Reset): void {
   // The old records may be uncommitted, and they stay if the reset fails.
   state.highWatermark = Math.min(state.highWatermark, message.base)
   // The baseline covers all that this log shares with the sender, unless it lies before this log.
+  // purge.ts explains why a reset for its rule needs no exception.
   const movesForward = message.lineage.length > 0 && message.base >= log.localStart
   state.staysWhole = movesForward && promiseOf(core).isWhole
   state.isBusy = true

@@ -5,6 +5,7 @@
 //   begun ──at──▶ flowing        begun ──behind──▶ resetting ──at──▶ flowing
 import { assert } from '../../base/assert.ts'
 import type { Ack, At, Behind, Records } from './messages.ts'
+import { isOvertakenByPurge } from './purge.ts'
 import type { Core, Stream } from './state.ts'
 import { streamTo } from './state.ts'
 
@@ -12,6 +13,7 @@ import { streamTo } from './state.ts'
 export function beginStream(core: Core, to: number): void {
   const { state, log } = core
   assert(!state.isBusy, 'A log that is being rewritten is not streamed')
+  const { end, localStart, purgedTo, cleanedTo } = log
   endStream(core, to)
   state.streams.push({
     to,
@@ -21,10 +23,11 @@ export function beginStream(core: Core, to: number): void {
     ackedEnd: -1,
     ackedLogStart: 0,
     confirmed: 0,
+    purgedTo,
   })
   const { epoch } = state.assignment
-  const { end, localStart } = log
-  core.send(to, { kind: 'begin', epoch, lineage: log.lineage(), end, localStart })
+  const lineage = log.lineage()
+  core.send(to, { kind: 'begin', epoch, lineage, end, localStart, purgedTo, cleanedTo })
 }
 
 /** Drops the stream to replica `to` with its acknowledgements. */
@@ -54,7 +57,10 @@ export function onBehind(core: Core, from: number, message: Behind): void {
     .slice(0, 1)
     .filter(({ start }) => start <= baseline.base)
   const lineage = baseline.lineage.length > 0 ? baseline.lineage : first
-  core.send(from, { kind: 'reset', epoch: message.epoch, ...baseline, lineage })
+  // The copy will lack all that compaction has removed so far, so it may miss later purges of that.
+  const { cleanedTo } = core.log
+  const purgedTo = cleanedTo > baseline.base ? cleanedTo : 0
+  core.send(from, { kind: 'reset', epoch: message.epoch, ...baseline, lineage, purgedTo })
 }
 
 /** Records an acknowledgement. */
@@ -74,8 +80,8 @@ export function onAck({ state, log }: Core, from: number, message: Ack): void {
 export function sendStarts(core: Core, stream: Stream): number {
   const { state, log } = core
   if (stream.stage !== 'flowing') return -1
-  if (stream.end < log.localStart) {
-    // Retention has overtaken the receiver.
+  if (stream.end < log.localStart || isOvertakenByPurge(log, stream)) {
+    // Retention or compaction has overtaken the receiver.
     beginStream(core, stream.to)
     return -1
   }

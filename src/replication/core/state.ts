@@ -1,7 +1,7 @@
 // The state of one replica and the ports through which the replication core acts. The core has no
 // clock and does no I/O. Its state is plain data, so a test can copy it and explore every order of
 // events.
-import type { Append, Baseline, EpochStart, Message, Position, Promised } from './messages.ts'
+import type { Append, Baseline, EpochStart, Message, Position, Promised, Reset } from './messages.ts'
 
 /** The metadata of a partition. Replicas are identified by their broker ids. */
 export interface Assignment {
@@ -58,6 +58,8 @@ export interface Stream {
   ackedLogStart: number
   /** The latest leadership check that the receiver has confirmed. */
   confirmed: number
+  /** The sender's purge offset, as the receiver was told. */
+  readonly purgedTo: number
 }
 
 /** The receiving side of a stream. */
@@ -94,6 +96,10 @@ export interface CoreLog extends Position {
   readonly isIncomplete: boolean
   /** Whether no earlier process has acknowledged anything. An empty log has then lost nothing. */
   readonly isFresh: boolean
+  /** Below this offset the log may lack records that cancel older ones. Durable. See purge.ts. */
+  readonly purgedTo: number
+  /** Below this offset no record is cancelled by another one below it. At least `purgedTo`. */
+  readonly cleanedTo: number
   readonly hasArchive: boolean
   /** Set if `append` has stopped at a batch that spans the log end. Only `reset` repairs that. */
   readonly endsInsideBatch?: boolean
@@ -108,7 +114,7 @@ export interface CoreLog extends Position {
   markWhole(): void
   truncate(to: Position): void
   /** Durably sets `isIncomplete`, then replaces the log. */
-  reset(to: Baseline): void
+  reset(to: Reset): void
   /** Raises the log start. After a loss, also moves on to the archive's end if that is later. */
   prepare(logStart: number, isLossy: boolean): void
 }

@@ -36,6 +36,7 @@ const POSITION: readonly Field[] = [EPOCH, ['lastEpoch', 'int32'], ['end', 'int6
 const LINEAGE: Field = ['lineage', '[]struct', { fields: [EPOCH, ['start', 'int64']] }]
 const LOG_START: Field = ['logStart', 'int64']
 const LOCAL_START: Field = ['localStart', 'int64']
+const PURGED_TO: Field = ['purgedTo', 'int64', { tag: 0 }]
 
 const schema = (name: Entry['kind'], key: number, fields: readonly Field[]): Schema<object> => ({
   name,
@@ -58,10 +59,10 @@ const SCHEMAS: Readonly<Record<Entry['kind'], Schema<object>>> = {
   seal: schema('seal', 3, [EPOCH]),
   promised: schema('promised', 4, [...POSITION, ['isWhole', 'bool'], LOG_START]),
   copy: schema('copy', 5, [EPOCH]),
-  begin: schema('begin', 6, [EPOCH, LINEAGE, ['end', 'int64'], LOCAL_START]),
+  begin: schema('begin', 6, [EPOCH, LINEAGE, ['end', 'int64'], LOCAL_START, PURGED_TO, ['cleanedTo', 'int64', { tag: 1 }]]),
   at: schema('at', 7, POSITION),
   behind: schema('behind', 8, [EPOCH, ['hasArchive', 'bool']]),
-  reset: schema('reset', 9, [EPOCH, LOG_START, ['base', 'int64'], LINEAGE, ['producers', 'bytes']]),
+  reset: schema('reset', 9, [EPOCH, LOG_START, ['base', 'int64'], LINEAGE, ['producers', 'bytes'], PURGED_TO]),
   start: schema('start', 10, [...POSITION, ['started', 'int32']]),
   append: schema('append', 11, [
     ...POSITION,

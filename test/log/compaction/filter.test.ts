@@ -15,6 +15,7 @@ const rules = (change: Partial<KeepRules> = {}): KeepRules => ({
   newest: NONE,
   mapEnd: 1_000_000,
   nowMs: NOW,
+  purgeLimit: Infinity,
   horizonMs: NOW + 5_000,
   mustStay: () => false,
   ...change,

@@ -1,6 +1,7 @@
 // The search checks these properties. Safety covers the records that clients see. Progress
 // is judged in states where nothing more happens without a new fault or request.
 import type { Assignment } from '../../../src/replication/core/state.ts'
+import { TOMBSTONE, VALUE } from './model-log.ts'
 import type { ModelReplica } from './model-replica.ts'
 import { at } from './tables.ts'
 
@@ -15,6 +16,8 @@ export function checkSafety(replica: ModelReplica, shown: readonly number[], epo
   for (let offset = 0; offset < Math.min(state.highWatermark, shown.length); offset++) {
     demand(log.records[offset] === shown[offset], 'safety: a shown offset names another record')
   }
+  const hasValue = log.localStart <= VALUE && !log.holes.includes(VALUE)
+  demand(!hasValue || !log.holes.includes(TOMBSTONE), 'safety: a value outlives its tombstone')
   if (state.lead?.stage !== 'open' || state.assignment.epoch !== epoch) return
   demand(state.highWatermark >= shown.length, 'safety: the leader lacks a shown record')
   for (const record of log.producers) {

@@ -7,16 +7,20 @@ import type {
   Baseline,
   EpochStart,
   Position,
+  Reset,
 } from '../../../src/replication/core/messages.ts'
 import type { CoreLog } from '../../../src/replication/core/state.ts'
 
 type SlowOperation =
   | { kind: 'truncate'; to: Position }
-  | { kind: 'reset'; logStart: number; starts: EpochStart[]; records: number[] }
+  | { kind: 'reset'; logStart: number; starts: EpochStart[]; records: number[]; purgedTo: number }
   | { kind: 'prepare'; logStart: number }
 
 /** The record that stands for the gap after a loss. Producers write positive numbers. */
 const GAP = 0
+
+/** The record at offset 1 is a tombstone for the one at offset 0. */
+export const [VALUE, TOMBSTONE] = [0, 1] as const
 
 /** A log whose fields survive a JSON round trip. */
 export class ModelLog implements CoreLog {
@@ -24,6 +28,11 @@ export class ModelLog implements CoreLog {
   starts: EpochStart[] = []
   /** The producer state: the records whose retry would be answered as a duplicate. */
   producers: number[] = []
+  /** The offsets whose records compaction has removed, here or on a sender. */
+  holes: number[] = []
+  purgedTo = 0
+  /** The end of this replica's own compaction. */
+  compactedTo = 0
   logStart = 0
   localStart = 0
   /** The end of the archive as far as this replica knows. */
@@ -41,6 +50,18 @@ export class ModelLog implements CoreLog {
 
   get lastEpoch(): number {
     return this.starts.at(-1)?.epoch ?? -1
+  }
+
+  get cleanedTo(): number {
+    return Math.max(this.compactedTo, this.purgedTo)
+  }
+
+  /** Runs one round of compaction. The first removes the value, and the second its tombstone. */
+  compact(): void {
+    const removed = this.compactedTo === 0 ? VALUE : TOMBSTONE
+    if (!this.holes.includes(removed)) this.holes = [...this.holes, removed].sort()
+    this.compactedTo = TOMBSTONE + 1
+    if (removed === TOMBSTONE) this.purgedTo = TOMBSTONE + 1
   }
 
   lineage(): EpochStart[] {
@@ -61,8 +82,12 @@ export class ModelLog implements CoreLog {
     this.starts.push({ epoch, start: this.end })
   }
 
-  append({ parts }: Append): void {
-    for (const part of parts) for (const record of part) this.write(record)
+  /** The first part has the records. A second one says that they are holes. */
+  append({ parts: [records = [], hole] }: Append): void {
+    for (const record of records) {
+      if (hole !== undefined) this.holes.push(this.end)
+      this.write(record)
+    }
   }
 
   appendGap(): void {
@@ -87,10 +112,10 @@ export class ModelLog implements CoreLog {
     this.pending = { kind: 'truncate', to }
   }
 
-  reset({ logStart, lineage, producers }: Baseline): void {
+  reset({ logStart, lineage, producers, purgedTo }: Reset): void {
     this.#assertIdle()
     this.isIncomplete = true
-    this.pending = { kind: 'reset', logStart, starts: [...lineage], records: [...producers] }
+    this.pending = { kind: 'reset', logStart, starts: [...lineage], records: [...producers], purgedTo }
   }
 
   prepare(logStart: number): void {
@@ -106,6 +131,9 @@ export class ModelLog implements CoreLog {
     if (pending?.kind === 'prepare') this.trim(pending.logStart)
     if (pending?.kind !== 'reset') return
     this.records = pending.records
+    this.holes = []
+    this.compactedTo = 0
+    this.purgedTo = pending.purgedTo
     this.producers = [...pending.records]
     this.starts = pending.starts
     this.logStart = pending.logStart
@@ -117,6 +145,8 @@ export class ModelLog implements CoreLog {
   cut({ lastEpoch, end }: Position): void {
     this.records = this.records.slice(0, end)
     this.producers = this.producers.slice(0, end)
+    this.holes = this.holes.filter((hole) => hole < end)
+    if (end < this.compactedTo) this.compactedTo = 0
     this.starts = this.starts.filter(({ epoch }) => epoch <= lastEpoch)
     this.archivedEnd = Math.min(this.archivedEnd, end)
     this.hold(this)

@@ -58,6 +58,7 @@ export class ModelReplica implements Core {
     if (sendStarts(this, stream) <= stream.end) return
     const to = stream.end + 1
     const parts = [Uint8Array.from(this.log.records.slice(stream.end, to))]
+    if (this.log.holes.includes(stream.end)) parts.push(new Uint8Array(0))
     sendRecords(this, stream, { to, segmentBase: 0, parts })
   }
 

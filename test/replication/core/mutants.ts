@@ -55,6 +55,8 @@ const failovers = scripted(`${DIVERGE}, then append 1 without 0, then elect 0 wi
 const loss = scripted('append 0 without 2, lose 1 without 2, elect 2 without 0')
 const brokenLinks = { ...TWO, limits: { elect: 1, append: 1, break: 1 } }
 
+const purges = { ...TWO, limits: { append: 2, compact: 2, break: 1 } }
+
 /** An edit that changes no behaviour. */
 export const PLACEBO: Mutant = [core('quorum', 'count >= write', 'count > write - 1')]
 
@@ -71,6 +73,11 @@ export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
     ),
     rule('world', 'hasMet || hasRead', 'hasRead'),
   ),
+  'continue-below-purge': unsafe(
+    purges,
+    core('receiver', 'mayContinue(log, message, common.end) ? common : null', 'common'),
+  ),
+  'purge-overtakes-stream': unsafe(purges, core('sender', ' || isOvertakenByPurge(log, stream)', '')),
   // Promises an epoch but goes on following the previous one.
   'no-fence': unsafe(
     scripted('elect 1 without 0, append 0 without 1, then wait 0 without 0'),

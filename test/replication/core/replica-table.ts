@@ -5,6 +5,7 @@ import type { Message } from '../../../src/replication/core/messages.ts'
 import { wantsSettle } from '../../../src/replication/core/quorum.ts'
 import type { Assignment } from '../../../src/replication/core/state.ts'
 import type { Scenario } from './model-controller.ts'
+import { TOMBSTONE, VALUE } from './model-log.ts'
 import { ModelReplica } from './model-replica.ts'
 import { Interned } from './tables.ts'
 
@@ -29,6 +30,7 @@ export interface Step {
     | 'time-out'
     | 'retry'
     | 'remove'
+    | 'compact'
     | 'trim' // 0: retention, 1: local retention, 2: an upload
     | 'restart' // the last position that survives
     | 'lose' // the same, or -1 for none
@@ -132,6 +134,8 @@ export class ReplicaTable {
         return events.retry(replica, peer)
       case 'remove':
         return replica.remove()
+      case 'compact':
+        return log.compact()
       case 'trim':
         if (value === 0) log.trim(trimmable(replica))
         else log[value === 1 ? 'localStart' : 'archivedEnd'] = trimmable(replica)
@@ -174,6 +178,9 @@ function localSteps(replica: ModelReplica): Step[] {
   if (!isBusy && trimmable(replica) > replica.log.localStart) {
     for (const how of [0, 1, 2]) steps.push(step('trim', self, how))
   }
+  const { localStart, holes } = replica.log
+  const isCompactable = localStart <= VALUE && trimmable(replica) > TOMBSTONE
+  if (!isBusy && isCompactable && !holes.includes(TOMBSTONE)) steps.push(step('compact', self))
   for (let kept = -1; kept < positions; kept++) {
     if (kept >= held) steps.push(step('restart', self, kept))
     if (kept <= held) steps.push(step('lose', self, kept))

@@ -18,6 +18,13 @@ export const WALKS: Readonly<Record<string, Scenario>> = {
   'lost disks': { ...THREE, limits: lossy },
   'a replaced follower': { ...THREE, replaced: 2, limits: { ...limits, replace: 1, swap: 4 } },
   'a replaced leader': { ...THREE, replaced: 0, limits: { ...limits, replace: 1, swap: 4 } },
+  compaction: { ...THREE, limits: { ...limits, trim: 0, compact: 6 } },
+  'compaction with lost disks': { ...THREE, limits: { ...lossy, trim: 0, compact: 6 } },
+  'compaction with changing copysets': {
+    replicas: 4,
+    copysets: changing,
+    limits: { ...lossy, trim: 1, compact: 8 },
+  },
   'a new partition': { ...THREE, isNew: true, limits },
   'a new partition with lost disks': { ...THREE, isNew: true, limits: lossy },
   'a sole replica that grows and shrinks': { ...GROWING, isNew: true, limits },
@@ -50,6 +57,7 @@ export const SMALL_SEARCHES: Readonly<Record<string, Scenario>> = {
     isNew: true,
     limits: { ...once, restart: 1 },
   },
+  'a purge during a copy': { ...TWO, limits: { append: 2, compact: 2, break: 1 } },
   'a reset that fails': { ...pair, limits: { ...once, break: 1, trim: 1, fail: 1 } },
 }
 

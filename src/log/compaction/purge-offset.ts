@@ -1,0 +1,104 @@
+// The purge offset of a log. Below it the log may lack records that cancel older ones, such as
+// tombstones, and it also lacks the records that they cancelled. A copy of the log that ends below
+// the purge offset would keep cancelled records for ever, so it must be made again.
+// src/replication/core/purge.ts applies that rule.
+//
+// The offset is a small file next to the segments. It is durable before the first record goes.
+import { crc32c } from '../../base/crc32c.ts'
+import { Reader } from '../../base/reader.ts'
+import { Writer } from '../../base/writer.ts'
+import { readFile, replaceFile } from '../../flow/whole-file.ts'
+import type { Disk } from '../../ports/disk.ts'
+import type { PartitionLog } from '../partition/partition-log.ts'
+import { partitionDirectory } from '../store/log-host.ts'
+
+const MAGIC = 0x534c5031 // "SLP1"
+const SIZE = 16
+
+/** The name of the file in a partition's directory. */
+export const PURGE_OFFSET_FILE = 'purge-offset'
+
+/** The content of the file, or the reason why there is none. */
+export type StoredPurgeOffset = number | 'missing' | 'damaged'
+
+/** Decodes the file. Returns null if it is damaged. */
+export function decodePurgeOffset(bytes: Uint8Array): number | null {
+  if (bytes.length !== SIZE) return null
+  const from = new Reader(bytes)
+  if (new Reader(bytes, SIZE - 4).uint32() !== crc32c(bytes.subarray(0, SIZE - 4))) return null
+  return from.uint32() === MAGIC ? from.int64() : null
+}
+
+/** Reads the file in `directory`, whose entries are `names`. */
+export async function loadPurgeOffset(
+  disk: Disk,
+  directory: string,
+  names: readonly string[],
+): Promise<StoredPurgeOffset> {
+  if (!names.includes(PURGE_OFFSET_FILE)) return 'missing'
+  return decodePurgeOffset(await readFile(disk, `${directory}/${PURGE_OFFSET_FILE}`)) ?? 'damaged'
+}
+
+/** The end of the records that compaction has processed, or 0 if it has processed none. */
+function compactedEnd({ segments }: PartitionLog): number {
+  let end = 0
+  for (const segment of segments) {
+    const footer = segment.sealed?.footer
+    if (footer?.compacted !== true) break
+    end = Math.max(segment.base, Math.min(footer.cleanedTo, segment.end))
+    if (end < segment.end) break
+  }
+  return end
+}
+
+/** The purge offset of one open log. Its changes must not overlap. */
+export class PurgeOffset {
+  readonly #log: PartitionLog
+  #value: number
+  #file: 'stored' | 'missing' | 'damaged'
+
+  /** Without a file, the offset is the highest possible one. An earlier version wrote none. */
+  constructor(log: PartitionLog, stored: StoredPurgeOffset) {
+    this.#log = log
+    this.#file = typeof stored === 'number' ? 'stored' : stored
+    if (typeof stored === 'number') this.#value = stored
+    else this.#value = stored === 'missing' ? compactedEnd(log) : log.active.base
+  }
+
+  get value(): number {
+    return this.#value
+  }
+
+  /** Below this offset, no record is left that a later one below it cancels. */
+  get cleanedTo(): number {
+    return Math.max(compactedEnd(this.#log), this.#value)
+  }
+
+  /** Durably raises the offset. Call it before each compacted segment enters the log. */
+  async raise(to: number): Promise<void> {
+    if (to > this.#value || this.#file !== 'stored') await this.#save(Math.max(to, this.#value))
+  }
+
+  /** Durably replaces the offset of a log that has just been emptied. */
+  async reset(to: number): Promise<void> {
+    if (to !== this.#value || this.#file === 'damaged') await this.#save(to)
+  }
+
+  #save(value: number): Promise<void> {
+    const log = this.#log
+    const directory = partitionDirectory(log.identity)
+    const to = new Writer(SIZE)
+    to.uint32(MAGIC)
+    to.int64(value)
+    to.uint32(crc32c(to.bytes()))
+    // A log that closes waits for this lock, so no file appears in a deleted directory.
+    return log.withSegmentLock(async () => {
+      if (log.closed) return
+      const { directories, disk } = log.host
+      await directories.make(directory)
+      await replaceFile(disk, `${directory}/${PURGE_OFFSET_FILE}`, to.bytes(), { durable: true })
+      this.#value = value
+      this.#file = 'stored'
+    })
+  }
+}
