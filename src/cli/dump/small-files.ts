@@ -1,5 +1,5 @@
 // Decodes the single-row files: `meta.json` and `replicas.json` at the root of a data directory,
-// and the `log-start` file of a partition whose first records were deleted.
+// and a partition's `log-start` and `purge-offset`.
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
 import { PURGE_OFFSET_FILE, decodePurgeOffset } from '../../log/compaction/purge-offset.ts'

@@ -8,6 +8,7 @@
 import { fork, spawnSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
+import { DIRECTED_MUTANTS } from '../../mutants/directed.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
 import { WAYS } from '../../simulator/faults/corruption.ts'
 import { FAULT_NAMES, PROFILE_NAMES, TASK_NAMES, profileOf } from '../../simulator/plan.ts'
@@ -135,7 +136,7 @@ function compareRuntimes({
 }
 
 async function runMutants(names: readonly string[]): Promise<void> {
-  const all = names.length > 0 ? names : Object.keys({ ...CLUSTER_MUTANTS, ...RAFT_MUTANTS })
+  const all = names.length > 0 ? names : Object.keys({ ...CLUSTER_MUTANTS, ...DIRECTED_MUTANTS, ...RAFT_MUTANTS })
   let [tried, killed] = [0, 0]
   await distribute(
     all.map((mutant) => ({ mutant })),

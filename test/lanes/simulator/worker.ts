@@ -2,9 +2,11 @@
 // result.
 import { must } from '../../../src/base/assert.ts'
 import { CLUSTER_MUTANTS } from '../../mutants/cluster.ts'
+import { DIRECTED_MUTANTS, type DirectedMutant } from '../../mutants/directed.ts'
 import { loadMutant } from '../../mutants/load.ts'
 import type { Mutant } from '../../mutants/load.ts'
 import { RAFT_MUTANTS } from '../../mutants/raft.ts'
+import type { Scenarios } from '../../simulator/directed/support.ts'
 import type { Profile } from '../../simulator/plan.ts'
 import type { Report, simulate } from '../../simulator/simulation.ts'
 
@@ -54,7 +56,18 @@ async function checksOf(name: string): Promise<readonly [Check, Check]> {
   return [checkOf(await loadCluster(edits)), checkOf(await original)]
 }
 
+/** Runs the one scenario of a directed mutant. `npm test` runs it without the mutant. */
+async function direct({ scenario, edits }: DirectedMutant): Promise<MutantResult> {
+  const module = await loadMutant<{ DIRECTED: Scenarios }>('test/simulator/directed/all.ts', edits)
+  const found = Object.entries(module.DIRECTED).find(([name]) => name.startsWith(scenario))
+  const violation = await must(found, 'The scenario exists')[1]().then(() => null, String)
+  if (violation === null) return { seed: -1, violation: 'it passed its scenario' }
+  return { seed: /ReferenceError|TypeError/.test(violation) ? -1 : 1, violation }
+}
+
 async function search(name: string): Promise<MutantResult> {
+  const directed = DIRECTED_MUTANTS[name]
+  if (directed !== undefined) return direct(directed)
   const [mutated, control] = await checksOf(name)
   for (let seed = 1; seed <= SEEDS_PER_MUTANT; seed++) {
     const violation = await mutated(seed)

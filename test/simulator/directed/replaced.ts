@@ -119,8 +119,13 @@ export const REPLACED: Scenarios = {
     async (it, cluster) => {
       const old = cluster.machine(1)
       await old.stop()
-      // A broker opens its stores after it has read the metadata and before it registers.
-      old.wrapStore = (store) => (old.pause(), store)
+      let hasPaused = false
+      // A broker writes this file after it has read the metadata and before it registers.
+      old.disk.faults.plan(({ path }) => {
+        if (path.startsWith('replicas.json.') && !hasPaused) old.pause()
+        hasPaused ||= old.state === 'paused'
+        return null
+      })
       const starting = old.start().catch(() => undefined)
       await cluster.until(() => old.state === 'paused')
       const successor = cluster.replace(1, 2)

@@ -20,7 +20,7 @@ const EAGER = {
 }
 const settings = { 'log.cleaner.backoff.ms': '300', 'log.retention.check.interval.ms': '500' }
 const COMPACTED = { settings, configs: EAGER }
-const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '500' }
+const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 
 function deleteKey({ cluster, topic }: Scenario): Promise<number> {
   const tombstone = { key: KEY, value: 'tombstone', isTombstone: true }

@@ -1,0 +1,104 @@
+// Deliberate bugs that show only in rare states. Each names the scenario of test/simulator/directed
+// that must fail with it. The simulator lane checks that.
+import type { Mutant } from './load.ts'
+
+/** A bug and the start of its scenario's name. */
+export interface DirectedMutant {
+  readonly scenario: string
+  readonly edits: Mutant
+}
+
+const bug = (scenario: string, file: string, find: string, replace = ''): DirectedMutant => ({
+  scenario,
+  edits: [{ file: `src/${file}.ts`, find, replace }],
+})
+
+const anyProcess = (scenario: string): DirectedMutant =>
+  bug(scenario, 'peer/processes', 'if (brokerEpoch <= this.epochOf(id))', 'if (id >= 0)')
+
+/** The mutants by name. */
+export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
+  'zombie-acks': anyProcess('A replaced follower'),
+  'zombie-votes': anyProcess('A replaced voter'),
+  'zombie-known-by-metadata-only': bug(
+    'A leader whose metadata lags',
+    'peer/processes',
+    'this.note(id, process)',
+    'false',
+  ),
+  'zombie-registers': bug(
+    'A process that hung while it started',
+    'cluster/decide/brokers',
+    'predecessors?.includes(before.incarnation) === false',
+    'false',
+  ),
+  'continue-after-purge': bug(
+    'A replica that was away during a purge',
+    'replication/core/receiver',
+    'mayContinue(log, message, common.end) ? common : null',
+    'common',
+  ),
+  'purge-offset-forgotten': bug(
+    'The purge offset survives',
+    'log/compaction/purge-offset',
+    'this.#value = stored\n',
+    'this.#value = 0\n',
+  ),
+  'purge-offset-not-copied': bug(
+    'A copy of a purged log',
+    'replication/replica-log',
+    'purgeOffset.reset(to.purgedTo)',
+    'purgeOffset.reset(0)',
+  ),
+  'purge-restarts-copies': bug(
+    'A slow copy finishes',
+    'broker/partitions/replication',
+    '0 : replica.purgeLimit',
+    '0 : Infinity',
+  ),
+  'purge-despite-archive': bug(
+    'Tombstones stay for as long as an archive',
+    'broker/partitions/replication',
+    'mayBeArchived ? 0 : ',
+  ),
+  'offsets-inherit-weak-mode': bug(
+    'The offsets topic inherits no weak startup default',
+    'cluster/decide/topics',
+    'withPinnedSettings(policy, topic.name, given)',
+    'given',
+  ),
+  'offsets-lose-overrides': bug(
+    'The offsets topic inherits no weak dynamic default',
+    'cluster/decide/configs',
+    'withPinnedSettings(policy, change.resourceName, wanted)',
+    'wanted',
+  ),
+  'full-follower-hears-nothing': bug(
+    'A lower retention frees space',
+    'replication/feed',
+    '!this.#link.isBlocked',
+    'true',
+  ),
+  'full-follower-holds-up-epoch': bug(
+    'Retention frees a full follower',
+    'replication/feed',
+    'holdsUpEpoch && ',
+    'false && ',
+  ),
+  'spare-waits-for-open-epoch': bug(
+    'A spare replaces the dead leader of two',
+    'replication/epoch-monitor',
+    'if (this.isShortOfMembers) this.#replaceMembers(nowMs)',
+  ),
+  'shrink-before-spare': bug(
+    'A spare replaces a dead follower',
+    'replication/changes',
+    'if (!isCopyset(placement, wanted)) return wanted',
+  ),
+  'shrink-below-write-quorum': bug(
+    'A spare replaces a dead leader with write.quorum=3',
+    'cluster/decide/epochs',
+    'Math.max(copysetSizeMin(rules, length), fixed)',
+    'copysetSizeMin(rules, length)',
+  ),
+}
